@@ -30,8 +30,11 @@ if(CCACHE_PROGRAM)
 endif()
 find_program(MOLD_PROGRAM mold)
 if(MOLD_PROGRAM)
-  add_link_options(-fuse-ld=mold)
+  add_link_options(-fuse-ld=mold LINKER:--icf=safe)
 endif()
+# The kernel maps nearly all of a running program's file, so code that is unused or there twice costs resident memory.
+add_compile_options(-ffunction-sections -fdata-sections)
+add_link_options(LINKER:--gc-sections)
 
 add_compile_options(-Wall -Wextra -Wpedantic)
 if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
@@ -84,6 +87,9 @@ function(trireme_test target)
   add_executable(${target} ${ARG_SOURCES})
   target_link_libraries(${target} PRIVATE ${ARG_DEPS} GTest::gmock GTest::gtest_main)
   trireme_compile_merged(${target})
+  if(CMAKE_CXX_FLAGS MATCHES "-O2")
+    target_compile_options(${target} PRIVATE -Og)  # Optimizing a test takes longer than running it.
+  endif()
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     target_compile_options(${target} PRIVATE -Wno-stringop-overread)  # wrong for short texts in tables of cases
   endif()
