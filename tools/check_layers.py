@@ -38,6 +38,8 @@ LAYERS = {
     "cluster": {"components", "client", "linux", "net", "api", "controllers"},
     "controlplane": {"cluster", "join", "apiserver", "controllers", "scheduler", "backup", "store", "client", "linux", "net", "api"},
     "node": {"cluster", "components", "join", "kubelet", "proxy", "policy", "overlay", "dns", "ingress", "client", "linux", "net", "api"},
+    "recovery": {"controlplane", "cluster", "components", "join", "apiserver", "backup", "store", "client", "linux", "net", "api"},
+    "machine": {"recovery", "controlplane", "node", "cluster", "components", "join", "ingress", "proxy", "policy", "client", "linux", "net", "api"},
     "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
 }
 ANYTHING = {"cmd"}

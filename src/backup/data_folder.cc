@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "api/time.h"
 #include "api/value.h"
 #include "api/yaml.h"
 #include "base/text.h"
@@ -44,6 +45,12 @@ void add_file(std::string_view path, LastStart& start) {
 }
 
 }  // namespace
+
+std::string name_stamp(WallTime time) {
+  std::string stamp = api::Time(time).to_string();
+  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
+  return stamp;
+}
 
 Result<LastStart> read_last_start(const std::string& path) {
   TRY_ASSIGN(const std::string text, linux::read_file(path));

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/result.h"
 
 namespace trireme::backup {
@@ -20,6 +21,9 @@ struct DataFolder {
   /// Exists from the moment a restore moves the old state away until the new one is complete.
   std::string restore_mark() const { return root + "/restore-under-way"; }
 };
+
+/// "20261225T181500Z", for names of files and folders.
+std::string name_stamp(WallTime time);
 
 /// The settings of a control plane, for the machine that it is restored on, and the version that wrote its data.
 struct LastStart {

@@ -55,9 +55,7 @@ Status check_space(const std::string& folder, const BackupSummary& summary) {
 }
 
 std::string old_state_folder(const DataFolder& folder, const Clock& clock) {
-  std::string stamp = api::Time(clock.now()).to_string();
-  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
-  const std::string name = folder.root + "/before-restore-" + stamp;
+  const std::string name = folder.root + "/before-restore-" + name_stamp(clock.now());
   std::string free_name = name;
   for (int i = 2; linux::exists(free_name); ++i) free_name = fmt::format("{}-{}", name, i);
   return free_name;

@@ -18,9 +18,7 @@ constexpr std::string_view kEnding = ".backup";
 constexpr std::size_t kUpgradesKept = 3;
 
 std::string file_name(std::string_view prefix, WallTime now) {
-  std::string stamp = api::Time(now).to_string();
-  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
-  return fmt::format("{}{}{}", prefix, stamp, kEnding);
+  return fmt::format("{}{}{}", prefix, name_stamp(now), kEnding);
 }
 
 void prune(const std::string& folder, std::string_view prefix, std::size_t kept) {

@@ -4,11 +4,11 @@
 
 #include <filesystem>
 
-#include "cmd/cluster_state.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "components/instance_lock.h"
 #include "controlplane/open_store.h"
+#include "recovery/cluster_state.h"
 
 namespace trireme::cmd {
 namespace {
@@ -20,11 +20,11 @@ Status write_backup_file(const cluster::ClusterOptions& options, const std::vect
   const bool own = controlplane::EtcdMember::exists(options.etcd_folder());
   const auto lock = own ? components::InstanceLock::take(options.data_dir)
                         : Result<components::InstanceLock>(Status::not_found("not needed"));
-  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, given, lock.ok()));
-  TRY_ASSIGN(const auto state, state_snapshot(options, etcd.store.get()));
+  TRY_ASSIGN(const recovery::EtcdState etcd, recovery::state_in_etcd(options, given, lock.ok()));
+  TRY_ASSIGN(const auto state, recovery::state_snapshot(options, etcd.store.get()));
   const auto clock = real_clock();
   TRY_ASSIGN(const backup::BackupSummary summary,
-             backup::write_backup(arguments.front(), *state, data_folder(options), *clock));
+             backup::write_backup(arguments.front(), *state, recovery::data_folder(options), *clock));
   std::error_code ignored;
   fmt::print("Backed up {} objects at revision {} to {} ({:.2f} MB)\n", summary.entries, summary.info.revision,
              arguments.front(), static_cast<double>(std::filesystem::file_size(arguments.front(), ignored)) / 1e6);
@@ -38,7 +38,7 @@ int backup_command(const std::vector<std::string>& words) {
       "trireme backup FILE [--data-dir DIR]\n\n"
       "Writes the cluster's state, certificates, keys and settings into one file, also while the cluster runs.\n"
       "`trireme restore FILE` makes a cluster of it. The file holds the cluster's keys: keep it secret.");
-  store::EtcdOptions etcd = no_etcd();
+  store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
     return write_backup_file(data, arguments, etcd);

@@ -1,18 +1,25 @@
 #pragma once
 
+#include <cstdio>
 #include <string>
 #include <vector>
 
+#include "components/component.h"
+
 /// The commands of the executable; `words` are the arguments after the command's name. Each returns the exit code.
 namespace trireme::cmd {
+
+/// 0, or 1 after the failure was printed below the command's own output.
+inline int exit_code(const Status& status) {
+  std::fflush(stdout);
+  return status.ok() ? 0 : components::fail("trireme", status);
+}
 
 /// `trireme up`: everything in one process on one machine, until SIGINT or SIGTERM.
 int up(const std::vector<std::string>& words);
 
 /// `trireme server`: the same on an address that other machines reach, open to them.
 int server(const std::vector<std::string>& words);
-/// `trireme server leave`.
-int leave_servers(const std::vector<std::string>& words);
 
 /// `trireme join`: this machine as a node of the cluster that runs elsewhere; without arguments, of the one joined
 /// before.

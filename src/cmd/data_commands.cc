@@ -2,17 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "base/text.h"
+#include "cmd/commands.h"
 #include "components/command_line.h"
 #include "linux/file.h"
 
 namespace trireme::cmd {
-
-backup::DataFolder data_folder(const cluster::ClusterOptions& options) {
-  return {options.data_dir, options.database_file(), options.pki_folder()};
-}
 
 int run_data_command(
     FlagSet& flags, const std::vector<std::string>& words,
@@ -28,19 +26,26 @@ int run_data_command(
     options.data_dir = std::move(path);
     status = run(options, *arguments);
   }
-  if (status.ok()) return 0;
-  fmt::print(stderr, "trireme: {}\n", status.message());
-  return 1;
+  return exit_code(status);
 }
 
-Status check_control_plane(const cluster::ClusterOptions& options) {
-  if (linux::exists(options.database_file())) return {};
-  if (linux::exists(options.membership_file())) {
-    return Status::not_found(fmt::format(
-        "{} belongs to a node that has joined a cluster: the cluster's state is on its server", options.data_dir));
+void print_settings(const backup::Restored& restored, bool in_etcd) {
+  const std::vector<std::string>& command = restored.summary.info.command;
+  if (command.empty()) return;
+  fmt::print("The control plane of the backup was started on {} by\n\n  {}\n\n", restored.summary.info.host,
+             shell_command(command));
+  const bool had_etcd =
+      std::ranges::any_of(command, [](const std::string& word) { return word.starts_with("--etcd"); });
+  if (had_etcd && !in_etcd) {
+    fmt::print(
+        "Leave out its --etcd flags: the state is in a file of this machine now. `trireme store migrate` moves it to "
+        "an etcd.\n");
   }
-  return Status::not_found(
-      fmt::format("there is no control plane's data in {}: --data-dir names its folder", options.data_dir));
+  if (restored.files.empty()) return;
+  fmt::print("Files that this names, as they were in the backup:\n");
+  for (const auto& [original, copy] : restored.files) {
+    fmt::print("  {}  {}\n", copy, linux::exists(original) ? "(exists: " + original + ")" : "copy to " + original);
+  }
 }
 
 std::string shell_command(const std::vector<std::string>& words) {

@@ -1,87 +1,12 @@
-#include <fmt/format.h>
+#include "recovery/history.h"
 
-#include "api/time.h"
-#include "backup/object_versions.h"
-#include "backup/text_diff.h"
-#include "cmd/cluster_state.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "cmd/object_arguments.h"
-#include "store/sqlite_past.h"
 
 namespace trireme::cmd {
-namespace {
-
-using backup::ObjectChange;
-
-constexpr int64_t kVersionsShown = 200;
-
-struct HistoryOptions {
-  std::string ns = "default";
-  std::string kubeconfig;
-  int64_t revision = 0;
-  bool diff = false;
-};
-
-std::string_view what(const ObjectChange& change) {
-  switch (change.kind) {
-    case ObjectChange::Kind::kCreated:
-      return "created";
-    case ObjectChange::Kind::kChanged:
-      return "changed";
-    case ObjectChange::Kind::kDeleted:
-      return "deleted";
-  }
-  return "";
-}
-
-std::string when(const ObjectChange& change) {
-  return change.time == 0 ? "unknown" : api::Time::from_unix(change.time).to_string();
-}
-
-void print_diff(const ObjectChange& change) {
-  const std::string before = change.before.is_null() ? "" : backup::readable_yaml(change.before);
-  const std::string after = change.kind == ObjectChange::Kind::kDeleted ? "" : backup::readable_yaml(change.object);
-  const std::string diff = backup::text_diff(before, after);
-  fmt::print("{}", diff.empty() ? "(only managedFields or nothing)\n" : diff);
-}
-
-Status print_history(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
-                     const HistoryOptions& options) {
-  TRY(check_embedded(data));
-  const auto server = connect_as_administrator(data, options.kubeconfig);
-  TRY_ASSIGN(const ObjectArgument object,
-             object_argument(arguments, options.ns, server.ok() ? server->get() : nullptr));
-  TRY_ASSIGN(const auto versions, store::past_versions(data.database_file(), object.key(), kVersionsShown));
-  if (versions.empty()) {
-    return Status::not_found(fmt::format(
-        "nothing is known of {}{}: versions are kept for a day, and `trireme undelete` lists what was deleted",
-        object.text(), object.ns.empty() ? "" : " in the namespace " + object.ns));
-  }
-  TRY_ASSIGN(const std::vector<ObjectChange> changes, backup::object_changes(versions));
-  bool found = false;
-  if (options.revision == 0 && !options.diff) fmt::print("{:<12}{:<22}{:<9}{}\n", "REVISION", "TIME", "CHANGE", "BY");
-  for (const ObjectChange& change : changes) {
-    if (options.revision != 0 && change.revision != options.revision) continue;
-    found = true;
-    if (options.diff) {
-      fmt::print("revision {}, {}, {}{}\n", change.revision, when(change), what(change),
-                 change.by.empty() ? "" : " by " + change.by);
-      print_diff(change);
-    } else if (options.revision != 0) {
-      fmt::print("{}", backup::readable_yaml(change.object));
-    } else {
-      fmt::print("{:<12}{:<22}{:<9}{}\n", change.revision, when(change), what(change), change.by);
-    }
-  }
-  if (found) return {};
-  return Status::not_found(fmt::format("{} has no revision {} that is still known", object.text(), options.revision));
-}
-
-}  // namespace
 
 int history_command(const std::vector<std::string>& words) {
-  HistoryOptions options;
+  recovery::HistoryOptions options;
   FlagSet flags(
       "trireme history KIND/NAME [-n NAMESPACE] [--revision N] [--diff]\n\n"
       "Lists what happened to an object in the last day, also when it was deleted. Run it on the control plane's "
@@ -93,7 +18,7 @@ int history_command(const std::vector<std::string>& words) {
   flags.add("kubeconfig", &options.kubeconfig,
             "how to ask the API server for custom kinds (default: as administrator)");
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return print_history(data, arguments, options);
+    return recovery::print_history(data, arguments, options);
   });
 }
 

@@ -1,142 +1,11 @@
+#include "machine/reset.h"
+
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <filesystem>
-
-#include "cluster/cluster_options.h"
 #include "cmd/commands.h"
 #include "components/command_line.h"
-#include "components/instance_lock.h"
-#include "components/progress.h"
-#include "controlplane/etcd_member.h"
-#include "controlplane/handover.h"
-#include "ingress/nginx.h"
-#include "linux/cgroup.h"
-#include "linux/file.h"
-#include "linux/mounts.h"
-#include "linux/process.h"
-#include "node/containerd.h"
-#include "node/dns.h"
-#include "node/membership.h"
-#include "node/network.h"
-#include "node/node.h"
-#include "node/overlay.h"
-#include "policy/kernel_table.h"
-#include "proxy/proxy.h"
 
 namespace trireme::cmd {
-namespace {
-
-constexpr auto kContainerdTimeout = std::chrono::seconds(30);
-
-/// Removes the pods through containerd, so that sandboxes, addresses and port rules are undone by those who made them.
-Status remove_pods(const cluster::ClusterOptions& options) {
-  if (!options.container_runtime_endpoint.empty()) return node::remove_all_pods(options.container_runtime_endpoint);
-  if (!linux::exists(options.containerd_folder() + "/root")) return {};
-  // With the network plugin that has made them.
-  TRY_ASSIGN(node::ContainerdOptions containerd_options, node::last_containerd_options(options.containerd_folder()));
-  if (linux::list_dir(containerd_options.cni_config_folder).empty()) {
-    // It was removed meanwhile, and without one containerd keeps pods. Links go with their namespaces.
-    containerd_options.cni_config_folder = options.network_folder() + "/no-plugin";
-    TRY(linux::make_dirs(containerd_options.cni_config_folder));
-    TRY(linux::write_file(containerd_options.cni_config_folder + "/none.conflist",
-                          R"({"cniVersion": "0.4.0", "name": "none", "plugins": [{"type": "loopback"}]})", 0644));
-  }
-  TRY_ASSIGN(auto containerd, node::Containerd::start(containerd_options));
-  Status status = containerd->wait_ready(kContainerdTimeout);
-  if (status.ok()) status = node::remove_all_pods(containerd->endpoint());
-  containerd->stop();
-  return status;
-}
-
-Status remove_network(const cluster::ClusterOptions& options, const node::NodeNetworkOptions& network) {
-  TRY(proxy::remove_proxy_rules());
-  TRY(node::remove_node_dns(options.dns_folder()));
-  TRY(node::remove_node_overlay(options));
-  TRY(node::remove_node_network(network));
-  return policy::remove_kernel_table();
-}
-
-/// Ends what the runtime did not: shims that their containerd knows nothing of any more, and processes still in the
-/// cluster's control groups. A crash in the middle of a removal can leave both.
-void end_leftovers(const cluster::ClusterOptions& options, const linux::Cgroups& cgroups, const std::string& cgroup) {
-  std::string address = options.containerd_folder() + "/containerd.sock";
-  for (const pid_t pid : linux::all_processes()) {
-    std::vector<std::string> words = linux::command_line_of(pid);
-    bool is_shim = !words.empty() && words[0].ends_with("containerd-shim-runc-v2");
-    for (const std::string& word : words) {
-      if (is_shim && word == address) linux::terminate_process(pid, std::chrono::seconds(1));
-    }
-  }
-  for (pid_t pid : cgroups.processes(cgroup)) linux::terminate_process(pid, std::chrono::seconds(1));
-}
-
-/// Empties the data folder. What tells that it is one goes last, so that an interrupted reset can be repeated.
-Status remove_files(const std::string& folder) {
-  const std::vector<std::string> last = {"pki", "lock"};
-  std::vector<std::string> entries = linux::list_dir(folder);
-  std::erase_if(entries, [&](const std::string& entry) { return std::ranges::find(last, entry) != last.end(); });
-  entries.insert(entries.end(), last.begin(), last.end());
-  for (const std::string& entry : entries) TRY(linux::remove_tree(folder + "/" + entry));
-  // A link or a file system that the user has put there stays.
-  if (std::filesystem::is_symlink(folder) || linux::is_mount_point(folder)) return {};
-  return linux::remove_tree(folder);
-}
-
-/// `keep_data`: state, images and volumes stay, for a later start.
-Status run(const cluster::ClusterOptions& options, bool keep_data) {
-  if (!linux::exists(options.data_dir)) {
-    fmt::print("There is nothing in {}\n", options.data_dir);
-    return {};
-  }
-  // A folder that trireme did not make is not deleted, however the flag was meant.
-  bool ours = linux::exists(options.pki_folder()) || linux::exists(options.data_dir + "/lock") ||
-              linux::list_dir(options.data_dir).empty();
-  if (!ours) {
-    return Status::bad_request(
-        fmt::format("{} does not look like a data folder of trireme; nothing was removed", options.data_dir));
-  }
-  TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
-  cluster::ClusterOptions joined = options;
-  if (auto membership = node::read_membership(options.membership_file()); membership.ok()) {
-    cluster::ClusterOptions given;
-    if (joined.container_runtime_endpoint.empty() && cluster::node_flags("", given).parse(membership->flags).ok()) {
-      joined.container_runtime_endpoint = given.container_runtime_endpoint;
-    }
-    joined.cluster_cidr = membership->facts.cluster_cidr;
-    joined.service_cidr = membership->facts.service_cidr;
-  }
-  TRY(controlplane::use_cluster_settings(joined));
-  Status pods = components::step("pods", [&] { return remove_pods(joined); });
-  TRY(components::step("control groups", [&]() -> Status {
-    TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
-    std::string cgroup = options.cgroup_root().empty() ? "/kubepods" : options.cgroup_root();
-    end_leftovers(options, cgroups, cgroup);
-    return cgroups.remove(cgroup);
-  }));
-  ingress::Nginx::end_leftover(options.ingress_folder());
-  controlplane::EtcdMember::end_leftover(options.etcd_folder());
-  if (linux::exists(options.network_folder())) {
-    node::NodeNetworkOptions network = node::node_network_options(joined);
-    for (std::string& each : node::remembered_networks(options)) network.networks.push_back(std::move(each));
-    TRY(components::step("network", [&] { return remove_network(options, network); }));
-  }
-  TRY(components::step("mounts", [&]() -> Status {
-    for (const std::string& entry : linux::list_dir(options.data_dir)) {
-      TRY(linux::unmount_under(options.data_dir + "/" + entry));
-    }
-    return {};
-  }));
-  if (keep_data) {
-    // It tells how the machine was before, which a later start finds out again.
-    TRY(linux::remove_tree(options.network_folder()));
-    return pods;
-  }
-  TRY(components::step("files", [&] { return remove_files(options.data_dir); }));
-  return pods;
-}
-
-}  // namespace
 
 int reset(const std::vector<std::string>& words) {
   cluster::ClusterOptions options;
@@ -152,10 +21,8 @@ int reset(const std::vector<std::string>& words) {
         "unexpected argument \"{}\"; nothing was removed (--data-dir names the folder)", arguments->front()));
   }
   if (status.ok()) status = cluster::complete(options);
-  if (status.ok()) status = run(options, keep_data);
-  if (status.ok()) return 0;
-  fmt::print(stderr, "trireme: {}\n", status.message());
-  return 1;
+  if (status.ok()) status = machine::reset(options, keep_data);
+  return exit_code(status);
 }
 
 }  // namespace trireme::cmd

@@ -5,22 +5,21 @@
 #include "base/version.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "components/instance_lock.h"
+#include "recovery/cluster_state.h"
 
 namespace trireme::cmd {
 namespace {
 
 Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
-  const backup::DataFolder folder = data_folder(options);
+  const backup::DataFolder folder = recovery::data_folder(options);
   const auto snapshots = backup::list_snapshots(folder.snapshot_folder(), backup::kBeforeUpgrade);
   if (snapshots.empty()) {
     return Status::not_found(fmt::format("there is no snapshot of an upgrade in {}", folder.snapshot_folder()));
   }
   const backup::SnapshotFile& newest = snapshots.front();
-  const auto lock = components::InstanceLock::take(options.data_dir);
-  if (!lock.ok()) return Status::unavailable(lock.status().message() + ": stop it first");
-  TRY_ASSIGN(const backup::Restored restored, backup::restore(newest.path, folder, *real_clock()));
+  TRY_ASSIGN(const recovery::RestoredState state, recovery::restore_state(options, newest.path, recovery::no_etcd()));
+  const backup::Restored& restored = state.restored;
   fmt::print("Returned to the state of {}, before the upgrade to {} ({} objects)\n", newest.info.created.to_string(),
              newest.info.program, restored.summary.entries);
   fmt::print("The newer state is in {}\n", restored.old_state);

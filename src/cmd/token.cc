@@ -140,11 +140,6 @@ Status run(const std::vector<std::string>& words) {
 
 }  // namespace
 
-int token(const std::vector<std::string>& words) {
-  const Status status = run(words);
-  if (status.ok()) return 0;
-  fmt::print(stderr, "trireme: {}\n", status.message());
-  return 1;
-}
+int token(const std::vector<std::string>& words) { return exit_code(run(words)); }
 
 }  // namespace trireme::cmd

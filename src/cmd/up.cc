@@ -1,333 +1,17 @@
 #include <fmt/format.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <future>
-#include <memory>
-#include <mutex>
+#include <utility>
 
-#include "base/log.h"
-#include "client/client.h"
-#include "client/event_recorder.h"
-#include "cluster/certificates.h"
-#include "cluster/cluster_options.h"
-#include "cluster/credentials.h"
-#include "cluster/pki.h"
 #include "cmd/commands.h"
 #include "components/command_line.h"
 #include "components/component.h"
-#include "components/instance_lock.h"
-#include "components/progress.h"
-#include "components/stop_signals.h"
-#include "controlplane/control_plane.h"
-#include "controlplane/etcd_member.h"
-#include "controlplane/handover.h"
-#include "ingress/ingress_controller.h"
-#include "join/bootstrap_token.h"
-#include "join/cluster_info.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
-#include "net/x509.h"
-#include "node/address_watcher.h"
-#include "node/dns.h"
-#include "node/ingress.h"
-#include "node/node.h"
-#include "node/overlay.h"
+#include "machine/leave.h"
+#include "machine/server.h"
 
 namespace trireme::cmd {
-namespace {
-
-constexpr auto kNodeReadyTimeout = std::chrono::seconds(60);
-
-/// The identity of the node in the control plane's own process.
-Result<node::NodeIdentity> local_identity(const cluster::ClusterOptions& options, cluster::Pki& pki,
-                                          controlplane::ControlPlane& control_plane) {
-  const cluster::Pki::Identity server = cluster::kubelet_server_identity(options);
-  TRY(pki.ensure(server).status());
-  return node::NodeIdentity{.transport = control_plane.transport(server.common_name, server.organizations),
-                            .serving_certificate_file = pki.path("kubelet-server.crt"),
-                            .serving_key_file = pki.path("kubelet-server.key"),
-                            .client_ca_file = pki.path("ca.crt")};
-}
-
-/// Everything that `trireme up` and `trireme server` run, in the order of its start.
-class Cluster {
- public:
-  /// A request of `stop` ends `start` early, with a failure.
-  Cluster(cluster::ClusterOptions options, std::stop_token stop)
-      : options_(std::move(options)), stop_(std::move(stop)), clock_(real_clock()) {}
-  ~Cluster() { stop(); }
-
-  Status start() {
-    TRY(components::step("certificates", [&] { return make_certificates(); }));
-    if (options_.etcd || options_.uses_own_etcd()) TRY(components::step("etcd", [&] { return prepare_etcd(); }));
-    // containerd takes longest to start: it does so while the control plane comes up.
-    std::future<Status> node_prepared;
-    if (!options_.no_node) {
-      node_ = std::make_unique<node::Node>(options_, clock_);
-      node_prepared = std::async(std::launch::async, [&]() -> Status {
-        TRY(node_->prepare_network());
-        return node_->prepare_runtime(options_.cni_config_folder(), stop_);
-      });
-    }
-    Status status = components::step("API server", [&]() -> Status {
-      TRY_ASSIGN(control_plane_, controlplane::ControlPlane::start(options_, *pki_, clock_));
-      return {};
-    });
-    if (status.ok()) status = write_admin_kubeconfig();
-    if (status.ok()) status = components::step("controllers", [&] { return control_plane_->start_controllers(stop_); });
-    if (status.ok()) status = components::step("scheduler", [&] { return control_plane_->start_scheduler(stop_); });
-    if (node_prepared.valid()) {
-      Status prepared = status.ok()
-                            ? components::step("containerd and node network", [&] { return node_prepared.get(); })
-                            : node_prepared.get();
-      if (status.ok()) status = prepared;
-    }
-    TRY(status);
-    if (!options_.dns_addresses().empty() && (node_ || options_.many_machines)) {
-      // Another service may have the address: names are served all the same.
-      Status service = node::ensure_dns_service(admin(), options_.dns_addresses(), *clock_, stop_);
-      if (!service.ok()) log::warning("The service kube-dns could not be made", {{"error", service}});
-    }
-    if (node_) {
-      TRY(components::step(node::node_step_name(options_), [&]() -> Status {
-        TRY_ASSIGN(const node::NodeIdentity identity, local_identity(options_, *pki_, *control_plane_));
-        TRY(node_->start(identity));
-        return node_->wait_ready(kNodeReadyTimeout, stop_);
-      }));
-    }
-    if (options_.many_machines) TRY(components::step("open to other machines", [&] { return open_to_others(); }));
-    if (node_ && options_.ingress) TRY(components::step("ingress", [&] { return start_ingress(); }));
-    if (options_.follow_addresses) TRY(follow_addresses());
-    events_ = std::make_unique<client::EventBroadcaster>(admin(), clock_);
-    warn_of_ending_certificates();
-    TRY_ASSIGN(keeper_, cluster::CertificateKeeper::start({pki_->folder()}, [this] { return keep_certificates(); }));
-    return {};
-  }
-
-  /// By which another machine joins, with a token that is made for it.
-  Result<std::string> new_join_command() {
-    const join::BootstrapToken token = join::BootstrapToken::generate();
-    join::TokenSettings settings;
-    settings.description = "made by trireme server at its start";
-    TRY_ASSIGN(const auto secret, join::token_secret(token, settings, clock_->now()));
-    TRY(admin().create(secret).status());
-    TRY_ASSIGN(const std::string hash, net::public_key_fingerprint(pki_->authority_pem()));
-    return join::join_command(cluster_address().server, token, hash);
-  }
-
-  void stop() {
-    watcher_.reset();
-    keeper_.reset();
-    events_.reset();
-    ingress_.reset();
-    if (node_) node_->stop(options_.stop_pods);
-    node_.reset();
-    if (control_plane_) control_plane_->stop();
-    control_plane_.reset();
-    etcd_.reset();
-  }
-
- private:
-  Status start_ingress() {
-    TRY_ASSIGN(ingress_,
-               node::start_node_ingress(options_, control_plane_->transport("system:trireme-ingress", {}), clock_));
-    return {};
-  }
-
-  Status make_certificates() {
-    TRY_ASSIGN(cluster::Pki pki, cluster::Pki::open(options_.pki_folder(), *clock_));
-    pki_ = std::make_unique<cluster::Pki>(std::move(pki));
-    return cluster::check_external_certificates(options_, *pki_);
-  }
-
-  /// The cluster's own: the certificate for it and, with --etcd, this machine's member.
-  Status prepare_etcd() {
-    TRY_ASSIGN(const controlplane::EtcdFiles files, etcd_files());
-    options_.etcd_ca_file = files.authority;
-    options_.etcd_certificate_file = files.certificate;
-    options_.etcd_key_file = files.key;
-    if (!options_.etcd) return {};
-    controlplane::EtcdMemberOptions member;
-    member.folder = options_.etcd_folder();
-    member.name = options_.node_name;
-    member.address = options_.advertise_address;
-    member.files = files;
-    member.join = options_.etcd_servers;
-    TRY_ASSIGN(etcd_, controlplane::EtcdMember::start(std::move(member), clock_, stop_));
-    options_.etcd_servers.insert(options_.etcd_servers.begin(), etcd_->client_url());
-    return {};
-  }
-
-  Result<controlplane::EtcdFiles> etcd_files() {
-    std::vector<std::string> addresses = options_.node_addresses();
-    addresses.push_back(options_.advertise_address);
-    return controlplane::ensure_etcd_certificates(options_.pki_folder(), options_.node_name, std::move(addresses),
-                                                  *clock_);
-  }
-
-  client::Client admin() {
-    return client::Client(std::make_shared<client::RawClient>(
-        control_plane_->transport("kubernetes-admin", {"system:masters"}), "trireme-server"));
-  }
-
-  join::ClusterAddress cluster_address() const {
-    return {cluster::server_address(options_.advertise_address, control_plane_->port()), pki_->authority_pem()};
-  }
-
-  Status open_to_others() {
-    join::ClusterFacts facts{options_.cluster_cidr,
-                             options_.service_cidr,
-                             options_.cluster_domain,
-                             fmt::format("{}", fmt::join(options_.cluster_dns, ",")),
-                             {},
-                             pki_->authority_pem()};
-    TRY_ASSIGN(facts.network, node::network_fact(options_));
-    // Any server of several does: the address that is published stays.
-    const bool joined = linux::exists(options_.control_plane_file());
-    if (!joined) TRY(join::open_cluster(admin(), cluster_address(), facts));
-    return list_server();
-  }
-
-  /// Nodes learn from the list which servers they may use. The embedded store has one.
-  Status list_server() {
-    return join::change_servers(admin(), *clock_, [this](std::vector<std::string>& servers) {
-      const std::string own = cluster_address().server;
-      if (options_.etcd_servers.empty()) servers.clear();
-      if (std::ranges::find(servers, own) == servers.end()) servers.push_back(own);
-    });
-  }
-
-  Status follow_addresses() {
-    TRY_ASSIGN(watcher_,
-               node::AddressWatcher::start({options_.node_addresses(), options_.cluster_cidr},
-                                           [this](const auto& addresses) { return addresses_changed(addresses); }));
-    return {};
-  }
-
-  /// Those of the API server, of this machine's node and of the administrator; joined nodes see to their own.
-  Status keep_certificates() {
-    const std::lock_guard lock(mutex_);
-    TRY(pki_->reload());
-    TRY(control_plane_->renew_certificates(*pki_));
-    if (node_) TRY(local_identity(options_, *pki_, *control_plane_).status());
-    TRY(write_admin_kubeconfig());
-    // etcd and its clients read the files again.
-    if (linux::exists(options_.pki_folder() + "/etcd/ca.key")) TRY(etcd_files().status());
-    if (options_.many_machines) TRY(open_to_others());  // who trust the authorities that it tells
-    warn_of_ending_certificates();
-    return {};
-  }
-
-  Status write_admin_kubeconfig() {
-    return cluster::write_client_kubeconfig(*pki_, options_, control_plane_->port(), "admin", "kubernetes-admin",
-                                            {"system:masters"});
-  }
-
-  void warn_of_ending_certificates() {
-    cluster::warn_of_ending(options_.data_dir, clock_->now(), events_->recorder("trireme"));
-  }
-
-  /// The node, both servers' certificates and what tells others where the API server is. On the watcher's thread.
-  Status addresses_changed(const std::vector<std::string>& addresses) {
-    const std::lock_guard lock(mutex_);
-    const bool advertised = options_.advertise_address == options_.node_addresses().front();
-    options_.node_ip = fmt::format("{}", fmt::join(addresses, ","));
-    if (advertised) options_.advertise_address = addresses.front();
-    TRY(cluster::ensure_server_certificate(options_, *pki_));
-    if (node_) {
-      TRY(local_identity(options_, *pki_, *control_plane_).status());
-      node_->set_addresses(addresses);
-    }
-    if (ingress_) ingress_->set_published(addresses);
-    if (!advertised) return {};
-    TRY(control_plane_->advertise(options_.advertise_address));
-    if (!options_.many_machines) return {};
-    TRY(join::update_cluster_address(admin(), cluster_address()));
-    return list_server();
-  }
-
-  std::mutex mutex_;  ///< Between the watcher of addresses and the keeper of certificates.
-  cluster::ClusterOptions options_;
-  const std::stop_token stop_;
-  std::shared_ptr<Clock> clock_;
-  std::unique_ptr<cluster::Pki> pki_;
-  std::unique_ptr<controlplane::EtcdMember> etcd_;  ///< With --etcd.
-  std::unique_ptr<controlplane::ControlPlane> control_plane_;
-  std::unique_ptr<node::Node> node_;
-  std::unique_ptr<node::AddressWatcher> watcher_;
-  std::unique_ptr<client::EventBroadcaster> events_;
-  std::unique_ptr<cluster::CertificateKeeper> keeper_;
-  std::unique_ptr<ingress::IngressController> ingress_;
-};
-
-int fail(const Status& status) {
-  fmt::print(stderr, "trireme: {}\n", status.message());
-  return 1;
-}
-
-/// A token is a secret: it is printed where somebody looks, and when the cluster is new, but not into a service's log
-/// at each of its starts.
-Status print_join_command(Cluster& cluster, bool first_start) {
-  if (!first_start && ::isatty(STDOUT_FILENO) == 0) {
-    fmt::print("Other machines join by what `trireme token create --print-join-command` prints.\n\n");
-    return {};
-  }
-  TRY_ASSIGN(const std::string command, cluster.new_join_command());
-  fmt::print("On another machine, within 24 hours:\n\n  {}\n\n", command);
-  return {};
-}
-
-/// Starts the cluster and tells how to use it.
-Status start(Cluster& cluster, const cluster::ClusterOptions& options) {
-  const bool first_start = !linux::exists(options.kubeconfig_file());
-  const auto started = std::chrono::steady_clock::now();
-  TRY(cluster.start());
-  const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - started);
-  fmt::print("Ready after {} ms. In another terminal:\n\n  export KUBECONFIG={}\n  kubectl get nodes\n\n{}\n",
-             taken.count(), options.kubeconfig_file(),
-             options.no_node || options.stop_pods
-                 ? "Ctrl-C stops it."
-                 : "Ctrl-C stops it; containers go on until the next start finds them.");
-  if (options.many_machines) TRY(print_join_command(cluster, first_start));
-  std::fflush(stdout);
-  return {};
-}
-
-/// Decides where the objects are kept.
-Status choose_store(cluster::ClusterOptions& options) {
-  const bool member = controlplane::EtcdMember::exists(options.etcd_folder());
-  if (options.etcd && !member && linux::exists(options.database_file())) {
-    return Status(Reason::kConflict,
-                  fmt::format("flag --etcd: the objects of this cluster are in {}; without the flag the server goes on "
-                              "with them, and `trireme store migrate` moves them",
-                              options.database_file()));
-  }
-  options.etcd = options.etcd || member;
-  return {};
-}
-
-Status run(cluster::ClusterOptions options, const controlplane::ServerInvitation& invitation, const sigset_t& signals) {
-  ::umask(0022);
-  TRY(linux::make_dirs(options.data_dir, 0700));
-  TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
-  fmt::print("Starting Trireme in {}\n", options.data_dir);
-  if (!invitation.address.empty()) {
-    TRY(components::step("keys of the cluster",
-                         [&] { return controlplane::join_control_plane(invitation, options, *real_clock()); }));
-  }
-  TRY(controlplane::use_cluster_settings(options));
-  TRY(choose_store(options));
-  TRY(cluster::complete(options));
-  components::StopListener stop(signals);
-  Cluster cluster(options, stop.token());
-  return components::run_command_until_signal(
-      stop, options.ready_file, [&] { return start(cluster, options); }, [&] { cluster.stop(); });
-}
-
-}  // namespace
-
 namespace {
 
 int run_command(std::string usage, cluster::ClusterOptions options, const std::vector<std::string>& words) {
@@ -357,13 +41,21 @@ int run_command(std::string usage, cluster::ClusterOptions options, const std::v
                                         "starts it, `trireme reset` removes it",
                                         options.data_dir));
   }
-  if (!status.ok()) return fail(status);
+  if (!status.ok()) return exit_code(status);
   components::begin_log(flags, options.verbosity);
   if (!options.ready_file.empty()) ::unlink(options.ready_file.c_str());
+  return exit_code(machine::run_server(std::move(options), invitation));
+}
 
-  sigset_t signals = components::block_stop_signals();
-  status = run(std::move(options), invitation, signals);
-  return status.ok() ? 0 : fail(status);
+int leave_servers(const std::vector<std::string>& words) {
+  cluster::ClusterOptions options;
+  options.many_machines = true;
+  FlagSet flags = cluster::cluster_flags("trireme server leave [flags of the server]", options);
+  if (components::print_help_if_asked(flags, words)) return 0;
+  Status status = components::parse_with_files(flags, words, options.config_files).status();
+  if (status.ok()) status = cluster::complete(options);
+  if (status.ok()) status = machine::leave_control_plane(options);
+  return exit_code(status);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "cmd/object_arguments.h"
+#include "recovery/object_arguments.h"
 
 #include <fmt/format.h>
 
@@ -13,7 +13,7 @@
 #include "components/connect.h"
 #include "linux/file.h"
 
-namespace trireme::cmd {
+namespace trireme::recovery {
 namespace {
 
 constexpr std::string_view kRegistry = "/registry";
@@ -104,4 +104,4 @@ Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const cluste
   return std::make_shared<client::RawClient>(std::move(transport), "trireme", /*protobuf=*/false);
 }
 
-}  // namespace trireme::cmd
+}  // namespace trireme::recovery

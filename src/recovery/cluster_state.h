@@ -4,16 +4,25 @@
 #include <string>
 #include <vector>
 
-#include "base/flags.h"
+#include "backup/restore.h"
 #include "base/result.h"
 #include "cluster/cluster_options.h"
+#include "components/instance_lock.h"
 #include "controlplane/etcd_member.h"
 #include "store/etcd_store.h"
 #include "store/snapshot.h"
 
 /// Where a control plane keeps the cluster's state: in the embedded store's file, or in etcd. For the commands that
 /// work on the state itself.
-namespace trireme::cmd {
+namespace trireme::recovery {
+
+backup::DataFolder data_folder(const cluster::ClusterOptions& options);
+
+/// NotFound, with the remedy, when the folder has no embedded store.
+Status check_control_plane(const cluster::ClusterOptions& options);
+
+/// Keeps a control plane or node from starting in the folder. ServiceUnavailable while one runs there.
+Result<components::InstanceLock> lock_stopped(const cluster::ClusterOptions& data);
 
 /// EtcdOptions of a command whose user has not named an etcd.
 inline store::EtcdOptions no_etcd() {
@@ -40,8 +49,17 @@ Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data);
 /// All of the state: of `etcd`, which must outlive the snapshot, or of the embedded store when it is null.
 Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOptions& data, store::Store* etcd);
 
+struct RestoredState {
+  backup::Restored restored;
+  bool in_etcd = false;
+};
+
+/// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run.
+Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
+                                    store::EtcdOptions given);
+
 /// For commands that read old versions, which only the embedded store keeps: fails, with the remedy, where there is
 /// none.
 Status check_embedded(const cluster::ClusterOptions& data);
 
-}  // namespace trireme::cmd
+}  // namespace trireme::recovery

@@ -1,23 +1,18 @@
-// How a server leaves a control plane of several, while it still runs.
+#include "machine/leave.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <memory>
 
-#include "base/flags.h"
 #include "client/client.h"
-#include "client/kubeconfig.h"
-#include "cluster/cluster_options.h"
 #include "cluster/credentials.h"
-#include "cmd/commands.h"
-#include "components/command_line.h"
 #include "components/connect.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
 #include "join/cluster_info.h"
 #include "linux/file.h"
 
-namespace trireme::cmd {
+namespace trireme::machine {
 namespace {
 
 constexpr const char* kLocalEtcd = "https://127.0.0.1:2379";
@@ -46,7 +41,9 @@ Status leave_etcd(const cluster::ClusterOptions& options) {
   return {};
 }
 
-Status leave(const cluster::ClusterOptions& options) {
+}  // namespace
+
+Status leave_control_plane(const cluster::ClusterOptions& options) {
   const std::string file = options.kubeconfig_file();
   if (!linux::exists(file)) {
     return Status::not_found(fmt::format("{} does not exist: no server of {} runs here", file, options.data_dir));
@@ -71,19 +68,4 @@ Status leave(const cluster::ClusterOptions& options) {
   return {};
 }
 
-}  // namespace
-
-int leave_servers(const std::vector<std::string>& words) {
-  cluster::ClusterOptions options;
-  options.many_machines = true;
-  FlagSet flags = cluster::cluster_flags("trireme server leave [flags of the server]", options);
-  if (components::print_help_if_asked(flags, words)) return 0;
-  Status status = components::parse_with_files(flags, words, options.config_files).status();
-  if (status.ok()) status = cluster::complete(options);
-  if (status.ok()) status = leave(options);
-  if (status.ok()) return 0;
-  fmt::print(stderr, "trireme: {}\n", status.message());
-  return 1;
-}
-
-}  // namespace trireme::cmd
+}  // namespace trireme::machine

@@ -1,4 +1,4 @@
-#include "cmd/cluster_state.h"
+#include "recovery/cluster_state.h"
 
 #include <fmt/format.h>
 
@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "base/log.h"
-#include "cmd/data_commands.h"
 #include "components/command_line.h"
 #include "controlplane/open_store.h"
+#include "linux/file.h"
 #include "store/sqlite_snapshot.h"
 
-namespace trireme::cmd {
+namespace trireme::recovery {
 namespace {
 
 /// The flags about etcd with which the control plane was started last; none when its store is a file.
@@ -48,6 +48,27 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
 }
 
 }  // namespace
+
+backup::DataFolder data_folder(const cluster::ClusterOptions& options) {
+  return {options.data_dir, options.database_file(), options.pki_folder()};
+}
+
+Status check_control_plane(const cluster::ClusterOptions& options) {
+  if (linux::exists(options.database_file())) return {};
+  if (linux::exists(options.membership_file())) {
+    return Status::not_found(fmt::format(
+        "{} belongs to a node that has joined a cluster: the cluster's state is on its server", options.data_dir));
+  }
+  return Status::not_found(
+      fmt::format("there is no control plane's data in {}: --data-dir names its folder", options.data_dir));
+}
+
+Result<components::InstanceLock> lock_stopped(const cluster::ClusterOptions& data) {
+  TRY(linux::make_dirs(data.data_dir, 0700));
+  auto lock = components::InstanceLock::take(data.data_dir);
+  if (!lock.ok()) return Status::unavailable(lock.status().message() + ": stop it first");
+  return lock;
+}
 
 Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data) {
   TRY_ASSIGN(const cluster::ClusterOptions options, last_options(data));
@@ -86,6 +107,19 @@ Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOp
   return store::sqlite_snapshot(data.database_file());
 }
 
+Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
+                                    store::EtcdOptions given) {
+  // A backup that can't be read must not leave an empty data folder behind.
+  TRY(backup::read_backup_info(file).status());
+  TRY_ASSIGN(const auto lock, lock_stopped(data));
+  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
+  const backup::DataFolder folder = data_folder(data);
+  const auto clock = real_clock();
+  TRY_ASSIGN(backup::Restored restored, etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, folder, *clock)
+                                                   : backup::restore(file, folder, *clock));
+  return RestoredState{std::move(restored), etcd.store != nullptr};
+}
+
 Status check_embedded(const cluster::ClusterOptions& data) {
   if (last_etcd(data_folder(data)).empty()) return check_control_plane(data);
   return Status::bad_request(
@@ -93,4 +127,4 @@ Status check_embedded(const cluster::ClusterOptions& data) {
       "and copy from there");
 }
 
-}  // namespace trireme::cmd
+}  // namespace trireme::recovery

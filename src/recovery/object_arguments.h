@@ -12,7 +12,7 @@
 #include "cluster/cluster_options.h"
 
 /// Objects as arguments of commands that know the store: history and undelete.
-namespace trireme::cmd {
+namespace trireme::recovery {
 
 struct ObjectArgument {
   api::ResourceInfo resource;
@@ -39,4 +39,4 @@ std::string text_at(const api::Value& object, std::initializer_list<std::string_
 Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const cluster::ClusterOptions& options,
                                                                     const std::string& kubeconfig);
 
-}  // namespace trireme::cmd
+}  // namespace trireme::recovery

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace trireme::cluster {
+
+struct RotationRequest {
+  std::string data_dir;
+  bool prepare = false;  ///< The new key or authority is trusted, and does not sign yet.
+  bool finish = false;   ///< The earlier one is dropped, unless something depends on it.
+  bool force = false;    ///< With `finish`: even then.
+};
+
+/// Takes the next steps of a rotation (rotation.h), waits until a running cluster has followed each
+/// (rotation_checks.h), and prints what comes next. `what` is one of "service-account-key", "authority" and
+/// "front-proxy-authority".
+Status rotate(const RotationRequest& options, const std::vector<std::string>& what);
+
+}  // namespace trireme::cluster

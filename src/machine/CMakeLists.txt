@@ -1,0 +1,1 @@
+trireme_module(machine DEPS trireme_node trireme_controlplane trireme_recovery)

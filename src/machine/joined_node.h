@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cluster/cluster_options.h"
+#include "node/joining.h"
+
+namespace trireme::machine {
+
+struct JoinOptions {
+  cluster::ClusterOptions node;
+  node::Invitation invitation;  ///< Empty: to the cluster joined before.
+  std::vector<std::string> lasting_flags;
+};
+
+/// Joins a cluster, or returns to the one joined before, and runs a node of it in this process until SIGINT or SIGTERM.
+/// Prints each step. To be called before any thread starts.
+Status run_joined_node(const JoinOptions& options);
+
+}  // namespace trireme::machine

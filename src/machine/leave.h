@@ -1,0 +1,12 @@
+#pragma once
+
+#include "base/result.h"
+#include "cluster/cluster_options.h"
+
+namespace trireme::machine {
+
+/// Takes the running server of this machine off the cluster's list of API servers, and its member out of etcd. Conflict
+/// when it is the only server.
+Status leave_control_plane(const cluster::ClusterOptions& options);
+
+}  // namespace trireme::machine

@@ -1,0 +1,1 @@
+trireme_module(recovery DEPS trireme_controlplane trireme_backup)

@@ -1,0 +1,76 @@
+#include "recovery/history.h"
+
+#include <fmt/format.h>
+
+#include "api/time.h"
+#include "backup/object_versions.h"
+#include "backup/text_diff.h"
+#include "recovery/cluster_state.h"
+#include "recovery/object_arguments.h"
+#include "store/sqlite_past.h"
+
+namespace trireme::recovery {
+namespace {
+
+using backup::ObjectChange;
+
+constexpr int64_t kVersionsShown = 200;
+
+std::string_view what(const ObjectChange& change) {
+  switch (change.kind) {
+    case ObjectChange::Kind::kCreated:
+      return "created";
+    case ObjectChange::Kind::kChanged:
+      return "changed";
+    case ObjectChange::Kind::kDeleted:
+      return "deleted";
+  }
+  return "";
+}
+
+std::string when(const ObjectChange& change) {
+  return change.time == 0 ? "unknown" : api::Time::from_unix(change.time).to_string();
+}
+
+void print_diff(const ObjectChange& change) {
+  const std::string before = change.before.is_null() ? "" : backup::readable_yaml(change.before);
+  const std::string after = change.kind == ObjectChange::Kind::kDeleted ? "" : backup::readable_yaml(change.object);
+  const std::string diff = backup::text_diff(before, after);
+  fmt::print("{}", diff.empty() ? "(only managedFields or nothing)\n" : diff);
+}
+
+}  // namespace
+
+Status print_history(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
+                     const HistoryOptions& options) {
+  TRY(check_embedded(data));
+  const auto server = connect_as_administrator(data, options.kubeconfig);
+  TRY_ASSIGN(const ObjectArgument object,
+             object_argument(arguments, options.ns, server.ok() ? server->get() : nullptr));
+  TRY_ASSIGN(const auto versions, store::past_versions(data.database_file(), object.key(), kVersionsShown));
+  if (versions.empty()) {
+    return Status::not_found(fmt::format(
+        "nothing is known of {}{}: versions are kept for a day, and `trireme undelete` lists what was deleted",
+        object.text(), object.ns.empty() ? "" : " in the namespace " + object.ns));
+  }
+  TRY_ASSIGN(const std::vector<ObjectChange> changes, backup::object_changes(versions));
+  bool found = false;
+  if (options.revision == 0 && !options.diff) fmt::print("{:<12}{:<22}{:<9}{}\n", "REVISION", "TIME", "CHANGE", "BY");
+  for (const ObjectChange& change : changes) {
+    if (options.revision != 0 && change.revision != options.revision) continue;
+    found = true;
+    if (options.diff) {
+      fmt::print("revision {}, {}, {}{}\n", change.revision, when(change), what(change),
+                 change.by.empty() ? "" : " by " + change.by);
+      print_diff(change);
+    } else if (options.revision != 0) {
+      fmt::print("{}", backup::readable_yaml(change.object));
+    } else {
+      fmt::print("{:<12}{:<22}{:<9}{}\n", change.revision, when(change), what(change), change.by);
+    }
+  }
+  if (found) return {};
+  return Status::not_found(fmt::format("{} has no revision {} that is still known", object.text(), options.revision));
+}
+
+}  // namespace trireme::recovery

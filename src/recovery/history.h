@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cluster/cluster_options.h"
+
+namespace trireme::recovery {
+
+struct HistoryOptions {
+  std::string ns = "default";
+  std::string kubeconfig;
+  int64_t revision = 0;
+  bool diff = false;
+};
+
+/// Prints the versions that the embedded store keeps of the object that `arguments` name ("KIND/NAME").
+Status print_history(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
+                     const HistoryOptions& options);
+
+}  // namespace trireme::recovery

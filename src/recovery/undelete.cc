@@ -1,0 +1,277 @@
+#include "recovery/undelete.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <set>
+
+#include "api/time.h"
+#include "backup/object_versions.h"
+#include "base/text.h"
+#include "client/discovery.h"
+#include "recovery/cluster_state.h"
+#include "recovery/object_arguments.h"
+#include "store/sqlite_past.h"
+
+namespace trireme::recovery {
+namespace {
+
+using api::Value;
+using store::PastVersion;
+
+constexpr int64_t kVersionsRead = 200;
+// A definition that was just created is served a moment later.
+constexpr auto kDefinitionPause = std::chrono::milliseconds(100);
+constexpr int kDefinitionTries = 100;
+
+/// Creates objects anew, and remembers which uid replaced which.
+class Reviver {
+ public:
+  explicit Reviver(client::RawClient& server) : server_(server) {}
+
+  void replaced(const std::string& old_uid, const std::string& new_uid) { uids_[old_uid] = new_uid; }
+
+  /// Owners that still exist are owners again.
+  void keep_living_owners(const Value& object) {
+    const Value* owners = object.at_path({"metadata", "ownerReferences"});
+    if (owners == nullptr || !owners->is_array()) return;
+    for (const Value& owner : owners->as_array()) {
+      const auto resource = client::resource_of_kind(server_, text_at(owner, {"apiVersion"}), text_at(owner, {"kind"}));
+      if (!resource.ok()) continue;
+      const auto living = server_.get(**resource, text_at(object, {"metadata", "namespace"}), text_at(owner, {"name"}));
+      const auto value = living.ok() ? api::parse_value(*living) : Result<Value>(living.status());
+      const std::string uid = text_at(owner, {"uid"});
+      if (value.ok() && text_at(*value, {"metadata", "uid"}) == uid) uids_[uid] = uid;
+    }
+  }
+
+  /// AlreadyExists when there is an object of this name.
+  Status create(const Value& old) {
+    TRY_ASSIGN(const api::ResourceInfo* resource, resource_of(old));
+    Value object = backup::as_new_object(old, uids_);
+    const std::string ns = text_at(object, {"metadata", "namespace"});
+    auto created = server_.create(*resource, ns, api::to_json(object));
+    if (created.status().is(Reason::kInvalid) && resource->kind == "Service") {
+      backup::forget_allocations(object);
+      created = server_.create(*resource, ns, api::to_json(object));
+      if (created.ok()) fmt::print("{} gets another address: its old one is taken\n", object_text(object));
+    }
+    TRY(created.status());
+    TRY_ASSIGN(const Value answer, api::parse_value(*created));
+    replaced(text_at(old, {"metadata", "uid"}), text_at(answer, {"metadata", "uid"}));
+    fmt::print("{} undeleted\n", object_text(object));
+    if (resource->kind == "PersistentVolumeClaim")
+      fmt::print("  It gets a new volume: data is not part of the state\n");
+    return {};
+  }
+
+  void expect_new_kinds() { tries_ = kDefinitionTries; }
+
+ private:
+  Result<const api::ResourceInfo*> resource_of(const Value& object) {
+    const std::string version = text_at(object, {"apiVersion"});
+    const std::string kind = text_at(object, {"kind"});
+    auto found = client::resource_of_kind(server_, version, kind);
+    const auto clock = real_clock();
+    for (; found.status().is(Reason::kNotFound) && tries_ > 0; --tries_) {
+      clock->sleep_for(kDefinitionPause, {});
+      found = client::resource_of_kind(server_, version, kind);
+    }
+    return found;
+  }
+
+  client::RawClient& server_;
+  std::map<std::string, std::string, std::less<>> uids_;
+  int tries_ = 0;
+};
+
+/// The object that the user named, and what tells its dependents.
+struct Root {
+  Value object;
+  store::Revision deletion_began = 0;  ///< What was deleted before did not go with it.
+};
+
+bool has_owner_among(const Value& object, const std::set<std::string>& uids) {
+  const Value* owners = object.at_path({"metadata", "ownerReferences"});
+  return owners != nullptr && owners->is_array() && std::ranges::any_of(owners->as_array(), [&](const Value& owner) {
+           return uids.contains(text_at(owner, {"uid"}));
+         });
+}
+
+/// Objects that were deleted because `root` was, in an order in which they can be created.
+class Dependents {
+ public:
+  Dependents(const std::string& database, const Root& root) : database_(database), root_(root) {
+    owners_.insert(text_at(root.object, {"metadata", "uid"}));
+  }
+
+  Status find() {
+    // What a dependent owned goes with it: again, until nothing is added.
+    for (std::size_t before = 0; before != owners_.size();) {
+      before = owners_.size();
+      found_.clear();
+      TRY(store::deleted_keys(database_, "/registry/", [&](const PastVersion& version) {
+        auto object = backup::stored_object(*version.value);
+        if (!object.ok() || version.ended < root_.deletion_began || !belongs(*object)) return;
+        if (backup::returns_by_itself(*object)) return;
+        owners_.insert(text_at(*object, {"metadata", "uid"}));
+        found_.push_back(*std::move(object));
+      }));
+    }
+    // Pods start when what they read is there.
+    std::stable_partition(found_.begin(), found_.end(), [](const Value& object) {
+      const std::string version = text_at(object, {"apiVersion"});
+      return !version.starts_with("apps/") && !version.starts_with("batch/") && text_at(object, {"kind"}) != "Pod";
+    });
+    return {};
+  }
+
+  const std::vector<Value>& found() const { return found_; }
+
+ private:
+  bool belongs(const Value& object) const {
+    const std::string kind = text_at(root_.object, {"kind"});
+    if (text_at(object, {"metadata", "uid"}) == text_at(root_.object, {"metadata", "uid"})) return false;
+    if (kind == "Namespace" &&
+        text_at(object, {"metadata", "namespace"}) == text_at(root_.object, {"metadata", "name"})) {
+      return true;
+    }
+    if (kind == "CustomResourceDefinition" &&
+        text_at(object, {"kind"}) == text_at(root_.object, {"spec", "names", "kind"}) &&
+        text_at(object, {"apiVersion"}).starts_with(text_at(root_.object, {"spec", "group"}) + "/")) {
+      return true;
+    }
+    return has_owner_among(object, owners_);
+  }
+
+  const std::string database_;
+  const Root& root_;
+  std::set<std::string> owners_;
+  std::vector<Value> found_;
+};
+
+Status list_deleted(const cluster::ClusterOptions& data, const std::string& ns) {
+  std::vector<std::pair<store::Revision, std::string>> lines;
+  TRY(store::deleted_keys(data.database_file(), "/registry/", [&](const PastVersion& version) {
+    const auto object = backup::stored_object(*version.value);
+    if (!object.ok() || backup::returns_by_itself(*object)) return;
+    const std::string own = text_at(*object, {"metadata", "namespace"});
+    if (!ns.empty() && own != ns) return;
+    lines.emplace_back(version.ended, fmt::format("{:<22}{:<20}{}", api::Time::from_unix(version.ended_at).to_string(),
+                                                  own, object_text(*object)));
+  }));
+  if (lines.empty()) {
+    fmt::print("Nothing was deleted in the last day that would not return by itself.\n");
+    return {};
+  }
+  std::ranges::sort(lines, std::greater<>());
+  fmt::print("{:<22}{:<20}{}\n", "DELETED", "NAMESPACE", "OBJECT");
+  for (const auto& [revision, line] : lines) fmt::print("{}\n", line);
+  return {};
+}
+
+/// The version to bring back: the one asked for, else the last before the last deletion.
+Result<Root> choose(const std::vector<PastVersion>& versions, const ObjectArgument& object, int64_t revision) {
+  const PastVersion* last = nullptr;
+  const PastVersion* chosen = nullptr;
+  for (const PastVersion& each : versions) {
+    if (each.deleted) last = &each;
+    if (revision == each.revision) chosen = &each;
+  }
+  const std::string where = object.ns.empty() ? "" : " in the namespace " + object.ns;
+  if (last == nullptr) {
+    return Status::not_found(
+        fmt::format("{}{} was not deleted in the last day: `trireme undelete` lists what was", object.text(), where));
+  }
+  if (revision != 0 && chosen == nullptr) {
+    return Status::not_found(fmt::format("{}{} has no revision {} that is still known: see `trireme history {}`",
+                                         object.text(), where, revision, object.text()));
+  }
+  Root root;
+  root.deletion_began = last->ended;
+  TRY_ASSIGN(root.object, backup::stored_object(*(chosen == nullptr ? last : chosen)->value));
+  for (const PastVersion& each : versions) {
+    const auto value = backup::stored_object(*each.value);
+    if (!value.ok() || text_at(*value, {"metadata", "uid"}) != text_at(root.object, {"metadata", "uid"})) continue;
+    if (text_at(*value, {"metadata", "deletionTimestamp"}).empty()) continue;
+    root.deletion_began = std::min(root.deletion_began, each.revision);
+  }
+  return root;
+}
+
+/// Owners first, since a dependent needs its owner's new uid.
+std::vector<Value> owners_first(std::vector<Value> objects) {
+  std::vector<Value> ordered;
+  while (!objects.empty()) {
+    std::set<std::string> waiting;
+    for (const Value& each : objects) waiting.insert(text_at(each, {"metadata", "uid"}));
+    const auto owned = std::stable_partition(objects.begin(), objects.end(),
+                                             [&](const Value& each) { return !has_owner_among(each, waiting); });
+    const auto end = owned == objects.begin() ? objects.end() : owned;  // owners in a circle
+    std::move(objects.begin(), end, std::back_inserter(ordered));
+    objects.erase(objects.begin(), end);
+  }
+  return ordered;
+}
+
+Status revive_dependents(Reviver& reviver, const std::vector<Value>& dependents) {
+  int failed = 0;
+  for (const Value& each : owners_first(dependents)) {
+    const Status created = reviver.create(each);
+    if (created.ok()) continue;
+    if (created.is(Reason::kAlreadyExists)) {
+      fmt::print("{} exists and was left alone\n", object_text(each));
+      continue;
+    }
+    ++failed;
+    fmt::print(stderr, "{}: {}\n", object_text(each), created.message());
+  }
+  if (failed == 0) return {};
+  return Status::unavailable(fmt::format("{} of {} dependents did not come back", failed, dependents.size()));
+}
+
+}  // namespace
+
+Status undelete_object(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
+                       const UndeleteOptions& options) {
+  TRY(check_embedded(data));
+  if (arguments.empty()) return list_deleted(data, options.ns);
+  TRY_ASSIGN(const auto server, connect_as_administrator(data, options.kubeconfig));
+  TRY_ASSIGN(const ObjectArgument object,
+             object_argument(arguments, options.ns.empty() ? "default" : options.ns, server.get()));
+  TRY_ASSIGN(const auto versions, store::past_versions(data.database_file(), object.key(), kVersionsRead));
+  const auto living = server->get(object.resource, object.ns, object.name);
+  if (!living.ok() && !living.status().is(Reason::kNotFound)) return living.status();
+  if (living.ok() && !options.with_dependents) {
+    return Status(Reason::kAlreadyExists,
+                  fmt::format("{} exists: `trireme history {}` shows how it was before", object.text(), object.text()));
+  }
+  TRY_ASSIGN(const Root root, choose(versions, object, options.revision));
+  Reviver reviver(*server);
+  if (living.ok()) {
+    TRY_ASSIGN(const Value value, api::parse_value(*living));
+    reviver.replaced(text_at(root.object, {"metadata", "uid"}), text_at(value, {"metadata", "uid"}));
+  } else {
+    reviver.keep_living_owners(root.object);
+    TRY(reviver.create(root.object));
+  }
+  Dependents dependents(data.database_file(), root);
+  TRY(dependents.find());
+  if (dependents.found().empty()) return {};
+  if (options.with_dependents) {
+    if (object.resource.kind == "CustomResourceDefinition") reviver.expect_new_kinds();
+    return revive_dependents(reviver, dependents.found());
+  }
+  fmt::print("{} objects were deleted with it:\n", dependents.found().size());
+  for (const Value& each : dependents.found()) {
+    const std::string ns = text_at(each, {"metadata", "namespace"});
+    fmt::print("  {}{}\n", object_text(each), ns.empty() ? "" : " in " + ns);
+  }
+  fmt::print("To bring them back, too: trireme undelete {}{} --with-dependents\n", object.text(),
+             object.ns.empty() ? "" : " -n " + object.ns);
+  return {};
+}
+
+}  // namespace trireme::recovery

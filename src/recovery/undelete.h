@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cluster/cluster_options.h"
+
+namespace trireme::recovery {
+
+struct UndeleteOptions {
+  std::string ns;
+  std::string kubeconfig;
+  int64_t revision = 0;
+  bool with_dependents = false;
+};
+
+/// Recreates the object that `arguments` name ("KIND/NAME") from its last version in the embedded store, through the
+/// API server, and prints what it did. Without arguments it lists the deleted objects.
+Status undelete_object(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
+                       const UndeleteOptions& options);
+
+}  // namespace trireme::recovery
