@@ -30,7 +30,8 @@ void prune(const std::string& folder, std::string_view prefix, std::size_t kept)
   }
 }
 
-/// Stands for the keys of a state and their revisions, without what changes while nothing happens.
+}  // namespace
+
 Result<std::string> digest_of(store::Snapshot& state) {
   uint64_t sum = 0;
   while (true) {
@@ -42,8 +43,6 @@ Result<std::string> digest_of(store::Snapshot& state) {
     }
   }
 }
-
-}  // namespace
 
 std::vector<SnapshotFile> list_snapshots(const std::string& folder, std::string_view prefix) {
   std::vector<SnapshotFile> files;

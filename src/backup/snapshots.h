@@ -37,6 +37,9 @@ inline constexpr std::string_view kBeforeUpgrade = "before-upgrade-";
 /// Reads the control plane's state. NotFound when it has none yet.
 using OpenState = std::function<Result<std::unique_ptr<store::Snapshot>>()>;
 
+/// A hash of the keys of a state and their revisions, without heartbeats and events.
+Result<std::string> digest_of(store::Snapshot& state);
+
 /// Takes the scheduled snapshots. Nothing is written while the state has not changed since the last one; heartbeats and
 /// events are no changes. Used by one thread.
 class SnapshotSchedule {

@@ -89,6 +89,8 @@ struct ClusterOptions {
   bool uses_own_etcd() const;
   /// What a server that has joined others shares with them.
   std::string control_plane_file() const { return data_dir + "/control-plane.json"; }
+  /// Of a standby: its copy of the cluster's state.
+  std::string standby_folder() const { return data_dir + "/standby"; }
   /// Below which "/kubepods" is made. Clusters in other than the default folder keep to groups of their own.
   std::string cgroup_root() const;
 };

@@ -39,6 +39,8 @@ int backup_command(const std::vector<std::string>& words);
 int restore_command(const std::vector<std::string>& words);
 /// `trireme rollback`: the state before the last upgrade.
 int rollback_command(const std::vector<std::string>& words);
+/// `trireme promote`: a standby becomes the server.
+int promote_command(const std::vector<std::string>& words);
 /// `trireme store`: what to do with a damaged store.
 int store_command(const std::vector<std::string>& words);
 

@@ -23,6 +23,11 @@ FlagSet join_flags(JoinOptions& options) {
   flags.add("ca-hash", &options.invitation.ca_hashes,
             "SHA-256 of the cluster's authority's public key; may be repeated");
   flags.add("discovery-token-ca-cert-hash", &options.invitation.ca_hashes, "the same by kubeadm's name");
+  flags.section("Warm standby");
+  flags.add("standby", &options.standby,
+            "keep a copy of the server's state and keys, from which `trireme promote` makes this machine the server");
+  flags.add("standby-interval", &options.standby_interval,
+            "how often the copy is updated; a promotion loses the writes since the last update");
   return flags;
 }
 

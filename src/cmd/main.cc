@@ -36,6 +36,7 @@ constexpr Command kCommands[] = {
     {"backup", "write the cluster's state, certificates and settings into one file", backup_command},
     {"restore", "make this machine the control plane that a backup was made of", restore_command},
     {"rollback", "return to the state before the last upgrade of Trireme", rollback_command},
+    {"promote", "make this standby the cluster's server, after the server was lost", promote_command},
     {"store", "check the store's file, and save what can be read of a damaged one", store_command},
     {"history", "what happened to an object in the last day, and how it was before", history_command},
     {"undelete", "bring back a deleted object, or list what was deleted", undelete_command},

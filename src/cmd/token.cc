@@ -24,7 +24,8 @@ using api::corev1::Secret;
 constexpr std::string_view kUsage =
     "Bootstrap tokens, by which machines join the cluster.\n\n"
     "Usage:\n"
-    "  trireme token create [TOKEN] [--ttl 24h] [--description TEXT] [--control-plane] [--print-join-command]\n"
+    "  trireme token create [TOKEN] [--ttl 24h] [--description TEXT] [--control-plane|--standby] "
+    "[--print-join-command]\n"
     "  trireme token list\n"
     "  trireme token delete ID...\n"
     "  trireme token generate\n\n";
@@ -34,6 +35,7 @@ struct TokenOptions {
   std::string data_dir = cluster::ClusterOptions().data_dir;
   join::TokenSettings settings;
   bool control_plane = false;
+  bool standby = false;
   bool print_join_command = false;
   bool help = false;
 };
@@ -53,7 +55,7 @@ Status create(const TokenOptions& options, const std::vector<std::string>& argum
     TRY_ASSIGN(token, join::BootstrapToken::parse(arguments.front()));
   }
   TRY_ASSIGN(client::Client client, connect(options));
-  if (options.control_plane) TRY(join::let_servers_join(client));
+  if (options.control_plane || options.standby) TRY(join::let_servers_join(client));
   join::ClusterAddress cluster;
   if (options.print_join_command) {
     auto map = client.get<api::corev1::ConfigMap>(join::kPublicNamespace, join::kClusterInfo);
@@ -74,7 +76,10 @@ Status create(const TokenOptions& options, const std::vector<std::string>& argum
     return {};
   }
   TRY_ASSIGN(const std::string hash, net::public_key_fingerprint(cluster.ca_pem));
-  fmt::print("{}\n", join::join_command(cluster.server, token, hash, options.control_plane));
+  const join::JoinAs role = options.control_plane ? join::JoinAs::kServer
+                            : options.standby     ? join::JoinAs::kStandby
+                                                  : join::JoinAs::kNode;
+  fmt::print("{}\n", join::join_command(cluster.server, token, hash, role));
   return {};
 }
 
@@ -113,6 +118,9 @@ Status run(const std::vector<std::string>& words) {
   flags.add("groups", &groups, "groups of who uses it (default: the one that may join nodes)");
   flags.add("control-plane", &options.control_plane,
             "the token lets a machine become one more server, which gets all keys of the cluster; it ends after 2h");
+  flags.add(
+      "standby", &options.standby,
+      "the token lets a machine become a node that keeps a copy of the cluster's state and keys; it ends after 2h");
   flags.add("print-join-command", &options.print_join_command, "print the whole command that joins a machine");
   flags.add("help", &options.help, "print this text");
   TRY_ASSIGN(std::vector<std::string> arguments, flags.parse(words));
@@ -121,8 +129,9 @@ Status run(const std::vector<std::string>& words) {
     return options.help ? Status() : Status::bad_request("token: create, list, delete or generate?");
   }
   if (!usages.empty()) options.settings.usages = std::move(usages);
-  if (options.control_plane) {
+  if (options.control_plane || options.standby) {
     options.settings.groups = {std::string(join::kServerTokenGroup)};
+    if (options.standby) options.settings.groups.emplace_back(join::kNodeTokenGroup);
     options.settings.ttl = std::min<Duration>(options.settings.ttl, std::chrono::hours(2));
   }
   if (!groups.empty()) options.settings.groups = std::move(groups);

@@ -1,7 +1,10 @@
 #include "controlplane/control_plane.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <csignal>
 #include <functional>
 #include <mutex>
 #include <utility>
@@ -9,6 +12,7 @@
 #include "backup/prepare_start.h"
 #include "backup/snapshots.h"
 #include "base/host_name.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "cluster/certificates.h"
 #include "cluster/cluster_options.h"
@@ -21,6 +25,7 @@
 #include "controlplane/handover.h"
 #include "controlplane/open_store.h"
 #include "controlplane/served_api.h"
+#include "controlplane/standby_source.h"
 #include "join/control_plane.h"
 #include "scheduler/scheduler.h"
 #include "store/sqlite_snapshot.h"
@@ -62,6 +67,7 @@ class InProcessControlPlane final : public ControlPlane {
                  api.add_path(std::string(join::kHandoverPath),
                               handover_handler(options_.pki_folder(), [this] { return handover(); }),
                               /*authorize=*/true);
+                 api.add_path(std::string(join::kStandbyPath), standbys_, /*authorize=*/true);
                }));
     return {};
   }
@@ -135,13 +141,46 @@ class InProcessControlPlane final : public ControlPlane {
               "--etcd-cafile=" + options_.etcd_ca_file, "--etcd-certfile=" + options_.etcd_certificate_file,
               "--etcd-keyfile=" + options_.etcd_key_file};
     }
+    standbys_ = std::make_shared<StandbySource>(
+        folder, open, [this](const std::string& url) { return announce_standby(url); }, clock_);
+    TRY(standbys_->check_not_replaced());
     TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_));
     const std::string snapshots = options_.snapshot_dir.empty() ? folder.snapshot_folder() : options_.snapshot_dir;
     TRY_ASSIGN(snapshots_,
                backup::SnapshotSchedule::create({snapshots, options_.snapshot_schedule, options_.snapshot_retention},
                                                 folder, std::move(open), clock_));
-    settings.at_interval = [this] { snapshots_->tick(); };
+    settings.at_interval = [this] {
+      snapshots_->tick();
+      stop_if_replaced();
+    };
     return {};
+  }
+
+  /// A server that was only cut off while its standby was promoted must not go on beside it.
+  void stop_if_replaced() const {
+    const Status status = standbys_->check_not_replaced();
+    if (status.ok()) return;
+    log::error("Stopping this server", {{"reason", status}});
+    ::kill(::getpid(), SIGTERM);
+  }
+
+  Status announce_standby(const std::string& url) {
+    if (shares_store()) {
+      return Status(Reason::kConflict,
+                    "the cluster's objects are in etcd, so it needs no standby: `trireme server --join` adds a server");
+    }
+    if (url == cluster::server_address(options_.advertise_address, port())) {
+      return Status::bad_request("a server cannot be its own standby");
+    }
+    return join::change_servers(admin(), *clock_, [&](join::ServerList& servers) {
+      std::erase(servers.former, url);
+      if (std::ranges::count(servers.standby, url) == 0) servers.standby.push_back(url);
+    });
+  }
+
+  client::Client admin() override {
+    return client::Client(
+        std::make_shared<client::RawClient>(transport("kubernetes-admin", {"system:masters"}), "trireme-server"));
   }
 
   Result<std::shared_ptr<store::Store>> open_store() const {
@@ -164,9 +203,7 @@ class InProcessControlPlane final : public ControlPlane {
                     "the cluster's objects are in a file of this server, which no other one can use; a server that was "
                     "started with --etcd lets others join");
     }
-    client::Client admin(
-        std::make_shared<client::RawClient>(transport("kubernetes-admin", {"system:masters"}), "trireme-server"));
-    TRY_ASSIGN(const auto map, admin.get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts));
+    TRY_ASSIGN(const auto map, admin().get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts));
     join::Handover handover;
     handover.facts = join::read_facts(map);
     if (!options_.etcd) {
@@ -264,7 +301,8 @@ class InProcessControlPlane final : public ControlPlane {
   const std::shared_ptr<controllers::Credentials> controllers_credentials_ =
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
-  std::mutex components_mutex_;                          ///< What the server's threads read: the components.
+  std::shared_ptr<StandbySource> standbys_;
+  std::mutex components_mutex_;  ///< What the server's threads read: the components.
   std::unique_ptr<controllers::Manager> controllers_;
   std::unique_ptr<scheduler::Scheduler> scheduler_;
   std::unique_ptr<ServedApi> api_;

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "client/client.h"
 #include "cluster/pki.h"
 #include "net/transport.h"
 
@@ -30,6 +31,8 @@ class ControlPlane {
   /// Calls of a component in this process that proves itself as a client certificate's subject would.
   virtual std::shared_ptr<net::Transport> transport(std::string common_name,
                                                     std::vector<std::string> organizations = {}) = 0;
+  /// A client in this process with all rights.
+  virtual client::Client admin() = 0;
   /// Makes certificates anew whose time is nearly over; connections from then on use them.
   virtual Status renew_certificates(cluster::Pki& pki) = 0;
   /// These return when the component works; Timeout when `stop` was requested before that.

@@ -141,11 +141,12 @@ std::string token_table(const std::vector<api::corev1::Secret>& secrets, WallTim
 }
 
 std::string join_command(std::string_view server_url, const BootstrapToken& token, std::string_view ca_hash,
-                         bool as_server) {
+                         JoinAs role) {
   const size_t scheme = server_url.find("://");
   if (scheme != std::string_view::npos) server_url.remove_prefix(scheme + 3);
-  return fmt::format("trireme {} {} --token {} --ca-hash {}{}", as_server ? "server --join" : "join", server_url,
-                     token.text(), ca_hash, as_server ? " --etcd" : "");
+  const std::string invitation = fmt::format("{} --token {} --ca-hash {}", server_url, token.text(), ca_hash);
+  if (role == JoinAs::kServer) return "trireme server --join " + invitation + " --etcd";
+  return "trireme join " + invitation + (role == JoinAs::kStandby ? " --standby" : "");
 }
 
 }  // namespace trireme::join

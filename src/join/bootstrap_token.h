@@ -41,8 +41,10 @@ Result<api::corev1::Secret> token_secret(const BootstrapToken& token, const Toke
 /// those without a readable token are left out.
 std::string token_table(const std::vector<api::corev1::Secret>& secrets, WallTime now);
 
+enum class JoinAs { kNode, kServer, kStandby };
+
 /// The command by which another machine joins: as a node, or with `as_server` as one more server.
 std::string join_command(std::string_view server_url, const BootstrapToken& token, std::string_view ca_hash,
-                         bool as_server = false);
+                         JoinAs role = JoinAs::kNode);
 
 }  // namespace trireme::join

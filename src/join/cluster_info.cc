@@ -22,7 +22,11 @@ using namespace api::rbacv1;  // NOLINT: the kinds of roles
 constexpr std::string_view kKubeconfig = "kubeconfig";
 constexpr std::string_view kSignaturePrefix = "jws-kubeconfig-";
 constexpr std::string_view kHashPrefix = "sha256:";
-constexpr std::string_view kServers = "apiServers";
+constexpr std::pair<std::string_view, std::vector<std::string> ServerList::*> kServerKeys[] = {
+    {"apiServers", &ServerList::active},
+    {"standbyServers", &ServerList::standby},
+    {"formerServers", &ServerList::former}};
+constexpr size_t kFormerServersKept = 16;
 constexpr std::string_view kRbacGroup = "rbac.authorization.k8s.io";
 constexpr std::string_view kBootstrappers = kNodeTokenGroup;
 constexpr std::string_view kNodes = "system:nodes";
@@ -179,6 +183,18 @@ Status check_ca(std::string_view ca_pem, const std::vector<std::string>& hashes)
   return pinned_authorities(ca_pem, hashes).status();
 }
 
+void ServerList::activate(const std::string& url) {
+  std::erase(standby, url);
+  std::erase(former, url);
+  if (std::ranges::find(active, url) == active.end()) active.push_back(url);
+}
+
+void ServerList::retire(const std::string& url) {
+  if (std::erase(active, url) == 0) return;
+  former.push_back(url);
+  if (former.size() > kFormerServersKept) former.erase(former.begin());
+}
+
 ConfigMap facts_map(const ClusterFacts& facts) {
   ConfigMap map;
   map.metadata.name = kClusterFacts;
@@ -195,8 +211,10 @@ ConfigMap facts_map(const ClusterFacts& facts) {
 ClusterFacts read_facts(const ConfigMap& map) {
   ClusterFacts facts{map.data.get("clusterCIDR"), map.data.get("serviceCIDR"), map.data.get("clusterDomain"),
                      map.data.get("clusterDNS"),  map.data.get("network"),     map.data.get("certificateAuthorities")};
-  const std::string servers = map.data.get(kServers);
-  for (const std::string_view server : split_list(servers)) facts.servers.emplace_back(server);
+  for (const auto& [key, list] : kServerKeys) {
+    const std::string urls = map.data.get(key);
+    for (const std::string_view url : split_list(urls)) (facts.servers.*list).emplace_back(url);
+  }
   return facts;
 }
 
@@ -236,15 +254,16 @@ Status open_cluster(client::Client client, const ClusterAddress& address, const 
   return update_cluster_address(std::move(client), address);
 }
 
-Status change_servers(client::Client client, Clock& clock,
-                      const std::function<void(std::vector<std::string>& servers)>& change) {
+Status change_servers(client::Client client, Clock& clock, const std::function<void(ServerList& servers)>& change) {
   return client::retry_on_conflict(clock, [&]() -> Status {
     TRY_ASSIGN(ConfigMap map, client.get<ConfigMap>(kSystemNamespace, kClusterFacts));
-    std::vector<std::string> servers = read_facts(map).servers;
-    const std::vector<std::string> before = servers;
+    ServerList servers = read_facts(map).servers;
+    const ServerList before = servers;
     change(servers);
     if (servers == before) return {};
-    map.data[std::string(kServers)] = fmt::format("{}", fmt::join(servers, ","));
+    for (const auto& [key, list] : kServerKeys) {
+      if (servers.*list != before.*list) map.data[std::string(key)] = fmt::format("{}", fmt::join(servers.*list, ","));
+    }
     return client.update(map).status();
   });
 }

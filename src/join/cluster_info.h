@@ -43,6 +43,18 @@ Status check_ca(std::string_view ca_pem, const std::vector<std::string>& hashes)
 /// Only those authorities; Unauthorized when there is none.
 Result<std::string> pinned_authorities(std::string_view ca_pem, const std::vector<std::string>& hashes);
 
+/// URLs of a cluster's API servers.
+struct ServerList {
+  std::vector<std::string> active = {};   ///< Those that are down included.
+  std::vector<std::string> standby = {};  ///< They answer only after a promotion.
+  std::vector<std::string> former = {};   ///< They have left or were replaced; nodes stop using them.
+
+  void activate(const std::string& url);
+  /// Moves an active server to the former ones, of which the list keeps the latest few.
+  void retire(const std::string& url);
+  bool operator==(const ServerList&) const = default;
+};
+
 /// What a node must know of the cluster that its Node object does not tell: kube-system/trireme-cluster, readable by
 /// nodes.
 struct ClusterFacts {
@@ -53,8 +65,7 @@ struct ClusterFacts {
   std::string network;  ///< How pods of different machines reach each other: "none", or a net-conf.json of flannel's.
   /// The authorities that the cluster trusts now, the one that signs first. Empty from servers that do not tell.
   std::string authorities_pem;
-  /// URLs of all API servers, those that are down included. Kept by `change_servers` alone.
-  std::vector<std::string> servers = {};
+  ServerList servers = {};  ///< Written by `change_servers` alone.
 };
 api::corev1::ConfigMap facts_map(const ClusterFacts& facts);
 ClusterFacts read_facts(const api::corev1::ConfigMap& map);
@@ -66,8 +77,7 @@ ClusterFacts read_facts(const api::corev1::ConfigMap& map);
 Status open_cluster(client::Client client, const ClusterAddress& address, const ClusterFacts& facts);
 
 /// Edits the list of API servers in the facts: a server that starts adds itself, one that leaves takes itself out.
-Status change_servers(client::Client client, Clock& clock,
-                      const std::function<void(std::vector<std::string>& servers)>& change);
+Status change_servers(client::Client client, Clock& clock, const std::function<void(ServerList& servers)>& change);
 
 /// Only the address in cluster-info: after it has changed.
 Status update_cluster_address(client::Client client, const ClusterAddress& address);

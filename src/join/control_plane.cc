@@ -93,8 +93,8 @@ Status let_servers_join(client::Client client) {
   api::rbacv1::ClusterRole role;
   role.metadata.name = kRole;
   api::rbacv1::PolicyRule& rule = role.rules.emplace_back();
-  rule.verbs = {"get"};
-  rule.non_resource_urls = {std::string(kHandoverPath)};
+  rule.verbs = {"get", "post"};
+  rule.non_resource_urls = {std::string(kHandoverPath), std::string(kStandbyPath)};
   // By which a joining server sees that no living node has its name.
   api::rbacv1::PolicyRule& nodes = role.rules.emplace_back();
   nodes.verbs = {"get"};

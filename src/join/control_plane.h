@@ -19,6 +19,9 @@ namespace trireme::join {
 /// Members may ask for the keys. Tokens of this group should live for a short time: who has one may become the cluster.
 inline constexpr std::string_view kServerTokenGroup = "system:bootstrappers:trireme:control-plane";
 inline constexpr std::string_view kHandoverPath = "/trireme/control-plane";
+/// A standby posts the URL at which it would serve, and gets a backup of the cluster; 304 when its If-None-Match is the
+/// ETag of the present state. For the same group.
+inline constexpr std::string_view kStandbyPath = "/trireme/standby";
 
 struct Handover {
   /// Contents by path below the folder of certificates, those of `shared_files` that there are.

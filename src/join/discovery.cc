@@ -180,6 +180,11 @@ bool is_known_server(const std::string& url, const std::string& ca_pem, Duration
   return get_info(url, trusting, timeout).ok();
 }
 
+bool is_api_server(const std::string& url, const std::string& ca_pem) {
+  constexpr Duration kTimeout = std::chrono::seconds(3);
+  return get_info(url, {.ca_pem = ca_pem, .server_name = "kubernetes.default.svc"}, kTimeout).ok();
+}
+
 Result<client::Client> bootstrap_client(const ClusterAddress& address, const BootstrapToken& token) {
   client::ClientConfig config;
   config.transport.base_url = address.server;

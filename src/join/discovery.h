@@ -38,6 +38,10 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock);
 /// later one, since earlier authorities vouch for those that follow them.
 bool is_known_server(const std::string& url, const std::string& ca_pem, Duration timeout = std::chrono::seconds(10));
 
+/// Whether an API server of the cluster answers at `url`. A kubelet's certificate has the same authority, and does not
+/// count.
+bool is_api_server(const std::string& url, const std::string& ca_pem);
+
 /// A client at `address` that proves itself by the token.
 Result<client::Client> bootstrap_client(const ClusterAddress& address, const BootstrapToken& token);
 

@@ -59,6 +59,7 @@ class JoinedNode {
       TRY(components::step("containerd again",
                            [&] { return node_.prepare_runtime(options_.node.cni_config_folder(), stop_); }));
     }
+    if (options_.standby) TRY(components::step("copy of the cluster's state", [&] { return start_standby(); }));
     TRY(components::step(node::node_step_name(options_.node), [&]() -> Status {
       TRY(start_node());
       Status ready = node_.wait_ready(again ? kAgainReadyTimeout : kFirstReadyTimeout, stop_);
@@ -82,6 +83,7 @@ class JoinedNode {
   void stop() {
     watcher_.reset();
     ingress_.reset();
+    standby_.reset();
     if (servers_) servers_->stop();
     if (certificates_) certificates_->stop();
     node_.stop(options_.node.stop_pods);
@@ -121,7 +123,7 @@ class JoinedNode {
     certificates_ = std::make_unique<join::NodeCertificates>(join::NodeCertificateOptions{options_.node.pki_folder(),
                                                                                           options_.node.node_name,
                                                                                           {membership_.server, ca_pem},
-                                                                                          membership_.facts.servers},
+                                                                                          membership_.known_servers},
                                                              clock_);
     Status loaded = certificates_->load();
     const bool lost = loaded.is(Reason::kExpired) || loaded.is(Reason::kNotFound);
@@ -171,6 +173,18 @@ class JoinedNode {
     return node_.start(identity);
   }
 
+  Status start_standby() {
+    recovery::StandbyOptions standby{.folder = options_.node.standby_folder(),
+                                     .node_name = options_.node.node_name,
+                                     .own_address = options_.node.node_addresses().front(),
+                                     .server = membership_.server,
+                                     .token = options_.invitation.token,
+                                     .interval = options_.standby_interval};
+    TRY_ASSIGN(standby.authority_pem, linux::read_file(pki("ca.crt")));
+    TRY_ASSIGN(standby_, recovery::Standby::start(std::move(standby), clock_));
+    return {};
+  }
+
   /// As the node itself: an administrator says which nodes may read the certificates that Ingresses name.
   Status start_ingress() {
     if (const std::string grant = node::missing_ingress_grant(options_.node, certificates_->transport());
@@ -186,7 +200,8 @@ class JoinedNode {
     servers_ = std::make_unique<node::ServerFollower>(
         membership_.server, [this] { return node::ask_facts(*certificates_); },
         [this](const std::vector<std::string>& servers) {
-          membership_.facts.servers = servers;
+          membership_.server = servers.front();
+          membership_.known_servers = servers;
           Status status = certificates_->set_servers(servers);
           if (status.ok()) status = node::write_membership(options_.node.membership_file(), membership_);
           if (!status.ok()) log::warning("The cluster's API servers cannot be noted", {{"error", status}});
@@ -213,6 +228,7 @@ class JoinedNode {
   node::Membership membership_;
   std::unique_ptr<join::NodeCertificates> certificates_;
   std::unique_ptr<node::ServerFollower> servers_;
+  std::unique_ptr<recovery::Standby> standby_;
   node::Node node_;
   std::unique_ptr<ingress::IngressController> ingress_;
   std::unique_ptr<node::AddressWatcher> watcher_;

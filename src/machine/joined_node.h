@@ -6,6 +6,7 @@
 #include "base/result.h"
 #include "cluster/cluster_options.h"
 #include "node/joining.h"
+#include "recovery/standby.h"
 
 namespace trireme::machine {
 
@@ -13,6 +14,8 @@ struct JoinOptions {
   cluster::ClusterOptions node;
   node::Invitation invitation;  ///< Empty: to the cluster joined before.
   std::vector<std::string> lasting_flags;
+  bool standby = false;
+  Duration standby_interval = recovery::StandbyOptions().interval;
 };
 
 /// Joins a cluster, or returns to the one joined before, and runs a node of it in this process until SIGINT or SIGTERM.

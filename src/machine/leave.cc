@@ -52,9 +52,9 @@ Status leave_control_plane(const cluster::ClusterOptions& options) {
   const client::Client admin(raw);
   const std::string own = cluster::server_address(options.advertise_address, static_cast<uint16_t>(options.https_port));
   std::vector<std::string> left;
-  TRY(join::change_servers(admin, *real_clock(), [&](std::vector<std::string>& servers) {
-    if (servers.size() > 1) std::erase(servers, own);
-    left = servers;
+  TRY(join::change_servers(admin, *real_clock(), [&](join::ServerList& servers) {
+    if (servers.active.size() > 1) servers.retire(own);
+    left = servers.active;
   }));
   if (std::ranges::find(left, own) != left.end()) {
     return Status(Reason::kConflict, "this is the cluster's only server; `trireme reset` removes the cluster");

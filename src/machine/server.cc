@@ -84,7 +84,7 @@ class Cluster {
     TRY(status);
     if (!options_.dns_addresses().empty() && (node_ || options_.many_machines)) {
       // Another service may have the address: names are served all the same.
-      Status service = node::ensure_dns_service(admin(), options_.dns_addresses(), *clock_, stop_);
+      Status service = node::ensure_dns_service(control_plane_->admin(), options_.dns_addresses(), *clock_, stop_);
       if (!service.ok()) log::warning("The service kube-dns could not be made", {{"error", service}});
     }
     if (node_) {
@@ -97,7 +97,7 @@ class Cluster {
     if (options_.many_machines) TRY(components::step("open to other machines", [&] { return open_to_others(); }));
     if (node_ && options_.ingress) TRY(components::step("ingress", [&] { return start_ingress(); }));
     if (options_.follow_addresses) TRY(follow_addresses());
-    events_ = std::make_unique<client::EventBroadcaster>(admin(), clock_);
+    events_ = std::make_unique<client::EventBroadcaster>(control_plane_->admin(), clock_);
     warn_of_ending_certificates();
     TRY_ASSIGN(keeper_, cluster::CertificateKeeper::start({pki_->folder()}, [this] { return keep_certificates(); }));
     return {};
@@ -109,7 +109,7 @@ class Cluster {
     join::TokenSettings settings;
     settings.description = "made by trireme server at its start";
     TRY_ASSIGN(const auto secret, join::token_secret(token, settings, clock_->now()));
-    TRY(admin().create(secret).status());
+    TRY(control_plane_->admin().create(secret).status());
     TRY_ASSIGN(const std::string hash, net::public_key_fingerprint(pki_->authority_pem()));
     return join::join_command(cluster_address().server, token, hash);
   }
@@ -164,11 +164,6 @@ class Cluster {
                                                   *clock_);
   }
 
-  client::Client admin() {
-    return client::Client(std::make_shared<client::RawClient>(
-        control_plane_->transport("kubernetes-admin", {"system:masters"}), "trireme-server"));
-  }
-
   join::ClusterAddress cluster_address() const {
     return {cluster::server_address(options_.advertise_address, control_plane_->port()), pki_->authority_pem()};
   }
@@ -182,17 +177,19 @@ class Cluster {
                              pki_->authority_pem()};
     TRY_ASSIGN(facts.network, node::network_fact(options_));
     // Any server of several does: the address that is published stays.
-    const bool joined = linux::exists(options_.control_plane_file());
-    if (!joined) TRY(join::open_cluster(admin(), cluster_address(), facts));
+    const bool joined = !options_.etcd_servers.empty() && linux::exists(options_.control_plane_file());
+    if (!joined) TRY(join::open_cluster(control_plane_->admin(), cluster_address(), facts));
     return list_server();
   }
 
   /// Nodes learn from the list which servers they may use. The embedded store has one.
   Status list_server() {
-    return join::change_servers(admin(), *clock_, [this](std::vector<std::string>& servers) {
+    return join::change_servers(control_plane_->admin(), *clock_, [this](join::ServerList& servers) {
       const std::string own = cluster_address().server;
-      if (options_.etcd_servers.empty()) servers.clear();
-      if (std::ranges::find(servers, own) == servers.end()) servers.push_back(own);
+      for (const std::string& url : std::vector(servers.active)) {
+        if (url != own && options_.etcd_servers.empty()) servers.retire(url);
+      }
+      servers.activate(own);
     });
   }
 
@@ -241,7 +238,7 @@ class Cluster {
     if (!advertised) return {};
     TRY(control_plane_->advertise(options_.advertise_address));
     if (!options_.many_machines) return {};
-    TRY(join::update_cluster_address(admin(), cluster_address()));
+    TRY(join::update_cluster_address(control_plane_->admin(), cluster_address()));
     return list_server();
   }
 

@@ -56,7 +56,7 @@ Result<Membership> read_membership(const std::string& file) {
   membership.facts.network = text(*parsed, "network");
   membership.facts.cluster_dns = text(*parsed, "clusterDNS");
   membership.flags = texts(*parsed, "flags");
-  membership.facts.servers = texts(*parsed, "apiServers");
+  membership.known_servers = texts(*parsed, "apiServers");
   if (membership.server.empty() || membership.node_name.empty()) {
     return Status::bad_request(file + " does not tell which cluster this machine has joined");
   }
@@ -73,7 +73,7 @@ Status write_membership(const std::string& file, const Membership& membership) {
   value["network"] = membership.facts.network;
   value["clusterDNS"] = membership.facts.cluster_dns;
   value["flags"] = array_of(membership.flags);
-  value["apiServers"] = array_of(membership.facts.servers);
+  value["apiServers"] = array_of(membership.known_servers);
   return linux::replace_file(file, api::to_json(value) + "\n", 0600);
 }
 

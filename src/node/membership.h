@@ -13,9 +13,9 @@ namespace trireme::node {
 struct Membership {
   std::string server;  ///< "https://192.0.2.1:6443"
   std::string node_name;
-  std::vector<std::string> flags;  ///< The node's own, as they were given when it joined.
-  /// Of `facts` the API servers are all that were known last, see known_servers.
-  join::ClusterFacts facts;
+  std::vector<std::string> flags;               ///< The node's own, as they were given when it joined.
+  join::ClusterFacts facts;                     ///< The file keeps neither their servers nor their authorities.
+  std::vector<std::string> known_servers = {};  ///< The last result of node::known_servers.
 };
 
 /// NotFound when the machine has not joined; BadRequest when the file is no such.

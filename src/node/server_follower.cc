@@ -11,6 +11,7 @@ namespace trireme::node {
 namespace {
 
 constexpr Duration kAskAgain = std::chrono::seconds(5);
+constexpr Duration kLookForStandbys = std::chrono::minutes(5);
 
 bool is_loopback(const std::string& text) {
   static const auto kNetwork = IpPrefix::parse("127.0.0.0/8");
@@ -20,16 +21,18 @@ bool is_loopback(const std::string& text) {
 
 }  // namespace
 
-std::vector<std::string> known_servers(const std::string& joined_by, const std::vector<std::string>& listed,
+std::vector<std::string> known_servers(const std::string& joined_by, const join::ServerList& listed,
                                        const std::vector<std::string>& live) {
-  std::vector<std::string> all = {joined_by};
-  if (listed.size() < 2 && live.size() < 2) return all;
-  for (const auto* servers : {&listed, &live}) {
+  const bool alone = listed.active.size() < 2 && live.size() < 2 && listed.standby.empty() && listed.former.empty();
+  if (alone) return {joined_by};
+  const std::vector<std::string> first = {joined_by};
+  std::vector<std::string> all;
+  for (const auto* servers : {&first, &listed.active, &live, &listed.standby}) {
     for (const std::string& server : *servers) {
-      if (std::ranges::find(all, server) == all.end()) all.push_back(server);
+      if (std::ranges::count(all, server) + std::ranges::count(listed.former, server) == 0) all.push_back(server);
     }
   }
-  return all;
+  return all.empty() ? first : all;
 }
 
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice) {
@@ -62,12 +65,14 @@ void ServerFollower::stop() {
 
 void ServerFollower::run(const std::stop_token& stop) {
   std::vector<std::string> used;
+  std::vector<std::string> live;
   while (true) {
-    std::vector<std::string> live;
     {
       std::unique_lock lock(mutex_);
-      if (!changed_.wait(lock, stop, [this] { return live_.has_value(); })) return;
-      live = *std::exchange(live_, std::nullopt);
+      if (changed_.wait_for(lock, stop, kLookForStandbys, [this] { return live_.has_value(); })) {
+        live = *std::exchange(live_, std::nullopt);
+      }
+      if (stop.stop_requested()) return;
     }
     auto facts = ask_();
     while (!facts.ok()) {

@@ -17,17 +17,17 @@
 
 namespace trireme::node {
 
-/// The API servers that a machine should know which has joined by `joined_by`: that one first, then those of the
-/// cluster's facts (`listed`: all, some of which may be down) and of the endpoints of default/kubernetes (`live`). A
-/// cluster with one server is reached by the address that was given for joining alone.
-std::vector<std::string> known_servers(const std::string& joined_by, const std::vector<std::string>& listed,
+/// The API servers that a machine should try which has joined by `joined_by`: that one first, then the active ones of
+/// the cluster's facts, those of the endpoints of default/kubernetes (`live`), and standbys; never a former one. A
+/// cluster that has always had one server is reached by the address that was given for joining alone.
+std::vector<std::string> known_servers(const std::string& joined_by, const join::ServerList& listed,
                                        const std::vector<std::string>& live);
 
 /// "https://192.0.2.1:6443" of each endpoint, without those on loopback, which other machines cannot reach.
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice);
 
 /// Tells a joined machine when the cluster's API servers change: the endpoints of default/kubernetes say when, they and
-/// the cluster's facts say what. Thread-safe.
+/// the cluster's facts say what. A standby has no endpoint, so the facts are also read every five minutes. Thread-safe.
 class ServerFollower {
  public:
   using Ask = std::function<Result<join::ClusterFacts>()>;
@@ -49,7 +49,7 @@ class ServerFollower {
   const std::shared_ptr<Clock> clock_;
   std::mutex mutex_;
   std::condition_variable_any changed_;
-  std::optional<std::vector<std::string>> live_;  ///< To be worked on.
+  std::optional<std::vector<std::string>> live_;  ///< New endpoints that the thread has not taken yet.
   std::jthread thread_;
 };
 

@@ -14,11 +14,24 @@ TEST(KnownServers, AreAllThatTheClusterNamesWhereItHasSeveral) {
   const std::string b = "https://192.0.2.2:6443";
   const std::string c = "https://192.0.2.3:6443";
   const std::string name = "https://server.example:6443";
-  EXPECT_EQ(known_servers(name, {}, {}), (Strings{name}));
-  EXPECT_EQ(known_servers(name, {a}, {a}), (Strings{name})) << "the same server by another name";
-  EXPECT_EQ(known_servers(b, {a, b}, {a}), (Strings{b, a})) << "one that is down may come back";
-  EXPECT_EQ(known_servers(a, {a}, {a, b}), (Strings{a, b})) << "a new server's endpoint comes before its entry";
-  EXPECT_EQ(known_servers(name, {a, b}, {b, c}), (Strings{name, a, b, c}));
+  EXPECT_EQ(known_servers(name, {.active = {}}, {}), (Strings{name}));
+  EXPECT_EQ(known_servers(name, {.active = {a}}, {a}), (Strings{name})) << "the same server by another name";
+  EXPECT_EQ(known_servers(b, {.active = {a, b}}, {a}), (Strings{b, a})) << "one that is down may come back";
+  EXPECT_EQ(known_servers(a, {.active = {a}}, {a, b}), (Strings{a, b}))
+      << "a new server's endpoint comes before its entry";
+  EXPECT_EQ(known_servers(name, {.active = {a, b}}, {b, c}), (Strings{name, a, b, c}));
+}
+
+TEST(KnownServers, IncludeAStandbyAndForgetTheServerThatItReplaces) {
+  const std::string a = "https://192.0.2.1:6443";
+  const std::string b = "https://192.0.2.2:6443";
+  const std::string name = "https://server.example:6443";
+  join::ServerList servers = {.active = {a}, .standby = {b}};
+  EXPECT_EQ(known_servers(a, servers, {a}), (Strings{a, b}));
+  servers.retire(a);
+  servers.activate(b);
+  EXPECT_EQ(known_servers(a, servers, {a}), (Strings{b})) << "the endpoints may lag behind";
+  EXPECT_EQ(known_servers(name, servers, {b}), (Strings{name, b})) << "the name may still lead to the old server";
 }
 
 TEST(ServerUrls, LeaveOutWhatOtherMachinesCannotReach) {

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "apiserver/api_server.h"
+#include "backup/snapshots.h"
+#include "base/clock.h"
+#include "base/result.h"
+
+namespace trireme::controlplane {
+
+/// The server's side of a warm standby: answers join::kStandbyPath with backups, and remembers which standbys have
+/// asked, so that the server can find out later whether one of them has taken its place. Thread-safe.
+class StandbySource final : public apiserver::PathHandler {
+ public:
+  /// `announce` publishes a standby's URL to the cluster's nodes. It is called for each request.
+  StandbySource(backup::DataFolder folder, backup::OpenState open,
+                std::function<Status(const std::string& url)> announce, std::shared_ptr<Clock> clock);
+
+  void handle(apiserver::Call call) override;
+
+  /// Conflict, with the remedy, when a standby answers as an API server of this cluster. A standby that cannot be
+  /// reached counts as not promoted.
+  Status check_not_replaced() const;
+
+ private:
+  Result<net::Response> answer(const net::Request& request);
+  Status remember(const std::string& url);
+  std::string standbys_file() const { return folder_.root + "/standbys"; }
+
+  const backup::DataFolder folder_;
+  const backup::OpenState open_;
+  const std::function<Status(const std::string&)> announce_;
+  const std::shared_ptr<Clock> clock_;
+  std::mutex mutex_;  ///< One backup is written at a time.
+};
+
+}  // namespace trireme::controlplane

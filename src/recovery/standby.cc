@@ -1,0 +1,154 @@
+#include "recovery/standby.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <utility>
+
+#include "api/value.h"
+#include "base/log.h"
+#include "base/thread_name.h"
+#include "cluster/pki.h"
+#include "join/control_plane.h"
+#include "join/discovery.h"
+#include "linux/file.h"
+
+namespace trireme::recovery {
+namespace {
+
+/// Its modification time is when the server confirmed it last.
+std::string copy_file(const std::string& folder) { return folder + "/state.backup"; }
+
+/// The URL of `server` with another host.
+std::string with_host(const std::string& server, const std::string& address) {
+  const std::string port = server.substr(server.rfind(':'));
+  return address.find(':') == std::string::npos ? "https://" + address + port : "https://[" + address + "]" + port;
+}
+
+Status refusal_of(const net::Response& response) {
+  if (response.status == 401 || response.status == 403) {
+    return Status(Reason::kForbidden,
+                  "the server gives no copy to this machine: `trireme token create --standby --print-join-command` on "
+                  "the server prints a command that works");
+  }
+  const auto status = api::parse_value(response.body);
+  const api::Value* message = status.ok() ? status->find("message") : nullptr;
+  return Status::unavailable(
+      fmt::format("the server answers {}: {}", response.status, message ? message->string_or_empty() : "no reason"));
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Standby>> Standby::start(StandbyOptions options, std::shared_ptr<Clock> clock) {
+  if (options.interval < std::chrono::seconds(1)) return Status::bad_request("flag --standby-interval: at least 1s");
+  TRY(linux::make_dirs(options.folder + "/pki", 0700));
+  std::unique_ptr<Standby> standby(new Standby(std::move(options), std::move(clock)));
+  if (!linux::exists(copy_file(standby->options_.folder))) TRY(standby->fetch({}));
+  standby->thread_ = named_thread("standby", [raw = standby.get()](const std::stop_token& stop) { raw->run(stop); });
+  return standby;
+}
+
+void Standby::run(const std::stop_token& stop) {
+  bool failing = false;
+  do {
+    const Status fetched = fetch(stop);
+    if (stop.stop_requested()) return;
+    if (!fetched.ok() && !failing) {
+      log::warning("The standby's copy is no longer updated; if the server is lost, run `trireme promote`",
+                   {{"error", fetched}});
+    }
+    if (fetched.ok() && failing) log::info("The standby's copy is up to date again");
+    failing = !fetched.ok();
+  } while (clock_->sleep_for(options_.interval, stop));
+}
+
+/// A copy has the authority's key, so the standby issues its own client certificate, and follows rotations.
+Status Standby::connect() {
+  net::HttpTransportOptions http;
+  http.base_url = options_.server;
+  http.tls.ca_pem = options_.authority_pem;
+  if (linux::exists(copy_file(options_.folder))) {
+    TRY_ASSIGN(cluster::Pki pki, cluster::Pki::open(options_.folder + "/pki", *clock_));
+    TRY_ASSIGN(const net::CertifiedKey pair, pki.ensure({.name = "standby",
+                                                         .common_name = "system:trireme-standby:" + options_.node_name,
+                                                         .organizations = {std::string(join::kServerTokenGroup)}}));
+    http.tls = {.ca_pem = pki.authority_pem(), .certificate_pem = pair.certificate_pem, .key_pem = pair.key_pem};
+  }
+  TRY_ASSIGN(transport_, net::http_transport(std::move(http)));
+  return {};
+}
+
+Status Standby::fetch(const std::stop_token& stop) {
+  if (!transport_) TRY(connect());
+  const std::string file = copy_file(options_.folder);
+  net::Request request;
+  request.method = "POST";
+  request.target = join::kStandbyPath;
+  request.body = with_host(options_.server, options_.own_address);
+  if (!linux::exists(file)) request.headers.set("Authorization", "Bearer " + options_.token);
+  if (!tag_.empty()) request.headers.set("If-None-Match", tag_);
+  const auto response = transport_->round_trip(request, stop);
+  if (response.ok() && response->status == 304) {
+    return ::utimensat(AT_FDCWD, file.c_str(), nullptr, 0) == 0 ? Status() : linux::errno_status("touch", file, errno);
+  }
+  transport_.reset();
+  tag_.clear();
+  TRY(response.status());
+  if (response->status != 200) return refusal_of(*response);
+  TRY(keep(response->body));
+  tag_ = response->headers.get("ETag");
+  return {};
+}
+
+/// The previous copy stays until the new one was read to its end.
+Status Standby::keep(const std::string& copy) {
+  const std::string file = copy_file(options_.folder);
+  const std::string unchecked = file + ".unchecked";
+  TRY(linux::replace_file(unchecked, copy));
+  std::vector<std::pair<std::string, std::string>> keys;
+  backup::BackupVisitor visitor;
+  visitor.certificate = [&](const std::string& name, std::string_view data) {
+    if (std::ranges::count(join::shared_files(), name) > 0 && !name.starts_with("etcd/")) keys.emplace_back(name, data);
+    return Status();
+  };
+  TRY(backup::read_backup(unchecked, visitor).status());
+  if (std::ranges::count(keys, "ca.key", &std::pair<std::string, std::string>::first) == 0) {
+    return Status::bad_request(
+        "a standby needs the key of the cluster's certificate authority, which is kept elsewhere");
+  }
+  for (const auto& [name, data] : keys) {
+    const std::string path = options_.folder + "/pki/" + name;
+    if (linux::read_file(path).value_or("") != data) TRY(linux::replace_file(path, data));
+  }
+  return ::rename(unchecked.c_str(), file.c_str()) == 0 ? Status() : linux::errno_status("replace", file, errno);
+}
+
+Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
+                         const join::ClusterFacts& facts, bool force) {
+  const std::string file = copy_file(data.standby_folder());
+  struct stat info = {};
+  if (::stat(file.c_str(), &info) != 0) {
+    return Status::not_found(
+        fmt::format("{} has no copy of the cluster's state: this node was not started with --standby", data.data_dir));
+  }
+  TRY_ASSIGN(const std::string authority, linux::read_file(data.standby_folder() + "/pki/ca.crt"));
+  if (!force && join::is_api_server(server, authority)) {
+    return Status(Reason::kConflict,
+                  fmt::format("the server {} still answers, and two servers would split the cluster: stop it first "
+                              "(--force promotes in any case)",
+                              server));
+  }
+  TRY_ASSIGN(const auto lock, lock_stopped(data));
+  TRY_ASSIGN(backup::Restored restored, backup::restore(file, data_folder(data), *real_clock()));
+  TRY(linux::replace_file(data.control_plane_file(), join::handover_json({.facts = facts}) + "\n"));
+  // Until the membership is deleted, an interrupted promotion can be repeated.
+  TRY(linux::remove_tree(data.membership_file()));
+  TRY(linux::remove_tree(data.standby_folder()));
+  return Promoted{std::move(restored), WallTime(std::chrono::seconds(info.st_mtime))};
+}
+
+}  // namespace trireme::recovery

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <thread>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "cluster/cluster_options.h"
+#include "join/cluster_info.h"
+#include "net/transport.h"
+#include "recovery/cluster_state.h"
+
+namespace trireme::recovery {
+
+struct StandbyOptions {
+  std::string folder;  ///< Of the copy, and of the keys by which the next copy is requested.
+  std::string node_name;
+  std::string own_address;  ///< At which this machine would serve, on the server's port.
+  std::string server;       ///< URL of the server.
+  std::string authority_pem;
+  std::string token;  ///< Needed for the first copy only.
+  Duration interval = std::chrono::seconds(10);
+};
+
+/// A warm standby keeps a verified backup of a one-server cluster that is at most one interval old, and serves nothing
+/// until `promote` makes a server of it. Replication is asynchronous: a promotion loses the writes after the last copy.
+class Standby {
+ public:
+  /// Fails when the first copy of all cannot be fetched. With an earlier copy it starts also while the server is down.
+  static Result<std::unique_ptr<Standby>> start(StandbyOptions options, std::shared_ptr<Clock> clock);
+
+ private:
+  Standby(StandbyOptions options, std::shared_ptr<Clock> clock)
+      : options_(std::move(options)), clock_(std::move(clock)) {}
+  void run(const std::stop_token& stop);
+  Status fetch(const std::stop_token& stop);
+  Status connect();
+  Status keep(const std::string& copy);
+
+  const StandbyOptions options_;
+  const std::shared_ptr<Clock> clock_;
+  std::unique_ptr<net::Transport> transport_;  ///< Null after each new copy, which may have other keys.
+  std::string tag_;                            ///< The ETag of the copy.
+  std::jthread thread_;
+};
+
+struct Promoted {
+  backup::Restored restored;
+  WallTime current_until;  ///< When the server confirmed the copy last.
+};
+
+/// Makes the stopped standby in `data` the cluster's server: restores its copy, and turns the node's folder into a
+/// server's with the cluster's `facts`. Conflict while `server` still answers, unless `force`.
+Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
+                         const join::ClusterFacts& facts, bool force);
+
+}  // namespace trireme::recovery
