@@ -92,9 +92,15 @@ struct Load {
   double cpu_ms = 0;  ///< Of the server, for each call.
 };
 
-/// Makes `total` calls on `clients` threads. Ends the program when one is not answered with `expected`.
-inline Load load(std::span<const pid_t> server, net::Transport& transport, int clients, int total, int expected,
-                 const std::function<net::Request(int)>& request) {
+/// Ends the program when the request is not answered with `expected`.
+inline void expect(net::Transport& transport, const net::Request& request, int expected) {
+  const auto response = transport.round_trip(request);
+  if (!response.ok()) fail("a request failed: " + response.status().message());
+  if (response->status != expected) fail(fmt::format("answered {}: {}", response->status, response->body));
+}
+
+/// Makes `total` calls on `clients` threads.
+inline Load load(std::span<const pid_t> server, int clients, int total, const std::function<void(int)>& make_call) {
   std::atomic<int> next = 0;
   std::vector<std::vector<double>> latencies(static_cast<size_t>(clients));
   const Usage before = usage_of(server);
@@ -105,9 +111,7 @@ inline Load load(std::span<const pid_t> server, net::Transport& transport, int c
       threads.emplace_back([&] {
         for (int number; (number = next++) < total;) {
           const auto call = std::chrono::steady_clock::now();
-          auto response = transport.round_trip(request(number));
-          if (!response.ok()) fail("a request failed: " + response.status().message());
-          if (response->status != expected) fail(fmt::format("answered {}: {}", response->status, response->body));
+          make_call(number);
           mine.push_back(milliseconds_since(call));
         }
       });
@@ -120,6 +124,11 @@ inline Load load(std::span<const pid_t> server, net::Transport& transport, int c
   std::sort(all.begin(), all.end());
   return {total / seconds, all[all.size() / 2], all[all.size() * 99 / 100],
           (after.cpu_seconds - before.cpu_seconds) * 1000 / total};
+}
+
+inline Load load(std::span<const pid_t> server, net::Transport& transport, int clients, int total, int expected,
+                 const std::function<net::Request(int)>& request) {
+  return load(server, clients, total, [&](int number) { expect(transport, request(number), expected); });
 }
 
 }  // namespace trireme::bench

@@ -12,7 +12,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <memory>
@@ -22,8 +21,7 @@
 #include <utility>
 #include <vector>
 
-#include "bench/server_process.h"
-#include "client/kubeconfig.h"
+#include "bench/api_server.h"
 #include "linux/process.h"
 #include "net/x509.h"
 
@@ -34,8 +32,6 @@ constexpr int kPods = 3000;
 constexpr int kGets = 8000;
 constexpr int kLists = 30;
 constexpr int kSelectiveLists = 200;
-constexpr std::string_view kPodsPath = "/api/v1/namespaces/default/pods";
-constexpr std::string_view kToken = "of-this-benchmark";
 
 struct Settings {
   std::string trireme;
@@ -46,34 +42,6 @@ struct Settings {
   int rounds = 3;
   bool up = false;
   bool alone = false;
-};
-
-/// Processes that `fail` would leave running.
-std::vector<pid_t>& started() {
-  static std::vector<pid_t> ids;
-  return ids;
-}
-
-/// A server under measurement: its processes, and the way to it.
-struct Server {
-  std::vector<linux::ChildProcess> processes;
-  std::vector<pid_t> ids;
-  std::shared_ptr<net::Transport> transport;
-
-  void start(std::vector<std::string> arguments, const std::string& log) {
-    auto process = linux::ChildProcess::spawn({std::move(arguments), {}, log});
-    if (!process.ok()) fail(process.status().message());
-    ids.push_back(process->pid());
-    started().push_back(process->pid());
-    processes.push_back(std::move(*process));
-  }
-  void stop() {
-    while (!processes.empty()) {  // the API server before its etcd
-      processes.back().terminate(std::chrono::seconds(30));
-      processes.pop_back();
-    }
-    started().clear();
-  }
 };
 
 struct Figures {
@@ -90,21 +58,6 @@ struct Figures {
   double patch_ms = 0;
   double delete_ms = 0;
 };
-
-std::shared_ptr<net::Transport> connect(int port) {
-  client::ClientConfig config;
-  config.transport.base_url = fmt::format("https://127.0.0.1:{}", port);
-  config.transport.tls.insecure_skip_verify = true;
-  config.transport.max_idle_connections = 32;
-  config.headers.set("Authorization", fmt::format("Bearer {}", kToken));
-  auto transport = client::connect(std::move(config));
-  if (!transport.ok()) fail(transport.status().message());
-  return *transport;
-}
-
-void write(const std::string& path, std::string_view text) {
-  if (Status status = linux::write_file(path, text); !status.ok()) fail(status.message());
-}
 
 Server start_trireme(const Settings& settings, const std::string& dir) {
   Server server;
@@ -143,19 +96,6 @@ Server start_upstream(const Settings& settings, const std::string& dir) {
   return server;
 }
 
-void await_ready(Server& server, const std::string& dir) {
-  const auto begun = std::chrono::steady_clock::now();
-  while (milliseconds_since(begun) < 60'000) {
-    auto answer = server.transport->round_trip(request("GET", "/readyz"));
-    if (answer.ok() && answer->status == 200) return;
-    for (linux::ChildProcess& process : server.processes) {
-      if (!process.running()) fail("a program ended; see the logs in " + dir);
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-  fail("not ready in a minute; see the logs in " + dir);
-}
-
 std::string version_of(net::Transport& transport) {
   auto answer = transport.round_trip(request("GET", "/version"));
   if (!answer.ok()) fail(answer.status().message());
@@ -171,7 +111,7 @@ Figures measure(const Settings& settings, const std::string& dir, int port,
                 Server (*start)(const Settings& settings, const std::string& dir)) {
   std::filesystem::remove_all(dir);
   std::filesystem::create_directories(dir);
-  write(dir + "/tokens.csv", fmt::format("{},admin,1,\"system:masters\"\n", kToken));
+  write_token_file(dir);
   Figures figures;
   const auto begun = std::chrono::steady_clock::now();
   Server server = start(settings, dir);
@@ -183,9 +123,7 @@ Figures measure(const Settings& settings, const std::string& dir, int port,
   std::this_thread::sleep_for(std::chrono::seconds(5));
   figures.idle_mb = usage_of(server.ids).resident_mb;
 
-  // Pods need the namespace's account, which a controller makes in a whole cluster.
-  (void)transport.round_trip(request("POST", "/api/v1/namespaces/default/serviceaccounts",
-                                     R"({"apiVersion":"v1","kind":"ServiceAccount","metadata":{"name":"default"}})"));
+  create_default_account(transport);
   const std::string pods(kPodsPath);
   figures.create_ms =
       load(server.ids, transport, 8, kPods, 201, [&](int i) { return request("POST", pods, pod_json(i)); }).cpu_ms;
@@ -258,10 +196,6 @@ Settings parse(int argc, char** argv) {
 
 int run(int argc, char** argv) {
   Settings settings = parse(argc, argv);
-  (void)started();  // made before the exit handler is registered, so that it outlives it
-  std::atexit([] {
-    for (const pid_t pid : started()) ::kill(pid, SIGTERM);
-  });
   if (!settings.alone) {
     settings.kube_apiserver = find_kube_apiserver();
     settings.etcd = linux::find_program("etcd").value_or("");

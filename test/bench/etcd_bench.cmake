@@ -1,0 +1,1 @@
+trireme_bench(etcd_bench DEPS trireme_client trireme_store trireme_linux)
