@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Kills, stops and cuts off the machines of a control plane, one after the other, and judges what its clients were answered.
 
-    cluster_storm.py --trireme PATH [--seconds 30] [--seed N] [--keep] [--upstream DIR]
+    cluster_storm.py --trireme PATH [--images DIR] [--seconds 30] [--seed N] [--keep] [--upstream DIR]
 
-Three machines run an etcd member each, two an API server, controllers and a scheduler each (machines are namespaces, see
-test/scripts/cluster/machines.py). clients.py writes, reads and watches through both API servers; history_check.py says
+Three machines run an etcd member each, two an API server, controllers and a scheduler each, and three are nodes with real containers
+(machines are namespaces, see test/scripts/cluster/machines.py). clients.py writes, reads and watches through both API servers; history_check.py says
 what of that a correct cluster could not have answered. The first round has every machine fail once, and etcd lose its
 quorum; then faults are chosen by the seed until --seconds are over. ReplicaSets and services that are made all the time have to have their
-pods, once and bound to a node, and addresses of their own at the end.
+pods, once and bound to a node, and addresses of their own at the end. The pods of a StatefulSet are deleted all the time, and evicted from
+nodes that fail; none of its identities may ever run twice (identities.py).
 """
 
 import argparse
@@ -31,14 +32,18 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent.parent / "scripts"))
 import clients  # noqa: E402
 import history_check  # noqa: E402
-from cluster import machines  # noqa: E402
-from cluster.processes import SKIPPED, last_lines, wait_until  # noqa: E402
+import identities  # noqa: E402
+from cluster import machines, nodes  # noqa: E402
+from cluster.processes import SKIPPED, Registry, last_lines, wait_until  # noqa: E402
 
 TOKEN = "storm-administrator"
 FAULT_SECONDS = 3.0
 CALM_SECONDS = 1.5
 LONGEST_OUTAGE = 20.0  # seconds without any acknowledged write, while etcd has a quorum
 AFTER_PAUSE = 0.5  # seconds that a leader which was stopped needs to see that its time is over
+POD_RANGE = "10.244.0.0/16"
+SERVICE_RANGE = "10.96.0.0/16"
+REPLICAS = 3
 LED = {"manager": "kube-controller-manager", "scheduler": "kube-scheduler"}
 TIME = re.compile(r"^[IWEF](\d\d)(\d\d) (\d\d):(\d\d):(\d\d\.\d+)")
 
@@ -150,6 +155,9 @@ class Storm:
     def __init__(self, options, folder):
         self.trireme = os.path.abspath(options.trireme)
         self.upstream = options.upstream
+        self.images = options.images
+        self.command = ["sleep", str(1_000_000 + os.getpid())]  # No other process on this computer has it.
+        self.nodes = []
         self.seconds = options.seconds
         self.chance = random.Random(options.seed)
         self.folder = folder
@@ -165,7 +173,8 @@ class Storm:
         enter_network(self.switch.machine.pid)
         self.etcd = [machines.Machine(f"etcd-{n}", 10 + n, self.folder / f"etcd-{n}") for n in (1, 2, 3)]
         self.servers = [machines.Machine(f"server-{n}", 20 + n, self.folder / f"server-{n}") for n in (1, 2)]
-        for machine in [*self.etcd, *self.servers]:
+        self.nodes = [machines.Machine(f"node-{n}", 30 + n, self.folder / f"node-{n}") for n in (1, 2, 3)]
+        for machine in self.machines():
             self.switch.connect(machine)
         self.make_certificates()
         self.urls = [f"https://{machine.address}:6443" for machine in self.servers]
@@ -173,6 +182,8 @@ class Storm:
             self.programs[machine.name] = [Program(machine, "etcd", self.etcd_words(machine))]
         for machine in self.servers:
             self.programs[machine.name] = self.server_programs(machine)
+        for machine in self.nodes:
+            self.programs[machine.name] = [Program(machine, "node", self.prepare_node(machine))]
         for programs in self.programs.values():
             for program in programs:
                 program.start()
@@ -180,14 +191,18 @@ class Storm:
         self.keeper.start()
         self.admin = self.connect(self.urls, patience=2)
 
+    def machines(self):
+        return [*self.servers, *self.etcd, *self.nodes]
+
     def connect(self, urls, patience):
         options = argparse.Namespace(servers=",".join(urls), ca=self.folder / "ca.crt", token=TOKEN)
         return clients.Connection(options, 0, patience)
 
-    def make_certificates(self):
-        def openssl(*words):
-            subprocess.run(["openssl", *map(str, words)], check=True, capture_output=True, cwd=self.folder)
+    def openssl(self, *words):
+        subprocess.run(["openssl", *map(str, words)], check=True, capture_output=True, cwd=self.folder)
 
+    def make_certificates(self):
+        openssl = self.openssl
         openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-out", "ca.crt", "-subj", "/CN=storm",
                 "-days", 2)
         names = ",".join(f"IP:{machine.address}" for machine in self.servers)
@@ -200,6 +215,23 @@ class Storm:
         manager = 'admin,2,"system:masters"' if self.upstream else "system:kube-controller-manager,2"
         (self.folder / "tokens.csv").write_text(
             f'{TOKEN},admin,1,"system:masters"\nmanager,{manager}\nscheduler,system:kube-scheduler,3\n')
+
+    def prepare_node(self, machine):
+        """Writes the data folder of a machine that has joined, and returns the command that starts it."""
+        data = machine.folder / "data"
+        (data / "pki").mkdir(parents=True)
+        (self.folder / "usage").write_text("extendedKeyUsage=clientAuth\n")
+        self.openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", "node.key", "-out", "node.csr", "-subj",
+                     f"/O=system:nodes/CN=system:node:{machine.name}")
+        self.openssl("x509", "-req", "-in", "node.csr", "-CA", "ca.crt", "-CAkey", "ca.key", "-extfile", "usage", "-out", "node.crt",
+                     "-days", 2)
+        (data / "pki/kubelet-client.pem").write_text((self.folder / "node.crt").read_text() + (self.folder / "node.key").read_text())
+        shutil.copy(self.folder / "ca.crt", data / "pki")
+        (data / "membership.json").write_text(json.dumps({
+            "server": self.urls[machine.number % 2], "apiServers": self.urls, "nodeName": machine.name,
+            "clusterCIDR": POD_RANGE, "serviceCIDR": SERVICE_RANGE}))
+        registry = Registry(self.images, machine.folder / "images", 5000, machine.enter())
+        return [self.trireme, "join", "--data-dir", data, "--node-lease-duration-seconds=2", *registry.flags()]
 
     def etcd_words(self, machine):
         peer = "http://{}:2380".format
@@ -223,7 +255,7 @@ class Storm:
                f"--token-auth-file={file('tokens.csv')}", "--authorization-mode=Node,RBAC",
                f"--service-account-key-file={file('ca.pub')}", f"--service-account-signing-key-file={file('ca.key')}",
                "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
-               "--service-cluster-ip-range=10.96.0.0/16"]
+               f"--service-cluster-ip-range={SERVICE_RANGE}"]
         programs = [Program(machine, "apiserver", api)]
         own = f"https://{machine.address}:6443"
         elect = ["--leader-elect", "--leader-elect-lease-duration=6s", "--leader-elect-renew-deadline=4s",
@@ -239,8 +271,9 @@ class Storm:
                 "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]}))
             words = [*self.program(LED[role]), f"--kubeconfig={config}", *elect]
             if role == "manager":
-                # No kubelet renews the leases of this cluster's nodes.
-                words += ["--controllers=*,-node-lifecycle-controller", f"--root-ca-file={file('ca.crt')}",
+                # A node that fails is noticed before the fault is over.
+                words += ["--node-monitor-grace-period=2s", "--node-monitor-period=250ms", "--node-eviction-rate=100",
+                          "--allocate-node-cidrs", f"--cluster-cidr={POD_RANGE}", f"--root-ca-file={file('ca.crt')}",
                           f"--service-account-private-key-file={file('ca.key')}"]
             programs.append(Program(machine, role, words))
         return programs
@@ -334,11 +367,11 @@ class Storm:
         self.began = time.monotonic()
         turns = ["kill", "pause", "drop", "port"]
         self.chance.shuffle(turns)
-        for number, machine in enumerate([*self.servers, *self.etcd]):
+        for number, machine in enumerate(self.machines()):
             self.fault(machine, turns[number % len(turns)])
         self.lose_quorum()
         while time.monotonic() - self.began < self.seconds:
-            self.fault(self.chance.choice([*self.servers, *self.etcd]), self.chance.choice(turns))
+            self.fault(self.chance.choice(self.machines()), self.chance.choice(turns))
 
     # --- Work for controllers and schedulers
 
@@ -346,14 +379,37 @@ class Storm:
         self.work = 0
         amount = {"cpu": "64", "memory": "64Gi", "pods": "10000"}
         status, made = self.call("POST", "/api/v1/nodes", {
-            "metadata": {"name": "storm-node"},
+            "metadata": {"name": "storm-node", "labels": {"hollow": "true"}},
+            "spec": {"taints": [{"key": "hollow", "effect": "NoSchedule"}]},
             "status": {"capacity": amount, "allocatable": amount, "conditions": [{"type": "Ready", "status": "True"}]}})
         if status != 201:
             raise RuntimeError(f"cannot make a node: {made}")
+        if self.upstream:
+            # Upstream has no role for the proxy and the overlay in a node's process.
+            self.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+                "metadata": {"name": "nodes"}, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+                "subjects": [{"kind": "Group", "name": "system:nodes"}]})
+        evicted_at_once = [{"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 0}
+                           for key in ("unreachable", "not-ready")]
+        # As the first process of its container, sleep ignores SIGTERM, so each pod outlives its deletion by the grace period.
+        self.call("POST", "/apis/apps/v1/namespaces/default/statefulsets", {
+            "metadata": {"name": "set"},
+            "spec": {"replicas": REPLICAS, "podManagementPolicy": "Parallel", "serviceName": "set",
+                     "selector": {"matchLabels": {"app": "set"}}, "template": {
+                         "metadata": {"labels": {"app": "set"}},
+                         "spec": {"terminationGracePeriodSeconds": 2, "tolerations": evicted_at_once, "containers": [
+                             {"name": "c", "image": "busybox", "imagePullPolicy": "IfNotPresent", "command": self.command}]}}}})
+        self.identities = identities.IdentityWatcher(self.command)
+        self.expect_all_identities()
+
+    def expect_all_identities(self):
+        if not wait_until(lambda: len(identities.running(self.command)) == REPLICAS, 90, 0.2):
+            raise RuntimeError(f"not all pods of the StatefulSet run: {self.call('GET', '/api/v1/namespaces/default/pods')}")
 
     def make_work(self):
         self.work += 1
         labels = {"work": str(self.work)}
+        self.call("DELETE", f"/api/v1/namespaces/default/pods/set-{self.chance.randrange(REPLICAS)}")
         self.call("POST", f"/api/v1/namespaces/{clients.NAMESPACE}/services", {
             "metadata": {"name": f"work-{self.work}"},
             "spec": {"type": "NodePort", "selector": labels, "ports": [{"port": 80}]}})
@@ -361,7 +417,8 @@ class Storm:
             "metadata": {"name": f"work-{self.work}"},
             "spec": {"replicas": 2, "selector": {"matchLabels": labels}, "template": {
                 "metadata": {"labels": labels},
-                "spec": {"tolerations": [{"operator": "Exists"}], "containers": [{"name": "c", "image": "none"}]}}}})
+                "spec": {"nodeSelector": {"hollow": "true"}, "tolerations": [{"operator": "Exists"}],
+                         "containers": [{"name": "c", "image": "none"}]}}}})
 
     def check_work(self):
         """Each ReplicaSet has its two pods, and each pod a node; no two services share an address or a port."""
@@ -408,10 +465,10 @@ class Storm:
         kinds = {kind: sum(1 for record in records if record["kind"] == kind) for kind in ("read", "event", "list")}
         print(f"writes: {outcomes['ok']} acknowledged, {outcomes['no']} refused, {outcomes['unknown']} unknown; "
               f"{kinds['read']} consistent reads, {kinds['event']} events in watches that listed {kinds['list']} times; "
-              f"{len(terms)} terms of leaders; at most {outage:.1f} s without a write")
-        if outcomes["ok"] < 50 or len(terms) < len(LED):
+              f"{len(terms)} terms of leaders; {len(self.identities.processes)} containers of the StatefulSet; at most {outage:.1f} s without a write")
+        if outcomes["ok"] < 50 or len(terms) < len(LED) or len(self.identities.processes) <= REPLICAS:
             faults.append("too little happened for a judgement")
-        return [*faults, *self.problems]
+        return [*faults, *self.problems, *self.identities.faults]
 
     def run(self):
         self.create()
@@ -428,6 +485,8 @@ class Storm:
             self.prepare_work()
             self.storm()
             self.check_work()
+            self.expect_all_identities()
+            self.identities.stop()
         finally:
             stop.touch()
             code = recorded.wait()
@@ -444,28 +503,32 @@ class Storm:
                 for program in programs:
                     if program.runs:
                         print(f"--- {program.name}\n{last_lines(program.log(), 25)}", flush=True)
-        for machine in [*getattr(self, "etcd", []), *getattr(self, "servers", [])]:
+        for machine in [*getattr(self, "etcd", []), *getattr(self, "servers", []), *self.nodes]:
             machine.close()
+        for machine in self.nodes:
+            for group in nodes.leftover_groups(machine.folder / "data"):
+                nodes.remove_group(group)
         if hasattr(self, "switch"):
             self.switch.machine.close()
 
 
-def why_not():
+def why_not(images):
     for program in ("etcd", "openssl"):
         if shutil.which(program) is None:
             return f"needs {program}"
-    return machines.why_no_machines()
+    return nodes.why_no_nodes(images)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--trireme", required=True)
+    parser.add_argument("--images", default=HERE.parents[2] / "build/images", help="what tools/images/build.sh has made")
     parser.add_argument("--seconds", type=float, default=30, help="at least so long; 1200 for a thorough run")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
     parser.add_argument("--upstream", help="folder of kube-apiserver, kube-controller-manager and kube-scheduler")
     parser.add_argument("--keep", action="store_true", help="keep the folder with history and logs")
     options = parser.parse_args()
-    if reason := why_not():
+    if reason := why_not(options.images):
         print(f"skipped: {reason}")
         return SKIPPED
     folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-storm-"))
