@@ -29,13 +29,16 @@ if(CCACHE_PROGRAM)
       "${CMAKE_COMMAND};-E;env;CCACHE_BASEDIR=${CMAKE_SOURCE_DIR};CCACHE_NOHASHDIR=1;CCACHE_SLOPPINESS=pch_defines,time_macros;CCACHE_PCH_EXTSUM=1;${CCACHE_PROGRAM}")
 endif()
 find_program(MOLD_PROGRAM mold)
-if(MOLD_PROGRAM)
+if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)  # A cross compiler does not find it.
   add_link_options(-fuse-ld=mold LINKER:--icf=safe)
 endif()
 # The kernel maps nearly all of a running program's file, so code that is unused or there twice costs resident memory.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(LINKER:--gc-sections)
 
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
+  add_compile_options(-fsigned-char)  # as on amd64, where the tests run
+endif()
 add_compile_options(-Wall -Wextra -Wpedantic)
 if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   # Where the project is checked all the time. What a newer compiler warns of anew must keep nobody from building.

@@ -2,7 +2,9 @@
 # Installs the Debian packages that building, running and testing Trireme need. Asks apt only for what is missing, so
 # a second run takes no time. Services that a package would start on installation are kept from starting.
 #
-#   tools/install_deps.sh build|run|test|package|sanitize ...     (several words: the union)
+#   tools/install_deps.sh build|run|test|package|roots|sanitize ...     (several words: the union)
+#
+# After "build", the word "arm64" takes that architecture's libraries instead of this machine's, and a cross compiler.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -50,10 +52,15 @@ for group in "$@"; do
       command -v containerd >/dev/null || wanted+=(containerd)
       command -v kubectl >/dev/null || wanted+=(kubernetes-client)
       ;;
+    arm64)
+      if ! dpkg --print-foreign-architectures | grep -qx arm64; then dpkg --add-architecture arm64; fi
+      mapfile -t wanted < <(printf '%s\n' "${wanted[@]}" g++-aarch64-linux-gnu pkgconf:arm64 | sed -E 's/-dev$/&:arm64/')
+      ;;
     test) wanted+=("${TEST[@]}") ;;
+    roots) wanted+=(mmdebstrap rsync) ;;
     package) wanted+=("${PACKAGE[@]}") ;;
     sanitize) wanted+=("${SANITIZE[@]}") ;;
-    *) echo "usage: $0 build|run|test|package|sanitize ..." >&2; exit 2 ;;
+    *) echo "usage: $0 build|run|test|package|roots|sanitize ..." >&2; exit 2 ;;
   esac
 done
 

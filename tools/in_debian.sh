@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Runs a command in a copy of this checkout, inside a clean Debian of any release. Needs root.
+#
+#   tools/in_debian.sh RELEASE FOLDER COMMAND...        tools/in_debian.sh trixie build/roots/trixie tools/package.sh
+#
+# The Debian is made in FOLDER the first time. It keeps the packages that commands install and the build folders in its
+# /trireme, so a second run compiles only what has changed. This machine's own packages stay as they are.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+[ $# -ge 3 ] || { echo "usage: $0 RELEASE FOLDER COMMAND..." >&2; exit 2; }
+[ "$(id -u)" = 0 ] || { echo "A Debian of another release or processor can only be made by root" >&2; exit 1; }
+release=$1
+root=$2
+shift 2
+
+tools/install_deps.sh roots >&2
+if [ ! -d "$root" ]; then
+  echo "Making a Debian $release in $root" >&2
+  rm -rf "$root.new"
+  mkdir -p "$root.new"
+  mmdebstrap --quiet --variant=apt --include=git,ca-certificates --dpkgopt=force-unsafe-io "$release" "$root.new" >&2
+  mv "$root.new" "$root"
+fi
+rsync --archive --no-owner --no-group --delete --exclude=/build ./ "$root/trireme/"
+cp --dereference /etc/resolv.conf /etc/hosts "$root/etc/"
+# The mounts end with the command, because they are in a namespace of its own.
+# shellcheck disable=SC2016  # for the inner shell
+exec unshare --mount --propagation private sh -ec '
+  root=$1
+  shift
+  mount --rbind /dev "$root/dev"
+  mount -t proc proc "$root/proc"
+  exec chroot "$root" env --chdir=/trireme HOME=/root LC_ALL=C.UTF-8 TRIREME_IN_DEBIAN=1 PATH=/usr/sbin:/usr/bin:/sbin:/bin "$@"' - "$root" "$@"
