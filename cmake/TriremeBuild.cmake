@@ -35,6 +35,8 @@ endif()
 # The kernel maps nearly all of a running program's file, so code that is unused or there twice costs resident memory.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(LINKER:--gc-sections)
+# By this hash a control plane notices an upgrade (src/linux/build_id.h).
+add_link_options(LINKER:--build-id)
 
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
   add_compile_options(-fsigned-char)  # as on amd64, where the tests run

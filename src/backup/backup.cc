@@ -11,7 +11,6 @@
 #include "backup/entries_codec.h"
 #include "base/host_name.h"
 #include "base/log.h"
-#include "base/version.h"
 #include "linux/file.h"
 
 namespace trireme::backup {
@@ -57,7 +56,7 @@ Result<BackupInfo> parse_info(const std::string& path, const std::string& json) 
   if (format->as_int() > kFormat) {
     return Status::bad_request(
         fmt::format("{} was written by a newer Trireme ({}, format {}; this one, {}, knows {}): use that version", path,
-                    info.program, format->as_int(), kVersion, kFormat));
+                    info.program, format->as_int(), program_version(), kFormat));
   }
   info.state_version = text("stateVersion");
   info.host = text("host");
@@ -118,7 +117,7 @@ Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& sta
                                    const Clock& clock) {
   BackupSummary summary;
   BackupInfo& info = summary.info;
-  info.program = kVersion;
+  info.program = program_version();
   info.created = api::Time(clock.now());
   info.host = host_name();
   info.revision = state.revision();

@@ -11,6 +11,7 @@
 #include "api/yaml.h"
 #include "base/text.h"
 #include "base/version.h"
+#include "linux/build_id.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
@@ -46,6 +47,8 @@ void add_file(std::string_view path, LastStart& start) {
 
 }  // namespace
 
+std::string program_version() { return std::string(kVersion) + " build " + linux::build_id().substr(0, 12); }
+
 std::string name_stamp(WallTime time) {
   std::string stamp = api::Time(time).to_string();
   std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
@@ -75,7 +78,7 @@ Status write_last_start(const std::string& path, const LastStart& start) {
 }
 
 LastStart this_start(std::vector<std::string> etcd) {
-  LastStart start{std::string(kVersion), linux::command_line_of(::getpid()), {}, std::move(etcd)};
+  LastStart start{program_version(), linux::command_line_of(::getpid()), {}, std::move(etcd)};
   for (std::size_t i = 1; i < start.command.size(); ++i) {
     const std::string& word = start.command[i];
     const bool config = word.starts_with("--config=") || start.command[i - 1] == "--config";

@@ -25,9 +25,13 @@ struct DataFolder {
 /// "20261225T181500Z", for names of files and folders.
 std::string name_stamp(WallTime time);
 
+/// "v1.32.4+trireme build 1a2b3c4d5e6f". Many releases serve the same version of Kubernetes, so that alone shows no
+/// upgrade.
+std::string program_version();
+
 /// The settings of a control plane, for the machine that it is restored on, and the version that wrote its data.
 struct LastStart {
-  std::string program;               ///< kVersion
+  std::string program;               ///< program_version()
   std::vector<std::string> command;  ///< "trireme", "server", "--service-cluster-ip-range=10.96.0.0/16"
   std::vector<std::string> files;    ///< Files that the flags name, with their full paths.
   std::vector<std::string> etcd;     ///< The flags by which upstream's API server would find the state; none: a file.

@@ -9,7 +9,6 @@
 
 #include "backup/archive.h"
 #include "backup/prepare_start.h"
-#include "base/version.h"
 #include "linux/file.h"
 #include "store/memory_store.h"
 #include "store/sqlite_snapshot.h"
@@ -206,7 +205,7 @@ TEST_F(RestoreTest, InterruptedRestoresAreNotStartedOn) {
               HasSubstr("run `trireme restore " + file_ + "` again"));
   ASSERT_TRUE(restore(file_, folder_, *clock_).ok());
   EXPECT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
-  EXPECT_EQ(read_last_start(folder_.last_start_file())->program, kVersion);
+  EXPECT_EQ(read_last_start(folder_.last_start_file())->program, program_version());
 }
 
 TEST_F(RestoreTest, AFullDiskIsSaidBeforeAnythingChanges) {

@@ -8,7 +8,6 @@
 #include "api/time_zone.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/version.h"
 #include "linux/file.h"
 
 namespace trireme::backup {
@@ -107,7 +106,7 @@ Status SnapshotSchedule::take() {
 
 Status snapshot_before_upgrade(const DataFolder& folder, const OpenState& open_state, const Clock& clock) {
   const auto last = read_last_start(folder.last_start_file());
-  if (last.ok() && last->program == kVersion) return {};
+  if (last.ok() && last->program == program_version()) return {};
   if (!last.ok() && !last.status().is(Reason::kNotFound)) return last.status();
   const auto state = open_state();
   if (state.status().is(Reason::kNotFound)) return {};

@@ -5,7 +5,6 @@
 
 #include "backup/prepare_start.h"
 #include "backup/restore.h"
-#include "base/version.h"
 #include "linux/file.h"
 #include "store/sqlite_snapshot.h"
 #include "store/sqlite_store.h"
@@ -124,7 +123,7 @@ TEST_F(SnapshotsTest, AnotherVersionsDataIsSavedBeforeItsFirstUse) {
   ASSERT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
   ASSERT_THAT(upgrades(), SizeIs(2));
   EXPECT_EQ(upgrades()[0].info.state_version, "v0.9");
-  EXPECT_EQ(upgrades()[0].info.program, kVersion);
+  EXPECT_EQ(upgrades()[0].info.program, program_version());
 
   change("/registry/by-the-new-version");
   store_.reset();

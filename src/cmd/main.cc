@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/data_folder.h"
 #include "base/flags.h"
 #include "base/version.h"
 #include "cmd/commands.h"
@@ -21,8 +22,9 @@ struct Command {
   int (*run)(const std::vector<std::string>& words);
 };
 
-int version(const std::vector<std::string>&) {
-  fmt::print("trireme {}\n", kVersion);
+int version(const std::vector<std::string>& words) {
+  const bool with_build = words == std::vector<std::string>{"--build"};
+  fmt::print("trireme {}\n", with_build ? backup::program_version() : std::string(kVersion));
   return 0;
 }
 
@@ -56,7 +58,7 @@ constexpr Command kCommands[] = {
     {"policy", "what the network policies of this machine's pods let pass and dropped", policy},
     {"simulate", "whole clusters on a virtual clock, with failures, repeatable by their seed", simulate},
     {"kubecfg", "the command line of 2014", kubecfg::run},
-    {"version", "print the version", version},
+    {"version", "print the version; with --build also which build this is", version},
 };
 
 /// Upstream's names of programs that have the same flags here.

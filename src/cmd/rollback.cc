@@ -2,7 +2,6 @@
 
 #include "backup/restore.h"
 #include "backup/snapshots.h"
-#include "base/version.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "recovery/cluster_state.h"
@@ -27,7 +26,8 @@ Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::
   if (version.empty()) {
     fmt::print("Install the version that ran here before, and start that: it was older than {}\n", newest.info.program);
   } else {
-    fmt::print("Install {} and start that: this program is {}\n", version, kVersion);
+    fmt::print("Install {} and start that: this program is {} (`trireme version --build`)\n", version,
+               backup::program_version());
   }
   return {};
 }
