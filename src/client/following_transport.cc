@@ -71,7 +71,7 @@ class FollowingTransport final : public net::Transport {
     stamps_ = std::move(now);
     const std::string& file = files_.front();
     if (const Status loaded = load(); loaded.ok()) {
-      log::info("Took up a changed client configuration", {{"file", file}});
+      log::info("Reloaded the client configuration", {{"file", file}});
     } else {
       log::warning("A changed client configuration cannot be used; the last good one stays in use",
                    {{"file", file}, {"error", loaded}});

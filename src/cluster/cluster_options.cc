@@ -48,7 +48,7 @@ Status check_pod_ranges(ClusterOptions& options) {
   for (const std::string_view text : split_list(options.cluster_cidr)) {
     const auto range = IpPrefix::parse(text);
     if (!range || range->masked() != *range || range->length < 8 || range->length > range->address.bits() - 2) {
-      return Status::bad_request(fmt::format("\"{}\" is no network such as 10.244.0.0/16", text));
+      return Status::bad_request(fmt::format("\"{}\" is not a CIDR range (example: 10.244.0.0/16)", text));
     }
     const bool ipv6 = range->address.is_ipv6();
     if (++families[ipv6 ? 1 : 0] > 1) {
@@ -79,7 +79,7 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
             "followed when they change)");
   flags.add("kubelet-port", &options.kubelet_port, "port of the kubelet's server; 0 picks a free one");
   flags.add("node-lease-duration-seconds", &options.node_lease_duration_seconds,
-            "the node shows that it lives four times in this time");
+            "node lease duration; the lease is renewed every quarter of it");
   flags.add("nodeport-addresses", &options.nodeport_addresses,
             "networks on whose addresses node ports are served, or \"primary\" (default: all addresses)");
   flags.add("proxy-healthz-bind-address", &options.proxy_healthz_bind_address,
@@ -211,7 +211,7 @@ Result<std::string> first_address(const std::string& cidrs) {
   for (const std::string& each : ranges) {
     const auto range = IpPrefix::parse(each);
     if (!range || range->masked() != *range || range->length < 8 || range->length > range->address.bits() - 2) {
-      return Status::bad_request(fmt::format("\"{}\" is no network such as 10.96.0.0/16", each));
+      return Status::bad_request(fmt::format("\"{}\" is not a CIDR range (example: 10.96.0.0/16)", each));
     }
     networks.push_back(*range);
   }

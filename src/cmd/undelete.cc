@@ -9,7 +9,7 @@ int undelete_command(const std::vector<std::string>& words) {
   recovery::UndeleteOptions options;
   FlagSet flags(
       "trireme undelete [KIND/NAME] [-n NAMESPACE] [--revision N] [--with-dependents]\n\n"
-      "Creates an object that was deleted in the last day anew, as it was last. Without an object: lists what was\n"
+      "Recreates an object that was deleted in the last day, as it was last. Without an object: lists what was\n"
       "deleted. Run it on the control plane's machine.");
   flags.add("namespace", &options.ns, "namespace of the object (default: default; of the list: all)");
   flags.add("n", &options.ns, "the same");

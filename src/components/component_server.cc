@@ -117,8 +117,7 @@ Status ComponentServer::prepare(const ServingOptions& options, client::Client& c
   if (!map.ok() && !options.tolerate_lookup_failure) return map.status();
   const auto authority = map.ok() ? map->data.find(kClientCa) : decltype(map->data.find(kClientCa))();
   if (!map.ok() || authority == map->data.end()) {
-    log::warning("The authority of client certificates is not known: only tokens prove who somebody is",
-                 {{"error", map.status()}});
+    log::warning("No client CA is known; only bearer tokens authenticate", {{"error", map.status()}});
     return {};
   }
   TRY_ASSIGN(const std::string folder, temporary());

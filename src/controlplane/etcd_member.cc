@@ -172,7 +172,7 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
   TRY_ASSIGN(std::vector<EtcdPeer> peers, members.list());
   const EtcdPeer* before = find_peer(peers, peer_url());
   if (before != nullptr && !before->name.empty()) {
-    log::info("This machine was a member of etcd before and has lost its data; it joins anew", {{"id", before->id}});
+    log::info("This machine's etcd member has lost its data; replacing it", {{"id", before->id}});
     TRY(members.remove(before->id, *clock_, stop));
     before = nullptr;
   }

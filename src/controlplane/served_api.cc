@@ -296,7 +296,7 @@ void ServedApi::run_background(const std::stop_token& stop) {
 
 void ServedApi::track_tokens() {
   const Status kept = apiserver::authn::keep_token_tracking(*api_, clock_->now());
-  if (!kept.ok()) log::warning("Since when tokens are tracked could not be noted", {{"error", kept}});
+  if (!kept.ok()) log::warning("Cannot record the start of legacy token tracking", {{"error", kept}});
 }
 
 }  // namespace trireme::controlplane

@@ -458,7 +458,7 @@ Result<Zones> make_zones(const std::string& domain, const std::vector<std::strin
     const bool number = slash != std::string::npos &&
                         std::from_chars(text.data() + slash + 1, end, length).ptr == end && slash + 1 < text.size();
     if (!address || !number || length > (address->v6 ? 128U : 32U)) {
-      return Status::bad_request(fmt::format("\"{}\" is no network such as 10.96.0.0/16", text));
+      return Status::bad_request(fmt::format("\"{}\" is not a CIDR range (example: 10.96.0.0/16)", text));
     }
     zones.reverse.push_back({*address, static_cast<uint8_t>(length)});
   }

@@ -196,7 +196,7 @@ class KubeletImpl final : public Kubelet {
     linux::CgroupLimits limits;
     limits.cpu_shares = shares;
     Status status = node_->cgroups->apply(qos_cgroup(options_.cgroup_root, QosClass::kBurstable), limits);
-    if (!status.ok()) log::warning("Could not weigh the burstable pods", {{"error", status}});
+    if (!status.ok()) log::warning("Could not set the CPU weight of burstable pods", {{"error", status}});
     burstable_shares_ = shares;
   }
 

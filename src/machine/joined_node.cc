@@ -204,7 +204,7 @@ class JoinedNode {
           membership_.known_servers = servers;
           Status status = certificates_->set_servers(servers);
           if (status.ok()) status = node::write_membership(options_.node.membership_file(), membership_);
-          if (!status.ok()) log::warning("The cluster's API servers cannot be noted", {{"error", status}});
+          if (!status.ok()) log::warning("Cannot store the list of API servers", {{"error", status}});
         },
         clock_);
     node_.on_api_servers([this](std::vector<std::string> live) { servers_->endpoints_changed(std::move(live)); });

@@ -114,7 +114,7 @@ Status pass_on(const std::shared_ptr<Exchange>& exchange, ResponseStream& answer
       return {};
     }
     if (!part.ok() || !writer.write(std::move(*part))) {
-      if (!writer.gone().stop_requested()) log::warning("A stream broke off", {{"error", part.status()}});
+      if (!writer.gone().stop_requested()) log::warning("A stream was interrupted", {{"error", part.status()}});
       exchange->abort();
       return {};
     }

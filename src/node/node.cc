@@ -81,8 +81,7 @@ Status Node::prepare_network() {
   TRY(remember_networks(options_, network.networks));
   TRY(set_up_node_network(network));
   if (Status status = linux::enable_bridge_filter(); !status.ok()) {
-    log::error("Network policies do not hold, and services do not work, between pods of this machine",
-               {{"error", status}});
+    log::error("Network policies and services do not apply between pods of this machine", {{"error", status}});
   }
   return {};
 }

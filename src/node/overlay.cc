@@ -50,7 +50,7 @@ Result<NetworkConfig> network_config(const cluster::ClusterOptions& options) {
   config.enable_ipv4 = false;
   for (const std::string_view range : split_list(options.cluster_cidr)) {
     const auto network = IpPrefix::parse(range);
-    if (!network) return Status::bad_request(fmt::format("\"{}\" is no network such as 10.244.0.0/16", range));
+    if (!network) return Status::bad_request(fmt::format("\"{}\" is not a CIDR range (example: 10.244.0.0/16)", range));
     const bool ipv6 = network->address.is_ipv6();
     (ipv6 ? config.enable_ipv6 : config.enable_ipv4) = true;
     (ipv6 ? config.ipv6_network : config.network) = network->masked();

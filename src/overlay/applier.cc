@@ -22,7 +22,7 @@ Result<int> Applier::ensure_device(const PlannedDevice& device) {
   if (present.ok()) {
     const std::string reason = incompatibility(device.link, *present);
     if (!reason.empty()) {
-      log::warning("Making a VXLAN device anew", {{"device", name}, {"why", reason}});
+      log::warning("Recreating a VXLAN device", {{"device", name}, {"why", reason}});
       TRY(netlink_.delete_link(present->index));
       present = Status::not_found(name);
     }
@@ -82,10 +82,10 @@ Status Applier::apply(const Plan& plan, const PlanInput& input) {
   for (const auto& each : changes.delete_routes) note(netlink_.delete_route(each));
   for (const auto& each : changes.delete_neighbours) note(netlink_.delete_neighbour(each));
   if (!changes.empty()) {
-    log::info("Changed the ways to other nodes", {{"routes", changes.set_routes.size()},
-                                                  {"routesRemoved", changes.delete_routes.size()},
-                                                  {"neighbours", changes.set_neighbours.size()},
-                                                  {"neighboursRemoved", changes.delete_neighbours.size()}});
+    log::info("Updated routes to other nodes", {{"routes", changes.set_routes.size()},
+                                                {"routesRemoved", changes.delete_routes.size()},
+                                                {"neighbours", changes.set_neighbours.size()},
+                                                {"neighboursRemoved", changes.delete_neighbours.size()}});
   }
   return first_failure_;
 }

@@ -97,7 +97,7 @@ class KubeLeases final : public LeaseSource {
       }
       const std::string text = lease.status().to_string();
       if (!unreadable_.contains(text)) {
-        log::warning("What a node's overlay has announced cannot be read",
+        log::warning("Cannot parse a node's overlay annotations",
                      {{"node", node->metadata.name}, {"error", lease.status()}});
       }
       unreadable.insert(text);

@@ -243,7 +243,7 @@ class EnforcerImpl final : public Enforcer {
         for (const auto& [key, word] : content->namespaces) tell(key, word);
         for (const auto& [key, word] : content->pods) tell(key, word);
         if (content->lost) {
-          log::warning("The rules of the network policies were removed by somebody else; they are made again");
+          log::warning("Network policy rules were removed by another program; restoring them");
           stale_ = true;
         }
         static_cast<void>(apply());
@@ -337,7 +337,7 @@ class EnforcerImpl final : public Enforcer {
       if (changes.empty()) return {};
       status = applier_->apply(changes);
       if (!status.ok())
-        log::warning("Changing the rules of network policies failed; all are made anew", {{"error", status}});
+        log::warning("Updating network policy rules failed; reinstalling all of them", {{"error", status}});
     }
     if (stale_ || !status.ok()) status = applier_->replace(model_->everything());
     stale_ = !status.ok();

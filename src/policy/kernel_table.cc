@@ -309,7 +309,7 @@ class KernelTableImpl final : public KernelTable {
     std::array<pollfd, 2> waits{{{monitor_.fd(), POLLIN, 0}, {wake_, POLLIN, 0}}};
     while (!stop.stop_requested()) {
       if (::poll(waits.data(), waits.size(), -1) < 0 && errno != EINTR) {
-        log::error("Changes of the policies' rules by others go unnoticed from now on", {{"errno", errno}});
+        log::error("Cannot monitor network policy rules for changes by other programs", {{"errno", errno}});
         return;
       }
       if (stop.stop_requested()) return;

@@ -129,7 +129,7 @@ class RunningAnnouncer final : public Announcer {
     }
     std::vector<IpAddress> none;
     if (Status status = kernel_->apply(keys_of(plan_.all), {}, none); !status.ok()) {
-      log::warning("Addresses of load balancers are still answered for", {{"error", status}});
+      log::warning("Cannot withdraw load balancer addresses", {{"error", status}});
     }
   }
 
@@ -178,7 +178,7 @@ class RunningAnnouncer final : public Announcer {
   void take_over(const IpAddress& address) {
     tellings_[address] = kTellings;
     const std::string& key = plan_.all.at(address);
-    log::info("This node answers for a load balancer", {{"address", address.to_string()}, {"service", key}});
+    log::info("This node announces a load balancer address", {{"address", address.to_string()}, {"service", key}});
     if (const auto service = services_->get(key)) {
       events_.normal(*service, "nodeAssigned",
                      fmt::format("announcing from node \"{}\" with protocol \"layer2\"", node_name_));
@@ -196,7 +196,7 @@ class RunningAnnouncer final : public Announcer {
       }
       told_ = now;
       if (Status status = kernel_->tell(addresses); !status.ok()) {
-        log::warning("The neighbours could not be told of a load balancer's address", {{"error", status}});
+        log::warning("Cannot announce a load balancer address to neighbours", {{"error", status}});
       }
       std::erase_if(tellings_, [](const auto& each) { return each.second <= 0; });
     }

@@ -181,7 +181,7 @@ class NftApplier final : public Applier {
     if (standing.ok() && standing->comment == schema(ip6)) {
       status = take_over(planner);
       if (!status.ok())
-        log::warning("Service rules could not be taken over; they are written anew", {{"error", status}});
+        log::warning("Existing service rules cannot be adopted; reinstalling them", {{"error", status}});
     }
     if (!standing.ok() || standing->comment != schema(ip6) || !status.ok()) TRY(write_anew(planner));
     return remember(planner);

@@ -316,7 +316,7 @@ class RunningProxy final : public Proxy {
       [[maybe_unused]] ssize_t got = ::read(wake_, &count, sizeof(count));  // nothing there: fine
       if (retry_due_.exchange(false)) due_ = true;
       if (applier_->watch_fd() >= 0 && (waits[1].revents & POLLIN) != 0 && applier_->disturbed() && !need_replace_) {
-        log::warning("Service rules were changed by somebody else; restoring them");
+        log::warning("Service rules were changed by another program; restoring them");
         ++metrics_.restores;
         need_replace_ = true;
         due_ = true;
@@ -439,7 +439,7 @@ class RunningProxy final : public Proxy {
     {
       const std::lock_guard lock(mutex_);
       if (!started_) {
-        log::info("Service rules stand",
+        log::info("Service rules installed",
                   {{"services", services},
                    {"elements", elements},
                    {"milliseconds", std::chrono::duration_cast<std::chrono::milliseconds>(took).count()}});

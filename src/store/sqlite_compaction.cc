@@ -61,7 +61,7 @@ void Writer::sweep_step() {
   if (!status.ok()) {
     db_->rollback();
     past_bytes_ = db_->number("SELECT value FROM meta WHERE name = 'past_bytes'").value_or(0);
-    log::warning("Compaction stopped, the next one goes on with it", {{"error", status}});
+    log::warning("Compaction stopped; the next one resumes it", {{"error", status}});
     finish_sweep(status);
   } else if (!sweeping()) {
     finish_sweep({});

@@ -294,7 +294,7 @@ void ServiceAccountAuthenticator::note_use(const api::corev1::Secret& secret) co
   const Status noted =
       options_.label_secret(meta.namespace_, meta.name, meta.uid, std::string(api::kLegacyTokenLastUsed), today);
   if (!noted.ok()) {
-    log::warning("The use of a token could not be noted",
+    log::warning("Cannot record the last use of a legacy token",
                  {{"secret", meta.namespace_ + "/" + meta.name}, {"error", noted}});
   }
 }

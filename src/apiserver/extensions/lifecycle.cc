@@ -182,7 +182,7 @@ void Lifecycle::settle_others(Writer& writer) {
     auto settled = writer.edit(definition_resource(), "", each->metadata.name, false,
                                [&](api::Object& object) { return settle(*object.as<CustomResourceDefinition>()); });
     if (!settled.ok() && !settled.status().is(Reason::kNotFound)) {
-      log::warning("A definition's names could not be looked at again",
+      log::warning("Cannot recheck the names of a CustomResourceDefinition",
                    {{"definition", each->metadata.name}, {"error", settled.status()}});
     }
   }

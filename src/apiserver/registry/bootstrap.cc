@@ -40,10 +40,11 @@ void Registry::follow_groups(const api::Object& object) {
   if (!api_services_->outdated_by(object)) return;
   Status status = tasks_.start([this](std::stop_token) {
     if (Status refreshed = api_services_->refresh(); !refreshed.ok()) {
-      log::warning("APIServices do not say what is served until the next definition changes", {{"error", refreshed}});
+      log::warning("APIServices stay out of date until the next CustomResourceDefinition change",
+                   {{"error", refreshed}});
     }
   });
-  if (!status.ok()) log::warning("APIServices do not say what is served", {{"error", status}});
+  if (!status.ok()) log::warning("Cannot update APIServices", {{"error", status}});
 }
 
 }  // namespace trireme::apiserver

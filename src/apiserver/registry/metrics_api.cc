@@ -77,7 +77,7 @@ MetricsApi::UsagePointer MetricsApi::ask(const Node& node, std::stop_token stop)
   kubelet->asked = clock_->monotonic();
   if (!status.ok()) {
     kubelet->transport = nullptr;  // The certificates that it was made with may have been renewed.
-    log::warning("A kubelet tells no usage", {{"node", node.metadata.name}, {"error", status}});
+    log::warning("A kubelet reported no resource usage", {{"node", node.metadata.name}, {"error", status}});
   }
   return kubelet->usage;
 }

@@ -354,7 +354,8 @@ void Registry::clean_up_definition(const std::string& name) {
     }
   });
   if (!started.ok()) {
-    log::warning("A definition's objects are not deleted for now", {{"definition", name}, {"error", started}});
+    log::warning("Deletion of a CustomResourceDefinition's objects is postponed",
+                 {{"definition", name}, {"error", started}});
     const std::scoped_lock lock(cleaning_mutex_);
     cleaning_.erase(name);
   }

@@ -190,7 +190,7 @@ void ServiceAllocator::free(const Numbers& numbers) {
       if (written.ok()) break;
       if (written.is(Reason::kConflict)) written = pools_[i].read(*caches_->options().store);
       if (written.ok()) continue;
-      log::warning("Released addresses or ports of services stay booked for now", {{"error", written}});
+      log::warning("Cannot release service IPs or node ports; they stay allocated for now", {{"error", written}});
       break;
     }
   }

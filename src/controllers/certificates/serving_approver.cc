@@ -121,7 +121,7 @@ Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   if (!node) return Outcome::done();
   TRY_ASSIGN(const std::vector<std::string> reserved, reserved_addresses());
   if (Status fits = check_serving_names(*info, *node, nodes_.list(), reserved); !fits.ok()) {
-    log::info("A node's serving certificate is left for people to approve",
+    log::info("A node's serving certificate request needs manual approval",
               {{"request", key}, {"node", node->metadata.name}, {"reason", fits}});
     return Outcome::done();
   }

@@ -38,12 +38,11 @@ void add_flags(FlagSet& flags, ControllerOptions& options) {
             "EndpointController.ConcurrentEndpointSyncs"},
            {"concurrent-service-endpoint-syncs", &options.concurrent_service_endpoint_syncs,
             "services, for their endpoint slices", "EndpointSliceController.ConcurrentServiceEndpointSyncs"},
-           {"concurrent-namespace-syncs", &options.concurrent_namespace_syncs, "namespaces that end",
+           {"concurrent-namespace-syncs", &options.concurrent_namespace_syncs, "terminating namespaces",
             "NamespaceController.ConcurrentNamespaceSyncs"},
            {"concurrent-gc-syncs", &options.concurrent_gc_syncs, "objects, by the garbage collector",
             "GarbageCollectorController.ConcurrentGCSyncs"}}) {
-    flags.add(each.name, each.value, std::string("how many are worked on at the same time: ") + each.what)
-        .in_configz(each.configz);
+    flags.add(each.name, each.value, std::string("concurrent workers for ") + each.what).in_configz(each.configz);
   }
   flags.add("load-balancer-ip-range", &options.load_balancer_ip_ranges,
             "addresses that services of type LoadBalancer get: CIDR or FIRST-LAST (default: the nodes' own)");
@@ -51,11 +50,11 @@ void add_flags(FlagSet& flags, ControllerOptions& options) {
             "how packets for addresses of that range come to a node: layer2 (one node answers for each) or none");
   flags
       .add("node-monitor-grace-period", &options.node_monitor_grace_period,
-           "silence after which a node counts as not ready")
+           "time without a heartbeat after which a node is marked not ready")
       .in_configz("NodeLifecycleController.NodeMonitorGracePeriod");
   flags
       .add("node-startup-grace-period", &options.node_startup_grace_period,
-           "silence after which a new node counts as not ready")
+           "the same for a node that has just registered")
       .in_configz("NodeLifecycleController.NodeStartupGracePeriod");
   flags
       .add("node-eviction-rate", &options.node_eviction_rate,
@@ -96,7 +95,7 @@ void add_flags(FlagSet& flags, ControllerOptions& options) {
       .in_configz("ResourceQuotaController.ResourceQuotaSyncPeriod");
   flags
       .add("horizontal-pod-autoscaler-sync-period", &options.horizontal_pod_autoscaler_sync_period,
-           "time between two looks at the metrics of an autoscaler")
+           "how often an autoscaler reads its metrics")
       .in_configz("HPAController.HorizontalPodAutoscalerSyncPeriod");
   flags
       .add("horizontal-pod-autoscaler-downscale-stabilization",

@@ -72,7 +72,7 @@ Result<Outcome> LegacyTokenCleanerController::reconcile(const std::string&) {
   if (!since.ok()) {
     // The server makes it soon after its start.
     if (!since.status().is(Reason::kNotFound)) {
-      log::warning("Unused tokens stay: it is not known since when their use is noted", {{"error", since.status()}});
+      log::warning("Unused legacy tokens are kept: the start of tracking is unknown", {{"error", since.status()}});
     }
     return Outcome::again_after(kInterval);
   }

@@ -165,7 +165,7 @@ void PodManager::watch_runtime(std::stop_token stop) {
       return;
     }
     if (!std::exchange(reported, true)) {
-      log::warning("The runtime's events broke off; will connect again", {{"error", status}});
+      log::warning("The runtime's event stream ended; reconnecting", {{"error", status}});
     }
     if (!node_.clock->sleep_for(kReconnect, stop)) return;
     relist();  // for what was missed

@@ -35,7 +35,7 @@ Result<TokenSource::Token> TokenSource::token(const api::corev1::Pod& pod, const
                           : Result<api::authenticationv1::TokenRequest>(body.status());
   if (!answer.ok()) {
     if (held && now < held->expires_at) {
-      log::warning("Could not renew a service account token; the old one serves on",
+      log::warning("Could not renew a service account token; keeping the old one",
                    {{"pod", pod.metadata.name}, {"namespace", pod.metadata.namespace_}, {"error", answer.status()}});
       return *held;
     }

@@ -83,7 +83,7 @@ void Feed::run() {
       only_prefix_ = true;
       continue;
     }
-    if (!std::exchange(complained, true)) log::warning("No changes come from etcd; trying again", {{"error", status}});
+    if (!std::exchange(complained, true)) log::warning("The etcd watch failed; retrying", {{"error", status}});
     {
       const std::lock_guard lock(mutex_);
       failure_ = status;
@@ -139,7 +139,7 @@ Status Feed::begin(const WatchStream& stream) {
   std::shared_ptr<WatchHub> replaced;  // its end waits for calls of sinks
   if (hub_ && stream.cluster() == cluster_) {
     TRY(check_history(position_));
-    log::info("Changes from etcd come again", {{"revision", position_}});
+    log::info("The etcd watch has resumed", {{"revision", position_}});
   } else {
     if (hub_)
       log::warning("Another etcd answers, or a restored one: starting again", {{"revision", stream.began_at()}});
