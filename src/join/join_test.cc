@@ -139,9 +139,9 @@ TEST(ServerUrlTest, TakesWhatPeopleWrite) {
 
 TEST(ClusterFactsTest, NameEveryServer) {
   api::corev1::ConfigMap map = facts_map({"10.244.0.0/16", "10.96.0.0/16"});
-  EXPECT_TRUE(read_facts(map).servers.empty());
+  EXPECT_TRUE(read_facts(map).servers.active.empty());
   map.data["apiServers"] = "https://192.0.2.1:6443,https://server-2.example.test:6443";
-  EXPECT_EQ(read_facts(map).servers,
+  EXPECT_EQ(read_facts(map).servers.active,
             (std::vector<std::string>{"https://192.0.2.1:6443", "https://server-2.example.test:6443"}));
 }
 
