@@ -30,9 +30,9 @@ if(CCACHE_PROGRAM)
 endif()
 find_program(MOLD_PROGRAM mold)
 if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)  # A cross compiler does not find it.
-  add_link_options(-fuse-ld=mold LINKER:--icf=safe)
+  add_link_options(-fuse-ld=mold)
 endif()
-# The kernel maps nearly all of a running program's file, so code that is unused or there twice costs resident memory.
+# The kernel maps nearly all of a running program's file, so unused code costs resident memory.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(LINKER:--gc-sections)
 # By this hash a control plane notices an upgrade (src/linux/build_id.h).

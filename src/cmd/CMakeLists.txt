@@ -7,6 +7,10 @@ target_link_libraries(trireme_cmd PUBLIC trireme_machine trireme_kubecfg trireme
 trireme_compile_merged(trireme_cmd)
 add_executable(trireme main.cc)
 target_link_libraries(trireme PRIVATE trireme_cmd)
+if(CMAKE_CXX_FLAGS MATCHES "-O2" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # Packed relocations save a megabyte of resident memory. The C library refuses those of Debian 12's mold.
+  target_link_options(trireme PRIVATE -fuse-ld=bfd LINKER:-z,pack-relative-relocs)
+endif()
 # One link per component name, as the classic deployment installs them.
 foreach(name apiserver controller-manager scheduler kubelet overlay proxy dns ingress kubecfg
              kube-apiserver kube-controller-manager kube-scheduler kube-proxy)
