@@ -107,13 +107,19 @@ meant:
 - at: 'body.protobuf*: [""] / (nothing)'
   with: '"caBundle": ""'
   why: An empty certificate is none.
+- at: 'body.metadata.generation: 2 / 1'
+  with: '"caBundle": ""'
+  why: The same.
+- at: 'things body.metadata.managedFields: (nothing) / ['
+  with: '"status": '
+  why: Upstream records no manager when a status that it drops anyway does not fit the schema.
 - at: 'managedFields*: {} / (nothing)'
   with: ': []'
   why: An empty list is none, so nobody manages it.
 - at: 'managedFields*: {} / (nothing)'
   with: ': {}'
   why: The same of an empty map.
-- at: 'reviews body.metadata.managedFields: [* / (nothing)'
+- at: 'reviews body*managedFields'
   why: A review is only answered, so nobody manages its fields.
 - at: 'body.metadata.managedFields: [* / (nothing)'
   with: '"managedFields": [{}]'
@@ -124,6 +130,9 @@ meant:
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"managedFields": []'
   why: An empty list is none; [{}] asks to forget the managers.
+- at: 'body.metadata.managedFields: (nothing) / ['
+  with: '/managedFields", "value": []'
+  why: The same in a JSON patch.
 - at: 'managedFields*[f:endpoints]: {} / (nothing)'
   why: The same of a list that is left out, where Go's type always has one.
 - at: '{"f:drivers": {}}}}] / (nothing)'
@@ -132,8 +141,6 @@ meant:
   why: The same.
 - at: '{"f:rules": {}}}] / (nothing)'
   why: The same.
-- at: 'reviews*managedFields: [* / (nothing)'
-  why: A review is only answered, so nobody manages its fields.
 - at: 'managedFields: [*"subresource": "token"}] / (nothing)'
   why: The same of a token.
 - at: 'managedFields*[f:targetCPUUtilizationPercentage]: {} / (nothing)'
@@ -145,8 +152,6 @@ meant:
   why: Fields that the older version only derives are not noted as upstream does.
 - at: 'pods body.metadata.managedFields*"ephemeralcontainers"'
   why: Managers of a write of ephemeral containers are noted by its whole body, not by what it changes.
-- at: 'serviceaccounts body.metadata.managedFields: [*"token"}] / (nothing)'
-  why: The same of a token.
 - at: 'body.metadata.managedFields: (nothing) / [*"i:'
   why: Upstream gives up noting managers where a list has elements without their key.
 - at: 'Pod Overhead set without corresponding RuntimeClass defined Overhead / 201'
@@ -155,6 +160,9 @@ meant:
 - at: 'are allowed at the root of the schema if the status subresource is enabled / 20'
   with: ': []'
   why: An empty list is none.
+- at: 'are allowed at the root of the schema if the status subresource is enabled / 20'
+  with: ': {}'
+  why: The same of an empty map.
 - at: 'leases body*: [{*"apiserver-* / (nothing)'
   why: A single API server needs no lease that names it.
 - at: 'tokenreviews body*: invalid bearer token'

@@ -199,7 +199,7 @@ void note_update(Managers& managers, const Value& before, const Value& after, co
   Change change(before, after, write);
   take_changed(managers, nullptr, change, nullptr);
   const Comparison& own = change.own();
-  FieldSet fields = without(united(own.modified, own.added), own.removed);
+  FieldSet fields = united(own.modified, own.added);
   fields = without(without_trees(std::move(fields), write.reset), never_managed());
   if (!fields.empty()) {
     Owned& owned = managers[id_of(kUpdate, name, write.api_version, write.subresource)];

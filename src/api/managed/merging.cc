@@ -89,11 +89,16 @@ class Comparer {
         run(branch, mine.empty() ? nullptr : mine.front(), theirs.empty() ? nullptr : theirs.front(), element, out);
         continue;
       }
-      // Elements that cannot be told apart are one field.
-      const bool same = std::ranges::equal(mine, theirs, [](const Value* a, const Value* b) { return *a == *b; });
-      if (mine.empty()) out.added.attach(branch, true, {});
-      if (theirs.empty()) out.removed.attach(branch, true, {});
-      if (!mine.empty() && !theirs.empty() && !same) out.modified.attach(branch, true, {});
+      // Elements with the same key are one field, which is another than that of a single element.
+      if (mine.size() == 1) run(branch, mine.front(), nullptr, element, out);
+      if (theirs.size() == 1) run(branch, nullptr, theirs.front(), element, out);
+      if (mine.size() <= 1) {
+        out.added.attach(branch, true, {});
+      } else if (theirs.size() <= 1) {
+        out.removed.attach(branch, true, {});
+      } else if (!std::ranges::equal(mine, theirs, [](const Value* a, const Value* b) { return *a == *b; })) {
+        out.modified.attach(branch, true, {});
+      }
     }
   }
 };

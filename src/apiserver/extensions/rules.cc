@@ -81,6 +81,11 @@ ErrorList faulty_rules(const CustomResourceDefinition& definition) {
       };
       if (!trimmed(rule.rule).empty()) check(rule.rule, "rule");
       if (!trimmed(rule.message_expression).empty()) check(rule.message_expression, "messageExpression");
+      if (!rule.optional_old_self) return;
+      if (const auto compiled = compile_text(rule.rule); !compiled.ok() || !mentions(*compiled, kOldSelf)) {
+        errors.invalid(at.child("optionalOldSelf"), *rule.optional_old_self,
+                       "may not be set if oldSelf is not used in rule");
+      }
     });
   }
   return errors;

@@ -14,6 +14,7 @@
 #include "api/conversion.h"
 #include "api/custom_resource.h"
 #include "api/status_convert.h"
+#include "api/types/batchv1.h"
 #include "api/value.h"
 #include "apiserver/authn/server_itself.h"
 
@@ -188,6 +189,12 @@ Result<States> states_of(const CachedObject* stored, const api::Object& after, c
   States states;
   TRY_ASSIGN(states.before, live_value(stored, after.type()));
   TRY_ASSIGN(states.after, api::to_value(after));
+  // A new job's default labels are set later (strategy/kinds.cc), and belong to its creator like any default.
+  if (after.as<api::batchv1::Job>() != nullptr && after.metadata().labels.empty()) {
+    if (const api::Value* labels = states.after.at_path({"spec", "template", "metadata", "labels"})) {
+      states.after["metadata"]["labels"] = api::Value(*labels);
+    }
+  }
   return states;
 }
 
