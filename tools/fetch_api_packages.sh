@@ -3,14 +3,14 @@
 #
 #   fetch_api_packages.sh FOLDER
 #
-# Where the Debian packages are installed (Debian 13: they are build dependencies), it prints their folder and does
-# nothing. Otherwise it downloads them from Debian 13 (trixie) into FOLDER: from the mirror that this machine's own apt
+# Where Debian packages are installed that have all types of the API level (src/api/level.tsv), it prints their folder and
+# does nothing. Otherwise it downloads them into FOLDER, from the oldest suite of Debian that has them new enough: from the mirror that this machine's own apt
 # uses, with apt's signature checks, through a private apt configuration that leaves the machine's sources, lists and
 # package state alone. It may be interrupted and run again at any time.
 set -eu
 
 packages="golang-k8s-api-dev golang-k8s-apimachinery-dev golang-k8s-metrics-dev golang-github-kubernetes-cri-api-dev"
-suite=trixie
+suites="trixie testing"
 go_path=usr/share/gocode/src
 # One file of each package: what tells that it is there.
 probes="k8s.io/api/core/v1/types.go k8s.io/apimachinery/pkg/apis/meta/v1/types.go
@@ -21,11 +21,11 @@ fail() {
   exit 1
 }
 
-# The types must be of Kubernetes 1.32 or newer, which resource claims in v1beta1 tell.
 has_all() {
-  for probe in $probes k8s.io/api/resource/v1beta1/types.go; do
+  for probe in $probes; do
     [ -f "$1/$probe" ] || return 1
   done
+  python3 "$(dirname "$0")/apigen/apigen.py" --check "$1"
 }
 
 [ $# -eq 1 ] || fail "usage: fetch_api_packages.sh FOLDER"
@@ -48,7 +48,7 @@ if has_all "$folder/$go_path"; then
   exit 0
 fi
 
-command -v apt-get >/dev/null || fail "apt-get is missing: install the packages $packages of Debian 13 by other means"
+command -v apt-get >/dev/null || fail "apt-get is missing: install the packages $packages of Debian's suites $suites by other means"
 # The mirror of the machine's own Debian archive: not its security, updates or third-party repositories.
 # shellcheck disable=SC2016  # apt's own placeholders
 mirror=$(apt-get indextargets --format '$(REPO_URI) $(ORIGIN) $(LABEL) $(COMPONENT)' |
@@ -67,7 +67,6 @@ mkdir -p "$work/sources.d" "$work/lists/partial" "$work/cache/archives/partial" 
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 : >"$work/status"
-echo "deb [signed-by=$keyring] $mirror $suite main" >"$work/sources.d/trixie.list"
 
 private_apt() {
   apt-get -q -o Dir::Etc::SourceList=/dev/null -o Dir::Etc::SourceParts="$work/sources.d" \
@@ -76,20 +75,33 @@ private_apt() {
     -o APT::Sandbox::User=root -o APT::Default-Release= -o Acquire::Languages=none -o Acquire::Retries=2 "$@"
 }
 
-echo "Fetching the Kubernetes type packages of Debian 13 through the machine's own mirror" >&2
-if ! private_apt update >"$work/log" 2>&1 || grep -q '^\(W\|Err\)' "$work/log"; then
-  cat "$work/log" >&2
-  fail "cannot read Debian 13's package lists from the configured mirror (is this machine offline?)"
-fi
-# shellcheck disable=SC2086  # the list is meant to be split
-(cd "$work/download" && private_apt download $packages) >"$work/log" 2>&1 || {
-  cat "$work/log" >&2
-  fail "cannot download the type packages"
+fetch() { # fetch SUITE : unpacks its packages into $work/unpacked
+  echo "Fetching the Kubernetes type packages of Debian $1 through the machine's own mirror" >&2
+  echo "deb [signed-by=$keyring] $mirror $1 main" >"$work/sources.d/suite.list"
+  if ! private_apt update >"$work/log" 2>&1 || grep -q '^\(W\|Err\)' "$work/log"; then
+    cat "$work/log" >&2
+    fail "cannot read the package lists of Debian $1 from the configured mirror (is this machine offline?)"
+  fi
+  rm -rf "$work"/download/* "$work"/unpacked/*
+  # shellcheck disable=SC2086  # the list is meant to be split
+  (cd "$work/download" && private_apt download $packages) >"$work/log" 2>&1 || {
+    cat "$work/log" >&2
+    fail "cannot download the type packages"
+  }
+  for package in "$work"/download/*.deb; do
+    dpkg-deb -x "$package" "$work/unpacked"
+  done
 }
-for package in "$work"/download/*.deb; do
-  dpkg-deb -x "$package" "$work/unpacked"
+
+found=""
+for suite in $suites; do
+  fetch "$suite"
+  if has_all "$work/unpacked/$go_path"; then
+    found=$suite
+    break
+  fi
 done
-has_all "$work/unpacked/$go_path" || fail "the downloaded packages lack expected files"
+[ -n "$found" ] || fail "the packages of none of the suites $suites have all types of the API level"
 # The old folder, if any, is incomplete; the rename makes the new one appear whole.
 rm -rf "${folder:?}/usr"
 mv "$work/unpacked/usr" "$folder/usr"

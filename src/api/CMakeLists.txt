@@ -21,7 +21,7 @@ execute_process(COMMAND "${Python3_EXECUTABLE}" "${apigen}" --list-inputs "${go_
 string(REPLACE "\n" ";" generated "${generated}")
 string(REPLACE "\n" ";" generated_from "${generated_from}")
 list(TRANSFORM generated PREPEND "${generated_dir}/")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/tools/apigen/packages.py")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/tools/apigen/packages.py" level.tsv)
 
 add_custom_command(OUTPUT ${generated}
                    COMMAND "${Python3_EXECUTABLE}" "${apigen}" --out "${generated_dir}" "${go_sources}"
@@ -47,6 +47,6 @@ target_include_directories(trireme_api PUBLIC "${CMAKE_BINARY_DIR}/gen")
 add_dependencies(trireme_api trireme_api_generate)
 if(TRIREME_TESTS)
   add_test(NAME apigen COMMAND "${Python3_EXECUTABLE}" "${CMAKE_SOURCE_DIR}/tools/apigen/apigen_test.py")
-  set_tests_properties(apigen PROPERTIES LABELS unit TIMEOUT 60)
+  set_tests_properties(apigen PROPERTIES LABELS unit TIMEOUT 60 ENVIRONMENT "TRIREME_GO_SOURCES=${go_sources}")
   target_compile_definitions(api_test PRIVATE TRIREME_GO_SOURCES="${go_sources}")
 endif()

@@ -221,19 +221,13 @@ TEST_P(EveryKind, DamagedBytesNeverCrash) {
   }
 }
 
-std::vector<const TypeInfo*> all_kinds() {
-  std::vector<const TypeInfo*> types;
-  for (const KindInfo& kind : kinds()) types.push_back(kind.type);
-  return types;
-}
-
 std::string test_name(const testing::TestParamInfo<const TypeInfo*>& info) {
   std::string name(info.param->schema_name);
   for (char& c : name) c = std::isalnum(static_cast<unsigned char>(c)) != 0 ? c : '_';
   return name;
 }
 
-INSTANTIATE_TEST_SUITE_P(Kinds, EveryKind, testing::ValuesIn(all_kinds()), test_name);
+INSTANTIATE_TEST_SUITE_P(Kinds, EveryKind, testing::ValuesIn(kinds().begin(), kinds().end()), test_name);
 
 }  // namespace
 }  // namespace trireme::api

@@ -7,17 +7,21 @@
 
 namespace trireme::api {
 
-/// A generated type that has a kind, with what upstream's client generator markers tell about its resource.
-struct KindInfo {
+/// Every generated type that has a kind, in the packages' order.
+std::span<const TypeInfo* const> kinds();
+
+/// What discovery says of a resource. Lists are comma-separated.
+struct ResourceRow {
   const TypeInfo* type;
-  bool has_client;                ///< A resource of its own; lists, options and most reviews' parts are none.
-  bool namespaced;                ///< Meaningful with has_client.
-  std::string_view only_verbs;    ///< Comma-separated; empty: all verbs.
-  std::string_view skip_verbs;    ///< Comma-separated, in Go spelling ("deleteCollection").
-  std::string_view subresources;  ///< Comma-separated and sorted: "scale,status".
+  std::string_view resource;
+  bool namespaced;
+  std::string_view verbs;
+  std::string_view short_names = {};
+  std::string_view categories = {};
+  std::string_view subresources = {};
 };
 
-/// Every kind of every generated package, in the packages' order.
-std::span<const KindInfo> kinds();
+/// The resources of the API level (level.tsv), in the order of discovery.
+std::span<const ResourceRow> resource_rows();
 
 }  // namespace trireme::api

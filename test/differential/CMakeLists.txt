@@ -7,4 +7,7 @@ endforeach()
 add_test(NAME differential.generate COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --trireme $<TARGET_FILE:trireme>
   --seed 1 --situations 5000 --seconds 800 generate)
 set_tests_properties(differential.generate PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
+# The committed API level is what upstream's server of that release serves.
+add_test(NAME differential.level COMMAND "${CMAKE_SOURCE_DIR}/tools/follow_upstream.py")
+set_tests_properties(differential.level PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
 set_tests_properties(differential.kubelet PROPERTIES RESOURCE_LOCK node)

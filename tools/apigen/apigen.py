@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Generates the C++ API types from Kubernetes' Go type packages.
+"""Generates the C++ API types of the API level (src/api/level.tsv) from Kubernetes' Go type packages.
 
-    apigen.py --list-outputs | --list-inputs ROOT...
+    apigen.py --list-outputs | --list-inputs ROOT... | --check ROOT...
     apigen.py --out DIR ROOT...
 
 ROOT is a folder below which import paths lie (`ROOT/k8s.io/api/core/v1`); the first that has a package wins. Types
@@ -16,11 +16,10 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 import cpp_writer  # noqa: E402
+import level  # noqa: E402
 import packages as config  # noqa: E402
 from go_parser import source_files  # noqa: E402
-from model import Model  # noqa: E402
-
-_OWN_TYPES = Path(__file__).resolve().parent / "types"
+from model import OWN_TYPES, Model  # noqa: E402
 
 
 def _source_name(package, shard):
@@ -40,11 +39,11 @@ def inputs(roots):
     tool = sorted(path for path in folder.glob("*.py") if not path.name.endswith("_test.py"))
     go_files = []
     for package in config.PACKAGES:
-        for root in roots:
+        for root in [*roots, OWN_TYPES]:
             if (Path(root) / package.path).is_dir():
                 go_files += source_files(Path(root) / package.path)
                 break
-    return tool + go_files
+    return [*tool, level.TABLE, *go_files]
 
 
 def _write_if_changed(path, text):
@@ -53,33 +52,47 @@ def _write_if_changed(path, text):
     path.write_text(text, encoding="utf-8")
 
 
+def served(roots, table):
+    """The types of the API level. Ends the program when the Go packages do not have all of them."""
+    try:
+        model = Model(roots)
+        model.restrict(table)
+    except (FileNotFoundError, ValueError) as error:
+        sys.exit(f"apigen: {error}")
+    return model
+
+
 def generate(roots, directory):
-    model = Model(roots)
+    table = level.read()
+    model = served(roots, table)
     directory.mkdir(parents=True, exist_ok=True)
     for package in config.PACKAGES:
         _write_if_changed(directory / f"{package.name}.h", cpp_writer.write_header(package, model))
         for shard in range(package.shards):
             source = cpp_writer.write_source(package, model, shard)
             _write_if_changed(directory / _source_name(package, shard), source)
-    _write_if_changed(directory / "kinds.cc", cpp_writer.write_kinds_source(model))
+    _write_if_changed(directory / "kinds.cc", cpp_writer.write_kinds_source(model, table))
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--list-outputs", action="store_true", help="print the names of the files it writes")
     parser.add_argument("--list-inputs", action="store_true", help="print the paths of the files it reads")
+    parser.add_argument("--check", action="store_true", help="fail unless the Go sources have all that the API level needs")
     parser.add_argument("--out", type=Path, help="folder to write to")
     parser.add_argument("roots", nargs="*", help="folders of Go sources")
     arguments = parser.parse_args()
-    roots = [*arguments.roots, str(_OWN_TYPES)]
+    roots = arguments.roots
     if arguments.list_outputs:
         print("\n".join(outputs()))
     elif arguments.list_inputs:
         print("\n".join(map(str, inputs(roots))))
+    elif arguments.check:
+        served(roots, level.read())
     elif arguments.out:
         generate(roots, arguments.out)
     else:
-        parser.error("one of --list-outputs, --list-inputs or --out is needed")
+        parser.error("one of --list-outputs, --list-inputs, --check or --out is needed")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """Tests of the parser and the naming rules: python3 -m unittest discover -s tools/apigen -p '*_test.py'"""
 
+import os
 import sys
 import tempfile
 import unittest
@@ -7,8 +8,12 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
+import level  # noqa: E402
 from go_parser import evaluate_constants, parse_package  # noqa: E402
-from model import description, markers, snake_case  # noqa: E402
+from model import Model, description, markers, snake_case  # noqa: E402
+from packages import PACKAGES  # noqa: E402
+
+GO_SOURCES = os.environ.get("TRIREME_GO_SOURCES")
 
 _SOURCE = """
 package v1
@@ -81,7 +86,6 @@ class ParserTest(unittest.TestCase):
         self.assertEqual(types["List"].underlying, "map[string]Phase")
         self.assertTrue(types["Alias"].is_alias)
         self.assertEqual(types["Empty"].fields, [])
-        self.assertIn("genclient", markers(types["Thing"].outer_comment))
         self.assertEqual(description(types["Thing"].comment), "Thing has fields.")
 
     def test_fields(self):
@@ -138,6 +142,46 @@ class NamingTest(unittest.TestCase):
     def test_markers(self):
         found = markers([" text", " +listType=map", " +listMapKey=a", " +listMapKey=b", " +optional", " +x:y=z,w=v"])
         self.assertEqual(found, {"listType": ["map"], "listMapKey": ["a", "b"], "optional": [""], "x:y": ["z,w=v"]})
+
+
+class LevelTest(unittest.TestCase):
+    def test_facts_are_read_back(self):
+        text = level.join_facts("[]string", required=True, list="", enum=["any", "cert sign"], default='"a"')
+        self.assertEqual(level.split_facts(text), {"[]string": "", "required": "", "enum": "any,cert sign", "default": '"a"'})
+
+    def test_changes_name_a_new_type_without_its_fields(self):
+        old = {"type": {"a.v1.A": ""}, "field": {"a.v1.A.x": "int32", "a.v1.A.y": "string"}, "gate": {"G": "beta on"}}
+        new = {"type": {"a.v1.A": "", "a.v1.B": ""}, "field": {"a.v1.A.x": "int64", "a.v1.B.z": "string"}, "gate": {"G": "beta on"}}
+        self.assertEqual(level.changes(old, new),
+                         ["type: 1", "  + a.v1.B", "field: 2", "  ~ a.v1.A.x  int32  ->  int64", "  - a.v1.A.y  string"])
+
+
+@unittest.skipUnless(GO_SOURCES, "needs the Go packages in TRIREME_GO_SOURCES")
+class RestrictTest(unittest.TestCase):
+    def setUp(self):
+        self.model = Model([GO_SOURCES])
+        self.table = level.read()
+
+    def field(self, struct, name):
+        found = next(each for package in PACKAGES for each in self.model.structs(package) if each.level_name == struct)
+        return next((each for each in found.members() if each.json_name == name), None)
+
+    def test_the_level_decides_over_newer_packages(self):
+        del self.table["field"]["core.v1.PodSpec.hostUsers"]
+        del self.table["field"]["core.v1.Volume.image"]  # of an inlined struct
+        self.table["field"]["core.v1.PodSpec.restartPolicy"] = "string enum=Always,Never"
+        self.table["field"]["core.v1.PodSpec.volumes"] = "[]core.v1.Volume list=atomic"
+        self.model.restrict(self.table)
+        self.assertIsNone(self.field("core.v1.PodSpec", "hostUsers"))
+        self.assertIsNone(self.field("core.v1.Volume", "image"))
+        self.assertIsNotNone(self.field("core.v1.Volume", "emptyDir"))
+        self.assertEqual(self.field("core.v1.PodSpec", "restartPolicy").ref.enum.values, ["Always", "Never"])
+        self.assertEqual(self.field("core.v1.PodSpec", "volumes").list_map_keys, [])
+
+    def test_older_packages_are_refused(self):
+        self.table["field"]["core.v1.PodSpec.future"] = "string"
+        with self.assertRaisesRegex(ValueError, "core.v1.PodSpec.future"):
+            self.model.restrict(self.table)
 
 
 if __name__ == "__main__":

@@ -21,7 +21,6 @@ class GoField:
 class GoType:
     name: str
     comment: list
-    outer_comment: list  # the comment block before `comment`, where +genclient often stands
     fields: list = None  # of a struct
     underlying: str = ""  # of any other type
     is_alias: bool = False
@@ -74,7 +73,6 @@ class _File:
         self.package = package
         self.lines = lines
         self.comment = []
-        self.outer_comment = []
 
     def parse(self):
         i = 0
@@ -90,8 +88,6 @@ class _File:
             self.comment.append(line[2:])
             return i + 1
         elif not line.strip():
-            if self.comment:
-                self.outer_comment = self.comment
             self.comment = []
             return i + 1
         elif line == "import (":
@@ -99,13 +95,13 @@ class _File:
         elif match := _IMPORT.match(line):
             self._add_import(match)
         elif match := _STRUCT.match(line):
-            go_type = GoType(match[1], self.comment, self.outer_comment, fields=[])
+            go_type = GoType(match[1], self.comment, fields=[])
             if not match[2]:
                 i = self._struct(i + 1, go_type)
             self.package.types[go_type.name] = go_type
         elif match := _NAMED.match(_strip_trailing_comment(line)):
             self.package.types[match[1]] = GoType(
-                match[1], self.comment, self.outer_comment, underlying=match[3], is_alias=bool(match[2])
+                match[1], self.comment, underlying=match[3], is_alias=bool(match[2])
             )
         elif line.startswith("const ("):
             i = self._consts(i + 1)
@@ -114,7 +110,7 @@ class _File:
         elif line.endswith(("{", "(")):
             while self.lines[i] not in ("}", ")") and not self.lines[i].startswith("})"):
                 i += 1
-        self.comment, self.outer_comment = [], []
+        self.comment = []
         return i + 1
 
     def _imports(self, i):

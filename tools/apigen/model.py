@@ -3,10 +3,13 @@
 import json
 import re
 from dataclasses import dataclass, field
+from pathlib import Path
 
+import level
 import packages as config
 from go_parser import evaluate_constants, parse_package
 
+OWN_TYPES = Path(__file__).resolve().parent / "types"
 _CPP_KEYWORDS = frozenset(
     "alignas alignof and asm auto bool break case catch char class compl concept const continue co_await co_return "
     "co_yield decltype default delete do double else enum explicit export extern false float for friend goto if "
@@ -77,8 +80,15 @@ class TypeRef:
 
 @dataclass
 class Enum:
-    values: list
-    doc: str
+    docs: dict  # a line for each value
+
+    @property
+    def values(self):
+        return sorted(self.docs)
+
+    @property
+    def doc(self):
+        return "\n\nPossible enum values:\n" + "\n".join(sorted(self.docs.values()))
 
 
 @dataclass
@@ -99,6 +109,7 @@ class Field:
     map_type: str
     default_json: str
     doc: str
+    feature_gates: list
 
 
 @dataclass
@@ -109,19 +120,40 @@ class Struct:
     is_kind: bool
     api_version: str
     json_union: bool
-    client: dict  # the +genclient markers; empty when the type has no client
     fields: list = field(default_factory=list)
 
     @property
     def qualified(self):
         return f"{self.package.name}::{self.name}"
 
+    @property
+    def level_name(self):
+        return level.type_name(f"{self.package.schema}.{self.name}")
+
+    def members(self):
+        """The fields as JSON has them: those of inlined structs in their place."""
+        return [each for own in self.fields for each in (own.ref.struct.members() if own.inline else [own])]
+
+
+def _apply_facts(target, facts):
+    target.required = "required" in facts
+    target.list_type = facts.get("list", "")
+    target.list_map_keys = facts["keys"].split(",") if "keys" in facts else []
+    target.map_type = facts.get("map", "")
+    target.patch_strategy = facts.get("patch", "")
+    target.patch_merge_key = facts.get("patch_key", "")
+    if "default" in facts or (target.default_json and json.loads(target.default_json)):  # The level omits zero values.
+        target.default_json = facts.get("default", "")
+    documented = target.ref.enum.docs if target.ref.enum else {}
+    values = facts["enum"].split(",") if "enum" in facts else []
+    target.ref.enum = Enum({value: documented.get(value, f" - `{json.dumps(value)}`") for value in values}) if values else None
+
 
 class Model:
     """All packages, resolved. `structs(package)` and `constants(package)` are in declaration order."""
 
     def __init__(self, roots):
-        self._go = {package.path: parse_package(roots, package.path) for package in config.PACKAGES}
+        self._go = {package.path: parse_package([*roots, OWN_TYPES], package.path) for package in config.PACKAGES}
         evaluate_constants(self._go)
         self._structs = {}  # (import path, name) -> Struct
         declared = [item for package in config.PACKAGES for item in self._declare(package)]
@@ -130,6 +162,49 @@ class Model:
 
     def structs(self, package):
         return [struct for (path, _), struct in self._structs.items() if path == package.path]
+
+    def members(self):
+        """The JSON names of each struct's fields, by the struct's name in the API level. Without structs that are inlined."""
+        inlined = {each.ref.struct.level_name for struct in self._structs.values() for each in struct.fields if each.inline}
+        return {struct.level_name: [each.json_name for each in struct.members()] for struct in self._structs.values()
+                if struct.level_name not in inlined}
+
+    def feature_gates(self):
+        """By the field's name in the API level."""
+        return {f"{struct.level_name}.{each.json_name}": each.feature_gates for struct in self._structs.values()
+                for each in struct.members()}
+
+    def restrict(self, table):
+        """Leaves exactly the types and fields of an API level, with its list semantics and enumerations, however much newer the
+        Go packages are. Raises ValueError when they lack something."""
+        # An inlined struct has no rows of its own: its fields are listed under the types that inline it.
+        names = {id(struct): [struct.level_name] if struct.level_name in table["type"] else [] for struct in self._structs.values()}
+
+        def inherit(struct, name):
+            for inlined in (each.ref.struct for each in struct.fields if each.inline):
+                names[id(inlined)].append(name)
+                inherit(inlined, name)
+
+        for struct in self._structs.values():
+            if struct.level_name in table["type"]:
+                inherit(struct, struct.level_name)
+        self._structs = {key: struct for key, struct in self._structs.items() if names[id(struct)]}
+        for struct in self._structs.values():
+            name = names[id(struct)][0]
+            struct.fields = [each for each in struct.fields if each.inline or struct.json_union or f"{name}.{each.json_name}" in table["field"]]
+            for each in struct.fields:
+                if facts := table["field"].get(f"{name}.{each.json_name}"):
+                    _apply_facts(each, level.split_facts(facts))
+        self._check_complete(table)
+
+    def _check_complete(self, table):
+        present = self.feature_gates().keys() | {struct.level_name for struct in self._structs.values()}
+        present |= {f"{struct.level_name}.{name}" for struct in self._structs.values() for name in ("kind", "apiVersion")}
+        by_hand = tuple(level.type_name(f"{package.schema}.{name}") + "." for package in config.PACKAGES for name in package.skip)
+        missing = [name for name in table["field"] if name not in present and not name.startswith(by_hand + config.NOT_GENERATED)]
+        if missing:
+            raise ValueError(f"the Go packages lack {len(missing)} fields of Kubernetes {table['level']['kubernetes']}, or "
+                             f"packages.py lacks their group: {', '.join(missing[:5])}")
 
     def constants(self, package):
         """(name, value) of every exported string or integer constant."""
@@ -168,11 +243,6 @@ class Model:
         if is_kind:
             in_core = package.name == "metav1" and go_type.name in config.META_V1_KINDS_OF_CORE
             api_version = "v1" if in_core else package.api_version
-        client = {
-            key: values
-            for key, values in markers(go_type.outer_comment + go_type.comment).items()
-            if key.startswith("genclient")
-        }
         return Struct(
             package,
             go_type.name,
@@ -180,7 +250,6 @@ class Model:
             is_kind,
             api_version,
             (package.name, go_type.name) in config.JSON_UNIONS,
-            client,
         )
 
     @staticmethod
@@ -217,9 +286,6 @@ class Model:
         cpp_source = cpp_source[0].lower() + cpp_source[1:] if inline else cpp_source
         marks = markers(go_field.comment)
         proto = re.match(r"\w+,(\d+),", go_field.tag.get("protobuf", "") + ",")
-        doc = description(go_field.comment)
-        if ref.enum:
-            doc += ref.enum.doc
         omit_empty = "omitempty" in options
         return Field(
             cpp_name=snake_case(cpp_source),
@@ -237,7 +303,8 @@ class Model:
             list_map_keys=marks.get("listMapKey", []),
             map_type=(marks.get("mapType") or marks.get("structType") or [""])[0],
             default_json=self._default(path, marks.get("default", [""])[0]),
-            doc=doc,
+            doc=description(go_field.comment),
+            feature_gates=marks.get("featureGate", []),
         )
 
     def _default(self, path, text):
@@ -281,15 +348,13 @@ class Model:
         return ref
 
     def _enum(self, path, definition):
-        values, lines = [], []
+        docs = {}
         type_name = definition.underlying if definition.is_alias else definition.name
         for const in self._go[path].consts.values():
             if const.type == type_name and isinstance(const.value, str):
-                values.append(const.value)
                 text = _ENUM_SPACES.sub(" ", " ".join(const.comment)).strip()
                 text = text[len(const.name) :].strip() if text.startswith(const.name) else text
-                lines.append(f" - `{json.dumps(const.value)}` {text}".rstrip())
-        if not values:
+                docs[const.value] = f" - `{json.dumps(const.value)}` {text}".rstrip()
+        if not docs:
             raise ValueError(f"{path}: no values of enum {type_name}")
-        doc = "\n\nPossible enum values:\n" + "\n".join(sorted(lines))
-        return Enum(sorted(values), doc)
+        return Enum(docs)

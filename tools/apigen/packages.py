@@ -84,6 +84,9 @@ PACKAGES = [
     ),
 ]
 
+# What a server describes and no package above declares as a type of the API: the answer of /version.
+NOT_GENERATED = ("pkg.version.Info.",)
+
 # The kinds of package meta/v1 belong to every group; outside a group's own URL they are written as "v1".
 META_V1_KINDS_OF_CORE = frozenset(
     "Status APIGroup APIGroupList APIVersions APIResourceList ListOptions DeleteOptions GetOptions CreateOptions "

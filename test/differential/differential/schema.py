@@ -38,11 +38,11 @@ class Kind:
 class Schemas:
     def __init__(self, cluster):
         self.kinds = {}  # by apiVersion and kind
-        self._named = {}
+        self.named = {}
         for group_version in cluster.request("GET", "/openapi/v3").body["paths"]:
             if not group_version.startswith(("api/", "apis/")) or group_version.count("/") != (1 if group_version.startswith("api/") else 2):
                 continue
-            self._named.update(cluster.request("GET", f"/openapi/v3/{group_version}").body["components"]["schemas"])
+            self.named.update(cluster.request("GET", f"/openapi/v3/{group_version}").body["components"]["schemas"])
             self._read_resources(group_version, cluster.request("GET", f"/{group_version}").body)
 
     def _read_resources(self, group_version, listed):
@@ -59,7 +59,7 @@ class Schemas:
 
     def _schema_of(self, group, version, kind):
         wanted = {"group": group, "version": version, "kind": kind}
-        return next((schema for schema in self._named.values() if wanted in schema.get("x-kubernetes-group-version-kind", [])), {})
+        return next((schema for schema in self.named.values() if wanted in schema.get("x-kubernetes-group-version-kind", [])), {})
 
     def resolve(self, schema):
         """The schema behind a reference, and the short name of its type ("" for a plain one)."""
@@ -67,7 +67,7 @@ class Schemas:
         if not parts:
             return schema, ""
         name = parts[0]["$ref"].rpartition("/")[2]
-        return self._named.get(name, {}), name.rpartition(".")[2]
+        return self.named.get(name, {}), name.rpartition(".")[2]
 
     def member(self, schema, key):
         """The schema of the value at a key or an index."""
