@@ -335,6 +335,8 @@ TEST_F(CronJobSuite, FinishedJobsGoAfterTheirTime) {
   make("kept", std::nullopt);
   make("failed", 100);
   make("done", 10);
+  // The informer must have seen the job before its absence there means anything.
+  ASSERT_TRUE(jobs_->until([&] { return jobs_->get("default", "done") != nullptr; }));
   ASSERT_TRUE(clock_->wait_for_waiters(1));
   clock_->advance(seconds(12));
   ASSERT_TRUE(jobs_->until([&] { return !jobs_->get("default", "done"); }));
