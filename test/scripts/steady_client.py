@@ -18,6 +18,7 @@ import time
 import urllib.request
 
 PAUSE = 0.05
+MOST_FAILURES = 20  # It ends by itself when its cluster is gone.
 
 
 def main():
@@ -41,6 +42,8 @@ def main():
             return action()
         except Exception as error:  # whatever it is, a pod would have failed
             failures.append(f"{what}: {error}")
+            if len(failures) >= MOST_FAILURES:
+                stopped.set()
             return None
 
     first = attempt("create", lambda: json.load(send("POST", maps, {"metadata": {"name": "steady"}, "data": {"n": "0"}})))
@@ -76,7 +79,7 @@ def main():
         time.sleep(0.02)
     if seen != list(range(1, count + 1)):
         failures.append(f"the watch has shown {len(seen)} of {count} changes, or not in order")
-    pathlib.Path(report).write_text("".join(f"{each}\n" for each in failures[:20])
+    pathlib.Path(report).write_text("".join(f"{each}\n" for each in failures)
                                     + f"{count} changes, {len(failures)} failures\n")
 
 
