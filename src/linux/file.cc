@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -98,16 +99,23 @@ Status write_existing(const std::string& path, std::string_view data) {
 }
 
 Status replace_file(const std::string& path, std::string_view data, mode_t mode) {
-  std::string temporary = path + ".new";
-  {
-    FileDescriptor file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
+  const std::string temporary = path + ".new";
+  while (true) {
+    FileDescriptor file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, mode));
     if (file.get() < 0) return errno_status("create", temporary, errno);
+    // Writers of one path take turns. The writer before may have renamed the file that this one has opened.
+    if (::flock(file.get(), LOCK_EX) != 0 && errno == EINTR) continue;
+    struct stat opened {};
+    struct stat named {};
+    if (::fstat(file.get(), &opened) != 0) return errno_status("look at", temporary, errno);
+    if (::stat(temporary.c_str(), &named) != 0 || named.st_ino != opened.st_ino) continue;
+    if (::ftruncate(file.get(), 0) != 0) return errno_status("truncate", temporary, errno);
     if (::fchmod(file.get(), mode) != 0) return errno_status("chmod", temporary, errno);
     TRY(write_all(file.get(), temporary, data));
     if (::fsync(file.get()) != 0) return errno_status("sync", temporary, errno);
+    if (::rename(temporary.c_str(), path.c_str()) != 0) return errno_status("rename to", path, errno);
+    return {};
   }
-  if (::rename(temporary.c_str(), path.c_str()) != 0) return errno_status("rename to", path, errno);
-  return {};
 }
 
 Status make_dirs(const std::string& path, mode_t mode) {

@@ -1,0 +1,31 @@
+#include "linux/file.h"
+
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <thread>
+#include <vector>
+
+namespace trireme::linux {
+namespace {
+
+TEST(ReplaceFile, ConcurrentWritersNeitherFailNorMixTheirContents) {
+  const std::string path = ::testing::TempDir() + "replaced-" + std::to_string(::getpid());
+  std::vector<std::jthread> writers;
+  for (size_t length = 1; length <= 4; ++length) {
+    writers.emplace_back([&path, length] {
+      for (int i = 0; i < 50; ++i) {
+        const Status replaced = replace_file(path, std::string(length, static_cast<char>('0' + length)));
+        ASSERT_TRUE(replaced.ok()) << replaced.message();
+        const std::string content = read_file(path).value_or("");
+        ASSERT_TRUE(content == "1" || content == "22" || content == "333" || content == "4444") << content;
+      }
+    });
+  }
+  writers.clear();
+  EXPECT_FALSE(exists(path + ".new"));
+  EXPECT_TRUE(remove_tree(path).ok());
+}
+
+}  // namespace
+}  // namespace trireme::linux
