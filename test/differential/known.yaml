@@ -119,7 +119,7 @@ meant:
 - at: 'managedFields*: {} / (nothing)'
   with: ': {}'
   why: The same of an empty map.
-- at: 'reviews body*managedFields'
+- at: 'reviews*managedFields'
   why: A review is only answered, so nobody manages its fields.
 - at: 'body.metadata.managedFields: [* / (nothing)'
   with: '"managedFields": [{}]'

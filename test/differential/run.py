@@ -32,7 +32,7 @@ def run_cases(options, mode, pair, kubectl, folder, known):
     show = print if options.show else lambda text: None
     failures = 0
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
-        for each, found in zip(cases, pool.map(lambda one: case.run(one, pair, kubectl, folder, show), cases)):
+        for each, found in zip(cases, pool.map(lambda one: case.run(one, pair, kubectl, folder, known.has, show), cases)):
             found = [difference for difference in found if not known.has(difference)]
             missing = known.pending.get(each.name)
             if not found:

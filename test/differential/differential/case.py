@@ -238,9 +238,10 @@ class Side:
                     time.sleep(0.05)
 
 
-def run(case, pair, kubectl, folder, show=lambda text: None):
+def run(case, pair, kubectl, folder, is_known, show=lambda text: None):
     """The differences of a case, in order; `show` is given what upstream answers. A change that one cluster refused ends
-    the case, because what follows would differ, too, and so does a server that no longer answers."""
+    the case, because what follows would differ, too, and so does a server that no longer answers. A read is repeated
+    while it shows a difference that is not known."""
     namespace = re.sub(r"[^a-z0-9-]", "-", case.name.lower())
     sides = [Side(cluster, kubectl, namespace, folder / f"{case.name}-{cluster.name}") for cluster in pair]
     found = []
@@ -254,7 +255,7 @@ def run(case, pair, kubectl, folder, show=lambda text: None):
                 results = together(action)
                 found_now = [Difference(f"{case.name}.case:{step.line_number}: {step.text}", *each)
                            for each in unequal(results[0][0], results[1][0])]
-                if not found_now or not is_read or time.monotonic() > deadline:
+                if not is_read or all(map(is_known, found_now)) or time.monotonic() > deadline:
                     return results, found_now
                 time.sleep(0.2)
 
