@@ -14,6 +14,9 @@ class HttpClient : public Transport {
  public:
   static Result<std::unique_ptr<HttpClient>> create(HttpTransportOptions options);
 
+  using Transport::open;
+  using Transport::round_trip;
+
   /// The calls of Transport, for as long as `patience` lasts. After a failure `reached` tells whether the server may
   /// have got the request: when it is false nothing of it was sent.
   virtual Result<Response> round_trip(const Request& request, const Patience& patience, bool& reached) = 0;

@@ -58,7 +58,7 @@ class X509Authenticator final : public Authenticator {
  private:
   void observe(const std::string& address, const UserInfo& user) const;
 
-  const Observation observation_;
+  const Observation observation_ = {};
 };
 
 }  // namespace trireme::apiserver::authn
