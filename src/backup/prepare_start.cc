@@ -17,8 +17,10 @@ Status prepare_start(const DataFolder& folder, std::vector<std::string> etcd, co
     return Status::unavailable(
         fmt::format("a restore of {} was interrupted: run `trireme restore {}` again", folder.root, trimmed(file)));
   }
+  // A server that is new to an etcd is no upgrade, and a rollback to what it finds would undo the other servers' work.
+  const bool new_to_etcd = !etcd.empty() && !linux::exists(folder.last_start_file());
   // A cluster that does not start would be worse than an upgrade without a way back.
-  const Status saved = snapshot_before_upgrade(folder, open_state, clock);
+  const Status saved = new_to_etcd ? Status() : snapshot_before_upgrade(folder, open_state, clock);
   if (!saved.ok()) log::error("The state before this upgrade could not be saved", {{"error", saved}});
   return write_last_start(folder.last_start_file(), this_start(std::move(etcd)));
 }

@@ -110,6 +110,11 @@ TEST_F(SnapshotsTest, RefusesSchedulesThatAreNone) {
   EXPECT_TRUE(SnapshotSchedule::create({"/x", "", 3}, folder_, {}, clock_).ok());
 }
 
+TEST_F(SnapshotsTest, TheFirstStartOnAnEtcdIsNoUpgrade) {
+  ASSERT_TRUE(prepare_start(folder_, {"--etcd-servers=http://127.0.0.1:2379"}, open_, *clock_).ok());
+  EXPECT_THAT(list_snapshots(folder_.snapshot_folder(), kBeforeUpgrade), SizeIs(0));
+}
+
 TEST_F(SnapshotsTest, AnotherVersionsDataIsSavedBeforeItsFirstUse) {
   const auto upgrades = [&] { return list_snapshots(folder_.snapshot_folder(), kBeforeUpgrade); };
   ASSERT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
