@@ -13,6 +13,7 @@
 #include "store/etcd/feed.h"
 #include "store/etcd/key_space.h"
 #include "store/store_test_support.h"
+#include "support/broken_grpc_server.h"
 #include "support/etcd_server.h"
 #include "support/virtual_clock.h"
 
@@ -350,6 +351,13 @@ TEST(EtcdKeySpaceTest, RangesAreCutToWhatTheStoreHolds) {
   EXPECT_EQ(other.range_to_etcd("/z", ""), Range("/a/b0", "/a/b0"));
   EXPECT_EQ(other.range_to_etcd("/a", "/b"), Range("/a/b/", "/a/b/"));
   EXPECT_EQ(etcd::KeySpace("").range_to_etcd("", "x"), Range("", "x"));
+}
+
+TEST(EtcdClient, ReportsAnAnswerWithoutAStatusAsAFailure) {
+  const test::BrokenGrpcServer server;
+  const auto client = etcd::connect({.endpoints = {fmt::format("http://127.0.0.1:{}", server.port())}});
+  ASSERT_TRUE(client.ok()) << client.status().message();
+  EXPECT_FALSE((*client)->put("/key", share(std::string("value")), std::nullopt).ok());
 }
 
 }  // namespace

@@ -16,6 +16,7 @@ HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string
   // Every probe connects anew, so that it tells about now.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // gRPC 1.51 aborts there on an answer without grpc-status.
   auto channel = grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
   auto stub = health::Health::NewStub(channel);
   grpc::ClientContext context;
