@@ -42,7 +42,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
   add_compile_options(-fsigned-char)  # as on amd64, where the tests run
 endif()
 add_compile_options(-Wall -Wextra -Wpedantic)
-if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND (NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13))
   # Where the project is checked all the time. What a newer compiler warns of anew must keep nobody from building.
   add_compile_options(-Werror)
 endif()
