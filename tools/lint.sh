@@ -24,6 +24,14 @@ if ! command -v clang-tidy >/dev/null || ! git cat-file -e "$since" 2>/dev/null;
   exit
 fi
 new=$(git diff --name-only --diff-filter=A "$since" -- 'src/*.cc' ':!*_test.cc')
-xargs -r -P "$(nproc)" -I '{}' clang-tidy --quiet --warnings-as-errors='*' --checks="$checks" '{}' -- \
-  -std=c++20 -Isrc -I"$build/gen" -I"$build/src/store/trireme_etcd_proto" <<<"$new" 2>&1 | { grep -vE 'warnings?( and [0-9]+ errors?)? (generated|treated)' || true; }
+# Reading the headers takes nearly all of the time, so the sources of a folder are checked as one, as they are compiled.
+merged=$(mktemp -d)
+trap 'rm -rf "$merged"' EXIT
+for source in $new; do
+  folder=${source%/*}
+  echo "#include \"$PWD/$source\"" >>"$merged/${folder//\//-}.cc"
+done
+find "$merged" -name '*.cc' | xargs -r -P "$(nproc)" -I '{}' clang-tidy --quiet --warnings-as-errors='*' \
+  --checks="$checks,-bugprone-suspicious-include" --header-filter="^$PWD/src/.*\.cc\$" '{}' -- \
+  -std=c++20 -Isrc -I"$build/gen" -I"$build/src/store/trireme_etcd_proto" 2>&1 | { grep -vE 'warnings?( and [0-9]+ errors?)? (generated|treated)' || true; }
 echo "clang-tidy: nothing found in $(wc -w <<<"$new") new sources"

@@ -1,5 +1,5 @@
 # Each .test file is one test: those under node/ run on real containers, one at a time; those under nodes/ on three nodes in
-# namespaces; those under api/ need only a control plane.
+# namespaces, one at a time, but beside the former; those under api/ need only a control plane.
 function(add_script_test folder program)
   cmake_parse_arguments(ARG "" "" "ARGUMENTS;PROPERTIES" ${ARGN})
   file(GLOB scripts CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.test")
@@ -15,7 +15,7 @@ endfunction()
 
 add_script_test(api with_cluster.py)
 add_script_test(node with_cluster.py ARGUMENTS --node --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK node)
-add_script_test(nodes with_nodes.py ARGUMENTS --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK node)
+add_script_test(nodes with_nodes.py ARGUMENTS --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK machines)
 
 add_test(NAME scripts.envtest COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/envtest.py" $<TARGET_FILE:trireme>)
 set_tests_properties(scripts.envtest PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 LABELS "scripts;api")

@@ -5,4 +5,4 @@ set_tests_properties(robustness.history_check PROPERTIES TIMEOUT 60 LABELS unit)
 add_test(NAME robustness.cluster_storm
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/cluster_storm.py" --trireme $<TARGET_FILE:trireme> --seconds 30)
 set_tests_properties(robustness.cluster_storm PROPERTIES
-  SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS robustness RESOURCE_LOCK node)
+  SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS robustness RESOURCE_LOCK machines)
