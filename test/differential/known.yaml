@@ -49,6 +49,8 @@ same:
 meant:
 - at: 'fractional byte value *10Pi*is invalid'
   why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
+- at: 'fractional byte value *100E*is invalid'
+  why: The same.
 - at: '<8 Pi or more>: must be an integer'
   why: The same.
 - at: 'patch*: Invalid value: {…}: number out of range'
@@ -124,6 +126,9 @@ meant:
 - at: 'body.metadata.managedFields: [* / (nothing)'
   with: '"managedFields": [{}]'
   why: An object that is created with the request to forget its managers has none.
+- at: 'body.metadata.managedFields: [* / (nothing)'
+  with: '"managedFields": [null]'
+  why: The same.
 - at: 'body.metadata.managedFields: [* / (nothing)'
   with: ': []'
   why: An empty list is none, so nobody manages it.

@@ -47,6 +47,11 @@ class Comparer {
                       (merge != Merge::kMap && !fits(before, after, &Value::is_array));
     if (!leaf && merge == Merge::kMap) members(before, after, shape, below);
     if (!leaf && merge != Merge::kMap) elements(before, after, shape, below);
+    // A map that takes the place of another kind of value, or gives way to one, brings or takes its members.
+    if (leaf && before != nullptr && after != nullptr && before->is_object() != after->is_object() &&
+        shape.merge(before->is_object() ? *before : *after) == Merge::kMap) {
+      members(before, after, shape, below);
+    }
     const bool changed = leaf && before != nullptr && after != nullptr && !(*before == *after);
     out.added.attach(branch, before == nullptr, std::move(below.added));
     out.removed.attach(branch, after == nullptr, std::move(below.removed));

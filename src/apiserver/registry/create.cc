@@ -136,17 +136,16 @@ Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object ob
 
   metadata.uid = new_uuid(random_);
   metadata.creation_timestamp = api::Time(clock_->now());
-  if (!metadata.name.empty() || metadata.generate_name.empty()) {
-    return create_once(request, attributes, object, has_version);
-  }
+  if (metadata.generate_name.empty()) return create_once(request, attributes, object, has_version);
+  const bool named = !metadata.name.empty();
   const size_t noted = request.warnings != nullptr ? request.warnings->size() : 0;
   for (int attempt = 1;; ++attempt) {
     if (request.warnings != nullptr) request.warnings->resize(noted);  // What an earlier try noticed does not count.
     api::Object candidate = object.clone();
-    candidate.metadata().name = api::generate_name(metadata.generate_name, random_);
+    if (!named) candidate.metadata().name = api::generate_name(metadata.generate_name, random_);
     auto created = create_once(request, attributes, candidate, has_version);
     if (!created.status().is(Reason::kAlreadyExists)) return created;
-    if (attempt == kGenerateNameTries) {
+    if (named || attempt == kGenerateNameTries) {
       return api::generate_name_conflict(request.resource, created.status().details().name);
     }
   }
