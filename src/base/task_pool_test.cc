@@ -39,8 +39,8 @@ TEST(TaskGroupTest, APoolThatHasStoppedLosesNoTask) {
 
 TEST(TaskPoolTest, EveryTaskOfAnUnlimitedPoolRunsWhileTheOthersWait) {
   constexpr int kTasks = 100;
+  std::barrier all_at_once(kTasks + 1);  // It outlives the pool's threads.
   TaskPool pool(TaskPool::kUnlimited);
-  std::barrier all_at_once(kTasks + 1);
   for (int i = 0; i < kTasks; ++i) pool.post([&] { all_at_once.arrive_and_wait(); });
   all_at_once.arrive_and_wait();
 }

@@ -157,6 +157,7 @@ class OneSource {
   OneSource(const Path& at, std::span<const std::string_view> order, ErrorList& errors)
       : at_(at), order_(order), errors_(errors) {}
 
+  /// `check` runs in `finish`, so it must not refer to a local variable of the caller.
   /// `unlimited`: upstream allows this source beside others, by oversight.
   template <typename Source, typename Check>
   void add(const Source& source, std::string_view name, Check check, bool unlimited = false) {
@@ -367,7 +368,8 @@ void check_shared_sources(const Sources& sources, std::string_view pv_name, OneS
       errors.invalid(at.child("path"), s.path, "must be an absolute path");
     }
   });
-  one.add(sources.iscsi, "iscsi", [&](const auto& s, const Path& at) { check_iscsi(s, pv_name, at, errors); });
+  one.add(sources.iscsi, "iscsi",
+          [&errors, pv_name](const auto& s, const Path& at) { check_iscsi(s, pv_name, at, errors); });
   one.add(sources.glusterfs, "glusterfs", [&](const auto& s, const Path& at) {
     need(s.endpoints, at.child("endpoints"), errors);
     need(s.path, at.child("path"), errors);
