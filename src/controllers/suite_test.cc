@@ -280,10 +280,11 @@ TEST_F(ControllersSuite, ASilentNodeIsTaintedAndItsPodsGo) {
   };
   // The status counts as a heartbeat, so that one node goes on living.
   clock_->advance(seconds(25));
+  const int64_t advanced = api::Time(clock_->now()).unix_seconds();  // The clock also moves by itself.
   set_ready("alive", "True");
   ASSERT_TRUE(nodes.until([&] {
     const auto alive = nodes.get("", "alive");
-    return alive && alive->status.conditions[0].last_heartbeat_time == api::Time(clock_->now());
+    return alive && alive->status.conditions[0].last_heartbeat_time.unix_seconds() >= advanced;
   }));
   ASSERT_TRUE(advance_until(
       nodes, seconds(6), [&] { return taints_of("silent").find("unreachable:NoExecute") != std::string::npos; },
