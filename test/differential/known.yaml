@@ -81,7 +81,7 @@ meant:
 - at: 'customresourcedefinitions body.status'
   why: A definition is served when its creation is answered; upstream begins then.
 
-- at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: 65536: must be between 1 and 65535, inclusive"] / []'
+- at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: 6553*: must be between 1 and 65535, inclusive"] / []'
   why: In a dry run upstream takes the port after the highest one of the request, even if there is none.
 - at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: -<hash>: must be between 1 and 65535, inclusive"] / []'
   why: The same, after the highest int32.
@@ -138,6 +138,8 @@ meant:
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '/managedFields", "value": []'
   why: The same in a JSON patch.
+- at: '{"f:currentMetrics": {}}}, "subresource": "status"}] / (nothing)'
+  why: An empty list is none, so nobody manages it.
 - at: 'managedFields*[f:endpoints]: {} / (nothing)'
   why: The same of a list that is left out, where Go's type always has one.
 - at: '{"f:drivers": {}}}}] / (nothing)'
@@ -182,6 +184,14 @@ meant:
   why: The data of a revision is compared by value, not by its spaces.
 - at: 'controllerrevisions causes: data: ['
   why: The same.
+- at: 'certificatesigningrequests causes: metadata.*ame: [] / [*may not'
+  why: A name that is no path segment is reported with the other faults; upstream waits until they are mended.
+- at: 'causes: spec.schema.openAPIV3Schema: [*is not supported"] / []'
+  with: selectableFields
+  why: What is wrong with a schema is reported once, not again for its selectable fields.
+- at: 'events body.items*: (nothing) / ['
+  with: 'resourceVersion=0'
+  why: A list from a cache ignores its limit; upstream has no cache of events.
 - at: 'Internal error: invalid PodCIDRs'
   why: What is wrong with the ranges is reported once.
 - at: '(NotForwarded)'

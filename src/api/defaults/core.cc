@@ -6,6 +6,7 @@
 
 #include "api/defaults/groups.h"
 #include "api/pod_resources.h"
+#include "api/types/storagev1.h"
 #include "base/text.h"
 
 namespace trireme::api::defaults {
@@ -272,6 +273,13 @@ void default_persistent_volume(corev1::PersistentVolume& volume) {
   default_volume_sources(volume.spec.persistent_volume_source);
 }
 
+void default_volume_attachment(storagev1::VolumeAttachment& attachment) {
+  auto& spec = attachment.spec.source.inline_volume_spec;
+  if (!spec) return;
+  round_to_milli(spec->capacity);
+  default_volume_sources(spec->persistent_volume_source);
+}
+
 void default_persistent_volume_claim(corev1::PersistentVolumeClaim& claim) {
   set(claim.status.phase, corev1::kClaimPending);
   default_claim_spec(claim.spec);
@@ -324,6 +332,7 @@ std::span<const Defaulter> core() {
       defaulter<corev1::Service, default_service>(),
       defaulter<corev1::Endpoints, default_endpoints>(),
       defaulter<corev1::Secret, default_secret>(),
+      defaulter<storagev1::VolumeAttachment, default_volume_attachment>(),
       defaulter<corev1::PersistentVolume, default_persistent_volume>(),
       defaulter<corev1::PersistentVolumeClaim, default_persistent_volume_claim>(),
       defaulter<corev1::Namespace, default_namespace>(),

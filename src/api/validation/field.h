@@ -43,6 +43,7 @@ class Path {
 
  private:
   void append_name(std::string_view name) {
+    if (size_ > 0 && name.empty()) return append("[]");  // as upstream writes it
     if (size_ > 0) append(".");
     append(name);
   }

@@ -302,16 +302,23 @@ void check_iscsi_name(const std::string& name, std::string_view other, const Pat
   if (!re2::RE2::PartialMatch(name, *form)) errors.invalid(at, name, "must be valid format");
 }
 
+constexpr std::string_view kLongIscsiName =
+    "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is "
+    "specified.";
+
+template <typename Iscsi>
+bool has_long_iscsi_name(const Iscsi& source, std::string_view volume_name) {
+  return source.initiator_name && volume_name.size() + 1 + source.target_portal.size() > 64;
+}
+
 template <typename Iscsi>
 void check_iscsi(const Iscsi& source, std::string_view pv_name, const Path& at, ErrorList& errors) {
   constexpr bool kPersistent = std::is_same_v<Iscsi, corev1::ISCSIPersistentVolumeSource>;
   constexpr std::string_view kOtherForm =
       kPersistent ? "must be valid format" : "must be valid format starting with iqn, eui, or naa";
   need(source.target_portal, at.child("targetPortal"), errors);
-  if (kPersistent && source.initiator_name && pv_name.size() + 1 + source.target_portal.size() > 64) {
-    errors.invalid(at.child("targetportal"), source.target_portal,  // as upstream writes it
-                   "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if "
-                   "iscsi.initiatorName is specified.");
+  if (kPersistent && has_long_iscsi_name(source, pv_name)) {
+    errors.invalid(at.child("targetportal"), source.target_portal, kLongIscsiName);  // as upstream writes it
   }
   if (source.iqn.empty()) {
     errors.required(at.child("iqn"));
@@ -524,6 +531,9 @@ void check_volume_source(const corev1::VolumeSource& source, std::string_view vo
   });
   check_shared_sources(source, {}, one, errors);
   one.finish();
+  if (source.iscsi && has_long_iscsi_name(*source.iscsi, volume_name)) {
+    errors.invalid(at.child("name"), volume_name, kLongIscsiName);
+  }
 }
 
 void check_secret_reference(const Box<corev1::SecretReference>& ref, const Path& at, ErrorList& errors) {

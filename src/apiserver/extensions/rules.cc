@@ -225,6 +225,11 @@ void Rules::check_rules(const Level& level, const Value& value, const Value* old
 void check_rules(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems) {
   const auto* definition = object.as<CustomResourceDefinition>();
   if (definition == nullptr) return;
+  // Like upstream, the server compiles rules only for schemas that are otherwise valid.
+  const auto in_schema = [](const StatusCause& each) {
+    return each.field.find("openAPIV3Schema") != std::string::npos;
+  };
+  if (std::ranges::any_of(problems, in_schema)) return;
   if (old != nullptr && !faulty_rules(*old->as<CustomResourceDefinition>()).empty()) return;
   for (StatusCause& each : faulty_rules(*definition).take()) problems.push_back(std::move(each));
 }
