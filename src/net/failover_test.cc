@@ -13,7 +13,10 @@ class Member {
   enum class Mood { kWell, kNotReady, kSilent, kDropping };
 
   explicit Member(std::string name) : name_(std::move(name)) {}
-  ~Member() { silence_.clear(); }
+  ~Member() {
+    const std::lock_guard lock(mutex_);
+    silence_.clear();
+  }
 
   std::string url() const { return net::url(*server_); }
   void be(Mood mood) { mood_ = mood; }

@@ -166,7 +166,7 @@ TEST_F(EtcdStoreTest, AStoppedProcessLeavesTheOutcomeUnknown) {
   EtcdServer server;
   auto client = etcd::connect({.endpoints = server.urls(), .timeout = 300ms});
   ASSERT_TRUE(client.ok());
-  ASSERT_TRUE((*client)->put("/a", share("1"), 0).ok());
+  ASSERT_TRUE(eventually([&] { return (*client)->put("/a", share("1"), std::nullopt).ok(); }));
   server.pause();
   Status unknown;
   for (int i = 0; i < 1000 && unknown.ok(); ++i)
