@@ -192,6 +192,8 @@ meant:
 - at: 'events body.items*: (nothing) / ['
   with: 'resourceVersion=0'
   why: A list from a cache ignores its limit; upstream has no cache of events.
+- at: 'Invalid value: object: must be a scalar type if parent* / *must be a scalar type if parent'
+  why: The key's own type is shown, where upstream shows that of the item.
 - at: 'Internal error: invalid PodCIDRs'
   why: What is wrong with the ranges is reported once.
 - at: '(NotForwarded)'
