@@ -1,5 +1,6 @@
 add_test(NAME robustness.history_check COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/history_check_test.py")
-set_tests_properties(robustness.history_check PROPERTIES TIMEOUT 60 LABELS unit)
+add_test(NAME robustness.identities COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/identities_test.py")
+set_tests_properties(robustness.history_check robustness.identities PROPERTIES TIMEOUT 60 LABELS unit)
 
 # A short storm; cluster_storm.py --seconds 1200 is a thorough one.
 add_test(NAME robustness.cluster_storm
