@@ -48,7 +48,7 @@ Result<std::shared_ptr<store::Store>> open_etcd(store::EtcdOptions options, std:
     return std::shared_ptr<store::Store>(store::memory_store(std::move(clock)));
   }
   options.clock = std::move(clock);
-  TRY_ASSIGN(auto opened, store::etcd_store(std::move(options)));
+  TRY_ASSIGN(auto opened, store::etcd_store(options));
   return quick_to_refuse(std::move(opened));
 }
 

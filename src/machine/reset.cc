@@ -76,7 +76,7 @@ Status remove_files(const std::string& folder) {
   std::vector<std::string> entries = linux::list_dir(folder);
   std::erase_if(entries, [&](const std::string& entry) { return std::ranges::find(last, entry) != last.end(); });
   entries.insert(entries.end(), last.begin(), last.end());
-  for (const std::string& entry : entries) TRY(linux::remove_tree(folder + "/" + entry));
+  for (const std::string& entry : entries) TRY(linux::remove_tree(fmt::format("{}/{}", folder, entry)));
   // A link or a file system that the user has put there stays.
   if (std::filesystem::is_symlink(folder) || linux::is_mount_point(folder)) return {};
   return linux::remove_tree(folder);
