@@ -10,4 +10,6 @@ set_tests_properties(differential.generate PROPERTIES SKIP_RETURN_CODE 77 TIMEOU
 # The committed API level is what upstream's server of that release serves.
 add_test(NAME differential.level COMMAND "${CMAKE_SOURCE_DIR}/tools/follow_upstream.py")
 set_tests_properties(differential.level PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
+# Two control planes and four kubectl at a time: beside other busy tests upstream's controllers fall behind.
+set_tests_properties(differential.cases PROPERTIES PROCESSORS 2)
 set_tests_properties(differential.kubelet PROPERTIES RESOURCE_LOCK node)

@@ -52,6 +52,7 @@ READS = re.compile(r"GET |kubectl (-\S+ \S+ )*(get|describe|top|explain|api-reso
 COLLECTION = re.compile(r"/(api/v1|apis/[^/]+/[^/]+)(/namespaces/[^/]+)?/[^/]+")
 PATIENCE = 5.0  # seconds in which a read's answers may become equal
 WAIT = 60.0
+RECONCILED = {"Pod", "Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job"}
 COMMAND_TIMEOUT = 60.0
 
 
@@ -156,7 +157,20 @@ def send(cluster, namespace, step):
             written = path
         elif name and COLLECTION.fullmatch(path):
             written = f"{path}/{name}"
-    return {"status": answer.status, "headers": normal.value(headers_of(answer)), "body": normal.value(answer.body)}, written
+    body = normal.value(answer.body)
+    if method in ("PUT", "PATCH", "DELETE") and not path.partition("?")[0].endswith("/status"):
+        drop_controllers_status(body)
+    return {"status": answer.status, "headers": normal.value(headers_of(answer)), "body": body}, written
+
+
+def drop_controllers_status(body):
+    """A write cannot be repeated until the controllers of both clusters have reported, as a read is. The generator, whose
+    clusters have no controllers, compares what writes do to a status."""
+    if not isinstance(body, dict) or body.get("kind") not in RECONCILED:
+        return
+    body.pop("status", None)
+    metadata = body.get("metadata", {})
+    metadata["managedFields"] = [entry for entry in metadata.get("managedFields", []) if entry.get("subresource") != "status"]
 
 
 def stored(cluster, path):
