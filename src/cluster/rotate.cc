@@ -16,14 +16,14 @@
 namespace trireme::cluster {
 namespace {
 
-constexpr auto kPublished = std::chrono::seconds(60);  // until everything tells of a new authority
+constexpr auto kPublished = std::chrono::seconds(60);  // until all servers publish a new authority
 
 /// Of a key or an authority, while the cluster runs or not.
 class Rotation {
  public:
   Rotation(const RotationRequest& options, Pki& pki) : options_(options), pki_(pki) {}
 
-  /// Finds out whether the cluster runs. While it does not, nobody else may start it.
+  /// Finds out whether the cluster runs. If it does not, the lock keeps it from starting.
   Status begin() {
     auto lock = components::InstanceLock::take(options_.data_dir);
     if (lock.ok()) {

@@ -34,7 +34,7 @@ constexpr auto kServingTimeout = std::chrono::seconds(10);
 /// A node of a cluster whose control plane runs elsewhere.
 class JoinedNode {
  public:
-  /// `stop` ends a start that waits for somebody.
+  /// `stop` ends a start that waits for an approval.
   JoinedNode(JoinOptions options, std::stop_token stop)
       : options_(std::move(options)),
         stop_(std::move(stop)),
@@ -55,7 +55,7 @@ class JoinedNode {
     TRY(status);
     TRY(runtime);
     if (options_.node.cni_config_folder() != cni_config_folder) {
-      // The cluster has said meanwhile that the network is somebody else's.
+      // The cluster has said meanwhile that another plugin provides the network.
       TRY(components::step("containerd again",
                            [&] { return node_.prepare_runtime(options_.node.cni_config_folder(), stop_); }));
     }
@@ -141,7 +141,7 @@ class JoinedNode {
     } else {
       log::warning("The API server cannot be asked; starting with what it said before", {{"error", facts.status()}});
     }
-    // A new address is kept once somebody has answered there.
+    // A new address is kept once an API server has answered there.
     if (facts.ok() || options_.invitation.address.empty()) {
       TRY(node::write_membership(options_.node.membership_file(), membership_));
     }

@@ -256,7 +256,7 @@ class Cluster {
   std::unique_ptr<ingress::IngressController> ingress_;
 };
 
-/// A token is a secret: it is printed where somebody looks, and when the cluster is new, but not into a service's log
+/// A token is a secret: it is printed on a terminal, and when the cluster is new, but not into a service's log
 /// at each of its starts.
 Status print_join_command(Cluster& cluster, bool first_start) {
   if (!first_start && ::isatty(STDOUT_FILENO) == 0) {

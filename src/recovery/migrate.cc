@@ -30,7 +30,7 @@ Status migrate_to_etcd(const cluster::ClusterOptions& options, store::EtcdOption
   TRY(store::check_empty(*etcd.store).with_context("the state can only move to an empty etcd"));
   TRY_ASSIGN(const auto state, store::sqlite_snapshot(options.database_file()));
   TRY_ASSIGN(const store::Revision revision, store::copy_entries(*state, *store::import_into(*etcd.store)));
-  // Nobody shall start a control plane on the old store by mistake.
+  // The old store is renamed, so that no control plane starts on it by mistake.
   const std::string folder = std::filesystem::path(options.database_file()).parent_path().string();
   const std::string kept = options.data_dir + "/store-before-etcd-" + backup::name_stamp(real_clock()->now());
   TRY(move_folder(folder, kept));

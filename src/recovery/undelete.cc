@@ -26,7 +26,7 @@ constexpr int64_t kVersionsRead = 200;
 constexpr auto kDefinitionPause = std::chrono::milliseconds(100);
 constexpr int kDefinitionTries = 100;
 
-/// Creates objects anew, and remembers which uid replaced which.
+/// Recreates objects, and remembers which uid replaced which.
 class Reviver {
  public:
   explicit Reviver(client::RawClient& server) : server_(server) {}
