@@ -25,7 +25,7 @@ LAYERS = {
     "client": {"api", "net"},
     "apiserver": {"api", "cel", "store", "net", "client"},
     "controllers": {"client", "api", "net"},
-    "scheduler": {"client", "net", "api"},
+    "scheduler": {"cel", "client", "net", "api"},
     "kubelet": {"client", "linux", "net", "api"},
     "proxy": {"client", "linux", "net", "api"},
     "overlay": {"client", "linux", "api", "net", "store"},

@@ -1,14 +1,14 @@
 #!/bin/sh
 # Installs upstream's Kubernetes programs of the version that Trireme is compared with, and prints the folder that holds them.
 #
-#   fetch_upstream_programs.sh FOLDER
+#   fetch_upstream_programs.sh FOLDER [VERSION]
 #
 # They come from conda-forge by micromamba, and only the differential tests use them. A second run takes no time.
 set -eu
 
-version=1.32.3
+version=${2:-1.34.3}
 
-[ $# -eq 1 ] || { echo "usage: fetch_upstream_programs.sh FOLDER" >&2; exit 2; }
+[ $# -eq 1 ] || [ $# -eq 2 ] || { echo "usage: fetch_upstream_programs.sh FOLDER [VERSION]" >&2; exit 2; }
 installed="$1/installed-$version"
 if [ ! -e "$installed" ]; then
   if ! command -v micromamba >/dev/null; then
@@ -16,7 +16,7 @@ if [ ! -e "$installed" ]; then
     exit 1
   fi
   mkdir -p "$(dirname "$1")"
-  micromamba create -y -p "$1" -c conda-forge "kubernetes-server=$version" "kubernetes-node=$version" kubernetes-client=1.32 >&2 || {
+  micromamba create -y -p "$1" -c conda-forge "kubernetes-server=$version" "kubernetes-node=$version" "kubernetes-client=${version%.*}" >&2 || {
     echo "needs upstream's programs: micromamba cannot install kubernetes-server and kubernetes-node $version" >&2
     exit 1
   }

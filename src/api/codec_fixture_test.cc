@@ -6,6 +6,7 @@
 
 #include "api/codec.h"
 #include "api/kinds.h"
+#include "api/level.h"
 #include "api/object.h"
 #include "api/scheme.h"
 
@@ -16,6 +17,7 @@ namespace {
 namespace fs = std::filesystem;
 
 const fs::path kTestData = fs::path(TRIREME_GO_SOURCES) / "k8s.io/api/testdata";
+const std::string kLevelFolder = "v1." + std::to_string(Level::kNewest) + ".0";
 
 std::string read_file(const fs::path& path) {
   std::ifstream stream(path, std::ios::binary);
@@ -60,7 +62,8 @@ struct Fixture {
 std::vector<Fixture> fixtures(const std::string& folder) {
   std::vector<Fixture> found;
   for (const auto& entry : fs::directory_iterator(kTestData / folder)) {
-    if (entry.path().extension() != ".pb") continue;
+    // NAME.after_roundtrip.pb is what the package's own, newer types make of a fixture.
+    if (entry.path().extension() != ".pb" || entry.path().stem().extension() == ".after_roundtrip") continue;
     const std::string bytes = read_file(entry.path());
     const Result<UnwrappedProto> envelope = unwrap_proto(bytes);
     if (!envelope.ok()) continue;
@@ -70,11 +73,18 @@ std::vector<Fixture> fixtures(const std::string& folder) {
   return found;
 }
 
-TEST(CodecFixtures, JsonRoundTripsByteForByte) {
-  const std::vector<Fixture> all = fixtures("HEAD");
+/// A package has the fixtures of its last few releases only.
+class LevelFixtures : public testing::Test {
+  void SetUp() override {
+    if (!fs::exists(kTestData / kLevelFolder)) GTEST_SKIP() << "the Go packages have no fixtures of " << kLevelFolder;
+  }
+};
+
+TEST_F(LevelFixtures, JsonRoundTripsByteForByte) {
+  const std::vector<Fixture> all = fixtures(kLevelFolder);
   EXPECT_GT(all.size(), 60U);
   for (const auto& [name, type] : all) {
-    const std::string json = compact(read_file(kTestData / "HEAD" / (name + ".json")));
+    const std::string json = compact(read_file(kTestData / kLevelFolder / (name + ".json")));
     Object object(*type);
     DecodeNotes notes;
     const Status status = parse_json(*type, json, object.data(), &notes);
@@ -87,9 +97,9 @@ TEST(CodecFixtures, JsonRoundTripsByteForByte) {
   }
 }
 
-TEST(CodecFixtures, ProtobufRoundTripsByteForByte) {
-  for (const auto& [name, type] : fixtures("HEAD")) {
-    const std::string bytes = read_file(kTestData / "HEAD" / (name + ".pb"));
+TEST_F(LevelFixtures, ProtobufRoundTripsByteForByte) {
+  for (const auto& [name, type] : fixtures(kLevelFolder)) {
+    const std::string bytes = read_file(kTestData / kLevelFolder / (name + ".pb"));
     const Result<UnwrappedProto> envelope = unwrap_proto(bytes);
     ASSERT_TRUE(envelope.ok()) << name;
     Object object(*type);
@@ -101,10 +111,10 @@ TEST(CodecFixtures, ProtobufRoundTripsByteForByte) {
   }
 }
 
-TEST(CodecFixtures, JsonAndProtobufHoldTheSameObject) {
-  for (const auto& [name, type] : fixtures("HEAD")) {
-    const std::string bytes = read_file(kTestData / "HEAD" / (name + ".pb"));
-    const std::string json = compact(read_file(kTestData / "HEAD" / (name + ".json")));
+TEST_F(LevelFixtures, JsonAndProtobufHoldTheSameObject) {
+  for (const auto& [name, type] : fixtures(kLevelFolder)) {
+    const std::string bytes = read_file(kTestData / kLevelFolder / (name + ".pb"));
+    const std::string json = compact(read_file(kTestData / kLevelFolder / (name + ".json")));
     Object object(*type);
     ASSERT_TRUE(parse_proto(*type, unwrap_proto(bytes)->raw, object.data()).ok()) << name;
     std::string from_proto;
@@ -113,8 +123,10 @@ TEST(CodecFixtures, JsonAndProtobufHoldTheSameObject) {
   }
 }
 
-TEST(CodecFixtures, OlderReleasesDecode) {
-  for (const std::string folder : {"v1.30.0", "v1.31.0"}) {
+TEST(CodecFixtures, EveryReleaseDecodes) {
+  for (const auto& release : fs::directory_iterator(kTestData)) {
+    if (!release.is_directory()) continue;
+    const std::string folder = release.path().filename().string();
     for (const auto& [name, type] : fixtures(folder)) {
       const std::string bytes = read_file(kTestData / folder / (name + ".pb"));
       Object from_proto(*type);

@@ -36,16 +36,15 @@ std::string failure(std::string_view json) {
 
 TEST(JsonCodec, WritesWhatGoWrites) {
   corev1::Pod pod;
-  EXPECT_EQ(encode_json(pod),
-            R"({"kind":"Pod","apiVersion":"v1","metadata":{"creationTimestamp":null},"spec":{"containers":null},)"
-            R"("status":{}})");
+  EXPECT_EQ(encode_json(pod), R"({"kind":"Pod","apiVersion":"v1","metadata":{},"spec":{"containers":null},)"
+                              R"("status":{}})");
   pod.metadata.name = "web";
   pod.metadata.labels["b"] = "2";
   pod.metadata.labels["a"] = "1";
   pod.spec.containers.emplace_back().name = "c";
   pod.spec.termination_grace_period_seconds = 0;
   pod.spec.containers[0].command = {"sh", "-c", "a < b && c > d"};
-  EXPECT_EQ(encode_json(pod), R"({"kind":"Pod","apiVersion":"v1","metadata":{"name":"web","creationTimestamp":null,)"
+  EXPECT_EQ(encode_json(pod), R"({"kind":"Pod","apiVersion":"v1","metadata":{"name":"web",)"
                               R"("labels":{"a":"1","b":"2"}},"spec":{"containers":[{"name":"c",)"
                               R"("command":["sh","-c","a \u003c b \u0026\u0026 c \u003e d"],"resources":{}}],)"
                               R"("terminationGracePeriodSeconds":0},"status":{}})");
@@ -55,7 +54,7 @@ TEST(JsonCodec, EmptyListsHaveItems) {
   EXPECT_EQ(encode_json(corev1::PodList()), R"({"kind":"PodList","apiVersion":"v1","metadata":{},"items":[]})");
   // Other lists without omitempty are null, as in Go.
   EXPECT_EQ(encode_json(rbacv1::ClusterRole()), R"({"kind":"ClusterRole","apiVersion":"rbac.authorization.k8s.io/v1",)"
-                                                R"("metadata":{"creationTimestamp":null},"rules":null})");
+                                                R"("metadata":{},"rules":null})");
 }
 
 TEST(JsonCodec, ItemsHaveNoKindButClaimTemplatesDo) {

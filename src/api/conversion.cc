@@ -328,7 +328,7 @@ Result<std::string> encode_behavior(const v2::HorizontalPodAutoscalerBehavior& b
   for (const char* direction : {"ScaleUp", "ScaleDown"}) {
     Value& rules = out[direction];
     if (rules.is_null()) continue;
-    for (const char* member : {"StabilizationWindowSeconds", "SelectPolicy", "Policies"}) rules[member];
+    for (const char* member : {"StabilizationWindowSeconds", "SelectPolicy", "Policies", "Tolerance"}) rules[member];
   }
   return to_json(out);
 }

@@ -100,7 +100,7 @@ TEST(ConversionTest, AutoscalerRoundTripsThroughVersion1) {
   EXPECT_EQ(old->status.current_cpu_utilization_percentage, 12);
   EXPECT_EQ(
       old->metadata.annotations.at("autoscaling.alpha.kubernetes.io/behavior"),
-      R"({"ScaleDown":{"Policies":[{"PeriodSeconds":60,"Type":"Pods","Value":1}],"SelectPolicy":"Max","StabilizationWindowSeconds":10},"ScaleUp":null})");
+      R"({"ScaleDown":{"Policies":[{"PeriodSeconds":60,"Type":"Pods","Value":1}],"SelectPolicy":"Max","StabilizationWindowSeconds":10,"Tolerance":null},"ScaleUp":null})");
   EXPECT_EQ(
       old->metadata.annotations.at("autoscaling.alpha.kubernetes.io/conditions"),
       R"([{"type":"AbleToScale","status":"True","lastTransitionTime":"2020-01-02T03:04:05Z","reason":"r","message":"m"}])");

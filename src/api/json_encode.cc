@@ -78,6 +78,8 @@ class Writer {
       case FieldKind::kString:
       case FieldKind::kBytes:
         return as<std::string>(member).empty();
+      case FieldKind::kTime:
+        return field.omit_zero && as<Time>(member).is_zero();
       default:
         return false;
     }

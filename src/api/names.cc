@@ -284,12 +284,12 @@ NameErrors check_ip(std::string_view value) {
 NameErrors check_ipv4(std::string_view value) {
   // An IPv4-mapped IPv6 address counts as IPv4, as in Go.
   if (ipv4_shape(value) || (ipv6_shape(value) && is_v4_mapped(value))) return {};
-  return {"must be a valid IPv4 address"};
+  return {"must be an IPv4 address"};
 }
 
 NameErrors check_ipv6(std::string_view value) {
   if (ipv6_shape(value) && !is_v4_mapped(value)) return {};
-  return {"must be a valid IPv6 address"};
+  return {"must be an IPv6 address"};
 }
 
 NameErrors check_cidr(std::string_view value) {

@@ -24,7 +24,7 @@ NameErrors check_dns1035_label(std::string_view value);
 NameErrors check_qualified_name(std::string_view value);
 NameErrors check_label_value(std::string_view value);
 NameErrors check_c_identifier(std::string_view value);
-/// Strict since 1.0; 1.32 accepts what check_relaxed_env_var_name does.
+/// The rule before 1.32; the server now accepts what check_relaxed_env_var_name does.
 NameErrors check_env_var_name(std::string_view value);
 NameErrors check_relaxed_env_var_name(std::string_view value);
 /// A key of a ConfigMap or Secret.

@@ -66,6 +66,10 @@ bool matches_term(const NodeSelectorTerm& term, const Node& node) {
   return true;
 }
 
+bool matches_selector(const corev1::NodeSelector& selector, const corev1::Node& node) {
+  return std::ranges::any_of(selector.node_selector_terms, [&](const auto& term) { return matches_term(term, node); });
+}
+
 bool matches_required_node_affinity(const corev1::PodSpec& pod, const Node& node) {
   for (const auto& [key, value] : pod.node_selector) {
     const auto label = node.metadata.labels.find(key);

@@ -15,6 +15,9 @@ bool tolerates(const std::vector<corev1::Toleration>& tolerations, const corev1:
 /// One term: all its expressions and fields. An empty term matches nothing.
 bool matches_term(const corev1::NodeSelectorTerm& term, const corev1::Node& node);
 
+/// Any of the selector's terms.
+bool matches_selector(const corev1::NodeSelector& selector, const corev1::Node& node);
+
 /// Whether the node satisfies the pod's nodeSelector and required node affinity.
 bool matches_required_node_affinity(const corev1::PodSpec& pod, const corev1::Node& node);
 

@@ -1,6 +1,9 @@
 #include "api/pod_resources.h"
 
+#include <algorithm>
 #include <limits>
+
+#include "api/conditions.h"
 
 namespace trireme::api {
 namespace {
@@ -28,6 +31,28 @@ ResourceList total_of(const corev1::PodSpec& spec, ListOf list_of) {
   return total;
 }
 
+void replace_by_pod_level(ResourceList& total, const ResourceList& pod_level) {
+  for (const auto& [name, quantity] : pod_level) {
+    if (is_pod_level_resource(name)) total.insert_or_assign(name, quantity);
+  }
+}
+
+ResourceList requests_of_pod(const corev1::PodSpec& spec, ResourceList total, bool with_overhead) {
+  if (spec.resources) replace_by_pod_level(total, spec.resources->requests);
+  if (with_overhead) add_resources(total, spec.overhead);
+  return total;
+}
+
+ResourceList limits_of_pod(const corev1::PodSpec& spec, ResourceList total, bool with_overhead) {
+  if (spec.resources) replace_by_pod_level(total, spec.resources->limits);
+  if (!with_overhead) return total;
+  for (const auto& [name, quantity] : spec.overhead) {
+    const auto limited = total.find(name);
+    if (limited != total.end()) limited->second += quantity;
+  }
+  return total;
+}
+
 }  // namespace
 
 bool is_whole(const Quantity& quantity) {
@@ -51,20 +76,59 @@ void raise_resources(ResourceList& total, const ResourceList& floor) {
   }
 }
 
+bool is_pod_level_resource(std::string_view name) {
+  return name == corev1::kResourceCPU || name == corev1::kResourceMemory ||
+         name.starts_with(corev1::kResourceHugePagesPrefix);
+}
+
+bool has_pod_level_resources(const corev1::PodSpec& spec) {
+  return spec.resources && !(spec.resources->requests.empty() && spec.resources->limits.empty());
+}
+
+ResourceList container_requests(const corev1::PodSpec& spec) {
+  return total_of(spec, [](const Container& container) { return container.resources.requests; });
+}
+
+ResourceList container_limits(const corev1::PodSpec& spec) {
+  return total_of(spec, [](const Container& container) { return container.resources.limits; });
+}
+
 ResourceList pod_requests(const corev1::PodSpec& spec, bool with_overhead) {
-  ResourceList total = total_of(spec, [](const Container& container) { return container.resources.requests; });
-  if (with_overhead) add_resources(total, spec.overhead);
-  return total;
+  return requests_of_pod(spec, container_requests(spec), with_overhead);
 }
 
 ResourceList pod_limits(const corev1::PodSpec& spec, bool with_overhead) {
-  ResourceList total = total_of(spec, [](const Container& container) { return container.resources.limits; });
-  if (!with_overhead) return total;
-  for (const auto& [name, quantity] : spec.overhead) {
-    const auto limited = total.find(name);
-    if (limited != total.end()) limited->second += quantity;
+  return limits_of_pod(spec, container_limits(spec), with_overhead);
+}
+
+const corev1::ContainerStatus* find_container_status(const corev1::PodStatus& status, std::string_view name) {
+  for (const auto* statuses : {&status.container_statuses, &status.init_container_statuses}) {
+    const auto found = std::ranges::find(*statuses, name, &corev1::ContainerStatus::name);
+    if (found != statuses->end()) return &*found;
   }
-  return total;
+  return nullptr;
+}
+
+corev1::ResourceRequirements reserved_for(const corev1::Pod& pod, const Container& container) {
+  const corev1::ContainerStatus* status = find_container_status(pod.status, container.name);
+  if (status == nullptr || !status->resources) return container.resources;
+  corev1::ResourceRequirements reserved = *status->resources;
+  raise_resources(reserved.requests, status->allocated_resources);
+  const auto* pending = find_condition(pod.status.conditions, corev1::kPodResizePending);
+  if (pending != nullptr && pending->reason == corev1::kPodReasonInfeasible) return reserved;
+  raise_resources(reserved.requests, container.resources.requests);
+  raise_resources(reserved.limits, container.resources.limits);
+  return reserved;
+}
+
+ResourceList reserved_requests(const corev1::Pod& pod) {
+  const auto requests = [&](const Container& container) { return reserved_for(pod, container).requests; };
+  return requests_of_pod(pod.spec, total_of(pod.spec, requests), /*with_overhead=*/true);
+}
+
+ResourceList reserved_limits(const corev1::Pod& pod) {
+  const auto limits = [&](const Container& container) { return reserved_for(pod, container).limits; };
+  return limits_of_pod(pod.spec, total_of(pod.spec, limits), /*with_overhead=*/true);
 }
 
 std::string_view qos_class(const corev1::PodSpec& spec) {
@@ -81,11 +145,15 @@ std::string_view qos_class(const corev1::PodSpec& spec) {
     }
     return found;
   };
-  for (const auto* containers : {&spec.containers, &spec.init_containers}) {
-    for (const Container& container : *containers) {
-      add(requests, container.resources.requests);
-      if (add(limits, container.resources.limits) != 2) guaranteed = false;
-    }
+  const auto count = [&](const corev1::ResourceRequirements& resources) {
+    add(requests, resources.requests);
+    if (add(limits, resources.limits) != 2) guaranteed = false;
+  };
+  if (spec.resources) {
+    count(*spec.resources);
+  } else {
+    for (const Container& container : spec.containers) count(container.resources);
+    for (const Container& container : spec.init_containers) count(container.resources);
   }
   if (requests.empty() && limits.empty()) return corev1::kPodQOSBestEffort;
   return guaranteed && requests == limits ? corev1::kPodQOSGuaranteed : corev1::kPodQOSBurstable;

@@ -17,11 +17,30 @@ void add_resources(ResourceList& total, const ResourceList& more);
 /// Raises every amount of `total` to that of `floor`.
 void raise_resources(ResourceList& total, const ResourceList& floor);
 
-/// Containers and sidecars together, or what starting takes when an init container needs more; with the overhead.
+/// Whether `spec.resources` may name the resource: cpu, memory and huge pages.
+bool is_pod_level_resource(std::string_view name);
+/// Whether `spec.resources` has a request or a limit.
+bool has_pod_level_resources(const corev1::PodSpec& spec);
+
+/// Containers and sidecars together, or what starting takes when an init container needs more.
 /// https://kubernetes.io/docs/concepts/workloads/pods/sidecar-containers/#resource-sharing-within-containers
+ResourceList container_requests(const corev1::PodSpec& spec);
+ResourceList container_limits(const corev1::PodSpec& spec);
+
+/// The pod-level requests, and the containers' for other resources; with the overhead.
 ResourceList pod_requests(const corev1::PodSpec& spec, bool with_overhead = true);
 /// The same of limits. Overhead counts only where something is limited at all.
 ResourceList pod_limits(const corev1::PodSpec& spec, bool with_overhead = true);
+
+/// The requirements that a node has to keep free for a container. While a resize is under way they are the larger of
+/// the spec's and the status'; those of the status alone when the resize is infeasible.
+corev1::ResourceRequirements reserved_for(const corev1::Pod& pod, const corev1::Container& container);
+/// `pod_requests` and `pod_limits` of what is `reserved_for` the containers.
+ResourceList reserved_requests(const corev1::Pod& pod);
+ResourceList reserved_limits(const corev1::Pod& pod);
+
+/// The status of a regular or init container; null when there is none yet.
+const corev1::ContainerStatus* find_container_status(const corev1::PodStatus& status, std::string_view name);
 
 /// Guaranteed, Burstable or BestEffort. Source: https://kubernetes.io/docs/concepts/workloads/pods/pod-qos/
 std::string_view qos_class(const corev1::PodSpec& spec);

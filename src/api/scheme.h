@@ -35,7 +35,7 @@ struct ResourceInfo {
   std::string api_version() const { return group.empty() ? version : group + "/" + version; }
 };
 
-/// Every resource that 1.32 serves by default, in discovery order (groups by priority, core first).
+/// Every resource of the API level (level.tsv), in discovery order (groups by priority, core first).
 std::span<const ResourceInfo> resources();
 /// Null when there is none.
 const ResourceInfo* find_resource(std::string_view group, std::string_view version, std::string_view resource);

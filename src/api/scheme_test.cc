@@ -34,7 +34,7 @@ TEST(Scheme, EveryResourceIsWhole) {
     EXPECT_EQ(find_type(*info.type), &info);
     EXPECT_NE(find_type(info.storage.to_string(), info.kind), nullptr) << name;
   }
-  EXPECT_EQ(seen.size(), 61U);
+  EXPECT_EQ(seen.size(), 68U);
 }
 
 TEST(Scheme, PodsAreAsUpstreamServesThem) {
@@ -47,7 +47,7 @@ TEST(Scheme, PodsAreAsUpstreamServesThem) {
   EXPECT_THAT(pods.verbs,
               ElementsAre("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"));
   EXPECT_THAT(pods.subresources, ElementsAre("attach", "binding", "ephemeralcontainers", "eviction", "exec", "log",
-                                             "portforward", "proxy", "status"));
+                                             "portforward", "proxy", "resize", "status"));
   EXPECT_EQ(pods.list_type, &type_info<corev1::PodList>());
 }
 

@@ -62,6 +62,7 @@ struct FieldInfo {
   FieldShape shape;
   bool omit_empty;
   bool required;            ///< Neither +optional nor omitempty: listed as required in OpenAPI.
+  bool omit_zero = false;   ///< A time that is left out when it is not set, instead of being null.
   bool empty_list = false;  ///< A list's `items`: written as [] when empty, never null.
   bool nested_type_meta =
       false;                ///< Embedded kinds that upstream writes with kind and apiVersion (volumeClaimTemplates).

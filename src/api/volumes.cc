@@ -84,6 +84,9 @@ std::string mismatch(const PersistentVolume& volume, const PersistentVolumeClaim
   }
   if (storage_capacity(volume).value() < requested_storage(claim).value()) return "requested PV is too small";
   if (class_of(volume) != class_of(claim)) return "storageClassName does not match";
+  if (volume.spec.volume_attributes_class_name.value_or("") != claim.spec.volume_attributes_class_name.value_or("")) {
+    return "volumeAttributesClassName does not match";
+  }
   if (volume_mode(volume.spec.volume_mode) != volume_mode(claim.spec.volume_mode)) return "incompatible volumeMode";
   if (!access_modes_suffice(volume, claim)) return "incompatible accessMode";
   return {};
@@ -103,6 +106,8 @@ Result<VolumePointer> find_matching_volume(const PersistentVolumeClaim& claim, s
     if (volume->spec.claim_ref && !reserved) continue;
     if (storage_capacity(*volume) < requested || volume->metadata.deletion_timestamp) continue;
     if (volume_mode(volume->spec.volume_mode) != volume_mode(claim.spec.volume_mode)) continue;
+    if (volume->spec.volume_attributes_class_name.value_or("") != claim.spec.volume_attributes_class_name.value_or(""))
+      continue;
     const bool can_be_used = !usable || usable(*volume);
     // Reserved for the claim: this one or none.
     if (reserved) return can_be_used ? volume : nullptr;
@@ -137,6 +142,15 @@ std::string claim_name(const corev1::Pod& pod, const corev1::Volume& volume) {
   if (source.persistent_volume_claim) return source.persistent_volume_claim->claim_name;
   if (source.ephemeral) return fmt::format("{}-{}", pod.metadata.name, volume.name);
   return {};
+}
+
+std::set<std::string> attributes_classes_of(const PersistentVolumeClaim& claim) {
+  const auto& change = claim.status.modify_volume_status;
+  std::set<std::string> names = {claim.spec.volume_attributes_class_name.value_or(""),
+                                 claim.status.current_volume_attributes_class_name.value_or(""),
+                                 change ? change->target_volume_attributes_class_name : ""};
+  names.erase("");
+  return names;
 }
 
 Status check_ephemeral_owner(const corev1::Pod& pod, const PersistentVolumeClaim& claim) {

@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -81,5 +82,9 @@ Result<VolumePointer> best_match(const corev1::PersistentVolumeClaim& claim, std
 std::string claim_name(const corev1::Pod& pod, const corev1::Volume& volume);
 /// OK when the claim was made for the pod; a claim of that name that somebody else made is never used.
 Status check_ephemeral_owner(const corev1::Pod& pod, const corev1::PersistentVolumeClaim& claim);
+
+inline constexpr std::string_view kAttributesClassProtection = "kubernetes.io/vac-protection";
+/// The VolumeAttributesClasses that a claim asks for, has, or is being changed to.
+std::set<std::string> attributes_classes_of(const corev1::PersistentVolumeClaim& claim);
 
 }  // namespace trireme::api

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/level.h"
 #include "api/names.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/authn/authn.h"
@@ -30,6 +31,7 @@ struct Options {
   std::shared_ptr<authn::TokenIssuer> token_issuer;  ///< Null: serviceaccounts/token is answered 501.
   bool anonymous = true;                             ///< Callers without credentials become system:anonymous, else 401.
 
+  api::Level level;  ///< --emulated-version
   std::string service_cidr = "10.96.0.0/16";
   uint16_t first_node_port = 30000;
   uint16_t last_node_port = 32767;
@@ -92,6 +94,7 @@ class ApiServer : public net::Handler {
   /// Creates the APIService objects of the groups that this server answers, and keeps them from then on.
   virtual Status register_groups() = 0;
 
+  virtual api::Level level() const = 0;
   virtual Caches& caches() = 0;
   /// From now on /readyz fails; requests are still answered (graceful termination).
   virtual void begin_shutdown() = 0;

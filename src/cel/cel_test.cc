@@ -87,6 +87,8 @@ constexpr Case kObjects[] = {
 INSTANTIATE_TEST_SUITE_P(Objects, Expressions, testing::ValuesIn(kObjects));
 
 constexpr Case kFunctions[] = {
+    {"cel.bind(a, 2, cel.bind(b, a + 1, a * b))", "6"},
+    {"semver('1.10.0').isGreaterThan(semver('1.9.0')) && !isSemver('1.2')", "true"},
     {"'a.b.c'.split('.').join('-')", "\"a-b-c\""},
     {"'héllo'.substring(1, 3) + 'x'.upperAscii()", "\"élX\""},
     {"'aXbX'.replace('X', '', 1).indexOf('X')", "2"},

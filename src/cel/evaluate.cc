@@ -222,6 +222,10 @@ class Evaluator {
   Outcome macro(const Expression& node) {
     TRY_ASSIGN(const Value range, run(node.parts[0]));
     const std::string& name = node.name;
+    if (name == "cel.bind") {
+      const Scope scope(variables_, node.variables[0], range);
+      return run(node.parts[1]);
+    }
     if (name == "optMap" || name == "optFlatMap") {
       const auto* optional = range.as<Optional>();
       if (optional == nullptr) return bad("no such overload");

@@ -148,6 +148,7 @@ Outcome ordered(const Arguments& a, Holds holds) {
 }
 
 Outcome is_in(const Arguments& a) {
+  if (a[1].as<LazyMapPointer>() != nullptr) return std::ranges::count(a[1].keys(), a[0]) > 0;
   if (a[1].is_map()) return a[1].member(a[0]).value != nullptr;
   if (!a[1].is_list()) return no_overload();
   for (size_t i = 0; i < a[1].size(); ++i) {
@@ -512,6 +513,27 @@ Outcome of_quantities(const Arguments& a, Use use) {
   return use(*left, *right);
 }
 
+/// Calls `use` with -1, 0 or 1 for two quantities or two versions.
+template <typename Use>
+Outcome compared(const Arguments& a, Use use) {
+  const auto of = [&](const auto& x, const auto& y) -> Outcome { return use(x < y ? -1 : x > y ? 1 : 0); };
+  if (const auto* x = a[0].as<Semver>(), *y = a[1].as<Semver>(); x != nullptr && y != nullptr) return of(*x, *y);
+  return of_quantities(a, of);
+}
+
+Outcome semver(const Arguments& a) {
+  return with_texts<1>(a, [](const std::string& given) -> Outcome {
+    if (auto version = Semver::parse(given)) return std::move(*version);
+    return failure(fmt::format("\"{}\" is not a semantic version", given));
+  });
+}
+
+template <uint64_t Semver::*Part>
+Outcome part_of_version(const Arguments& a) {
+  const auto* version = a[0].as<Semver>();
+  return version == nullptr ? Outcome(no_overload()) : Outcome(static_cast<int64_t>(version->*Part));
+}
+
 Outcome as_integer(const Arguments& a) {
   const auto* given = a[0].as<Quantity>();
   if (given == nullptr) return no_overload();
@@ -826,20 +848,14 @@ constexpr Entry kFunctions[] = {
      [](const Arguments& a) {
        return of_quantities(a, [](const Quantity& x, const Quantity& y) -> Outcome { return x - y; });
      }},
-    {"isGreaterThan", 2, 2,
-     [](const Arguments& a) {
-       return of_quantities(a, [](const Quantity& x, const Quantity& y) -> Outcome { return x > y; });
-     }},
-    {"isLessThan", 2, 2,
-     [](const Arguments& a) {
-       return of_quantities(a, [](const Quantity& x, const Quantity& y) -> Outcome { return x < y; });
-     }},
-    {"compareTo", 2, 2,
-     [](const Arguments& a) {
-       return of_quantities(a, [](const Quantity& x, const Quantity& y) -> Outcome {
-         return int64_t{x < y ? -1 : x > y ? 1 : 0};
-       });
-     }},
+    {"isGreaterThan", 2, 2, [](const Arguments& a) { return compared(a, [](int order) { return order > 0; }); }},
+    {"isLessThan", 2, 2, [](const Arguments& a) { return compared(a, [](int order) { return order < 0; }); }},
+    {"compareTo", 2, 2, [](const Arguments& a) { return compared(a, [](int order) { return int64_t{order}; }); }},
+    {"semver", 1, 1, semver},
+    {"isSemver", 1, 1, converts<semver>},
+    {"major", 1, 1, part_of_version<&Semver::major>},
+    {"minor", 1, 1, part_of_version<&Semver::minor>},
+    {"patch", 1, 1, part_of_version<&Semver::patch>},
     {"url", 1, 1,
      [](const Arguments& a) {
        return with_texts<1>(a, [](const std::string& x) -> Outcome {

@@ -291,6 +291,12 @@ class Parser {
 
   Result<Expression> method(Expression target, std::string function, size_t position) {
     TRY_ASSIGN(std::vector<Expression> given, arguments());
+    if (function == "bind" && given.size() == 3 && target.kind == Expression::Kind::kName && target.name == "cel") {
+      // cel.bind(name, value, body) is parsed as the macro value.bind(name, body).
+      target = std::move(given[1]);
+      given.erase(given.begin() + 1);
+      function = "cel.bind";
+    }
     const int variables = macro_variables(function, given.size());
     Expression out;
     out.kind = variables > 0 ? Expression::Kind::kMacro : Expression::Kind::kCall;
@@ -320,7 +326,7 @@ class Parser {
         {"all", 2, 1},           {"exists", 2, 1},       {"exists_one", 2, 1},   {"filter", 2, 1},
         {"map", 2, 1},           {"map", 3, 1},          {"optMap", 2, 1},       {"optFlatMap", 2, 1},
         {"all", 3, 2},           {"exists", 3, 2},       {"existsOne", 3, 2},    {"transformList", 3, 2},
-        {"transformList", 4, 2}, {"transformMap", 3, 2}, {"transformMap", 4, 2},
+        {"transformList", 4, 2}, {"transformMap", 3, 2}, {"transformMap", 4, 2}, {"cel.bind", 2, 1},
     };
     for (const Macro& each : kMacros) {
       if (each.name == function && each.arguments == arguments) return each.variables;

@@ -95,7 +95,7 @@ bool Value::is_list() const {
 }
 
 bool Value::is_map() const {
-  if (as<Map>() != nullptr) return true;
+  if (as<Map>() != nullptr || as<LazyMapPointer>() != nullptr) return true;
   const Json* json = as<Json>();
   return json != nullptr && json->value->is_object();
 }
@@ -103,6 +103,7 @@ bool Value::is_map() const {
 size_t Value::size() const {
   if (const auto* list = as<List>()) return (*list)->size();
   if (const auto* map = as<Map>()) return (*map)->size();
+  if (const auto* lazy = as<LazyMapPointer>()) return (*lazy)->keys().size();
   if (const auto* text = as<std::string>()) return count_characters(*text);
   if (const auto* bytes = as<Bytes>()) return bytes->data.size();
   if (const Json* json = as<Json>()) {
@@ -118,6 +119,7 @@ Value Value::element(size_t index) const {
 }
 
 Optional Value::member(const Value& key) const {
+  if (const auto* lazy = as<LazyMapPointer>()) return (*lazy)->find(key).value_or(Optional());
   if (const auto* map = as<Map>()) {
     for (const auto& [name, value] : **map) {
       if (name == key) return {std::make_shared<const Value>(value)};
@@ -133,6 +135,7 @@ Optional Value::member(const Value& key) const {
 }
 
 std::vector<Value> Value::keys() const {
+  if (const auto* lazy = as<LazyMapPointer>()) return (*lazy)->keys();
   std::vector<Value> out;
   if (const auto* map = as<Map>()) {
     for (const auto& entry : **map) out.push_back(entry.first);
@@ -170,7 +173,9 @@ std::string_view Value::type_name() const {
                                          "kubernetes.URL",
                                          "net.IP",
                                          "net.CIDR",
-                                         "kubernetes.NamedFormat"};
+                                         "kubernetes.NamedFormat",
+                                         "kubernetes.Semver",
+                                         "map"};
   static_assert(std::size(kNames) == std::variant_size_v<Data>);
   return kNames[data_.index()];
 }
@@ -203,6 +208,7 @@ bool operator==(const Value& a, const Value& b) {
   if (const auto* x = a.as<IpAddress>()) return *x == *b.as<IpAddress>();
   if (const auto* x = a.as<IpPrefix>()) return *x == *b.as<IpPrefix>();
   if (const auto* x = a.as<NamedFormat>()) return x->name == b.as<NamedFormat>()->name;
+  if (const auto* x = a.as<Semver>()) return *x == *b.as<Semver>();
   if (const auto* x = a.as<Optional>()) {
     const Optional& y = *b.as<Optional>();
     return static_cast<bool>(x->value) == static_cast<bool>(y.value) && (!x->value || *x->value == *y.value);

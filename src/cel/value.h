@@ -14,6 +14,7 @@
 #include "base/ip_address.h"
 #include "base/quantity.h"
 #include "base/result.h"
+#include "base/semver.h"
 
 /// The Common Expression Language, by which users write rules for objects: parser, evaluator and Kubernetes' functions.
 /// https://github.com/google/cel-spec/blob/master/doc/langdef.md
@@ -53,13 +54,24 @@ struct Json {
   const api::structural::Schema* schema;  ///< Null: nothing is known of it.
 };
 
+/// A map whose entries the program computes when an expression asks for them.
+class LazyMap {
+ public:
+  virtual ~LazyMap() = default;
+  /// May have an answer for more keys than `keys` lists.
+  virtual Result<Optional> find(const Value& key) const = 0;
+  virtual std::vector<Value> keys() const = 0;
+};
+using LazyMapPointer = std::shared_ptr<const LazyMap>;
+
 /// One value. Lists and maps are shared, never changed.
 class Value {
  public:
   using List = std::shared_ptr<const std::vector<Value>>;
   using Map = std::shared_ptr<const std::vector<std::pair<Value, Value>>>;
-  using Data = std::variant<Null, bool, int64_t, uint64_t, double, std::string, Bytes, List, Map, Json, Timestamp,
-                            Duration, TypeName, Optional, Quantity, Url, IpAddress, IpPrefix, NamedFormat>;
+  using Data =
+      std::variant<Null, bool, int64_t, uint64_t, double, std::string, Bytes, List, Map, Json, Timestamp, Duration,
+                   TypeName, Optional, Quantity, Url, IpAddress, IpPrefix, NamedFormat, Semver, LazyMapPointer>;
 
   Value() = default;
   template <typename T>

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/level.h"
 #include "api/status_convert.h"
 #include "api/version_number.h"
 #include "base/log.h"
@@ -18,6 +19,7 @@ constexpr Duration kStartBackoff = std::chrono::milliseconds(25);
 constexpr int kReportedFailure = 3;
 constexpr Duration kLastBackoff = std::chrono::seconds(30);
 constexpr Duration kBackoffReset = std::chrono::minutes(2);
+constexpr Duration kUnservedInterval = std::chrono::minutes(1);
 constexpr int64_t kShortestWatchSeconds = 300;
 
 bool expired(const Status& status) { return status.is(Reason::kExpired) || status.is(Reason::kGone); }
@@ -131,6 +133,13 @@ Reflector::Next Reflector::step(std::stop_token stop) {
   if (!listed_) {
     const Status status = list(stop);
     listed_ = status.ok();
+    if (is_not_served(status, stop)) {
+      replace({}, version_);
+      mark_synced();
+      due_ = clock_->monotonic() + jittered(kUnservedInterval);
+      waiting_ = true;
+      return Next::kTime;
+    }
     return stop.stop_requested() ? Next::kNow : after(status);
   }
   if (!watch_) {
@@ -155,7 +164,7 @@ Reflector::Next Reflector::after(const Status& status) {
     backoff_ = std::max(backoff_, kFirstBackoff);
     return Next::kNow;
   }
-  if (expired(status)) {
+  if (expired(status) || status.is(Reason::kNotFound)) {
     listed_ = false;
   }
   // One line for a run of failures, none for a short one: a server that is away for long must not fill the log.
@@ -243,12 +252,26 @@ Status Reflector::list(std::stop_token stop) {
     TRY(decode_list(body, items, version));
   }
   replace(std::move(items), version);
+  mark_synced();
+  return {};
+}
+
+bool Reflector::is_not_served(const Status& failure, std::stop_token stop) {
+  if (failure.ok() || api::Level{api::Level::kOldest}.serves(resource_)) return false;
+  if (!failure.is(Reason::kForbidden)) return failure.is(Reason::kNotFound);
+  // The roles of an older server have no rule for the resource, so only discovery can tell.
+  const auto body = client_->get_path("/apis/" + resource_.api_version(), stop);
+  if (!body.ok()) return body.status().is(Reason::kNotFound);
+  const auto served = api::decode_json<api::metav1::APIResourceList>(*body);
+  return served.ok() && std::ranges::count(served->resources, resource_.resource, &api::metav1::APIResource::name) == 0;
+}
+
+void Reflector::mark_synced() {
   {
     const std::lock_guard lock(synced_mutex_);
     synced_ = true;
   }
   synced_changed_.notify_all();
-  return {};
 }
 
 void Reflector::replace(std::vector<AnyPointer> items, const std::string& version) {

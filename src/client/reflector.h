@@ -37,7 +37,8 @@ using AnyTransform = std::function<void(void*)>;
 ///
 /// The rules are client-go's, but that lists ask for the newest state: whoever starts anew must not act on less than
 /// has been done. Back-off from 0.8 s (25 ms until the first list) to 30 s, with jitter; watches end after a random
-/// five to ten minutes.
+/// five to ten minutes. A resource that is newer than the server counts as empty, and is asked for again every minute
+/// or two.
 class Reflector {
  public:
   using Handler = std::function<void(const AnyPointer& before, const AnyPointer& after)>;
@@ -84,6 +85,9 @@ class Reflector {
   Next step(std::stop_token stop);
   Next after(const Status& status);
   Status list(std::stop_token stop);
+  /// Whether `failure` means that the server is, or emulates, a release from before this resource.
+  bool is_not_served(const Status& failure, std::stop_token stop);
+  void mark_synced();
   Status open_watch(std::stop_token stop);
   /// Applies what has arrived. True when the watch has ended.
   Result<bool> follow();

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "api/types/corev1.h"
+#include "api/types/resourcev1.h"
 #include "client/informer_factory.h"
 #include "client/testing/scripted_transport.h"
 #include "support/virtual_clock.h"
@@ -85,6 +86,16 @@ TEST_F(ReflectorTest, ListsThenFollows) {
   EXPECT_TRUE(pods_.list("defaul").empty());
   EXPECT_EQ(pods_.by_index("uid", "c").size(), 1u);
   EXPECT_TRUE(pods_.by_index("uid", "b").empty());
+}
+
+TEST(ReflectorOfNewerResource, IsEmptyOnAnOlderServer) {
+  const auto wire = std::make_shared<ScriptedTransport>();
+  InformerFactory factory{std::make_shared<RawClient>(wire, "test", false), std::make_shared<test::VirtualClock>()};
+  const auto& claims = factory.informer<api::resourcev1::ResourceClaim>();
+  wire->answer({404, {}, "404 page not found"});
+  factory.start();
+  ASSERT_TRUE(factory.wait_synced());
+  EXPECT_TRUE(claims.list().empty());
 }
 
 TEST_F(ReflectorTest, AnExpiredVersionMeansListingAnew) {

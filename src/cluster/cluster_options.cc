@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "api/level.h"
 #include "api/names.h"
 #include "base/hash.h"
 #include "base/host_name.h"
@@ -127,6 +128,7 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
   flags.add("cluster-cidr", &options.cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range");
   flags.add("service-cluster-ip-range", &options.service_cidr,
             "addresses of services: a range, or one of each family with a comma between them");
+  flags.add("emulated-version", &options.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
   flags.add("token-auth-file", &options.token_auth_file, "file with static bearer tokens");
   flags.add("enable-admission-plugins", &options.enable_admission_plugins,
             "admission plugins that must run; all that there are run by default");
@@ -171,6 +173,7 @@ Status complete(ClusterOptions& options) {
     return Status::bad_request("flag --node-lease-duration-seconds: at least 1");
   }
   TRY(check_pod_ranges(options));
+  TRY(api::Level::parse(options.emulated_version).status());
   TRY(first_address(options.service_cidr).status());
   for (const std::string& address : options.dns_addresses()) {
     if (!IpAddress::parse(address)) {

@@ -43,6 +43,7 @@ struct ClusterOptions {
   std::string etcd_ca_file;
   std::string etcd_certificate_file;
   std::string etcd_key_file;
+  std::string emulated_version;  ///< Empty: the newest.
   std::string token_auth_file;
   std::vector<std::string> enable_admission_plugins;
   std::vector<std::string> disable_admission_plugins;

@@ -61,6 +61,7 @@ class InProcessControlPlane final : public ControlPlane {
     settings.token_auth_file = options_.token_auth_file;
     settings.admission = {options_.enable_admission_plugins, options_.disable_admission_plugins,
                           options_.admission_control_config_file};
+    TRY_ASSIGN(settings.level, api::Level::parse(options_.emulated_version));
     settings.service_cidr = options_.service_cidr;
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);

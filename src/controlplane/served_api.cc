@@ -179,7 +179,7 @@ Result<std::shared_ptr<apiserver::authz::Authorizer>> ServedApi::authorizer() co
   std::vector<std::shared_ptr<apiserver::authz::Authorizer>> all = {apiserver::authz::masters_authorizer()};
   for (const std::string& mode : settings_.authorization) {
     if (mode == "Node") {
-      all.push_back(std::make_shared<apiserver::authz::NodeAuthorizer>(caches_));
+      all.push_back(std::make_shared<apiserver::authz::NodeAuthorizer>(caches_, settings_.level));
     } else if (mode == "RBAC") {
       all.push_back(std::make_shared<apiserver::authz::RbacAuthorizer>(caches_));
     } else if (mode == "AlwaysAllow") {
@@ -216,6 +216,7 @@ Status ServedApi::create_server(uint16_t port) {
   TRY_ASSIGN(const auto admission, apiserver::admission::read_configuration(settings_.admission));
   options.admission = apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission);
   TRY_ASSIGN(options.token_issuer, apiserver::authn::service_account_issuer(settings_.tokens));
+  options.level = settings_.level;
   options.service_cidr = settings_.service_cidr;
   options.first_node_port = settings_.first_node_port;
   options.last_node_port = settings_.last_node_port;

@@ -53,6 +53,7 @@ struct ApiSettings {
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
 
+  api::Level level;
   std::string service_cidr = "10.96.0.0/16";
   uint16_t first_node_port = 30000;
   uint16_t last_node_port = 32767;

@@ -208,7 +208,7 @@ Status check_version(std::string_view version_json) {
   const std::string server(field("gitVersion"));
   const int major = number(field("major"));
   const int minor = number(field("minor"));
-  const std::string_view own = kVersion;  // "v1.32.4+trireme"
+  const std::string_view own = kVersion;  // "v1.34.3+trireme"
   const size_t dot = own.find('.');
   const int own_major = number(own.substr(1));
   const int own_minor = number(own.substr(dot + 1));

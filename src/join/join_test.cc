@@ -240,13 +240,13 @@ TEST(VersionTest, ANodeIsNeverNewerThanItsServer) {
     const char* minor;
     bool fits;
   };
-  for (const Case& each : {Case{"1", "32", true},
-                           {"1", "33", true},
+  for (const Case& each : {Case{"1", "34", true},
                            {"1", "35", true},
-                           {"1", "36", false},
-                           {"1", "31", false},
-                           {"2", "32", false},
-                           {"1", "32+", true},
+                           {"1", "37", true},
+                           {"1", "38", false},
+                           {"1", "33", false},
+                           {"2", "34", false},
+                           {"1", "34+", true},
                            {"", "", false}}) {
     const std::string json =
         std::string(R"({"gitVersion":"v9","major":")") + each.major + R"(","minor":")" + each.minor + R"("})";

@@ -181,8 +181,9 @@ TEST(List, RowsOfAnAutoscalerAreTheSameInBothVersions) {
   const std::string path = "/namespaces/default/horizontalpodautoscalers";
   ASSERT_EQ(
       server
-          .post("/apis/autoscaling/v2" + path,
-                R"({"metadata":{"name":"a"},"spec":{"maxReplicas":3,"scaleTargetRef":{"kind":"Deployment","name":"d"},
+          .post(
+              "/apis/autoscaling/v2" + path,
+              R"({"metadata":{"name":"a"},"spec":{"maxReplicas":3,"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"d"},
                           "metrics":[{"type":"Resource","resource":{"name":"cpu","target":{"type":"Utilization",
                                                                                    "averageUtilization":50}}},
                                      {"type":"Resource","resource":{"name":"memory","target":{"type":"Utilization",

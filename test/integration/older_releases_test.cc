@@ -38,5 +38,38 @@ TEST(OlderReleases, PodsWithAWrongQosClassAreCorrectedByTheirKubelet) {
   EXPECT_EQ(server.get(path).status, 404);
 }
 
+constexpr const char* kAddresses = "/apis/networking.k8s.io/v1/ipaddresses/";
+
+apiserver::Options emulating(int minor) {
+  apiserver::Options options;
+  options.level.minor = minor;
+  return options;
+}
+
+TEST(OlderReleases, AnEmulatedReleaseServesNoNewerResources) {
+  TestApiServer server(emulating(32));
+  EXPECT_EQ(server.get("/version").at({"emulationMinor"}), "32");
+  EXPECT_EQ(server.get(kAddresses).status, 404);
+  EXPECT_EQ(server.get("/apis/resource.k8s.io/v1").status, 404);
+  EXPECT_EQ(server.post(test::kPods, test::pod("p")).at({"metadata", "generation"}), "");
+  EXPECT_EQ(server.get(std::string(test::kPods) + "/p/resize").status, 404);
+}
+
+TEST(OlderReleases, ServicesKeepTheirAddressesThroughAnUpgradeAndBack) {
+  TestApiServer server(emulating(32));
+  const auto create = [&](const std::string& name, const std::string& address) {
+    return server.post(test::kServices, R"({"metadata":{"name":")" + name + R"("},"spec":{"clusterIP":")" + address +
+                                            R"(","ports":[{"port":80}]}})");
+  };
+  const std::string old_address = create("old", "").at({"spec", "clusterIP"});
+  server.restart(emulating(34));
+  EXPECT_EQ(server.get(kAddresses + old_address).at({"spec", "parentRef", "name"}), "old");
+  EXPECT_EQ(create("again", old_address).status, 422);
+  const std::string new_address = create("new", "").at({"spec", "clusterIP"});
+  ASSERT_NE(new_address, "");
+  server.restart(emulating(32));
+  EXPECT_EQ(create("again", new_address).status, 422);
+}
+
 }  // namespace
 }  // namespace trireme

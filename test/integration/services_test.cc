@@ -50,7 +50,7 @@ TEST(Services, RefuseWhatIsTakenOrOutOfRange) {
   EXPECT_NE(taken.at({"message"}).find("provided IP is already allocated"), std::string::npos) << taken.body;
   Answer outside = server.post(kServices, service("b", R"("clusterIP":"192.168.0.1")"));
   EXPECT_EQ(outside.status, 422);
-  EXPECT_NE(outside.at({"message"}).find("not in the valid range"), std::string::npos) << outside.body;
+  EXPECT_NE(outside.at({"message"}).find("does not match the current range"), std::string::npos) << outside.body;
   const std::string node_port =
       R"({"metadata":{"name":"n"},"spec":{"type":"NodePort","ports":[{"port":1,"nodePort":8}]}})";
   EXPECT_NE(server.post(kServices, node_port).at({"message"}).find("The range of valid ports is 30000-32767"),

@@ -293,7 +293,7 @@ TEST(Update, CreatesWhereTheKindAllowsIt) {
   Answer unconditional = server.put(leases + "/l", R"({"metadata":{"name":"l"}})");
   EXPECT_EQ(unconditional.status, 422) << unconditional.body;
   EXPECT_NE(unconditional.at({"message"})
-                .find("metadata.resourceVersion: Invalid value: 0x0: must be specified for an "
+                .find("metadata.resourceVersion: Invalid value: 0: must be specified for an "
                       "update"),
             std::string::npos);
 }

@@ -146,6 +146,8 @@ def _field_row(struct, field, arrays):
         f".omit_empty = {str(field.omit_empty).lower()}",
         f".required = {str(field.required).lower()}",
     ]
+    if field.omit_zero:
+        parts.append(".omit_zero = true")
     if field.empty_list:
         parts.append(".empty_list = true")
     if field.nested_type_meta:

@@ -98,6 +98,7 @@ class Field:
     proto_number: int
     ref: TypeRef
     omit_empty: bool
+    omit_zero: bool
     required: bool
     inline: bool
     nested_type_meta: bool
@@ -293,6 +294,7 @@ class Model:
             proto_number=int(proto[1]) if proto else 0,
             ref=ref,
             omit_empty=omit_empty,
+            omit_zero="omitzero" in options,
             required=not inline and not omit_empty and "optional" not in marks,
             inline=inline,
             nested_type_meta=(struct.package.name, struct.name, json_name) in config.NESTED_TYPE_META,

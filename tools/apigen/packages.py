@@ -56,6 +56,7 @@ PACKAGES = [
     _api("nodev1", "node.k8s.io", "v1"),
     _api("policyv1", "policy", "v1"),
     _api("rbacv1", "rbac.authorization.k8s.io", "v1"),
+    _api("resourcev1", "resource.k8s.io", "v1"),
     _api("schedulingv1", "scheduling.k8s.io", "v1"),
     _api("storagev1", "storage.k8s.io", "v1"),
     _api("admissionv1", "admission.k8s.io", "v1"),

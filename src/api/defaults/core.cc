@@ -170,6 +170,23 @@ void default_requests(std::vector<corev1::Container>& containers) {
   }
 }
 
+/// Completes `spec.resources` from the containers: limits of huge pages, and requests where there are limits.
+void default_pod_resources(corev1::PodSpec& spec) {
+  if (!has_pod_level_resources(spec)) return;
+  auto& own = *spec.resources;
+  const auto is_pages = [](std::string_view name) { return name.starts_with(corev1::kResourceHugePagesPrefix); };
+  for (const auto& [name, quantity] : container_limits(spec)) {
+    if (is_pages(name) && !own.requests.contains(name)) own.limits.emplace(name, quantity);
+  }
+  if (own.limits.empty()) return;
+  for (const auto& [name, quantity] : container_requests(spec)) {
+    if (is_pod_level_resource(name) && !is_pages(name)) own.requests.emplace(name, quantity);
+  }
+  for (const auto& [name, quantity] : own.limits) {
+    if (is_pod_level_resource(name)) own.requests.emplace(name, quantity);
+  }
+}
+
 void default_host_ports(std::vector<corev1::Container>& containers) {
   for (auto& container : containers) {
     for (auto& port : container.ports) {
@@ -191,6 +208,7 @@ void sync_addresses(std::string& one, std::vector<Address>& list) {
 void default_pod(corev1::Pod& pod) {
   default_requests(pod.spec.containers);
   default_requests(pod.spec.init_containers);
+  default_pod_resources(pod.spec);
   set(pod.spec.enable_service_links, true);
   if (pod.spec.termination_grace_period_seconds.value_or(0) < 0) pod.spec.termination_grace_period_seconds = 1;
   if (pod.spec.host_network) {
@@ -377,6 +395,10 @@ void default_pod_spec(corev1::PodSpec& spec) {
   for (auto& container : spec.containers) defaults::default_container(container);
   for (auto& container : spec.ephemeral_containers) defaults::default_container(container.ephemeral_container_common);
   defaults::round_to_milli(spec.overhead);
+  if (spec.resources) {
+    defaults::round_to_milli(spec.resources->limits);
+    defaults::round_to_milli(spec.resources->requests);
+  }
 }
 
 }  // namespace trireme::api

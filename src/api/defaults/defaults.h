@@ -3,7 +3,7 @@
 #include "api/object.h"
 #include "api/types/corev1.h"
 
-/// Upstream's v1.32 defaults: what the API server fills in where a client left a field out, on every object that it
+/// Upstream's defaults: what the API server fills in where a client left a field out, on every object that it
 /// decodes (requests and stored objects alike). Idempotent, stateless and thread-safe. Fields that exist twice for
 /// old clients (`serviceAccount`, `podIP`, a Secret's `stringData`) are brought in step as well.
 namespace trireme::api {

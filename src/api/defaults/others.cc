@@ -11,6 +11,7 @@
 #include "api/types/flowcontrolv1.h"
 #include "api/types/networkingv1.h"
 #include "api/types/rbacv1.h"
+#include "api/types/resourcev1.h"
 #include "api/types/schedulingv1.h"
 #include "api/types/storagev1.h"
 
@@ -164,6 +165,23 @@ void default_api_service(apiregistrationv1::APIService& service) {
   if (service.spec.service) set(service.spec.service->port, kHttpsPort);
 }
 
+/// An ExactDeviceRequest or a DeviceSubRequest.
+template <typename Request>
+void default_device_request(Request& request) {
+  set(request.allocation_mode, resourcev1::kDeviceAllocationModeExactCount);
+  if (request.allocation_mode == resourcev1::kDeviceAllocationModeExactCount && request.count == 0) request.count = 1;
+}
+
+void default_device_requests(resourcev1::ResourceClaimSpec& spec) {
+  for (auto& request : spec.devices.requests) {
+    if (request.exactly) default_device_request(*request.exactly);
+    for (auto& alternative : request.first_available) default_device_request(alternative);
+  }
+}
+
+void default_resource_claim(resourcev1::ResourceClaim& claim) { default_device_requests(claim.spec); }
+void default_claim_template(resourcev1::ResourceClaimTemplate& object) { default_device_requests(object.spec.spec); }
+
 }  // namespace
 
 std::span<const Defaulter> others() {
@@ -172,6 +190,8 @@ std::span<const Defaulter> others() {
       defaulter<networkingv1::NetworkPolicy, default_network_policy>(),
       defaulter<networkingv1::IngressClass, default_ingress_class>(),
       defaulter<discoveryv1::EndpointSlice, default_endpoint_slice>(),
+      defaulter<resourcev1::ResourceClaim, default_resource_claim>(),
+      defaulter<resourcev1::ResourceClaimTemplate, default_claim_template>(),
       defaulter<rbacv1::RoleBinding, default_role_binding>(),
       defaulter<rbacv1::ClusterRoleBinding, default_cluster_role_binding>(),
       defaulter<storagev1::StorageClass, default_storage_class>(),

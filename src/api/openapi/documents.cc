@@ -28,8 +28,8 @@ bool in(const ResourceInfo& resource, std::string_view group, std::string_view v
 
 /// Calls `use` with every resource, built-in ones first.
 template <typename Use>
-void each_resource(CustomSchemas custom, Use use) {
-  for (const ResourceInfo& resource : resources()) use(resource);
+void each_resource(CustomSchemas custom, Level level, Use use) {
+  for (const ResourceInfo& resource : level.served_resources()) use(resource);
   for (const CustomSchema& each : custom) use(*each.resource);
 }
 
@@ -47,12 +47,12 @@ void add_common_schemas(SchemaSet& schemas) {
   schemas.add(type_info<metav1::APIGroup>());
 }
 
-SchemaSet all_schemas(CustomSchemas custom) {
+SchemaSet all_schemas(CustomSchemas custom, Level level) {
   SchemaSet schemas;
   add_common_schemas(schemas);
   schemas.add(type_info<metav1::APIGroupList>());
   schemas.add(type_info<metav1::APIVersions>());
-  for (const ResourceInfo& resource : resources()) add_schemas(resource, schemas);
+  for (const ResourceInfo& resource : level.served_resources()) add_schemas(resource, schemas);
   for (const CustomSchema& each : custom) add_custom_schemas(each, Dialect::kV2, schemas);
   return schemas;
 }
@@ -67,7 +67,7 @@ void write_info(JsonWriter& json, std::string_view server_version) {
 
 }  // namespace
 
-std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom) {
+std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom, Level level) {
   std::string out;
   JsonWriter json(out);
   json.begin_object();
@@ -75,14 +75,14 @@ std::string openapi_v2_json(std::string_view server_version, CustomSchemas custo
   write_info(json, server_version);
   json.key("paths");
   json.begin_object();
-  each_resource(custom, [&](const ResourceInfo& resource) {
+  each_resource(custom, level, [&](const ResourceInfo& resource) {
     each_path(resource, Dialect::kV2,
               [&](const std::string& path, const std::string& item) { json.raw_member(path, item); });
   });
   json.end_object();
   json.key("definitions");
   json.begin_object();
-  const SchemaSet schemas = all_schemas(custom);
+  const SchemaSet schemas = all_schemas(custom, level);
   for (std::string_view name : schemas.names()) {
     json.key(name);
     schemas.append(name, Dialect::kV2, out);
@@ -97,7 +97,7 @@ std::string openapi_v2_json(std::string_view server_version, CustomSchemas custo
   return out;
 }
 
-std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom) {
+std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom, Level level) {
   // Each part is written as JSON and translated by itself, so that only the result grows.
   auto translate = [](const std::string& part, std::string (*to_proto)(const Value&)) {
     auto value = parse_value(part);
@@ -111,7 +111,7 @@ std::string openapi_v2_proto(std::string_view server_version, CustomSchemas cust
   append_proto_field(2, info, out);
   {
     std::string paths;
-    each_resource(custom, [&](const ResourceInfo& resource) {
+    each_resource(custom, level, [&](const ResourceInfo& resource) {
       each_path(resource, Dialect::kV2, [&](const std::string& path, const std::string& item) {
         append_proto_named(2, path, translate(item, gnostic_path_item), paths);
       });
@@ -120,7 +120,7 @@ std::string openapi_v2_proto(std::string_view server_version, CustomSchemas cust
   }
   {
     std::string definitions;
-    const SchemaSet schemas = all_schemas(custom);
+    const SchemaSet schemas = all_schemas(custom, level);
     for (std::string_view name : schemas.names()) {
       std::string schema;
       schemas.append(name, Dialect::kV2, schema);
@@ -145,9 +145,9 @@ std::string openapi_v2_proto(std::string_view server_version, CustomSchemas cust
   return out;
 }
 
-std::vector<OpenApiGroupVersion> openapi_v3_group_versions(CustomSchemas custom) {
+std::vector<OpenApiGroupVersion> openapi_v3_group_versions(CustomSchemas custom, Level level) {
   std::vector<OpenApiGroupVersion> found;
-  each_resource(custom, [&](const ResourceInfo& resource) {
+  each_resource(custom, level, [&](const ResourceInfo& resource) {
     const bool known = std::ranges::any_of(
         found, [&](const OpenApiGroupVersion& each) { return in(resource, each.group, each.version); });
     if (known) return;
@@ -158,7 +158,7 @@ std::vector<OpenApiGroupVersion> openapi_v3_group_versions(CustomSchemas custom)
 }
 
 std::string openapi_v3(std::string_view group, std::string_view version, std::string_view server_version,
-                       CustomSchemas custom) {
+                       CustomSchemas custom, Level level) {
   std::string out;
   JsonWriter json(out);
   SchemaSet schemas;
@@ -168,7 +168,7 @@ std::string openapi_v3(std::string_view group, std::string_view version, std::st
   json.key("paths");
   json.begin_object();
   bool served = false;
-  each_resource(custom, [&](const ResourceInfo& resource) {
+  each_resource(custom, level, [&](const ResourceInfo& resource) {
     if (!in(resource, group, version)) return;
     served = true;
     if (!is_custom(*resource.type)) add_schemas(resource, schemas);
@@ -207,14 +207,14 @@ std::string openapi_hash(std::string_view document) {
   return fmt::format("{:016X}", hash);
 }
 
-std::string openapi_v3_index(std::string_view server_version, CustomSchemas custom) {
+std::string openapi_v3_index(std::string_view server_version, CustomSchemas custom, Level level) {
   std::string out;
   JsonWriter json(out);
   json.begin_object();
   json.key("paths");
   json.begin_object();
-  for (const OpenApiGroupVersion& one : openapi_v3_group_versions(custom)) {
-    std::string hash = openapi_hash(openapi_v3(one.group, one.version, server_version, custom));
+  for (const OpenApiGroupVersion& one : openapi_v3_group_versions(custom, level)) {
+    std::string hash = openapi_hash(openapi_v3(one.group, one.version, server_version, custom, level));
     json.key(one.path);
     json.begin_object();
     json.member("serverRelativeURL", fmt::format("/openapi/v3/{}?hash={}", one.path, hash));

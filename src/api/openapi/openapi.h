@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/scheme.h"
 #include "api/value.h"
 
@@ -21,12 +22,12 @@ struct CustomSchema {
 };
 using CustomSchemas = std::span<const CustomSchema>;
 
-/// `GET /openapi/v2`. `server_version` is that of /version, "v1.32.0".
-std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom = {});
+/// `GET /openapi/v2`. `server_version` is that of /version, "v1.34.0".
+std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom = {}, Level level = {});
 /// The same for `Accept: application/com.github.proto-openapi.spec.v2@v1.0+protobuf` (or `.v1.0`): gnostic's
 /// openapi.v2.Document. Answer with kOpenApiV2ProtoType either way: clients' MIME parsers refuse the `@`.
 inline constexpr std::string_view kOpenApiV2ProtoType = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
-std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom = {});
+std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom = {}, Level level = {});
 
 struct OpenApiGroupVersion {
   std::string path;  ///< Below /openapi/v3/: "api/v1", "apis/apps/v1"
@@ -34,13 +35,13 @@ struct OpenApiGroupVersion {
   std::string version;
 };
 /// In discovery order, custom ones last.
-std::vector<OpenApiGroupVersion> openapi_v3_group_versions(CustomSchemas custom = {});
+std::vector<OpenApiGroupVersion> openapi_v3_group_versions(CustomSchemas custom = {}, Level level = {});
 /// `GET /openapi/v3/<path>`; empty when the group's version is not served.
 std::string openapi_v3(std::string_view group, std::string_view version, std::string_view server_version,
-                       CustomSchemas custom = {});
+                       CustomSchemas custom = {}, Level level = {});
 /// `GET /openapi/v3`: the paths with URLs that change with their documents' content, which clients cache by URL.
 /// Builds every document once.
-std::string openapi_v3_index(std::string_view server_version, CustomSchemas custom = {});
+std::string openapi_v3_index(std::string_view server_version, CustomSchemas custom = {}, Level level = {});
 /// The hash in those URLs; for the index entries of documents that others contribute.
 std::string openapi_hash(std::string_view document);
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "api/types/resourcev1.h"
 #include "api/validation/resources.h"
 #include "api/volumes.h"
 
@@ -93,8 +94,9 @@ bool any_term_reaches_out(const Affinity& affinity) {
                              [](const auto& term) { return reaches_other_namespaces(term.pod_affinity_term); });
 }
 
-bool class_matches(const ScopedResourceSelectorRequirement& scope, const std::string& priority_class) {
-  const std::string* value = priority_class.empty() ? nullptr : &priority_class;
+/// `name`: of a priority class or a volume attributes class; empty when there is none.
+bool class_matches(const ScopedResourceSelectorRequirement& scope, const std::string& name) {
+  const std::string* value = name.empty() ? nullptr : &name;
   const bool listed = value != nullptr && std::ranges::find(scope.values, *value) != scope.values.end();
   if (scope.operator_ == corev1::kScopeSelectorOpIn) return listed;
   if (scope.operator_ == corev1::kScopeSelectorOpNotIn) return !listed;
@@ -172,6 +174,33 @@ ResourceList claim_usage(const PersistentVolumeClaim& claim) {
   return out;
 }
 
+/// A claim counts for the class that it asks for, the one that it has, and the one that it is being changed to.
+bool scope_matches(const ScopedResourceSelectorRequirement& scope, const PersistentVolumeClaim& claim) {
+  if (scope.scope_name != corev1::kResourceQuotaScopeVolumeAttributesClass) return false;
+  const std::set<std::string> names = attributes_classes_of(claim);
+  if (names.empty()) return class_matches(scope, "");
+  return std::ranges::any_of(names, [&](const std::string& name) { return class_matches(scope, name); });
+}
+
+// Resource claims
+
+/// Devices by class. A request for all devices counts as the most that a claim can get, and alternatives as the
+/// largest for each class.
+ResourceList device_usage(const resourcev1::ResourceClaim& claim) {
+  const auto usage_of = [](const auto& request) {
+    const bool all = request.allocation_mode == resourcev1::kDeviceAllocationModeAll;
+    return ResourceList{{request.device_class_name + std::string(corev1::kResourceClaimsPerClass),
+                         Quantity::of(all ? resourcev1::kAllocationResultsMaxSize : request.count)}};
+  };
+  ResourceList total;
+  for (const auto& request : claim.spec.devices.requests) {
+    ResourceList most = request.exactly ? usage_of(*request.exactly) : ResourceList();
+    for (const auto& alternative : request.first_available) raise_resources(most, usage_of(alternative));
+    add_resources(total, most);
+  }
+  return total;
+}
+
 }  // namespace
 
 Evaluator Evaluator::of(const ResourceInfo& resource) {
@@ -179,6 +208,7 @@ Evaluator Evaluator::of(const ResourceInfo& resource) {
   name += resource.resource;
   if (!resource.group.empty()) name += "." + resource.group;
   Kind kind = Kind::kOther;
+  if (resource.type == &type_info<resourcev1::ResourceClaim>()) kind = Kind::kResourceClaim;
   std::string alias;
   if (resource.group.empty()) {
     if (resource.resource == "pods") kind = Kind::kPod;
@@ -200,6 +230,8 @@ bool Evaluator::tracks(std::string_view name) const {
       return one_of(name, kServiceNames);
     case Kind::kClaim:
       return tracks_claim_resource(name);
+    case Kind::kResourceClaim:
+      return name.ends_with(corev1::kResourceClaimsPerClass);
     case Kind::kOther:
       break;
   }
@@ -222,9 +254,10 @@ bool Evaluator::in_scopes(const corev1::ResourceQuotaSpec& quota, const void* ob
 std::vector<ScopedResourceSelectorRequirement> Evaluator::matching(
     const std::vector<ScopedResourceSelectorRequirement>& scopes, const void* object) const {
   std::vector<ScopedResourceSelectorRequirement> out;
-  if (kind_ != Kind::kPod) return out;
-  const Pod& pod = *static_cast<const Pod*>(object);
-  std::ranges::copy_if(scopes, std::back_inserter(out), [&](const auto& scope) { return scope_matches(scope, pod); });
+  std::ranges::copy_if(scopes, std::back_inserter(out), [&](const auto& scope) {
+    if (kind_ == Kind::kPod) return scope_matches(scope, *static_cast<const Pod*>(object));
+    return kind_ == Kind::kClaim && scope_matches(scope, *static_cast<const PersistentVolumeClaim*>(object));
+  });
   return out;
 }
 
@@ -233,7 +266,7 @@ ResourceList Evaluator::usage(const void* object, WallTime now) const {
   switch (kind_) {
     case Kind::kPod: {
       const Pod& pod = *static_cast<const Pod*>(object);
-      if (is_charged(pod, now)) out = compute_usage(pod_requests(pod.spec), pod_limits(pod.spec));
+      if (is_charged(pod, now)) out = compute_usage(reserved_requests(pod), reserved_limits(pod));
       break;
     }
     case Kind::kService:
@@ -241,6 +274,9 @@ ResourceList Evaluator::usage(const void* object, WallTime now) const {
       break;
     case Kind::kClaim:
       out = claim_usage(*static_cast<const PersistentVolumeClaim*>(object));
+      break;
+    case Kind::kResourceClaim:
+      out = device_usage(*static_cast<const resourcev1::ResourceClaim*>(object));
       break;
     case Kind::kOther:
       if (!alias_.empty()) out.emplace(alias_, one());
@@ -253,6 +289,7 @@ ResourceList Evaluator::usage(const void* object, WallTime now) const {
 std::string Evaluator::missing(const std::vector<std::string>& tracked, const void* object) const {
   if (kind_ != Kind::kPod) return {};
   const Pod& pod = *static_cast<const Pod*>(object);
+  if (has_pod_level_resources(pod.spec)) return {};
   std::map<std::string, std::set<std::string>> containers_without;
   for (const auto* containers : {&pod.spec.containers, &pod.spec.init_containers}) {
     for (const auto& container : *containers) {

@@ -24,12 +24,15 @@ class Evaluator {
   bool tracks(std::string_view name) const;
   /// The names in `hard` that they count against.
   std::vector<std::string> tracked(const ResourceList& hard) const;
-  /// Whether updates can change what an object costs (creation always can).
-  bool charges_updates() const { return kind_ == Kind::kService || kind_ == Kind::kClaim; }
+  /// Whether updates of the object, or of a subresource, can change what it costs (creation always can).
+  bool charges_updates(std::string_view subresource) const {
+    if (kind_ == Kind::kPod) return subresource == "resize";
+    return subresource.empty() && (kind_ == Kind::kService || kind_ == Kind::kClaim);
+  }
 
   /// Whether the object is one that the quota's scopes select; without scopes each is.
   bool in_scopes(const corev1::ResourceQuotaSpec& quota, const void* object) const;
-  /// Those of `scopes` that select the object. Scopes select pods only.
+  /// Those of `scopes` that select the object. Scopes select pods, and volume claims by their attributes class.
   std::vector<corev1::ScopedResourceSelectorRequirement> matching(
       const std::vector<corev1::ScopedResourceSelectorRequirement>& scopes, const void* object) const;
   /// What the object costs at `now`: a pod that has finished, or that should have been gone, costs no compute.
@@ -38,7 +41,7 @@ class Evaluator {
   std::string missing(const std::vector<std::string>& tracked, const void* object) const;
 
  private:
-  enum class Kind { kPod, kService, kClaim, kOther };
+  enum class Kind { kPod, kService, kClaim, kResourceClaim, kOther };
   Evaluator(Kind kind, std::string count_name, std::string alias)
       : kind_(kind), count_name_(std::move(count_name)), alias_(std::move(alias)) {}
 

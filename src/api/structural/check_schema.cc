@@ -451,9 +451,9 @@ class LevelChecker {
       if (is_blank(rule.rule)) {
         errors_.required(place.child("rule"), "rule is not specified");
       } else if (!rule.message.empty() && is_blank(rule.message)) {
-        errors_.invalid(place.child("message"), rule.message, "message must be non-empty if specified");
+        errors_.invalid(place.child("message"), rule.message, "must be non-empty if specified");
       } else if (has_break(trimmed(rule.message))) {
-        errors_.invalid(place.child("message"), rule.message, "message must not contain line breaks");
+        errors_.invalid(place.child("message"), rule.message, "must not contain line breaks");
       } else if (has_break(trimmed(rule.rule)) && rule.message.empty()) {
         errors_.required(place.child("message"), "message must be specified if rule contains line breaks");
       }
@@ -466,13 +466,13 @@ class LevelChecker {
             place.child("reason"), errors_);
       }
       if (!rule.field_path.empty() && is_blank(rule.field_path)) {
-        errors_.invalid(place.child("fieldPath"), rule.field_path, "fieldPath must be non-empty if specified");
+        errors_.invalid(place.child("fieldPath"), rule.field_path, "must be non-empty if specified");
       }
       if (has_break(rule.field_path)) {
-        errors_.invalid(place.child("fieldPath"), rule.field_path, "fieldPath must not contain line breaks");
+        errors_.invalid(place.child("fieldPath"), rule.field_path, "must not contain line breaks");
       }
       if (!rule.field_path.empty() && unsupported_part(schema).empty() && !leads_to_field(rule.field_path, schema)) {
-        errors_.invalid(place.child("fieldPath"), rule.field_path, "fieldPath must be a valid path");
+        errors_.invalid(place.child("fieldPath"), rule.field_path, "must be a valid path");
       }
     }
   }

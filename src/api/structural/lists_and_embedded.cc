@@ -71,7 +71,7 @@ void check_resource(const Value& object, const Path& path, ErrorList& errors) {
   auto is_given = [&](const char* name) {
     const Value* text = object.find(name);
     if (text == nullptr) {
-      errors.required(path.child(name), "must not be empty");
+      errors.required(path.child(name));
     } else if (text->string_or_empty().empty()) {
       errors.invalid(path.child(name), shown(*text), text->is_string() ? "must not be empty" : "must be a string");
     }

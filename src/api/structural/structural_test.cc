@@ -143,7 +143,7 @@ TEST(Embedded, NamesKindsAndLabelsAreChecked) {
                                                                  "x-kubernetes-preserve-unknown-fields":true})");
   };
   EXPECT_THAT(problems(R"({"apiVersion":"v1","kind":"Pod","metadata":{"labels":{"a":"b"}}})"), testing::IsEmpty());
-  EXPECT_THAT(problems(R"({"kind":""})"), testing::ElementsAre("spec.apiVersion: Required value: must not be empty",
+  EXPECT_THAT(problems(R"({"kind":""})"), testing::ElementsAre("spec.apiVersion: Required value",
                                                                R"(spec.kind: Invalid value: "": must not be empty)"));
   EXPECT_THAT(problems(R"({"apiVersion":"a/b/c","kind":"a b"})"),
               testing::ElementsAre(testing::HasSubstr("unexpected GroupVersion string: a/b/c"),
@@ -382,10 +382,9 @@ TEST(CheckSchema, ARulesPathLeadsToAField) {
 
 TEST(CheckSchema, TheRootIsAResource) {
   EXPECT_THAT(schema_faults(R"({"x-kubernetes-preserve-unknown-fields":true})"), testing::IsEmpty());
-  EXPECT_THAT(schema_faults("{}"), testing::ElementsAre("s.type: Required value: must not be empty at the root"));
+  EXPECT_THAT(schema_faults("{}"), testing::ElementsAre("s.type: Required value at the root"));
   EXPECT_THAT(schema_faults(R"({"type":"object","default":{},"required":["a"],"properties":{"a":{"type":"string"}}})"),
-              testing::ElementsAre("s.default.apiVersion: Required value: must not be empty",
-                                   "s.default.kind: Required value: must not be empty"));
+              testing::ElementsAre("s.default.apiVersion: Required value", "s.default.kind: Required value"));
   EXPECT_THAT(schema_faults(R"({"type":"object","additionalProperties":true})"),
               testing::ElementsAre("s.additionalProperties: Forbidden: must not be used at the root"));
   EXPECT_THAT(schema_faults(R"({"type":"object","properties":{"kind":{"type":"string","default":"K"}}})"),

@@ -306,7 +306,7 @@ void check_variables(const std::vector<admission::Variable>& variables, const Pa
     if (trimmed(name).empty()) {
       errors.required(at.index(i).child("name"), "name is not specified");
     } else if (!is_cel_identifier(name)) {
-      errors.invalid(at.index(i).child("name"), name, "name is not a valid CEL identifier");
+      errors.invalid(at.index(i).child("name"), name, "must be a valid CEL identifier");
     }
     if (trimmed(variables[i].expression).empty()) {
       errors.required(at.index(i).child("expression"), "expression is not specified");
@@ -354,9 +354,9 @@ void check_validation(const admission::Validation& validation, const Path& at, E
     if (!text.empty() && trimmed(text).empty()) errors.invalid(at.child(field), text, why);
   };
   check_text(validation.message_expression, "messageExpression", "must be non-empty if specified");
-  check_text(validation.message, "message", "message must be non-empty if specified");
+  check_text(validation.message, "message", "must be non-empty if specified");
   if (trimmed(validation.message).find_first_of("\r\n") != std::string_view::npos) {
-    errors.invalid(at.child("message"), validation.message, "message must not contain line breaks");
+    errors.invalid(at.child("message"), validation.message, "must not contain line breaks");
   }
   if (validation.reason) {
     check_listed(*validation.reason, {"Forbidden", "Invalid", "RequestEntityTooLarge"}, at.child("reason"), errors);

@@ -76,12 +76,10 @@ TEST(AdmissionWebhooks, UrlsAreReadAsGoReadsThem) {
 
 TEST(AdmissionWebhooks, ServicesAndRulesAreChecked) {
   const std::string service = "webhooks[0].clientConfig.service.";
-  EXPECT_THAT(webhook_problems(R"("service":{"name":"s"})"),
-              ElementsAre(service + "name: Required value: service name is required"))
+  EXPECT_THAT(webhook_problems(R"("service":{"name":"s"})"), ElementsAre(service + "name: Required value"))
       << "it is the namespace that is missing, but upstream says so";
   EXPECT_THAT(webhook_problems(R"("service":{"path":"a/b"})"),
-              ElementsAre(service + "name: Required value: service name is required",
-                          service + "namespace: Required value: service namespace is required",
+              ElementsAre(service + "name: Required value", service + "namespace: Required value",
                           service + R"(path: Invalid value: "a/b": must start with a '/')",
                           service + R"(path: Invalid value: "a/b": segment[0] may not be empty)"));
   const auto rule = [](const std::string& resources) {
@@ -149,11 +147,10 @@ TEST(AdmissionPolicies, PoliciesAreCheckedAsFarAsTheirExpressions) {
   EXPECT_THAT(policy("", "[]"),
               ElementsAre("spec.validations: Required value: validations or auditAnnotations must contain",
                           "spec.auditAnnotations: Required value: validations or auditAnnotations must contain"));
-  EXPECT_THAT(
-      policy("", R"([{"expression":"true","message":"a\nb"}])"),
-      ElementsAre("spec.validations[0].message: Invalid value: \"a\\nb\": message must not contain line breaks"));
+  EXPECT_THAT(policy("", R"([{"expression":"true","message":"a\nb"}])"),
+              ElementsAre("spec.validations[0].message: Invalid value: \"a\\nb\": must not contain line breaks"));
   EXPECT_THAT(policy(R"(,"variables":[{"name":"1a","expression":" "}])"),
-              ElementsAre("spec.variables[0].name: Invalid value: \"1a\": name is not a valid CEL identifier",
+              ElementsAre("spec.variables[0].name: Invalid value: \"1a\": must be a valid CEL identifier",
                           "spec.variables[0].expression: Required value: expression is not specified"));
   EXPECT_THAT(
       policy(R"(,"auditAnnotations":[{"key":"a","valueExpression":"'b'"},{"key":"a","valueExpression":"'b'"}])"),

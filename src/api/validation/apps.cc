@@ -164,6 +164,30 @@ void deployment_status(const appsv1::Deployment& updated, const appsv1::Deployme
 
 // Stateful sets
 
+/// The template with the volumes that the controller adds for the claims' templates.
+corev1::PodTemplateSpec with_claim_volumes(const appsv1::StatefulSetSpec& spec) {
+  corev1::PodTemplateSpec whole = spec.template_;
+  whole.spec.hostname.clear();  // The controller replaces both.
+  whole.spec.subdomain.clear();
+  auto& volumes = whole.spec.volumes;
+  volumes.clear();
+  const auto is_new = [&](const std::string& name) {
+    return std::ranges::count(volumes, name, &corev1::Volume::name) == 0;
+  };
+  for (const auto& claim : spec.volume_claim_templates) {
+    if (!is_new(claim.metadata.name)) continue;
+    corev1::Volume& volume = volumes.emplace_back();
+    volume.name = claim.metadata.name;
+    volume.volume_source.persistent_volume_claim.emplace().claim_name = claim.metadata.name;
+  }
+  for (const auto& volume : spec.template_.spec.volumes) {
+    const auto& claims = spec.volume_claim_templates;
+    if (std::ranges::none_of(claims, [&](const auto& claim) { return claim.metadata.name == volume.name; }))
+      volumes.push_back(volume);
+  }
+  return whole;
+}
+
 void stateful_set_spec(const appsv1::StatefulSetSpec& spec, ErrorList& errors) {
   const Path policy = kSpec.child("podManagementPolicy");
   if (spec.pod_management_policy.empty()) {
@@ -198,9 +222,10 @@ void stateful_set_spec(const appsv1::StatefulSetSpec& spec, ErrorList& errors) {
   if (spec.ordinals) check_not_negative(spec.ordinals->start, kSpec.child("ordinals.start"), errors);
   const bool parsed = check_template_selector(spec.selector, spec.template_,
                                               "empty selector is invalid for statefulset", kSpec, errors, "");
-  // As upstream's, the pods are not looked at before the controller makes them: they get the claims' volumes first.
   const Path at = kSpec.child("template");
-  if (parsed) {
+  if (parsed && errors.level().has(Feature::kStatefulSetTemplates)) {
+    check_pod_template(with_claim_volumes(spec), at, errors);
+  } else if (parsed) {
     check_labels(spec.template_.metadata.labels, at.child("labels"), errors);
     check_annotations(spec.template_.metadata.annotations, at.child("annotations"), errors);
   }
@@ -210,6 +235,15 @@ void stateful_set_spec(const appsv1::StatefulSetSpec& spec, ErrorList& errors) {
 void stateful_set_create(const appsv1::StatefulSet& object, ErrorList& errors) {
   check_object_meta(object.metadata, true, NameRule::kLabel, kMeta, errors);
   stateful_set_spec(object.spec, errors);
+  // These fields are immutable, so an update could not correct them.
+  if (errors.level().has(Feature::kStatefulSetServiceName) && !object.spec.service_name.empty()) {
+    check_dns_label(object.spec.service_name, kSpec.child("serviceName"), errors);
+  }
+  if (!errors.level().has(Feature::kStatefulSetTemplates)) return;
+  for (size_t i = 0; i < object.spec.volume_claim_templates.size(); ++i) {
+    check_claim_spec(object.spec.volume_claim_templates[i].spec,
+                     kSpec.child("volumeClaimTemplates").index(i).child("spec"), errors);
+  }
 }
 
 void stateful_set_update(const appsv1::StatefulSet& updated, const appsv1::StatefulSet& old, ErrorList& errors) {
@@ -221,11 +255,13 @@ void stateful_set_update(const appsv1::StatefulSet& updated, const appsv1::State
   munged.update_strategy = old.spec.update_strategy;
   munged.min_ready_seconds = old.spec.min_ready_seconds;
   munged.ordinals = old.spec.ordinals;
+  munged.revision_history_limit = old.spec.revision_history_limit;
   munged.persistent_volume_claim_retention_policy = old.spec.persistent_volume_claim_retention_policy;
   if (!semantic_equal(munged, old.spec)) {
     errors.forbidden(kSpec,
                      "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
-                     "'updateStrategy', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden");
+                     "'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
+                     "'minReadySeconds' are forbidden");
   }
 }
 
@@ -353,9 +389,7 @@ BadValue shown_selector(const metav1::LabelSelector& selector) {
 }
 
 BadValue shown(const IntOrString& value) {
-  return BadValue::raw(value.is_string() ? fmt::format("intstr.IntOrString{{Type:1, IntVal:0, StrVal:{}}}",
-                                                       go_quote(value.string_value()))
-                                         : std::to_string(value.int_value()));
+  return BadValue::raw(value.is_string() ? go_quote(value.string_value()) : std::to_string(value.int_value()));
 }
 
 bool check_selects_template(const Box<metav1::LabelSelector>& selector, const corev1::PodTemplateSpec& pod_template,

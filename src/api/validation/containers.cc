@@ -273,12 +273,11 @@ void check_hook(const corev1::LifecycleHandler& handler, const PodScope& scope, 
   Handlers handlers(at, errors);
   check_common_handlers(handler, handlers, errors);
   handlers.add(handler.sleep, "sleep", [&](const corev1::SleepAction& sleep, const Path& path) {
-    if (scope.grace_period && (sleep.seconds <= 0 || sleep.seconds > *scope.grace_period)) {
-      errors.invalid(path, sleep.seconds,
-                     fmt::format("must be greater than 0 and less than terminationGracePeriodSeconds ({}). Enable "
-                                 "AllowPodLifecycleSleepActionZeroValue feature gate for zero sleep.",
-                                 *scope.grace_period));
-    }
+    const bool may_be_zero = errors.level().has(Feature::kZeroSleep);
+    if (!scope.grace_period || (sleep.seconds >= (may_be_zero ? 0 : 1) && sleep.seconds <= *scope.grace_period)) return;
+    errors.invalid(path, sleep.seconds,
+                   fmt::format("must be {} and less than terminationGracePeriodSeconds ({})",
+                               may_be_zero ? "non-negative" : "greater than 0", *scope.grace_period));
   });
   handlers.finish();
 }

@@ -326,8 +326,7 @@ void event_update(const eventsv1::Event& updated, const eventsv1::Event& old, Er
     errors.invalid(Path("source"), BadValue::raw(encode_json(updated.deprecated_source)), kImmutable);
   }
   const auto check_time = [&](const auto& now, const auto& before, std::string_view field) {
-    check_immutable(now, before, Path(field), errors,
-                    BadValue::raw(now ? go_text(now) : "0001-01-01 00:00:00 +0000 UTC"));
+    check_immutable(now, before, Path(field), errors, BadValue::raw(now ? go_text(now) : "null"));
   };
   check_time(updated.deprecated_first_timestamp, old.deprecated_first_timestamp, "firstTimestamp");
   check_time(updated.deprecated_last_timestamp, old.deprecated_last_timestamp, "lastTimestamp");
@@ -443,11 +442,13 @@ void limit_range_update(const corev1::LimitRange& updated, const corev1::LimitRa
   limit_range_create(updated, errors);
 }
 
-constexpr std::string_view kQuotaScopes[] = {"Terminating",   "NotTerminating", "BestEffort",
-                                             "NotBestEffort", "PriorityClass",  "CrossNamespacePodAffinity"};
+constexpr std::string_view kQuotaScopes[] = {"Terminating",          "NotTerminating", "BestEffort",
+                                             "NotBestEffort",        "PriorityClass",  "CrossNamespacePodAffinity",
+                                             "VolumeAttributesClass"};
 
 bool scope_fits(std::string_view scope, std::string_view resource) {
   if (scope == "BestEffort") return resource == "pods";
+  if (scope == "VolumeAttributesClass") return resource == "persistentvolumeclaims" || resource == "requests.storage";
   if (!Supported(kQuotaScopes).contains(scope)) return true;  // That it is unknown says enough.
   // The other scopes select pods: their number, processors and memory.
   return resource == "pods" || resource == "cpu" || resource == "memory" || resource == "requests.cpu" ||

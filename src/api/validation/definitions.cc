@@ -235,8 +235,8 @@ void check_selectable_part(const std::vector<Version>& versions, ErrorList& erro
     const bool has_schema = version.schema && version.schema->open_apiv_3_schema;
     if (shared ? !schema_shared : schema_shared || !has_schema) {
       errors.invalid(path, "",
-                     shared ? "selectableFields may only be set when validations.schema is included"
-                            : "selectableFields may only be set when version.schema.openAPIV3Schema is not included");
+                     shared ? "may only be set when validations.schema is included"
+                            : "may only be set when `version.schema.openAPIV3Schema` is not included");
     } else {
       check_selectable_fields(version, has_schema ? &*version.schema->open_apiv_3_schema : nullptr, path, errors);
     }
@@ -320,7 +320,7 @@ void check_versions(const std::vector<Version>& versions, ErrorList& errors) {
   for (size_t i = 0; i < versions.size(); ++i) {
     const Version& version = versions[i];
     if (!version.schema || !version.schema->open_apiv_3_schema) {
-      errors.required(at.index(i).child("schema", "openAPIV3Schema"), "schemas are required");
+      errors.required(at.index(i).child("schema", "openAPIV3Schema"));
     }
     if (const NameErrors problems = check_dns1035_label(version.name); !problems.empty()) {
       const std::string all = fmt::format("{}", fmt::join(problems, ","));
@@ -388,7 +388,11 @@ void check_stored_versions(const crd::CustomResourceDefinition& object, ErrorLis
   }
   for (size_t i = 0; i < stored.size(); ++i) {
     if (std::ranges::find(versions, stored[i], &Version::name) == versions.end()) {
-      errors.invalid(at.index(i), stored[i], "must appear in spec.versions");
+      errors.invalid(at.index(i), stored[i],
+                     fmt::format("missing from spec.versions; {0} was previously a storage version, and must remain in "
+                                 "spec.versions until a storage migration ensures no data remains persisted in {0} and "
+                                 "removes {0} from status.storedVersions",
+                                 stored[i]));
     }
   }
 }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/level.h"
 #include "api/status_convert.h"
 #include "base/status.h"
 
@@ -112,9 +113,13 @@ class Supported {
   std::span<const std::string_view> values_;
 };
 
-/// Collects field errors in the order found.
+/// Collects field errors in the order found, and tells validators which release's rules apply.
 class ErrorList {
  public:
+  ErrorList() = default;
+  explicit ErrorList(Level level) : level_(level) {}
+  Level level() const { return level_; }
+
   void required(const Path& at, std::string_view detail = {});
   void invalid(const Path& at, const BadValue& value, std::string_view detail);
   /// `invalid` for a value of a wrong type.
@@ -147,6 +152,7 @@ class ErrorList {
  private:
   void add(std::string_view type, const Path& at, std::string message, std::string_view detail);
 
+  Level level_;
   std::vector<StatusCause> causes_;
 };
 

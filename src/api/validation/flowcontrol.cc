@@ -194,7 +194,7 @@ void flow_control_status(const Object& updated, const Object& old, ErrorList& er
     const std::string& type = updated.status.conditions[i].type;
     const Path at = Path("status.conditions").index(i).child("type");
     if (!types.insert(type).second) errors.duplicate(at, type);
-    if (type.empty()) errors.required(at, "must not be empty");
+    if (type.empty()) errors.required(at);
   }
 }
 

@@ -154,10 +154,10 @@ void check_times(const Job& updated, const Job& old, const Path& at, ErrorList& 
   }
   if ((start_changed || end_changed) && now.start_time && now.completion_time &&
       *now.completion_time < *now.start_time) {
-    errors.invalid(end, shown(), "completionTime cannot be set before startTime");
+    errors.invalid(end, shown(), "must be equal to or after `startTime`");
   }
   if (now.completion_time && before.completion_time && end_changed) {
-    errors.invalid(end, shown(), "completionTime cannot be mutated");
+    errors.invalid(end, shown(), "field is immutable");
   }
   if ((is_ended(updated) != is_ended(old) || start_changed) && is_ended(updated) && !now.start_time) {
     errors.required(at.child("startTime"), "startTime is required for finished job");
@@ -267,8 +267,7 @@ void check_job_status(const Job& updated, const Job& old, const Path& at, ErrorL
   }
   const auto& uncounted = now.uncounted_terminated_pods;
   if (end_changed && ended && uncounted && !(uncounted->succeeded.empty() && uncounted->failed.empty())) {
-    errors.invalid(at.child("uncountedTerminatedPods"), BadValue::not_shown(),
-                   "uncountedTerminatedPods needs to be empty for finished job");
+    errors.invalid(at.child("uncountedTerminatedPods"), BadValue::not_shown(), "must be empty for finished job");
   }
   if ((now.ready != before.ready || now.active != before.active) && now.ready && *now.ready > now.active) {
     errors.invalid(at.child("ready"), *now.ready, "cannot set more ready pods than active");

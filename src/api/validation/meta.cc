@@ -8,6 +8,7 @@
 #include <set>
 
 #include "api/codec.h"
+#include "api/legacy_ip.h"
 #include "api/names.h"
 #include "api/validation/equal.h"
 
@@ -43,9 +44,9 @@ void check_owner_references(const std::vector<metav1::OwnerReference>& owners, c
     const std::string_view version = slash == std::string::npos ? std::string_view(owner.api_version)
                                                                 : std::string_view(owner.api_version).substr(slash + 1);
     if (version.empty()) errors.invalid(at.child("apiVersion"), owner.api_version, "version must not be empty");
-    if (owner.kind.empty()) errors.invalid(at.child("kind"), owner.kind, "kind must not be empty");
-    if (owner.name.empty()) errors.invalid(at.child("name"), owner.name, "name must not be empty");
-    if (owner.uid.empty()) errors.invalid(at.child("uid"), owner.uid, "uid must not be empty");
+    if (owner.kind.empty()) errors.invalid(at.child("kind"), owner.kind, "must not be empty");
+    if (owner.name.empty()) errors.invalid(at.child("name"), owner.name, "must not be empty");
+    if (owner.uid.empty()) errors.invalid(at.child("uid"), owner.uid, "must not be empty");
     if (owner.api_version == "v1" && owner.kind == "Event") {
       errors.invalid(at, BadValue::raw(encode_json(owner)), "/v1, Kind=Event is disallowed from being an owner");
     }
@@ -139,6 +140,8 @@ std::vector<std::string> name_problems(NameRule rule, std::string_view name, boo
       return api::check_dns1035_label(masked);
     case NameRule::kPathSegment:
       return path_segment_problems(name, prefix);
+    case NameRule::kIpAddress:
+      return strict_ip_problems(name);
   }
   return {};
 }
@@ -282,7 +285,7 @@ static void check_condition_reason(const std::string& reason, const Path& at, Er
   const auto is_inner = [&](char c) {
     return is_letter(c) || (c >= '0' && c <= '9') || c == '_' || c == ',' || c == ':';
   };
-  if (reason.empty()) return errors.required(at, "must be set");
+  if (reason.empty()) return errors.required(at);
   const bool ends_well = reason.back() != ',' && reason.back() != ':';
   if (!is_letter(reason.front()) || !ends_well || !std::all_of(reason.begin(), reason.end(), is_inner)) {
     errors.invalid(at, reason,
@@ -306,7 +309,7 @@ void check_condition_list(const std::vector<metav1::Condition>& conditions, cons
       errors.invalid(path.child("observedGeneration"), condition.observed_generation,
                      "must be greater than or equal to zero");
     }
-    if (condition.last_transition_time.is_zero()) errors.required(path.child("lastTransitionTime"), "must be set");
+    if (condition.last_transition_time.is_zero()) errors.required(path.child("lastTransitionTime"));
     check_condition_reason(condition.reason, path.child("reason"), errors);
   }
 }

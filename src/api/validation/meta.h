@@ -16,6 +16,7 @@ enum class NameRule {
   kLabel,        ///< RFC 1123 label: namespaces
   kLabel1035,    ///< RFC 1035 label: services
   kPathSegment,  ///< Anything that fits one URL path segment: RBAC, CSRs' signers, webhooks
+  kIpAddress,    ///< An address in its canonical form: IPAddress
 };
 
 /// What is wrong with `name`, empty when nothing is. `prefix` allows a trailing dash (generateName).

@@ -129,12 +129,12 @@ template <typename Reference>
 void check_object_reference(const Reference& reference, const Path& at, ErrorList& errors) {
   if (reference.api_group) check_dns_subdomain(*reference.api_group, at.child("apiGroup"), errors);
   if (reference.kind.empty()) {
-    errors.required(at.child("kind"), "kind is required");
+    errors.required(at.child("kind"));
   } else {
     errors.invalid_each(at.child("kind"), reference.kind, check_path_segment(reference.kind));
   }
   if (reference.name.empty()) {
-    errors.required(at.child("name"), "name is required");
+    errors.required(at.child("name"));
   } else {
     errors.invalid_each(at.child("name"), reference.name, check_path_segment(reference.name));
   }
@@ -314,11 +314,12 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
   for (size_t i = 0; i < endpoint.addresses.size(); ++i) {
     const std::string& address = endpoint.addresses[i];
     const Path path = addresses.index(i);
-    if (type == "IPv4") {
-      errors.invalid_each(path, address, check_ipv4(address));
-      check_non_special_ip(address, path, errors);
-    } else if (type == "IPv6") {
-      errors.invalid_each(path, address, check_ipv6(address));
+    if (type == "IPv4" || type == "IPv6") {
+      if (!is_ip(address)) {
+        errors.invalid_each(path, address, api::check_ip(address));
+        continue;
+      }
+      errors.invalid_each(path, address, type == "IPv4" ? check_ipv4(address) : check_ipv6(address));
       check_non_special_ip(address, path, errors);
     } else if (type == "FQDN") {
       check_dns_subdomain(address, path, errors);
@@ -338,6 +339,14 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
       const std::string& zone = endpoint.hints->for_zones[i].name;
       if (!seen.insert(zone).second) errors.duplicate(zones.index(i).child("name"), zone);
       errors.invalid_each(zones.index(i).child("name"), zone, label_value_problems(zone));
+    }
+    const Path nodes = at.child("hints", "forNodes");
+    if (endpoint.hints->for_nodes.size() > 8) errors.too_many(nodes, endpoint.hints->for_nodes.size(), 8);
+    seen.clear();
+    for (size_t i = 0; i < endpoint.hints->for_nodes.size(); ++i) {
+      const std::string& node = endpoint.hints->for_nodes[i].name;
+      if (!seen.insert(node).second) errors.duplicate(nodes.index(i).child("name"), node);
+      check_name(NameRule::kSubdomain, node, nodes.index(i).child("name"), errors);
     }
   }
 }

@@ -59,10 +59,6 @@ void check_pod_ranges(const std::vector<std::string>& cidrs, ErrorList& errors) 
   const auto v6 = std::count_if(cidrs.begin(), cidrs.end(),
                                 [](const std::string& cidr) { return is_ipv6(cidr.substr(0, cidr.find('/'))); });
   if (cidrs.size() > 2 || v6 != 1) errors.invalid(path, cidrs, "may specify no more than one CIDR for each IP family");
-  std::set<std::string_view> seen;
-  for (size_t i = 0; i < cidrs.size(); ++i) {
-    if (!seen.insert(cidrs[i]).second) errors.duplicate(path.index(i), cidrs[i]);
-  }
 }
 
 void node_create(const corev1::Node& node, ErrorList& errors) {

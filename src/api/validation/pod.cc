@@ -14,6 +14,7 @@
 #include "api/validation/meta.h"
 #include "api/validation/pod_parts.h"
 #include "api/validation/resources.h"
+#include "base/text.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -68,6 +69,24 @@ void check_annotation_updates(const corev1::Pod& updated, const corev1::Pod& old
   check_pod_annotations(now, updated.spec, at, errors);
 }
 
+/// As a subdomain, but a label may begin with an underscore and contain further ones.
+NameErrors search_domain_problems(std::string_view domain) {
+  const auto is_label = [](std::string_view label) {
+    if (label.starts_with('_')) label.remove_prefix(1);
+    const auto is_alphanumeric = [](char c) { return is_digit(c) || (c >= 'a' && c <= 'z'); };
+    return !label.empty() && is_alphanumeric(label.front()) && is_alphanumeric(label.back()) &&
+           std::ranges::all_of(label, [&](char c) { return is_alphanumeric(c) || c == '-' || c == '_'; });
+  };
+  NameErrors problems;
+  if (domain.size() > kDns1123SubdomainMaxLength) problems.push_back(max_length_error(kDns1123SubdomainMaxLength));
+  if (std::ranges::all_of(split(domain, '.'), is_label)) return problems;
+  problems.emplace_back(
+      "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', and must "
+      "start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is "
+      "'_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*')");
+  return problems;
+}
+
 void check_dns(const corev1::PodSpec& spec, const Path& at, ErrorList& errors) {
   if (spec.dns_policy == "None") {
     if (!spec.dns_config) return errors.required(at, "must provide `dnsConfig` when `dnsPolicy` is None");
@@ -95,8 +114,11 @@ void check_dns(const corev1::PodSpec& spec, const Path& at, ErrorList& errors) {
   }
   for (size_t i = 0; i < dns.searches.size(); ++i) {
     std::string_view search = dns.searches[i];
+    const bool relaxed = errors.level().has(Feature::kRelaxedDnsSearches);
+    if (relaxed && search == ".") continue;
     if (search.ends_with('.')) search.remove_suffix(1);
-    check_dns_subdomain(search, at.child("searches").index(i), errors);
+    errors.invalid_each(at.child("searches").index(i), search,
+                        relaxed ? search_domain_problems(search) : check_dns1123_subdomain(search));
   }
   for (size_t i = 0; i < dns.options.size(); ++i) {
     if (dns.options[i].name.empty()) errors.required(at.child("options").index(i), "must not be empty");
@@ -341,6 +363,10 @@ void check_addresses(const std::vector<Address>& addresses, bool repetitions_fir
   if (!repetitions_first) check_repetitions();
 }
 
+void check_observed(int64_t generation, const Path& at, ErrorList& errors) {
+  if (generation < 0) errors.invalid(at.child("observedGeneration"), generation, "must be a non-negative integer");
+}
+
 void check_claim_statuses(const corev1::Pod& pod, const Path& at, ErrorList& errors) {
   std::set<std::string_view> names;
   const auto& statuses = pod.status.resource_claim_statuses;
@@ -425,30 +451,6 @@ void check_container_reports(const corev1::Pod& pod, const Path& at, ErrorList& 
   }
 }
 
-/// Copies the processor and memory values of `old`, so that only other differences remain.
-void restore_compute(Map<Quantity>& list, const Map<Quantity>& old) {
-  for (const char* name : {"cpu", "memory"}) {
-    list.erase(name);
-    if (const auto found = old.find(name); found != old.end()) list[name] = found->second;
-  }
-}
-
-bool any_removed(const Map<Quantity>& updated, const Map<Quantity>& old) {
-  return std::any_of(old.begin(), old.end(), [&](const auto& entry) { return updated.count(entry.first) == 0; });
-}
-
-void check_container_resize(const corev1::Container& updated, const corev1::Container& old, const Path& at,
-                            ErrorList& errors) {
-  const auto& now = updated.resources;
-  const auto& before = old.resources;
-  if (any_removed(now.requests, before.requests)) {
-    errors.forbidden(at.child("requests"), "resource requests cannot be removed");
-  }
-  if (any_removed(now.limits, before.limits)) {
-    errors.forbidden(at.child("limits"), "resource limits cannot be removed");
-  }
-}
-
 }  // namespace
 
 void check_pod_spec(const corev1::PodSpec& spec, const metav1::ObjectMeta* pod_meta, const Path& at,
@@ -465,6 +467,7 @@ void check_pod_spec(const corev1::PodSpec& spec, const metav1::ObjectMeta* pod_m
                 scope, errors);
   check_resource_claims(spec.resource_claims, at.child("resourceClaims"), errors);
   check_containers(spec, scope, at, errors);
+  check_pod_resources(spec, at.child("resources"), errors);
   check_host_network_ports(spec, pod_meta != nullptr, at, errors);
   errors.check_enum(at.child("restartPolicy"), spec.restart_policy, {"Always", "OnFailure", "Never"});
   errors.check_enum(at.child("dnsPolicy"), spec.dns_policy,
@@ -587,9 +590,12 @@ void check_pod_status_update(const corev1::Pod& updated, const corev1::Pod& old,
   check_annotation_updates(updated, old, meta.child("annotations"), errors);
   for (size_t i = 0; i < updated.status.conditions.size(); ++i) {
     const std::string& type = updated.status.conditions[i].type;
+    const Path path = status.child("conditions").index(i);
+    check_observed(updated.status.conditions[i].observed_generation, path, errors);
     if (type == "PodScheduled" || type == "Ready" || type == "Initialized") continue;
-    check_qualified_name(type, meta.child("conditions").index(i).child("Type"), errors);
+    check_qualified_name(type, path.child("Type"), errors);
   }
+  check_observed(updated.status.observed_generation, status, errors);
   if (updated.spec.node_name != old.spec.node_name) {
     errors.forbidden(status.child("nodeName"), "may not be changed directly");
   }
@@ -644,26 +650,17 @@ void check_ephemeral_containers_update(const corev1::Pod& updated, const corev1:
 }
 
 void check_pod_resize(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors) {
-  const Path spec("spec");
+  const auto refuse = [&](std::string_view pods) {
+    errors.forbidden(Path(""), fmt::format("{} cannot be resized", pods));
+  };
+  if (has_pod_level_resources(old.spec) || has_pod_level_resources(updated.spec)) {
+    return refuse("pods with pod-level resources");
+  }
+  if (old.metadata.annotations.contains(corev1::kMirrorPodAnnotationKey)) return refuse("static pods");
+  if (old.spec.os && old.spec.os->name == corev1::kWindows) return refuse("windows pods");
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
   check_meta_and_spec(updated, errors);
-  if (old.metadata.annotations.count(std::string(corev1::kMirrorPodAnnotationKey)) > 0) {
-    errors = ErrorList();
-    return errors.forbidden(Path(""), "static pods cannot be resized");
-  }
-  if (old.spec.os && old.spec.os->name == "windows") {
-    errors = ErrorList();
-    return errors.forbidden(Path(""), "windows pods cannot be resized");
-  }
-  if (!check_container_updates(updated.spec.containers, old.spec.containers, spec.child("containers"), errors)) return;
-  corev1::PodSpec munged = updated.spec;
-  for (size_t i = 0; i < old.spec.containers.size(); ++i) {
-    const Path path = spec.child("containers").index(i).child("resources");
-    check_container_resize(updated.spec.containers[i], old.spec.containers[i], path, errors);
-    restore_compute(munged.containers[i].resources.limits, old.spec.containers[i].resources.limits);
-    restore_compute(munged.containers[i].resources.requests, old.spec.containers[i].resources.requests);
-  }
-  if (!semantic_equal(munged, old.spec)) errors.forbidden(spec, "only cpu and memory resources are mutable");
+  check_resized_containers(updated, old, errors);
 }
 
 void check_binding(const corev1::Binding& binding, ErrorList& errors) {

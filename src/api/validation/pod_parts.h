@@ -46,6 +46,9 @@ void check_descending_path(std::string_view path, const Path& at, ErrorList& err
 void check_no_backsteps(std::string_view path, const Path& at, ErrorList& errors);
 void check_csi_driver_name(std::string_view name, const Path& at, ErrorList& errors);
 
+/// The metadata of a template of claims: labels and annotations only.
+void check_template_metadata(const metav1::ObjectMeta& metadata, const Path& at, ErrorList& errors);
+
 // storage.cc
 /// `any_group`: the API group of its data source may be written as it likes.
 void check_claim_spec(const corev1::PersistentVolumeClaimSpec& spec, const Path& at, ErrorList& errors,
@@ -57,9 +60,15 @@ void check_containers(const corev1::PodSpec& spec, const PodScope& scope, const 
 void check_field_ref(const corev1::ObjectFieldSelector& ref, bool volume, const Path& at, ErrorList& errors);
 void check_resource_field_ref(const corev1::ResourceFieldSelector& ref, bool volume, const Path& at, ErrorList& errors);
 
+// pod_level.cc
+/// `spec.resources`, by itself and against the containers' resources.
+void check_pod_resources(const corev1::PodSpec& spec, const Path& at, ErrorList& errors);
+/// What a resize may change of the containers.
+void check_resized_containers(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors);
+
 // scheduling.cc
 void check_affinity(const corev1::Affinity& affinity, const Path& at, ErrorList& errors);
-/// `as_labels`: whether the values must be such as labels have. Pods and volumes may ask for any.
+/// `as_labels`: whether the values must be valid label values at every level of the API.
 void check_node_selector(const corev1::NodeSelector& selector, const Path& at, ErrorList& errors,
                          bool as_labels = false);
 void check_node_selector_term(const corev1::NodeSelectorTerm& term, const Path& at, ErrorList& errors,

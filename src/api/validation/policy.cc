@@ -80,6 +80,10 @@ void check_reference(const autoscalingv2::CrossVersionObjectReference& reference
   };
   check_part(reference.kind, "kind");
   check_part(reference.name, "name");
+  if (errors.level().has(Feature::kScaleTargetVersion) && std::ranges::count(reference.api_version, '/') > 1) {
+    errors.invalid(at.child("apiVersion"), reference.api_version,
+                   "unexpected GroupVersion string: " + reference.api_version);
+  }
 }
 
 void check_target(const autoscalingv2::MetricTarget& target, const Path& at, ErrorList& errors) {
@@ -241,6 +245,11 @@ void autoscaler_spec(const autoscalingv2::HorizontalPodAutoscalerSpec& spec, Err
     errors.invalid(at.child("maxReplicas"), spec.max_replicas, "must be greater than or equal to `minReplicas`");
   }
   check_reference(spec.scale_target_ref, at.child("scaleTargetRef"), errors);
+  const auto& target = spec.scale_target_ref;
+  const bool has_group = target.api_version.find('/') != std::string::npos && !target.api_version.starts_with('/');
+  if (errors.level().has(Feature::kScaleTargetVersion) && !has_group && target.kind != "ReplicationController") {
+    errors.invalid(at.child("scaleTargetRef", "apiVersion"), target.api_version, "apiVersion must specify API group");
+  }
   for (size_t i = 0; i < spec.metrics.size(); ++i) check_metric(spec.metrics[i], at.child("metrics").index(i), errors);
   const bool measures_outside = std::ranges::any_of(
       spec.metrics, [](const auto& metric) { return metric.type == "Object" || metric.type == "External"; });

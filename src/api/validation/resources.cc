@@ -105,6 +105,13 @@ void check_container_resource_name(std::string_view name, const Path& at, ErrorL
   }
 }
 
+void check_pod_resource_name(std::string_view name, const Path& at, ErrorList& errors) {
+  const size_t before = errors.size();
+  check_resource_name(name, at, errors);
+  if (errors.size() == before && !is_pod_level_resource(name))
+    errors.not_supported(at, name, {"cpu", "hugepages-", "memory"});
+}
+
 void check_quota_resource_name(std::string_view name, const Path& at, ErrorList& errors) {
   check_resource_name(name, at, errors);
   if (name.find('/') == std::string_view::npos && !is_standard_quota_resource(name)) {
@@ -127,14 +134,15 @@ void check_quantity(std::string_view name, const Quantity& quantity, const Path&
   }
 }
 
-void check_requirements(const Map<Quantity>& limits, const Map<Quantity>& requests, const Path& at, ErrorList& errors) {
+void check_requirements(const Map<Quantity>& limits, const Map<Quantity>& requests, const Path& at, ErrorList& errors,
+                        void (*check_name)(std::string_view, const Path&, ErrorList&)) {
   const Path limits_path = at.child("limits");
   const Path requests_path = at.child("requests");
   bool compute = false;
   bool hugepages = false;
   for (const auto& [name, quantity] : limits) {
     const Path path = limits_path.key(name);
-    check_container_resource_name(name, path, errors);
+    check_name(name, path, errors);
     check_quantity(name, quantity, path, errors);
     if (is_hugepage_resource(name)) {
       hugepages = true;
@@ -144,7 +152,7 @@ void check_requirements(const Map<Quantity>& limits, const Map<Quantity>& reques
   }
   for (const auto& [name, quantity] : requests) {
     const Path path = requests_path.key(name);
-    check_container_resource_name(name, path, errors);
+    check_name(name, path, errors);
     check_quantity(name, quantity, path, errors);
     if (auto limit = limits.find(name); limit != limits.end()) {
       const auto order = quantity <=> limit->second;

@@ -20,12 +20,14 @@ bool is_standard_quota_resource(std::string_view name);
 
 void check_resource_name(std::string_view name, const Path& at, ErrorList& errors);
 void check_container_resource_name(std::string_view name, const Path& at, ErrorList& errors);
+void check_pod_resource_name(std::string_view name, const Path& at, ErrorList& errors);
 void check_quota_resource_name(std::string_view name, const Path& at, ErrorList& errors);
 void check_quantity(std::string_view name, const Quantity& quantity, const Path& at, ErrorList& errors);
 void check_not_negative(const Quantity& quantity, const Path& at, ErrorList& errors);
 void check_positive(const Quantity& quantity, const Path& at, ErrorList& errors);
 
 /// Requests and limits of a container, or of a pod's overhead (as limits).
-void check_requirements(const Map<Quantity>& limits, const Map<Quantity>& requests, const Path& at, ErrorList& errors);
+void check_requirements(const Map<Quantity>& limits, const Map<Quantity>& requests, const Path& at, ErrorList& errors,
+                        void (*check_name)(std::string_view, const Path&, ErrorList&) = check_container_resource_name);
 
 }  // namespace trireme::api::validation

@@ -50,5 +50,7 @@ std::span<const KindRules> definition_rules();
 std::span<const KindRules> flow_control_rules();
 std::span<const KindRules> registration_rules();
 std::span<const KindRules> api_service_rules();
+std::span<const KindRules> device_rules();
+std::span<const KindRules> service_range_rules();
 
 }  // namespace trireme::api::validation

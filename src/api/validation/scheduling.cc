@@ -120,6 +120,7 @@ void check_node_selector_term(const corev1::NodeSelectorTerm& term, const Path& 
 }
 
 void check_node_selector(const corev1::NodeSelector& selector, const Path& at, ErrorList& errors, bool as_labels) {
+  as_labels = as_labels || errors.level().has(Feature::kNodeSelectorLabelValues);
   const Path terms = at.child("nodeSelectorTerms");
   if (selector.node_selector_terms.empty()) {
     errors.required(terms, "must have at least one node selector term");
@@ -222,7 +223,12 @@ void check_spread_constraints(const std::vector<corev1::TopologySpreadConstraint
       std::set<std::string_view> selected;
       if (constraint.label_selector) {
         for (const auto& [key, value] : constraint.label_selector->match_labels) selected.insert(key);
-        for (const auto& e : constraint.label_selector->match_expressions) selected.insert(e.key);
+        // Where the strategy merges the keys into the selector, only a second mention is the user's.
+        const bool merged = errors.level().has(Feature::kSpreadSelectorMerge);
+        std::set<std::string_view> seen = merged ? std::exchange(selected, {}) : selected;
+        for (const auto& expression : constraint.label_selector->match_expressions) {
+          if (!seen.insert(expression.key).second || !merged) selected.insert(expression.key);
+        }
       } else {
         errors.forbidden(keys, kNoSelector);
       }

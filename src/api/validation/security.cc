@@ -231,6 +231,7 @@ void check_windows_pod(const corev1::PodSpec& spec, const Path& at, ErrorList& e
     refuse(context.run_as_group.has_value(), path.child("runAsGroup"));
     refuse(!context.supplemental_groups.empty(), path.child("supplementalGroups"));
     refuse(context.supplemental_groups_policy.has_value(), path.child("supplementalGroupsPolicy"));
+    refuse(context.se_linux_change_policy.has_value(), path.child("seLinuxChangePolicy"));
   }
   visit_containers(spec, at, [&](const auto& container, const Path& container_path) {
     if (!container.security_context) return;
@@ -293,6 +294,9 @@ void check_pod_security_context(const corev1::PodSecurityContext& context, const
   if (const auto& policy = context.supplemental_groups_policy; policy && *policy != "Merge" && *policy != "Strict") {
     errors.not_supported(at.child("supplementalGroupsPolicy"), *policy, {"Merge", "Strict"});
   }
+  if (const auto& policy = context.se_linux_change_policy; policy && *policy != "Recursive") {
+    errors.not_supported(at.child("seLinuxChangePolicy"), *policy, {"Recursive"});
+  }
 }
 
 void check_security_context(const corev1::SecurityContext& context, bool host_users, const Path& at,
@@ -329,7 +333,10 @@ void check_security_context(const corev1::SecurityContext& context, bool host_us
 void check_pod_os(const corev1::PodSpec& spec, const Path& at, ErrorList& errors) {
   check_host_process(spec, at, errors);
   if (!spec.host_users.value_or(true)) {
-    constexpr std::string_view kWhy = "when `pod.Spec.HostUsers` is false";
+    constexpr std::string_view kWhy = "when `hostUsers` is false";
+    visit_containers(spec, at, [&](const auto& container, const Path& path) {
+      if (!container.volume_devices.empty()) errors.forbidden(path.child("volumeDevices"), kWhy);
+    });
     if (spec.host_network) errors.forbidden(at.child("hostNetwork"), kWhy);
     if (spec.host_pid) errors.forbidden(at.child("HostPID"), kWhy);
     if (spec.host_ipc) errors.forbidden(at.child("HostIPC"), kWhy);

@@ -155,8 +155,11 @@ void check_traffic_policies(const corev1::Service& service, const Path& at, Erro
   } else if (*spec.internal_traffic_policy != "Cluster" && *spec.internal_traffic_policy != "Local") {
     errors.not_supported(internal, *spec.internal_traffic_policy, {"Cluster", "Local"});
   }
-  if (spec.traffic_distribution && *spec.traffic_distribution != "PreferClose") {
-    errors.not_supported(at.child("trafficDistribution"), *spec.traffic_distribution, {"PreferClose"});
+  if (spec.traffic_distribution) {
+    static constexpr std::string_view kModes[] = {"PreferClose", "PreferSameZone", "PreferSameNode"};
+    const size_t known = errors.level().has(Feature::kPreferSameNode) ? std::size(kModes) : 1;
+    check_listed(*spec.traffic_distribution, Supported(std::span(kModes, known)), at.child("trafficDistribution"),
+                 errors);
   }
 }
 

@@ -108,6 +108,16 @@ void check_volume_spec(const corev1::PersistentVolumeSpec& spec, std::string_vie
       host && policy == "Recycle" && host->path.find_first_not_of('/') == std::string::npos) {
     errors.forbidden(policy_path, "may not be 'recycle' for a hostPath mount of '/'");
   }
+  if (!spec.volume_attributes_class_name) return;
+  const Path attributes = at.child("volumeAttributesClassName");
+  if (spec.volume_attributes_class_name->empty()) {
+    errors.required(attributes, "an empty string is disallowed");
+  } else {
+    check_name(NameRule::kSubdomain, *spec.volume_attributes_class_name, attributes, errors);
+  }
+  if (!spec.persistent_volume_source.csi) {
+    errors.required(at.child("csi"), "has to be specified when using volumeAttributesClassName");
+  }
 }
 
 void volume_create(const corev1::PersistentVolume& object, ErrorList& errors) {
@@ -205,7 +215,7 @@ void claim_update(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
     if (const auto size = before.resources.requests.find("storage"); size != before.resources.requests.end()) {
       now.resources.requests["storage"] = size->second;
     }
-    if (now.volume_attributes_class_name) now.volume_attributes_class_name = before.volume_attributes_class_name;
+    now.volume_attributes_class_name = before.volume_attributes_class_name;
   }
   if (!semantic_equal(now, before)) {
     errors.forbidden(Path("spec"),
@@ -220,6 +230,13 @@ void claim_update(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   }
   check_immutable(updated.spec.volume_mode, old.spec.volume_mode, Path("volumeMode"), errors,
                   BadValue(updated.spec.volume_mode.value_or("")));
+  const auto& wanted = updated.spec.volume_attributes_class_name;
+  if (wanted != old.spec.volume_attributes_class_name && old.status.current_volume_attributes_class_name &&
+      wanted.value_or("").empty()) {
+    errors.forbidden(Path("spec.volumeAttributesClassName"),
+                     fmt::format("update to {} is forbidden when status.currentVolumeAttributesClassName is not nil",
+                                 wanted ? "empty string" : "nil"));
+  }
 }
 
 void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::PersistentVolumeClaim& old,
@@ -239,7 +256,7 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
     if (errors.size() == before && native && name != "storage") errors.not_supported(at, name, {"storage"});
     return errors.size() == before;
   };
-  const Path statuses("status.allocatedResourceStatus");
+  const Path statuses("status.allocatedResourceStatuses");
   for (const auto& [name, status] : updated.status.allocated_resource_statuses) {
     static constexpr std::string_view kStatuses[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible",
                                                      "NodeResizeInProgress", "NodeResizeInfeasible",
@@ -273,17 +290,38 @@ void check_provisioner(std::string_view name, const Path& at, ErrorList& errors)
   check_qualified_name(lowered, at, errors);
 }
 
+void check_driver_parameters(const Map<std::string>& parameters, ErrorList& errors) {
+  const Path at("parameters");
+  if (parameters.size() > kMaxParameters) return errors.too_long(at, kMaxParameters);
+  size_t size = 0;
+  for (const auto& [key, value] : parameters) {
+    if (key.empty()) errors.invalid(at, key, "field can not be empty.");
+    size += key.size() + value.size();
+  }
+  if (size > kMaxParameterBytes) errors.too_long(at, kMaxParameterBytes);
+}
+
+void attributes_class_create(const storagev1::VolumeAttributesClass& object, ErrorList& errors) {
+  check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
+  check_provisioner(object.driver_name, Path("driverName"), errors);
+  if (object.parameters.empty()) errors.required(Path("parameters"), "must contain at least one key/value pair");
+  check_driver_parameters(object.parameters, errors);
+}
+
+void attributes_class_update(const storagev1::VolumeAttributesClass& updated,
+                             const storagev1::VolumeAttributesClass& old, ErrorList& errors) {
+  check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
+  if (updated.driver_name != old.driver_name)
+    errors.forbidden(Path("driverName"), "updates to driverName are forbidden.");
+  if (updated.parameters != old.parameters)
+    errors.forbidden(Path("parameters"), "updates to parameters are forbidden.");
+  attributes_class_create(updated, errors);
+}
+
 void storage_class_create(const storagev1::StorageClass& object, ErrorList& errors) {
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
   check_provisioner(object.provisioner, Path("provisioner"), errors);
-  const Path parameters("parameters");
-  size_t size = 0;
-  if (object.parameters.size() > kMaxParameters) errors.too_long(parameters, kMaxParameters);
-  for (const auto& [key, value] : object.parameters) {
-    if (key.empty()) errors.invalid(parameters, key, "field can not be empty.");
-    size += key.size() + value.size();
-  }
-  if (size > kMaxParameterBytes) errors.too_long(parameters, kMaxParameterBytes);
+  check_driver_parameters(object.parameters, errors);
   if (object.reclaim_policy && !object.reclaim_policy->empty()) {
     check_listed(*object.reclaim_policy, {"Delete", "Retain"}, Path("reclaimPolicy"), errors);
   }
@@ -411,7 +449,7 @@ void csi_node_update(const storagev1::CSINode& updated, const storagev1::CSINode
   for (const auto& before : old.spec.drivers) {
     for (const auto& now : updated.spec.drivers) {
       if (now.name == before.name && !semantic_equal(now, before)) {
-        errors.invalid(Path("CSINodeDriver"), BadValue::raw(encode_json(now)), kImmutable);
+        errors.invalid(Path("spec.drivers"), BadValue::raw(encode_json(now)), kImmutable);
       }
     }
   }
@@ -507,6 +545,9 @@ void check_claim_spec(const corev1::PersistentVolumeClaimSpec& spec, const Path&
       errors.invalid(at, at.child("dataSource").str(), "must match dataSourceRef");
     }
   }
+  if (const auto& name = spec.volume_attributes_class_name; name && !name->empty()) {
+    check_name(NameRule::kSubdomain, *name, at.child("volumeAttributesClassName"), errors);
+  }
 }
 
 std::span<const KindRules> storage_rules() {
@@ -514,6 +555,7 @@ std::span<const KindRules> storage_rules() {
       kind_rules<corev1::PersistentVolume, volume_create, volume_update, volume_status>(),
       kind_rules<corev1::PersistentVolumeClaim, claim_create, claim_update, claim_status>(),
       kind_rules<storagev1::StorageClass, storage_class_create, storage_class_update>(),
+      kind_rules<storagev1::VolumeAttributesClass, attributes_class_create, attributes_class_update>(),
       kind_rules<storagev1::CSIDriver, driver_create, driver_update>(),
       kind_rules<storagev1::CSINode, csi_node_create, csi_node_update>(),
       kind_rules<storagev1::VolumeAttachment, attachment_create, attachment_update, attachment_update>(),

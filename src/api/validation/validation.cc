@@ -18,9 +18,9 @@ namespace {
 const KindRules* find_rules(const TypeInfo& type) {
   static const std::unordered_map<const TypeInfo*, const KindRules*> kByType = [] {
     std::unordered_map<const TypeInfo*, const KindRules*> by_type;
-    for (auto group :
-         {core_rules(), node_rules(), storage_rules(), apps_rules(), batch_rules(), rbac_rules(), networking_rules(),
-          policy_rules(), registration_rules(), definition_rules(), flow_control_rules(), api_service_rules()}) {
+    for (auto group : {core_rules(), node_rules(), storage_rules(), apps_rules(), batch_rules(), rbac_rules(),
+                       networking_rules(), policy_rules(), registration_rules(), definition_rules(),
+                       flow_control_rules(), api_service_rules(), device_rules(), service_range_rules()}) {
       for (const KindRules& rules : group) by_type.emplace(rules.type, &rules);
     }
     return by_type;
@@ -39,23 +39,34 @@ void check_meta_update(const Object& updated, const Object& old, ErrorList& erro
 
 /// What holds for every kind, then what `check` finds beyond that.
 template <typename Check>
-std::vector<StatusCause> checked_update(const Object& updated, const Object& old, const Check& check) {
+std::vector<StatusCause> checked_update(const Object& updated, const Object& old, Level level, const Check& check) {
   ErrorList errors;
   const ResourceInfo* info = find_type(updated.type());
   check_any_update(updated.metadata(), old.metadata(), info != nullptr && info->namespaced, errors);
-  ErrorList of_kind;
-  check(of_kind);
+  const auto problems = [&](const Object& object, Level rules) {
+    ErrorList found(rules);
+    check(object, found);
+    return found;
+  };
+  ErrorList of_kind = problems(updated, level);
+  if (!of_kind.empty() && !problems(old, level).empty()) {
+    for (int minor = Level::kNewest; minor >= Level::kOldest; --minor) {
+      if (!problems(old, {minor}).empty()) continue;
+      of_kind = problems(updated, {minor});
+      break;
+    }
+  }
   errors.append_new(std::move(of_kind));
   return errors.take();
 }
 
 }  // namespace
 
-std::vector<StatusCause> validate_create(const Object& object, const TypeInfo* requested) {
+std::vector<StatusCause> validate_create(const Object& object, const TypeInfo* requested, Level level) {
   if (has_own_rules(requested, object)) {
     if (const auto converted = convert(object, *requested); converted.ok()) return validate_create(*converted);
   }
-  ErrorList errors;
+  ErrorList errors(level);
   if (const KindRules* rules = find_rules(object.type())) {
     rules->create(object.data(), errors);
   } else if (const auto* binding = object.as<corev1::Binding>()) {
@@ -67,17 +78,18 @@ std::vector<StatusCause> validate_create(const Object& object, const TypeInfo* r
   return errors.take();
 }
 
-std::vector<StatusCause> validate_update(const Object& updated, const Object& old, const TypeInfo* requested) {
+std::vector<StatusCause> validate_update(const Object& updated, const Object& old, const TypeInfo* requested,
+                                         Level level) {
   if (has_own_rules(requested, updated)) {
     const auto now = convert(updated, *requested);
     const auto before = convert(old, *requested);
     if (now.ok() && before.ok()) return validate_update(*now, *before);
   }
-  return checked_update(updated, old, [&](ErrorList& errors) {
-    if (const KindRules* rules = find_rules(updated.type())) {
-      rules->update(updated.data(), old.data(), errors);
+  return checked_update(updated, old, level, [&](const Object& object, ErrorList& errors) {
+    if (const KindRules* rules = find_rules(object.type())) {
+      rules->update(object.data(), old.data(), errors);
     } else {
-      check_meta_update(updated, old, errors);
+      check_meta_update(object, old, errors);
     }
   });
 }
@@ -107,13 +119,15 @@ static void check_subresource(const Object& updated, const Object& old, std::str
       check_signing_request_part(*request, before, subresource, errors);
     }
   } else {
-    errors.append(validate_update(updated, old));
+    errors.append(validate_update(updated, old, nullptr, errors.level()));
   }
 }
 
 std::vector<StatusCause> validate_subresource_update(const Object& updated, const Object& old,
-                                                     std::string_view subresource) {
-  return checked_update(updated, old, [&](ErrorList& errors) { check_subresource(updated, old, subresource, errors); });
+                                                     std::string_view subresource, Level level) {
+  return checked_update(updated, old, level, [&](const Object& object, ErrorList& errors) {
+    check_subresource(object, old, subresource, errors);
+  });
 }
 
 }  // namespace trireme::api::validation

@@ -359,7 +359,7 @@ TEST(ValidationTest, ReasonsOfConditionsAreWords) {
   for (const char* bad : {"1a", "a-b", "a,", "_", "10.0.0.0/8"}) {
     EXPECT_THAT(errors(bad), ElementsAre(StartsWith("status.conditions[0].reason: Invalid value: "))) << bad;
   }
-  EXPECT_THAT(errors(""), ElementsAre("status.conditions[0].reason: Required value: must be set"));
+  EXPECT_THAT(errors(""), ElementsAre("status.conditions[0].reason: Required value"));
   EXPECT_THAT(errors(std::string(1025, 'a')),
               ElementsAre("status.conditions[0].reason: Too long: may not be more than 1024 bytes"));
 }

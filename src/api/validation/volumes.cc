@@ -129,27 +129,6 @@ void check_projected(const corev1::ProjectedVolumeSource& projected, const Path&
   }
 }
 
-/// The metadata of a claim's template: labels and annotations only.
-void check_template_metadata(const metav1::ObjectMeta& metadata, const Path& at, ErrorList& errors) {
-  const std::pair<bool, std::string_view> others[] = {
-      {!metadata.name.empty(), "name"},
-      {!metadata.generate_name.empty(), "generateName"},
-      {!metadata.namespace_.empty(), "namespace"},
-      {!metadata.self_link.empty(), "selfLink"},
-      {!metadata.uid.empty(), "uID"},  // as upstream writes it
-      {!metadata.resource_version.empty(), "resourceVersion"},
-      {metadata.generation != 0, "generation"},
-      {!metadata.creation_timestamp.is_zero(), "creationTimestamp"},
-      {metadata.deletion_timestamp.has_value(), "deletionTimestamp"},
-      {metadata.deletion_grace_period_seconds.has_value(), "deletionGracePeriodSeconds"},
-      {!metadata.owner_references.empty(), "ownerReferences"},
-      {!metadata.finalizers.empty(), "finalizers"},
-      {!metadata.managed_fields.empty(), "managedFields"}};
-  for (const auto& [is_set, field] : others) {
-    if (is_set) errors.forbidden(at.child(field), "cannot be set");
-  }
-}
-
 /// Runs the check of each source that is set, and refuses every source after the first.
 class OneSource {
  public:
@@ -514,8 +493,6 @@ void check_volume_source(const corev1::VolumeSource& source, std::string_view vo
   one.add(source.ephemeral, "ephemeral", [&](const corev1::EphemeralVolumeSource& s, const Path& path) {
     const Path claim = path.child("volumeClaimTemplate");
     if (!s.volume_claim_template) return errors.required(claim);
-    check_annotations(s.volume_claim_template->metadata.annotations, claim.child("metadata", "annotations"), errors);
-    check_labels(s.volume_claim_template->metadata.labels, claim.child("metadata", "labels"), errors);
     check_template_metadata(s.volume_claim_template->metadata, claim.child("metadata"), errors);
     check_claim_spec(s.volume_claim_template->spec, claim.child("spec"), errors);
     if (!pod_name.empty() && !volume_name.empty()) {
@@ -563,6 +540,28 @@ void check_no_backsteps(std::string_view path, const Path& at, ErrorList& errors
 void check_descending_path(std::string_view path, const Path& at, ErrorList& errors) {
   if (path.starts_with('/')) errors.invalid(at, path, "must be a relative path");
   check_no_backsteps(path, at, errors);
+}
+
+void check_template_metadata(const metav1::ObjectMeta& metadata, const Path& at, ErrorList& errors) {
+  check_annotations(metadata.annotations, at.child("annotations"), errors);
+  check_labels(metadata.labels, at.child("labels"), errors);
+  const std::pair<bool, std::string_view> others[] = {
+      {!metadata.name.empty(), "name"},
+      {!metadata.generate_name.empty(), "generateName"},
+      {!metadata.namespace_.empty(), "namespace"},
+      {!metadata.self_link.empty(), "selfLink"},
+      {!metadata.uid.empty(), "uID"},  // as upstream writes it
+      {!metadata.resource_version.empty(), "resourceVersion"},
+      {metadata.generation != 0, "generation"},
+      {!metadata.creation_timestamp.is_zero(), "creationTimestamp"},
+      {metadata.deletion_timestamp.has_value(), "deletionTimestamp"},
+      {metadata.deletion_grace_period_seconds.has_value(), "deletionGracePeriodSeconds"},
+      {!metadata.owner_references.empty(), "ownerReferences"},
+      {!metadata.finalizers.empty(), "finalizers"},
+      {!metadata.managed_fields.empty(), "managedFields"}};
+  for (const auto& [is_set, field] : others) {
+    if (is_set) errors.forbidden(at.child(field), "cannot be set");
+  }
 }
 
 void check_csi_driver_name(std::string_view name, const Path& at, ErrorList& errors) {

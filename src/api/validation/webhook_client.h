@@ -25,8 +25,8 @@ void check_review_versions(const std::vector<std::string>& versions, bool known,
 /// one names the other's field.
 template <typename Service>
 void check_service_reference(const Service& service, const Path& at, ErrorList& errors) {
-  if (service.namespace_.empty()) errors.required(at.child("name"), "service name is required");
-  if (service.name.empty()) errors.required(at.child("namespace"), "service namespace is required");
+  if (service.namespace_.empty()) errors.required(at.child("name"));
+  if (service.name.empty()) errors.required(at.child("namespace"));
   if (const int32_t port = service.port.value_or(443); port < 1 || port > 65535) {
     errors.invalid(at.child("port"), port, "port is not valid: must be between 1 and 65535, inclusive");
   }

@@ -22,7 +22,7 @@ using api::corev1::ScopedResourceSelectorRequirement;
 using api::validation::ErrorList;
 using api::validation::Path;
 
-/// Everything that upstream's server of 1.32 has, and what of it there is here.
+/// Everything that upstream's server has, and what of it there is here.
 enum class Support { kNone, kSwitched, kAlways };
 struct Known {
   std::string_view name;
@@ -56,6 +56,7 @@ constexpr Known kKnown[] = {
     {"PodNodeSelector", Support::kNone},
     {"PodSecurity", Support::kSwitched},
     {"PodTolerationRestriction", Support::kNone},
+    {"PodTopologyLabels", Support::kSwitched},  // Does nothing, as upstream's while its feature gate is off.
     {"Priority", Support::kSwitched},
     {"ResourceQuota", Support::kSwitched},
     {"RuntimeClass", Support::kSwitched},

@@ -189,8 +189,9 @@ class LimitRangerPlugin final : public Plugin {
   }
 
  private:
-  /// New pods, whose containers cannot change later, and claims.
+  /// New and resized pods, and claims.
   static bool concerns(const Attributes& attributes) {
+    if (attributes.subresource == "resize") return true;
     if (attributes.object == nullptr || !attributes.subresource.empty()) return false;
     const bool create = attributes.operation == Operation::kCreate;
     if (attributes.object->as<Pod>() != nullptr) return create;

@@ -7,6 +7,7 @@
 #include "api/types/authenticationv1.h"
 #include "api/types/coordinationv1.h"
 #include "api/types/corev1.h"
+#include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "api/validation/equal.h"
 #include "apiserver/admission/plugins.h"
@@ -81,6 +82,7 @@ class NodeRestrictionPlugin final : public Plugin {
     if (type == &api::type_info<PersistentVolumeClaim>()) return admit_claim(node, attributes);
     if (type == &api::type_info<ServiceAccount>()) return admit_token(node, attributes);
     if (type == &api::type_info<Lease>()) return admit_lease(node, attributes);
+    if (type == &api::type_info<api::resourcev1::ResourceSlice>()) return admit_slice(node, attributes);
     if (type == &api::type_info<CSINode>() && name_of(attributes) != node) {
       return forbidden(attributes, "can only access CSINode with the same name as the requesting node");
     }
@@ -118,6 +120,10 @@ class NodeRestrictionPlugin final : public Plugin {
     const bool same_taints = std::ranges::equal(updated->spec.taints, before.spec.taints,
                                                 [](const auto& a, const auto& b) { return semantic_equal(a, b); });
     if (!same_taints) return refuse(attributes, node, "is not allowed to modify taints");
+    // With another owner, the node could have the garbage collector delete it, and register again without its taints.
+    const bool same_owners = std::ranges::equal(updated->metadata.owner_references, before.metadata.owner_references,
+                                                [](const auto& a, const auto& b) { return semantic_equal(a, b); });
+    if (!same_owners) return refuse(attributes, node, "is not allowed to modify ownerReferences");
     const std::string labels = forbidden_labels(before.metadata.labels, updated->metadata.labels);
     return labels.empty() ? Status() : forbidden(attributes, "is not allowed to modify labels: " + labels);
   }
@@ -239,6 +245,17 @@ class NodeRestrictionPlugin final : public Plugin {
       return forbidden(attributes, "node requested token bound to a pod scheduled on a different node");
     }
     return {};
+  }
+
+  /// The node authorizer checks updates. It cannot know the node of a slice that is created, or deleted in a
+  /// collection.
+  static Status admit_slice(const std::string& node, const Attributes& attributes) {
+    if (attributes.operation == Operation::kUpdate) return {};
+    const bool creates = attributes.operation == Operation::kCreate;
+    const api::Object& slice = creates ? *attributes.object : *attributes.old_object;
+    if (slice.as<api::resourcev1::ResourceSlice>()->spec.node_name == node) return {};
+    return forbidden(attributes, fmt::format("can only {} ResourceSlice with the same NodeName as the requesting node",
+                                             creates ? "create" : "delete"));
   }
 
   static Status admit_lease(const std::string& node, const Attributes& attributes) {

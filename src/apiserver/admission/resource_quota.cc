@@ -223,10 +223,11 @@ class ResourceQuotaPlugin final : public Plugin {
   };
 
   static bool concerns(const Attributes& attributes) {
-    if (attributes.object == nullptr || attributes.ns.empty() || !attributes.subresource.empty()) return false;
+    if (attributes.object == nullptr || attributes.ns.empty()) return false;
     if (!attributes.resource->namespaced || quota::is_ignored(*attributes.resource)) return false;
-    if (attributes.operation == Operation::kCreate) return true;
-    return attributes.operation == Operation::kUpdate && quota::Evaluator::of(*attributes.resource).charges_updates();
+    if (attributes.operation == Operation::kCreate) return attributes.subresource.empty();
+    return attributes.operation == Operation::kUpdate &&
+           quota::Evaluator::of(*attributes.resource).charges_updates(attributes.subresource);
   }
 
   void evaluate(const std::string& ns, const std::vector<Waiter*>& batch) {

@@ -19,6 +19,8 @@ class StorageObjectInUseProtectionPlugin final : public Plugin {
   Status admit(Attributes& attributes) override {
     if (auto* claim = created<PersistentVolumeClaim>(attributes)) protect(claim->metadata, api::kClaimProtection);
     if (auto* volume = created<PersistentVolume>(attributes)) protect(volume->metadata, api::kVolumeProtection);
+    if (auto* object = created<api::storagev1::VolumeAttributesClass>(attributes))
+      protect(object->metadata, api::kAttributesClassProtection);
     return {};
   }
 

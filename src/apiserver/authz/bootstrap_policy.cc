@@ -56,10 +56,24 @@ PolicyRule rule_of(std::string_view line) {
   return rule;
 }
 
-template <typename T>
-void read_roles(std::string_view table, std::vector<T>& into) {
+/// The lines of a table of roles that apply at `level`, without their marks.
+std::vector<std::string_view> lines_at(std::string_view table, api::Level level) {
+  constexpr std::string_view kMark = " @1.";
+  std::vector<std::string_view> lines;
+  bool role_applies = true;
   for (const std::string_view line : split(table, '\n')) {
-    if (line.empty()) continue;
+    const size_t mark = line.find(kMark);
+    const bool applies =
+        mark == std::string_view::npos || std::stoi(std::string(line.substr(mark + kMark.size()))) <= level.minor;
+    if (!line.starts_with(' ')) role_applies = applies;
+    if (!line.empty() && role_applies && applies) lines.push_back(line.substr(0, mark));
+  }
+  return lines;
+}
+
+template <typename T>
+void read_roles(std::string_view table, std::vector<T>& into, api::Level level = {}) {
+  for (const std::string_view line : lines_at(table, level)) {
     if (line.starts_with(' ')) {
       into.back().rules.push_back(rule_of(line));
       continue;
@@ -128,9 +142,9 @@ void add_aggregated(std::string_view name, std::vector<ClusterRole>& roles) {
 
 }  // namespace
 
-std::vector<ClusterRole> bootstrap_cluster_roles() {
+std::vector<ClusterRole> bootstrap_cluster_roles(api::Level level) {
   std::vector<ClusterRole> roles;
-  read_roles(kClusterRoles, roles);
+  read_roles(kClusterRoles, roles, level);
   read_roles(kOwnClusterRoles, roles);
   constexpr std::string_view kPart = "system:aggregate-to-";
   for (ClusterRole& role : roles) {
@@ -143,7 +157,7 @@ std::vector<ClusterRole> bootstrap_cluster_roles() {
   return roles;
 }
 
-std::vector<ClusterRoleBinding> bootstrap_cluster_role_bindings() {
+std::vector<ClusterRoleBinding> bootstrap_cluster_role_bindings(api::Level level) {
   std::vector<ClusterRoleBinding> bindings;
   for (const std::string_view table : {kClusterRoleBindings, kOwnClusterRoleBindings}) {
     for (const std::string_view line : split_list(table, '\n')) {
@@ -152,7 +166,7 @@ std::vector<ClusterRoleBinding> bootstrap_cluster_role_bindings() {
       bindings.push_back(binding_of<ClusterRoleBinding>(trimmed(parts[0]), "ClusterRole", role, parts.back()));
     }
   }
-  for (const std::string_view line : split(kClusterRoles, '\n')) {
+  for (const std::string_view line : lines_at(kClusterRoles, level)) {
     if (!line.starts_with(kControllers)) continue;
     const std::string account = "ServiceAccount kube-system/" + std::string(line.substr(kControllers.size()));
     bindings.push_back(binding_of<ClusterRoleBinding>(line, "ClusterRole", line, account));
@@ -175,9 +189,9 @@ std::vector<RoleBinding> bootstrap_role_bindings() {
   return bindings;
 }
 
-std::vector<PolicyRule> node_rules() {
+std::vector<PolicyRule> node_rules(api::Level level) {
   std::vector<ClusterRole> roles;
-  read_roles(kClusterRoles, roles);
+  read_roles(kClusterRoles, roles, level);
   return std::ranges::find(roles, "system:node", [](const ClusterRole& role) { return role.metadata.name; })->rules;
 }
 

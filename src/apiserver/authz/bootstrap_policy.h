@@ -3,6 +3,7 @@
 #include <stop_token>
 #include <vector>
 
+#include "api/level.h"
 #include "api/types/rbacv1.h"
 #include "base/result.h"
 
@@ -14,13 +15,13 @@ namespace trireme::apiserver::authz {
 
 /// The roles and bindings every cluster starts with.
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/rbac/#default-roles-and-role-bindings
-std::vector<api::rbacv1::ClusterRole> bootstrap_cluster_roles();
-std::vector<api::rbacv1::ClusterRoleBinding> bootstrap_cluster_role_bindings();
+std::vector<api::rbacv1::ClusterRole> bootstrap_cluster_roles(api::Level level = {});
+std::vector<api::rbacv1::ClusterRoleBinding> bootstrap_cluster_role_bindings(api::Level level = {});
 std::vector<api::rbacv1::Role> bootstrap_roles();
 std::vector<api::rbacv1::RoleBinding> bootstrap_role_bindings();
 /// The rules of the role system:node, whose binding has no subjects: the node authorizer grants them, most of them for
 /// a node's own objects only.
-std::vector<api::rbacv1::PolicyRule> node_rules();
+std::vector<api::rbacv1::PolicyRule> node_rules(api::Level level = {});
 
 /// Creates what is missing and adds what existing roles and bindings lack (rights, subjects, labels), except where the
 /// annotation rbac.authorization.kubernetes.io/autoupdate is "false". Nothing is ever taken away.

@@ -134,9 +134,9 @@ Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop) {
       tasks.emplace_back([&reconciler, object = std::move(object)] { return reconciler.ensure(object); });
     }
   };
-  add(bootstrap_cluster_roles());
+  add(bootstrap_cluster_roles(server.level()));
   add(bootstrap_roles());
-  add(bootstrap_cluster_role_bindings());
+  add(bootstrap_cluster_role_bindings(server.level()));
   add(bootstrap_role_bindings());
 
   // The store commits waiting writes together: several writers at once make a first start several times faster.

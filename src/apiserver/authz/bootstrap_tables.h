@@ -2,13 +2,13 @@
 
 #include <string_view>
 
-/// The default roles and bindings of Kubernetes 1.32, as its API server creates them.
+/// The default roles and bindings of Kubernetes, as its API server creates them.
 /// https://kubernetes.io/docs/reference/access-authn-authz/rbac/#default-roles-and-role-bindings
 namespace trireme::apiserver::authz {
 
 /// A role's name, and below it a line for each rule: `VERBS | API GROUPS | RESOURCES [| NAMES]` or `VERBS | PATHS`.
 /// The core group, whose name is empty, is written "core". Every `system:controller:NAME` is bound to the service
-/// account kube-system/NAME.
+/// account kube-system/NAME. A role or rule that ends with `@1.34` exists from that release on.
 inline constexpr std::string_view kClusterRoles = R"(
 cluster-admin
   * | * | *
@@ -30,6 +30,7 @@ system:aggregate-to-edit
   create delete deletecollection patch update | policy | poddisruptionbudgets
   create delete deletecollection patch update | networking.k8s.io | ingresses networkpolicies
   create delete deletecollection get list patch update watch | coordination.k8s.io | leases
+  create delete deletecollection patch update | resource.k8s.io | resourceclaims resourceclaimtemplates @1.34
 system:aggregate-to-view
   get list watch | core | configmaps endpoints persistentvolumeclaims persistentvolumeclaims/status pods replicationcontrollers replicationcontrollers/scale serviceaccounts services services/status
   get list watch | core | bindings events limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas resourcequotas/status
@@ -41,6 +42,7 @@ system:aggregate-to-view
   get list watch | extensions | daemonsets daemonsets/status deployments deployments/scale deployments/status ingresses ingresses/status networkpolicies replicasets replicasets/scale replicasets/status replicationcontrollers/scale
   get list watch | policy | poddisruptionbudgets poddisruptionbudgets/status
   get list watch | networking.k8s.io | ingresses ingresses/status networkpolicies
+  get list watch | resource.k8s.io | resourceclaims resourceclaims/status resourceclaimtemplates @1.34
 system:auth-delegator
   create | authentication.k8s.io | tokenreviews
   create | authorization.k8s.io | subjectaccessreviews
@@ -202,6 +204,13 @@ system:controller:replication-controller
   update | core | replicationcontrollers/finalizers
   create delete list patch watch | core | pods
   create patch update | core events.k8s.io | events
+system:controller:resource-claim-controller @1.34
+  get list watch | core | pods
+  update | core | pods/finalizers
+  create delete get list watch | resource.k8s.io | resourceclaims
+  patch update | resource.k8s.io | resourceclaims resourceclaims/status
+  patch update | core | pods/status
+  create patch update | core events.k8s.io | events
 system:controller:resourcequota-controller
   list watch | * | *
   update | core | resourcequotas/status
@@ -213,8 +222,20 @@ system:controller:route-controller
   list watch | core | nodes
   patch | core | nodes/status
   create patch update | core events.k8s.io | events
+system:controller:selinux-warning-controller @1.33
+  create patch update | core events.k8s.io | events
+  get list watch | core | persistentvolumes
+  get list watch | core | persistentvolumeclaims
+  get list watch | core | pods
+  get list watch | storage.k8s.io | csidrivers
 system:controller:service-account-controller
   create | core | serviceaccounts
+  create patch update | core events.k8s.io | events
+system:controller:service-cidrs-controller @1.33
+  get list patch update watch | networking.k8s.io | servicecidrs
+  patch update | networking.k8s.io | servicecidrs/finalizers
+  patch update | networking.k8s.io | servicecidrs/status
+  get list watch | networking.k8s.io | ipaddresses
   create patch update | core events.k8s.io | events
 system:controller:service-controller
   get list watch | core | services
@@ -241,6 +262,11 @@ system:controller:ttl-controller
 system:controller:validatingadmissionpolicy-status-controller
   get list watch | admissionregistration.k8s.io | validatingadmissionpolicies
   get patch update | admissionregistration.k8s.io | validatingadmissionpolicies/status
+  create patch update | core events.k8s.io | events
+system:controller:volumeattributesclass-protection-controller @1.34
+  get list watch | core | persistentvolumeclaims
+  get list watch | core | persistentvolumes
+  get list update watch | storage.k8s.io | volumeattributesclasses
   create patch update | core events.k8s.io | events
 system:discovery
   get | /api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/
@@ -284,12 +310,19 @@ system:kube-scheduler
   get list watch | core | namespaces
   get list watch | storage.k8s.io | csidrivers
   get list watch | storage.k8s.io | csistoragecapacities
+  get list watch | resource.k8s.io | deviceclasses @1.34
+  get list patch update watch | resource.k8s.io | resourceclaims @1.34
+  get list patch update watch | resource.k8s.io | resourceclaims/status @1.34
+  update | core | pods/finalizers @1.34
+  get list watch | resource.k8s.io | resourceslices @1.34
 system:kubelet-api-admin
   get list watch | core | nodes
   proxy | core | nodes
   * | core | nodes/log nodes/metrics nodes/proxy nodes/stats
+  * | core | nodes/configz nodes/healthz nodes/pods @1.33
 system:monitoring
   get | /healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*
+  get | core | nodes/metrics @1.33
 system:node
   create | authentication.k8s.io | tokenreviews
   create | authorization.k8s.io | localsubjectaccessreviews subjectaccessreviews
@@ -313,6 +346,9 @@ system:node
   get list watch | storage.k8s.io | csidrivers
   create delete get patch update | storage.k8s.io | csinodes
   get list watch | node.k8s.io | runtimeclasses
+  get | resource.k8s.io | resourceclaims @1.34
+  deletecollection | resource.k8s.io | resourceslices @1.34
+  get | core | serviceaccounts @1.34
 system:node-bootstrapper
   create get list watch | certificates.k8s.io | certificatesigningrequests
 system:node-problem-detector
@@ -323,6 +359,7 @@ system:node-proxier
   list watch | core | endpoints services
   get list watch | core | nodes
   create patch update | core events.k8s.io | events
+  list watch | networking.k8s.io | servicecidrs @1.33
   list watch | discovery.k8s.io | endpointslices
 system:persistent-volume-provisioner
   create delete get list watch | core | persistentvolumes
@@ -408,6 +445,7 @@ system:trireme-controller-manager
   create | core | secrets serviceaccounts serviceaccounts/token
   create | apps | controllerrevisions replicasets
   create | batch | jobs
+  create | resource.k8s.io | resourceclaims
   create | coordination.k8s.io | leases
   create | discovery.k8s.io | endpointslices
   create | storage.k8s.io | storageclasses volumeattachments

@@ -6,6 +6,7 @@
 #include <initializer_list>
 
 #include "api/local_path.h"
+#include "api/resource_claims.h"
 #include "api/selectors.h"
 #include "api/types/storagev1.h"
 #include "apiserver/authz/bootstrap_policy.h"
@@ -27,6 +28,12 @@ bool is_one_of(std::string_view value, std::initializer_list<std::string_view> v
 }
 
 bool reads(const Attributes& attributes) { return is_one_of(attributes.verb, {"get", "list", "watch"}); }
+
+bool selects_node(const Attributes& attributes, const std::string& node) {
+  const auto selector = api::FieldSelector::parse(attributes.field_selector);
+  const std::string* selected = selector.ok() ? selector->exact("spec.nodeName") : nullptr;
+  return selected != nullptr && *selected == node;
+}
 
 /// Leases and CSINodes: objects that are called like their node.
 Decision authorize_own(const std::string& node, const Attributes& attributes, std::string_view what) {
@@ -61,7 +68,7 @@ Decision authorize_node(const std::string& node, const Attributes& attributes) {
 }
 
 /// What must hold for requests that concern one related object only; empty when it does.
-std::string_view objection(const Attributes& attributes) {
+std::string_view objection(const Attributes& attributes, api::Level level) {
   const bool core = attributes.group.empty();
   if (core && is_one_of(attributes.resource, {"secrets", "configmaps"})) {
     if (!reads(attributes)) return "can only read resources of this type";
@@ -69,6 +76,9 @@ std::string_view objection(const Attributes& attributes) {
     return attributes.namespace_.empty() ? "can only read namespaced object of this type" : "";
   }
   if (core && attributes.resource == "serviceaccounts") {
+    if (level.has(api::Feature::kNodeReadsServiceAccounts) && attributes.verb == "get" &&
+        attributes.subresource.empty())
+      return "";
     if (attributes.verb != "create" || attributes.name.empty()) {
       return "can only create tokens for individual service accounts";
     }
@@ -91,7 +101,8 @@ std::string node_of_user(const authn::UserInfo& user) {
   return is_kubelet(user) ? user.name.substr(kUserPrefix.size()) : "";
 }
 
-NodeAuthorizer::NodeAuthorizer(std::shared_ptr<Caches> caches) : caches_(std::move(caches)), rules_(node_rules()) {}
+NodeAuthorizer::NodeAuthorizer(std::shared_ptr<Caches> caches, api::Level level)
+    : level_(level), caches_(std::move(caches)), rules_(node_rules(level)) {}
 
 template <typename Uses>
 bool NodeAuthorizer::any_pod(const std::string& node, std::string_view ns, Uses uses) {
@@ -132,6 +143,10 @@ bool NodeAuthorizer::related(const std::string& node, const Attributes& attribut
     const auto attachment = caches_->get<api::storagev1::VolumeAttachment>("", name);
     return attachment.ok() && (*attachment)->spec.node_name == node;
   }
+  if (attributes.resource == "resourceslices") {
+    const auto slice = caches_->get<api::resourcev1::ResourceSlice>("", name);
+    return slice.ok() && (*slice)->spec.node_name == node;
+  }
   if (attributes.resource == "persistentvolumes") return uses_volume(node, name);
   if (ns.empty()) return false;
   if (attributes.resource == "pods") {
@@ -141,6 +156,7 @@ bool NodeAuthorizer::related(const std::string& node, const Attributes& attribut
   if (attributes.resource == "secrets") return uses_secret(node, ns, name);
   if (attributes.resource == "persistentvolumeclaims") return uses_claim(node, ns, name);
   return any_pod(node, ns, [&](const Pod& pod) {
+    if (attributes.resource == "resourceclaims") return api::uses_resource_claim(pod, name);
     return attributes.resource == "configmaps" ? pod_uses_config_map(pod, name) : pod.spec.service_account_name == name;
   });
 }
@@ -161,10 +177,18 @@ Decision NodeAuthorizer::authorize_pod(const std::string& node, const Attributes
   if (writes) return Decision::allow();
   if (!attributes.subresource.empty() || !reads(attributes)) return Decision::no_opinion();
   if (verb == "get" || !attributes.name.empty()) return allow_related(node, attributes);
-  const auto selector = api::FieldSelector::parse(attributes.field_selector);
-  const std::string* selected = selector.ok() ? selector->exact("spec.nodeName") : nullptr;
-  if (selected != nullptr && *selected == node) return Decision::allow();
+  if (selects_node(attributes, node)) return Decision::allow();
   return Decision::no_opinion("can only list/watch pods with spec.nodeName field selector");
+}
+
+Decision NodeAuthorizer::authorize_slice(const std::string& node, const Attributes& attributes) {
+  const std::string& verb = attributes.verb;
+  if (!attributes.subresource.empty()) return Decision::no_opinion("cannot authorize ResourceSlice subresources");
+  if (verb == "create") return Decision::allow();  // NodeRestriction checks the body.
+  if (is_one_of(verb, {"get", "update", "patch", "delete"})) return allow_related(node, attributes);
+  if (is_one_of(verb, {"list", "watch", "deletecollection"}) && selects_node(attributes, node))
+    return Decision::allow();
+  return Decision::no_opinion("can only list/watch/deletecollection resourceslices with nodeName field selector");
 }
 
 Decision NodeAuthorizer::authorize(const Attributes& attributes) {
@@ -181,11 +205,14 @@ Decision NodeAuthorizer::authorize(const Attributes& attributes) {
     }
     const bool storage = attributes.group == "storage.k8s.io";
     if (storage && resource == "csinodes") return authorize_own(node, attributes, "CSINode");
-    const bool by_relation = (core && is_one_of(resource, {"secrets", "configmaps", "persistentvolumeclaims",
+    const bool devices = attributes.group == api::resourcev1::kGroupName;
+    if (devices && resource == "resourceslices") return authorize_slice(node, attributes);
+    const bool by_relation = (devices && resource == "resourceclaims") ||
+                             (core && is_one_of(resource, {"secrets", "configmaps", "persistentvolumeclaims",
                                                            "persistentvolumes", "serviceaccounts"})) ||
                              (storage && resource == "volumeattachments");
     if (by_relation) {
-      const std::string_view wrong = objection(attributes);
+      const std::string_view wrong = objection(attributes, level_);
       return wrong.empty() ? allow_related(node, attributes) : Decision::no_opinion(std::string(wrong));
     }
   }

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/types/corev1.h"
 #include "api/types/rbacv1.h"
 #include "apiserver/authz/authz.h"
@@ -23,7 +24,7 @@ std::string node_of_user(const authn::UserInfo& user);
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/node/
 class NodeAuthorizer final : public Authorizer {
  public:
-  explicit NodeAuthorizer(std::shared_ptr<Caches> caches);
+  explicit NodeAuthorizer(std::shared_ptr<Caches> caches, api::Level level = {});
   Decision authorize(const Attributes& attributes) override;
   UserRules rules_for(const authn::UserInfo& user, std::string_view ns) override;
 
@@ -37,8 +38,10 @@ class NodeAuthorizer final : public Authorizer {
   /// Whether the object of a request for one of the resources above has to do with the node.
   bool related(const std::string& node, const Attributes& attributes);
   Decision allow_related(const std::string& node, const Attributes& attributes);
+  Decision authorize_slice(const std::string& node, const Attributes& attributes);
   Decision authorize_pod(const std::string& node, const Attributes& attributes);
 
+  const api::Level level_;
   std::shared_ptr<Caches> caches_;
   const std::vector<api::rbacv1::PolicyRule> rules_;
 };

@@ -123,6 +123,7 @@ std::string_view object_used_by(const Pod& pod) {
     }
     if (source.persistent_volume_claim) return "persistentvolumeclaims";
   }
+  if (!pod.spec.resource_claims.empty()) return "resourceclaims";
   return {};
 }
 

@@ -16,8 +16,8 @@ bool pod_uses_claim(const api::corev1::Pod& pod, std::string_view name);
 /// larger) do not count.
 bool volume_uses_secret(const api::corev1::PersistentVolume& volume, std::string_view ns, std::string_view name);
 
-/// "a service account", "secrets", "configmaps", "clustertrustbundles" or "persistentvolumeclaims" when the pod's spec
-/// names any; else empty.
+/// "a service account", "secrets", "configmaps", "clustertrustbundles", "persistentvolumeclaims" or "resourceclaims"
+/// when the pod's spec names any; else empty.
 std::string_view object_used_by(const api::corev1::Pod& pod);
 
 }  // namespace trireme::apiserver::authz

@@ -109,13 +109,14 @@ T& last_or_new(std::vector<T>& list, Matches matches) {
 
 }  // namespace
 
-Discovery::Discovery(std::string server_address, const std::vector<const api::ResourceInfo*>& custom) {
+Discovery::Discovery(std::string server_address, const std::vector<const api::ResourceInfo*>& custom,
+                     api::Level level) {
   metav1::ServerAddressByClientCIDR address;
   address.client_cidr = "0.0.0.0/0";
   address.server_address = std::move(server_address);
   core_.versions = {"v1"};
   core_.server_address_by_client_cidrs.push_back(std::move(address));
-  for (const api::ResourceInfo& info : api::resources()) add(info);
+  for (const api::ResourceInfo& info : level.served_resources()) add(info);
   for (const api::ResourceInfo* info : custom) add(*info);
 }
 

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/scheme.h"
 #include "api/types/apidiscoveryv2.h"
 #include "api/types/metav1.h"
@@ -19,7 +20,8 @@ class Discovery {
  public:
   /// `server_address` is "host:port", for clients of old. `custom` comes after the built-in resources, in the order of
   /// groups and of versions in them.
-  explicit Discovery(std::string server_address, const std::vector<const api::ResourceInfo*>& custom = {});
+  explicit Discovery(std::string server_address, const std::vector<const api::ResourceInfo*>& custom = {},
+                     api::Level level = {});
 
   /// Answers `/api`, `/apis`, `/api/v1`, `/apis/GROUP`, `/apis/GROUP/VERSION`; false when the path is none of them.
   bool serve(RequestContext& context) const;

@@ -3,6 +3,7 @@
 #include <zlib.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <mutex>
 #include <new>
@@ -95,7 +96,7 @@ class OpenApi::Documents {
   std::map<std::string, Document> documents_;
 };
 
-OpenApi::OpenApi(const extensions::Served& served) {
+OpenApi::OpenApi(const extensions::Served& served, api::Level level) : level_(level) {
   for (const extensions::DefinitionPointer& definition : served.definitions) {
     for (const extensions::CustomVersion& version : definition->versions) {
       if (!version.is_published()) continue;
@@ -113,9 +114,9 @@ OpenApi::OpenApi(const extensions::Served& served) {
 
 OpenApi::~OpenApi() = default;
 
-OpenApi::Documents& OpenApi::built_in() {
-  static Documents kept;
-  return kept;
+OpenApi::Documents& OpenApi::built_in() const {
+  static std::array<Documents, api::Level::kNewest - api::Level::kOldest + 1> kept;
+  return kept.at(static_cast<size_t>(level_.minor - api::Level::kOldest));
 }
 
 OpenApi::Documents& OpenApi::all() const { return documents_ ? *documents_ : built_in(); }
@@ -124,11 +125,11 @@ void OpenApi::serve_v2(RequestContext& context) const {
   for (const AcceptClause& clause : parse_accept(context.request().headers.get("Accept"))) {
     if (clause.type == kSwaggerProto || clause.type == kSwaggerProtoAnswer) {
       return send(context, kSwaggerProtoAnswer,
-                  all().get("v2.proto", [&] { return api::openapi_v2_proto(kVersion, custom_); }), true);
+                  all().get("v2.proto", [&] { return api::openapi_v2_proto(kVersion, custom_, level_); }), true);
     }
     if (matches(clause, kJsonMedia)) break;
   }
-  send(context, kJsonMedia, all().get("v2", [&] { return api::openapi_v2_json(kVersion, custom_); }), true);
+  send(context, kJsonMedia, all().get("v2", [&] { return api::openapi_v2_json(kVersion, custom_, level_); }), true);
 }
 
 bool OpenApi::serve(RequestContext& context) const {
@@ -138,20 +139,21 @@ bool OpenApi::serve(RequestContext& context) const {
     return true;
   }
   if (path == "/openapi/v3") {
-    send(context, kJsonMedia, all().get("v3", [&] { return api::openapi_v3_index(kVersion, custom_); }));
+    send(context, kJsonMedia, all().get("v3", [&] { return api::openapi_v3_index(kVersion, custom_, level_); }));
     return true;
   }
   constexpr std::string_view prefix = "/openapi/v3/";
   if (!path.starts_with(prefix)) return false;
   path.remove_prefix(prefix.size());
-  for (const api::OpenApiGroupVersion& each : api::openapi_v3_group_versions(custom_)) {
+  for (const api::OpenApiGroupVersion& each : api::openapi_v3_group_versions(custom_, level_)) {
     if (each.path != path) continue;
     const bool has_custom = std::ranges::any_of(custom_, [&](const api::CustomSchema& custom) {
       return custom.resource->group == each.group && custom.resource->version == each.version;
     });
     Documents& documents = has_custom ? all() : built_in();
-    send(context, kJsonMedia,
-         documents.get(each.path, [&] { return api::openapi_v3(each.group, each.version, kVersion, custom_); }));
+    send(context, kJsonMedia, documents.get(each.path, [&] {
+      return api::openapi_v3(each.group, each.version, kVersion, custom_, level_);
+    }));
     return true;
   }
   return false;

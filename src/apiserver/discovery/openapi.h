@@ -13,7 +13,7 @@ namespace trireme::apiserver {
 /// whole process. Thread-safe.
 class OpenApi {
  public:
-  explicit OpenApi(const extensions::Served& served);
+  OpenApi(const extensions::Served& served, api::Level level);
   ~OpenApi();
 
   /// False when the path is none of its.
@@ -21,11 +21,12 @@ class OpenApi {
 
  private:
   class Documents;
-  static Documents& built_in();
+  Documents& built_in() const;
   /// Where documents are kept that custom kinds appear in, if there are any.
   Documents& all() const;
   void serve_v2(RequestContext& context) const;
 
+  const api::Level level_;
   std::vector<api::CustomSchema> custom_;
   std::unique_ptr<Documents> documents_;
 };

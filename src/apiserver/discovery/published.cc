@@ -23,7 +23,9 @@ std::vector<const api::ResourceInfo*> resources_of(const extensions::Served& ser
 
 }  // namespace
 
-Published::Published(std::string server_address, std::shared_ptr<const extensions::Served> served)
-    : served_(std::move(served)), discovery_(std::move(server_address), resources_of(*served_)), openapi_(*served_) {}
+Published::Published(std::string server_address, std::shared_ptr<const extensions::Served> served, api::Level level)
+    : served_(std::move(served)),
+      discovery_(std::move(server_address), resources_of(*served_), level),
+      openapi_(*served_, level) {}
 
 }  // namespace trireme::apiserver

@@ -13,7 +13,7 @@ namespace trireme::apiserver {
 /// What the server says of itself while the definitions of custom resources stay as they are. Thread-safe.
 class Published {
  public:
-  Published(std::string server_address, std::shared_ptr<const extensions::Served> served);
+  Published(std::string server_address, std::shared_ptr<const extensions::Served> served, api::Level level);
 
   const std::shared_ptr<const extensions::Served>& served() const { return served_; }
   const Discovery& discovery() const { return discovery_; }

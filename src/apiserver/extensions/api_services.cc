@@ -46,6 +46,7 @@ constexpr Priority kGroups[] = {
     {"coordination.k8s.io", 16500},
     {"node.k8s.io", 16300},
     {"discovery.k8s.io", 16200},
+    {"resource.k8s.io", 16200},
     {"flowcontrol.apiserver.k8s.io", 16100},
     {"metrics.k8s.io", 100},
 };
@@ -56,7 +57,7 @@ constexpr int32_t kCustomVersion = 100;
 int32_t version_priority(std::string_view group, std::string_view version) {
   if (group.empty()) return 1;
   if (group == "autoscaling" && version == "v2") return 30;
-  if (group == "flowcontrol.apiserver.k8s.io") return 21;
+  if (group == "flowcontrol.apiserver.k8s.io" || group == "resource.k8s.io") return 21;
   return group == "metrics.k8s.io" ? kCustomVersion : 15;
 }
 
@@ -77,7 +78,7 @@ APIService service_of(std::string_view group, std::string_view version, std::str
 }
 
 /// By name.
-std::map<std::string, APIService> wanted_services(const Served& served) {
+std::map<std::string, APIService> wanted_services(const Served& served, api::Level level) {
   std::map<std::string, APIService> wanted;
   const auto add = [&](const api::ResourceInfo& resource, std::string_view managed) {
     // The group of the APIServices themselves has none, because it is served before any of them exists.
@@ -86,7 +87,7 @@ std::map<std::string, APIService> wanted_services(const Served& served) {
     std::string name = service.metadata.name;
     wanted.emplace(std::move(name), std::move(service));
   };
-  for (const api::ResourceInfo& resource : api::resources()) add(resource, kBuiltIn);
+  for (const api::ResourceInfo& resource : level.served_resources()) add(resource, kBuiltIn);
   for (const DefinitionPointer& definition : served.definitions) {
     for (const CustomVersion& version : definition->versions) {
       if (version.spec->served) add(*version.resource, kCustom);
@@ -112,10 +113,12 @@ Status ApiServices::refresh() {
   due_ = false;
   TRY_ASSIGN(const auto served, definitions_->served());
   TRY_ASSIGN(const auto existing, caches_->list<APIService>());
-  auto wanted = wanted_services(*served);
+  auto wanted = wanted_services(*served, writer_.level());
   const api::ResourceInfo& resource = api::resource_of<APIService>();
   for (const auto& service : existing) {
-    if (wanted.erase(service->metadata.name) != 0 || service->metadata.labels.get(kManaged) != kCustom) continue;
+    if (wanted.erase(service->metadata.name) != 0 || !service->metadata.labels.contains(kManaged)) continue;
+    // A newer server on the same store may serve built-in groups that this one does not know.
+    if (service->metadata.labels.get(kManaged) != kCustom && !caches_->options().sole_writer) continue;
     const WriteRequest request{.resource = resource, .name = service->metadata.name, .user = authn::server_itself()};
     const Status removed = writer_.remove(request, {}).status();
     if (!removed.ok() && !removed.is(Reason::kNotFound)) return removed;

@@ -36,6 +36,7 @@ constexpr Known kKnown[] = {
     {"poststarthook/rbac/bootstrap-roles"},
     {"poststarthook/scheduling/bootstrap-system-priority-classes", true},
     {"poststarthook/bootstrap-controller", true},
+    {"poststarthook/start-kubernetes-service-cidr-controller"},
     {"poststarthook/start-kube-aggregator-informers", true},
     {"poststarthook/apiservice-status-local-available-controller"},
     {"poststarthook/apiservice-registration-controller"},

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/status_convert.h"
+#include "api/types/networkingv1.h"
 #include "api/value.h"
 #include "apiserver/authn/notices.h"
 #include "apiserver/http/capture.h"
@@ -61,6 +62,11 @@ Server::Server(Options options)
   const auto follows_store = [this] { return registry_->definitions().served().status(); };
   health_.add("informer-sync", follows_store, Health::Scope::kReadiness);
   health_.add("poststarthook/crd-informer-synced", follows_store);
+  if (options_.level.has(api::Feature::kServiceCidrs)) {
+    health_.add("poststarthook/start-kubernetes-service-cidr-controller", [caches = options_.caches] {
+      return caches->changed_at(api::resource_of<api::networkingv1::ServiceCIDR>()).status();
+    });
+  }
 }
 
 Server::~Server() {
@@ -250,7 +256,8 @@ Result<std::shared_ptr<const Published>> Server::published() {
   TRY_ASSIGN(auto served, registry_->definitions().served());
   const std::scoped_lock lock(published_mutex_);
   if (!published_ || published_->served() != served) {
-    published_ = std::make_shared<const Published>(host_port(address_, options_.advertise_port), std::move(served));
+    published_ = std::make_shared<const Published>(host_port(address_, options_.advertise_port), std::move(served),
+                                                   options_.level);
   }
   return published_;
 }
@@ -274,7 +281,7 @@ void Server::serve_path(RequestContext& context) {
                                "resource"));
   }
   if (path == "/version" || path == "/version/") {
-    return context.respond(200, kJsonMedia, version_document());
+    return context.respond(200, kJsonMedia, version_document(options_.level));
   }
   if (path == "/metrics") {
     return context.respond(200, "text/plain; version=0.0.4; charset=utf-8", metrics_->text());

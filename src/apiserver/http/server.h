@@ -33,6 +33,7 @@ class Server : public ApiServer {
   void add_metrics(std::function<void(std::string& out)> collect) override { metrics_->add_collector(collect); }
   Status advertise(const std::string& address) override;
   Status register_groups() override { return registry_->register_groups(); }
+  api::Level level() const override { return options_.level; }
   Caches& caches() override { return *options_.caches; }
   void begin_shutdown() override { health_.begin_shutdown(); }
 

@@ -7,14 +7,18 @@
 
 namespace trireme::apiserver {
 
-std::string version_document() {
+std::string version_document(api::Level level) {
   utsname system{};
   uname(&system);
   std::string_view machine = system.machine;
   std::string_view architecture = machine == "x86_64" ? "amd64" : machine == "aarch64" ? "arm64" : machine;
   return fmt::format(R"({{
   "major": "1",
-  "minor": "32",
+  "minor": "{}",
+  "emulationMajor": "1",
+  "emulationMinor": "{}",
+  "minCompatibilityMajor": "1",
+  "minCompatibilityMinor": "{}",
   "gitVersion": "{}",
   "gitCommit": "",
   "gitTreeState": "clean",
@@ -23,7 +27,7 @@ std::string version_document() {
   "compiler": "gcc",
   "platform": "linux/{}"
 }})",
-                     kVersion, architecture);
+                     api::Level::kNewest, level.minor, level.minor - 1, kVersion, architecture);
 }
 
 }  // namespace trireme::apiserver

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/level.h"
 #include "apiserver/http/context.h"
 
 namespace trireme::apiserver {
@@ -10,7 +11,7 @@ namespace trireme::apiserver {
 inline constexpr std::string_view kJsonMedia = "application/json";
 
 /// The JSON of /version.
-std::string version_document();
+std::string version_document(api::Level level = {});
 
 /// /openapi/v2 and /openapi/v3; false when the path is none of them.
 

@@ -495,11 +495,11 @@ void print_claim(const corev1::PersistentVolumeClaim& object, Row& row) {
 
 constexpr Column kQuotaColumns[] = {
     {"Name"},
-    {"Age"},
     {"Request", "string", 0, "Request represents a minimum amount of cpu/memory that a container may consume."},
     {"Limit", "string", 0,
      "Limits control the maximum amount of cpu/memory that a container may use independent of contention on the "
-     "node."}};
+     "node."},
+    {"Age"}};
 
 void print_quota(const corev1::ResourceQuota& object, Row& row) {
   std::string requests;
@@ -509,7 +509,7 @@ void print_quota(const corev1::ResourceQuota& object, Row& row) {
     if (!out.empty()) out += ", ";
     out += fmt::format("{}: {}/{}", name, object.status.used.get(name).to_string(), hard.to_string());
   }
-  row.text(object.metadata.name).age(object.metadata).text(requests).text(limits);
+  row.text(object.metadata.name).text(requests).text(limits).age(object.metadata);
 }
 
 constexpr Column kComponentColumns[] = {{"Name"},

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "api/pod_resources.h"
+#include "api/status_convert.h"
 #include "api/types/admissionregistrationv1.h"
 #include "api/types/apiregistrationv1.h"
 #include "api/types/certificatesv1.h"
@@ -16,10 +17,12 @@
 #include "api/types/networkingv1.h"
 #include "api/types/nodev1.h"
 #include "api/types/rbacv1.h"
+#include "api/types/resourcev1.h"
 #include "api/types/schedulingv1.h"
 #include "api/types/storagev1.h"
 #include "api/volumes.h"
 #include "apiserver/printers/row.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::printers {
 namespace {
@@ -374,6 +377,71 @@ void print_priority_level(const flowcontrolv1::PriorityLevelConfiguration& objec
   row.age(object.metadata);
 }
 
+// Service ranges
+
+constexpr Column kServiceCidrColumns[] = {
+    {"Name"}, {"CIDRs", "string", 0, "The ranges from which cluster IPs are allocated."}, {"Age"}};
+
+void print_service_cidr(const networkingv1::ServiceCIDR& object, Row& row) {
+  row.text(object.metadata.name).text(join(object.spec.cidrs)).age(object.metadata);
+}
+
+constexpr Column kIpAddressColumns[] = {{"Name"}, {"ParentRef", "string", 0, "The object that has the address."}};
+
+void print_ip_address(const networkingv1::IPAddress& object, Row& row) {
+  std::string parent;
+  if (const auto& reference = object.spec.parent_ref) {
+    parent = lowered(api::GroupResource(reference->group, reference->resource).to_string());
+    if (!reference->namespace_.empty()) parent += "/" + reference->namespace_;
+    parent += "/" + reference->name;
+  }
+  row.text(object.metadata.name).text_or_none(parent);
+}
+
+// Devices and volume attributes
+
+constexpr Column kNameAndAge[] = {{"Name"}, {"Age"}};
+
+template <typename T>
+void print_name_and_age(const T& object, Row& row) {
+  row.text(object.metadata.name).age(object.metadata);
+}
+
+constexpr Column kResourceClaimColumns[] = {
+    {"Name"}, {"State", "string", 0, "Whether the claim is allocated, reserved or deleted."}, {"Age"}};
+
+void print_resource_claim(const resourcev1::ResourceClaim& object, Row& row) {
+  std::vector<std::string> states;
+  if (object.metadata.deletion_timestamp) states.emplace_back("deleted");
+  if (object.status.allocation) states.emplace_back("allocated");
+  if (object.status.allocation && !object.status.reserved_for.empty()) states.emplace_back("reserved");
+  row.text(object.metadata.name).text(states.empty() ? "pending" : join(states)).age(object.metadata);
+}
+
+constexpr Column kResourceSliceColumns[] = {{"Name"},
+                                            {"Node", "string", 0, "The node that has the devices."},
+                                            {"Driver", "string", 0, "The driver that publishes them."},
+                                            {"Pool", "string", 0, "The pool that they belong to."},
+                                            {"Age"}};
+
+void print_resource_slice(const resourcev1::ResourceSlice& object, Row& row) {
+  const auto& spec = object.spec;
+  row.text(object.metadata.name)
+      .text(spec.node_name.value_or(""))
+      .text(spec.driver)
+      .text(spec.pool.name)
+      .age(object.metadata);
+}
+
+constexpr Column kAttributesClassColumns[] = {
+    {"Name"}, {"DriverName", "string", 0, "The CSI driver that applies the attributes."}, {"Age"}};
+
+void print_attributes_class(const storagev1::VolumeAttributesClass& object, Row& row) {
+  const bool is_default =
+      object.metadata.annotations.get("volumeattributesclass.alpha.kubernetes.io/is-default-class") == "true";
+  row.text(object.metadata.name + (is_default ? " (default)" : "")).text(object.driver_name).age(object.metadata);
+}
+
 // API services
 
 constexpr Column kApiServiceColumns[] = {
@@ -403,6 +471,13 @@ std::span<const Printer> other_printers() {
       printer<networkingv1::Ingress, print_ingress>(kIngressColumns),
       printer<networkingv1::IngressClass, print_ingress_class>(kIngressClassColumns),
       printer<networkingv1::NetworkPolicy, print_network_policy>(kNetworkPolicyColumns),
+      printer<networkingv1::ServiceCIDR, print_service_cidr>(kServiceCidrColumns),
+      printer<networkingv1::IPAddress, print_ip_address>(kIpAddressColumns),
+      printer<resourcev1::DeviceClass, print_name_and_age>(kNameAndAge),
+      printer<resourcev1::ResourceClaim, print_resource_claim>(kResourceClaimColumns),
+      printer<resourcev1::ResourceClaimTemplate, print_name_and_age>(kNameAndAge),
+      printer<resourcev1::ResourceSlice, print_resource_slice>(kResourceSliceColumns),
+      printer<storagev1::VolumeAttributesClass, print_attributes_class>(kAttributesClassColumns),
       printer<discoveryv1::EndpointSlice, print_slice>(kSliceColumns),
       printer<rbacv1::RoleBinding, print_binding>(kBindingColumns),
       printer<rbacv1::ClusterRoleBinding, print_binding>(kBindingColumns),

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 
 /// Tables as kubectl asks for them (`Accept: application/json;as=Table`): the columns of each kind and one row an
-/// object, with upstream's v1.32 wording. Stateless and thread-safe.
+/// object, with upstream's wording. Stateless and thread-safe.
 /// Source: https://kubernetes.io/docs/reference/using-api/api-concepts/#receiving-resources-as-tables
 namespace trireme::apiserver::printers {
 

@@ -5,9 +5,11 @@
 #include <type_traits>
 #include <utility>
 
+#include "api/conditions.h"
 #include "api/defaults/defaults.h"
 #include "api/types/corev1.h"
 #include "api/types/discoveryv1.h"
+#include "api/types/networkingv1.h"
 #include "api/types/schedulingv1.h"
 #include "apiserver/authn/server_itself.h"
 #include "apiserver/http/context.h"
@@ -19,6 +21,7 @@ namespace {
 
 namespace corev1 = api::corev1;
 namespace discoveryv1 = api::discoveryv1;
+using api::networkingv1::ServiceCIDR;
 
 constexpr std::array<std::string_view, 4> kNamespaces = {"default", "kube-system", "kube-public", "kube-node-lease"};
 
@@ -113,6 +116,10 @@ ClusterObjects::ClusterObjects(const Options& options, Writer& writer, std::shar
 bool ClusterObjects::is_vital(const api::Object& object) {
   const api::metav1::ObjectMeta& metadata = object.metadata();
   if (object.as<corev1::Namespace>() != nullptr) return std::ranges::count(kNamespaces, metadata.name) > 0;
+  if (object.as<ServiceCIDR>() != nullptr) return metadata.name == kService;
+  if (const auto* address = object.as<api::networkingv1::IPAddress>()) {
+    return address->spec.parent_ref && address->spec.parent_ref->resource == "services";
+  }
   const bool leads_here = object.as<corev1::Service>() != nullptr || object.as<corev1::Endpoints>() != nullptr ||
                           object.as<discoveryv1::EndpointSlice>() != nullptr;
   return leads_here && metadata.namespace_ == "default" && metadata.name == kService;
@@ -201,7 +208,23 @@ Status ClusterObjects::ensure() {
     priority.description = each.description;
     TRY(create(api::Object::of(std::move(priority))));
   }
+  TRY(ensure_service_cidr());
   return ensure_kubernetes();
+}
+
+/// Unlike upstream's, the default ServiceCIDR follows a change of --service-cluster-ip-range.
+Status ClusterObjects::ensure_service_cidr() {
+  if (!writer_.level().has(api::Feature::kServiceCidrs)) return {};
+  ServiceCIDR wanted;
+  wanted.metadata.name = kService;
+  wanted.spec.cidrs = services_->default_ranges();
+  api::metav1::Condition ready;
+  ready.type = api::networkingv1::kServiceCIDRConditionReady;
+  ready.status = api::metav1::kConditionTrue;
+  ready.message = "Kubernetes default Service CIDR is ready";
+  api::set_condition(wanted.status.conditions, std::move(ready), clock_->now());
+  TRY(keep(std::move(wanted), [](ServiceCIDR& stored, const ServiceCIDR& of_flags) { stored.spec = of_flags.spec; }));
+  return services_->repair_addresses();
 }
 
 Status ClusterObjects::ensure_kubernetes() {

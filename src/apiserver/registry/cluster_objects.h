@@ -18,9 +18,9 @@
 
 namespace trireme::apiserver {
 
-/// The objects that every cluster has: its own namespaces, the priority classes of system pods, and the service
-/// default/kubernetes with its endpoints, by which pods reach this server, and all others over the same store.
-/// Thread-safe.
+/// The objects that every cluster has: its own namespaces, the priority classes of system pods, the default
+/// ServiceCIDR, and the service default/kubernetes with its endpoints, by which pods reach this server, and all others
+/// over the same store. Thread-safe.
 class ClusterObjects {
  public:
   /// `writer` must outlive it.
@@ -42,6 +42,7 @@ class ClusterObjects {
   /// Creates the object, or has `apply` bring the stored one up to date.
   template <typename T, typename Apply>
   Status keep(T wanted, Apply apply);
+  Status ensure_service_cidr();
   Status ensure_kubernetes();
   Status lead_to(const std::vector<std::string>& servers);
 

@@ -80,7 +80,7 @@ TEST(AccessReviews, HaveNoMetadataButALocalOnesNamespace) {
   };
   const std::string local = "namespaces/default/localsubjectaccessreviews";
   EXPECT_EQ(ask("subjectaccessreviews", R"("name":"a")").at({"message"}),
-            R"(.authorization.k8s.io "" is invalid: metadata: Invalid value: {"name":"a","creationTimestamp":null}: )"
+            R"(.authorization.k8s.io "" is invalid: metadata: Invalid value: {"name":"a"}: )"
             "must be empty");
   EXPECT_EQ(ask("selfsubjectaccessreviews", R"("labels":{"a":"b"})").status, 422);
   EXPECT_TRUE(ask(local, R"("name":"a")").at({"message"}).ends_with(": must be empty except for namespace"));
@@ -89,7 +89,7 @@ TEST(AccessReviews, HaveNoMetadataButALocalOnesNamespace) {
   const test::Answer ignored = ask(
       "subjectaccessreviews", R"("namespace":"a","uid":"u","labels":{},"deletionTimestamp":"2026-01-01T00:00:00Z")");
   EXPECT_EQ(ignored.status, 201) << ignored.body;
-  EXPECT_EQ(ignored.at({"metadata"}), R"({"creationTimestamp":null})");
+  EXPECT_EQ(ignored.at({"metadata"}), R"({})");
 }
 
 }  // namespace

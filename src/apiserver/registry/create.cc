@@ -13,6 +13,7 @@
 #include "apiserver/extensions/lifecycle.h"
 #include "apiserver/extensions/rules.h"
 #include "apiserver/http/context.h"
+#include "apiserver/registry/device_checks.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/signing_requests.h"
 #include "apiserver/registry/writer.h"
@@ -68,13 +69,14 @@ void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, s
 
 Writer::Writer(std::shared_ptr<Storage> storage, std::shared_ptr<Clock> clock, const admission::Chain& admission,
                std::shared_ptr<ServiceAllocator> services, std::shared_ptr<extensions::Lifecycle> definitions,
-               api::RandomSource random)
+               api::RandomSource random, api::Level level)
     : storage_(std::move(storage)),
       clock_(std::move(clock)),
       admission_(admission),
       services_(std::move(services)),
       definitions_(std::move(definitions)),
-      random_(std::move(random)) {}
+      random_(std::move(random)),
+      level_(level) {}
 
 admission::Attributes Writer::attributes_of(const WriteRequest& request, admission::Operation operation) {
   admission::Attributes attributes;
@@ -94,6 +96,25 @@ Status Writer::admit_body(const WriteRequest& request, api::Object& body) {
   attributes.object = &body;
   TRY(admission_.admit(attributes));
   return admission_.validate(attributes);
+}
+
+Status Writer::validate(const WriteRequest& request, const api::Object& object, const api::Object* old) {
+  std::vector<StatusCause> problems;
+  if (request.custom) {
+    problems = extensions::validate(*request.custom, object, old, request.subresource);
+  } else if (old == nullptr) {
+    problems = api::validation::validate_create(object, request.resource.type, level_);
+  } else if (request.subresource.empty()) {
+    problems = api::validation::validate_update(object, *old, request.resource.type, level_);
+  } else {
+    problems = api::validation::validate_subresource_update(object, *old, request.subresource, level_);
+  }
+  check_certificate_texts(object, old, problems);
+  check_device_requests(object, old, storage_->caches(), problems);
+  extensions::check_rules(object, old, problems);
+  if (problems.empty()) return {};
+  const std::string& name = old != nullptr ? request.name : object.metadata().name;
+  return api::invalid(stored_group(request.resource), request.resource.kind, name, std::move(problems));
 }
 
 Status Writer::check_namespace(const WriteRequest& request, std::string_view name) {
@@ -153,7 +174,7 @@ Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object ob
 
 Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission::Attributes& attributes,
                                           api::Object& object, bool has_version) {
-  strategy::prepare_for_create(object, clock_->now());
+  strategy::prepare_for_create(object, clock_->now(), level_);
   const std::string name = object.metadata().name;
   attributes.name = name;
   attributes.object = &object;
@@ -168,13 +189,7 @@ Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission
     names = definitions_->lock();
     TRY(definitions_->settle(*definition));
   }
-  auto problems = request.custom ? extensions::validate(*request.custom, object, nullptr, "")
-                                 : api::validation::validate_create(object, request.resource.type);
-  check_certificate_texts(object, nullptr, problems);
-  extensions::check_rules(object, nullptr, problems);
-  if (!problems.empty()) {
-    return api::invalid(stored_group(request.resource), request.resource.kind, name, std::move(problems));
-  }
+  TRY(validate(request, object, nullptr));
   TRY(claim.refusal());
   if (request.warnings != nullptr) {
     for (std::string& warning : strategy::warnings_on_create(object)) request.warnings->push_back(std::move(warning));

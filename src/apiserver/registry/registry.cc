@@ -28,8 +28,9 @@ bool returns_deleted_object(const api::ResourceInfo& resource) {
   constexpr std::array<std::string_view, 7> kKinds = {
       "pods",           "services", "podtemplates", "resourcequotas", "persistentvolumeclaims", "persistentvolumes",
       "serviceaccounts"};
-  constexpr std::array<std::string_view, 4> kStorageKinds = {"storageclasses", "csidrivers", "csinodes",
-                                                             "volumeattachments"};
+  constexpr std::array<std::string_view, 5> kStorageKinds = {"storageclasses", "csidrivers", "csinodes",
+                                                             "volumeattachments", "volumeattributesclasses"};
+  if (resource.group == "resource.k8s.io") return true;
   if (resource.group == "storage.k8s.io")
     return std::ranges::find(kStorageKinds, resource.resource) != kStorageKinds.end();
   return resource.group.empty() && std::find(kKinds.begin(), kKinds.end(), resource.resource) != kKinds.end();
@@ -144,10 +145,13 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
                                            options.last_node_port, options.random);
   if (services.ok()) {
     services_ = *services;
+    if (options.level.has(api::Feature::kServiceCidrs))
+      services_->use(std::make_unique<IpAddresses>(storage_, clock_, options.random));
   } else {
     services_status_ = services.status();
   }
-  writer_ = std::make_unique<Writer>(storage_, clock_, options.admission, services_, lifecycle_, options.random);
+  writer_ = std::make_unique<Writer>(storage_, clock_, options.admission, services_, lifecycle_, options.random,
+                                     options.level);
   cluster_objects_ = std::make_unique<ClusterObjects>(options, *writer_, services_);
   api_services_ = std::make_unique<extensions::ApiServices>(options.caches, definitions_, *writer_);
   writer_->on_removed([this](const WriteRequest& request, const api::Object& object) {
@@ -173,6 +177,7 @@ void Registry::stop() {
 void Registry::serve(const Context& context) {
   const RequestInfo& info = context->info;
   const api::ResourceInfo* resource = api::find_resource(info.group, info.version, info.resource);
+  if (resource != nullptr && !options_.level.serves(*resource, info.subresource)) resource = nullptr;
   if (resource == nullptr) {
     auto found = definitions_->find(info.group, info.version, info.resource);
     if (!found.ok()) return context->fail(found.status());
@@ -204,6 +209,10 @@ void Registry::serve(const Context& context) {
   }
   // What a kubelet or a pod answers has the form that they give it.
   if (!accepted.ok() && !is_answered_elsewhere(info)) return context->fail(accepted.status());
+  if (resource->type == &api::type_info<api::corev1::Endpoints>() &&
+      options_.level.has(api::Feature::kEndpointsDeprecation)) {
+    context->warnings.emplace_back("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice");
+  }
   if (context->custom) {
     if (Status refused = check_custom(*context); !refused.ok()) return context->fail(refused);
   }

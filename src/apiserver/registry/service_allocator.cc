@@ -6,7 +6,9 @@
 #include <chrono>
 #include <utility>
 
+#include "api/legacy_ip.h"
 #include "api/status_convert.h"
+#include "api/types/networkingv1.h"
 #include "api/validation/service.h"
 #include "apiserver/registry/service_families.h"
 #include "base/log.h"
@@ -42,6 +44,32 @@ bool wants_ports(const Service& service) {
 
 Status invalid(const Service& service, StatusCause cause) {
   return api::invalid("", "Service", service.metadata.name, {std::move(cause)});
+}
+
+Status ip_refused(const Service& service, const std::string& asked, std::string_view why) {
+  return invalid(service, api::field_error::invalid_raw("spec.clusterIPs", fmt::format("[{}]", api::go_quote(asked)),
+                                                        fmt::format("failed to allocate IP {}: {}", asked, why)));
+}
+
+/// The order in which the `count` addresses of a range are tried: from a random one on, and the lower part last, which
+/// is left to services that ask for a certain address.
+class SearchOrder {
+ public:
+  SearchOrder(uint32_t count, uint32_t random)
+      : reserved_(count < 32 ? 0 : std::clamp((count + 2) / 16, uint32_t{16}, uint32_t{256})),
+        upper_(count - reserved_),
+        start_(random % upper_) {}
+  uint32_t operator[](uint32_t i) const { return i < upper_ ? reserved_ + (start_ + i) % upper_ : i - upper_; }
+
+ private:
+  uint32_t reserved_, upper_, start_;
+};
+
+/// Of a larger range only the first 2^24 addresses are given out unasked.
+uint32_t usable_count(const IpPrefix& range) {
+  constexpr int kMostBits = 24;
+  const uint32_t size = uint32_t{1} << std::min(range.address.bits() - range.length, kMostBits);
+  return size - std::min<uint32_t>(size, range.address.is_ipv6() ? 1 : 2);
 }
 
 }  // namespace
@@ -122,6 +150,7 @@ Status ServiceAllocator::load() {
     loaded_ = true;
   } else if (shared() && caches_->options().clock->monotonic() - repaired_at_ >= kRepairInterval) {
     TRY(repair());
+    if (addresses_) TRY(addresses_->repair());
   }
   return {};
 }
@@ -207,15 +236,18 @@ bool ServiceAllocator::take_number(Number number, Claim& claim) {
 Status ServiceAllocator::take_ip(size_t index, Service& service, Claim& claim) {
   auto& ips = service.spec.cluster_ips;
   ips.resize(std::max(ips.size(), index + 1));
+  if (addresses_ && !ips[index].empty()) return take_given_address(service, ips[index], claim);
+  if (addresses_) {
+    TRY_ASSIGN(ips[index],
+               take_any_address(service, service.spec.ip_families[index] == api::corev1::kIPv6Protocol, claim));
+    return {};
+  }
   const auto pool =
       static_cast<size_t>(std::ranges::find(families_, service.spec.ip_families[index]) - families_.begin());
   const ServiceRange& range = ranges_.at(pool);
   const std::string& asked = ips[index];
   if (!asked.empty()) {
-    auto refuse = [&](std::string_view why) {
-      return invalid(service, api::field_error::invalid("spec.clusterIPs", fmt::format("[\"{}\"]", asked),
-                                                        fmt::format("failed to allocate IP {}: {}", asked, why)));
-    };
+    auto refuse = [&](std::string_view why) { return ip_refused(service, asked, why); };
     const auto offset = range.offset_of(asked);
     if (!offset) {
       return refuse(fmt::format("the provided IP ({}) is not in the valid range. The range of valid IPs is {}", asked,
@@ -224,19 +256,75 @@ Status ServiceAllocator::take_ip(size_t index, Service& service, Claim& claim) {
     if (!take_number({pool, *offset - 1}, claim)) return refuse("provided IP is already allocated");
     return {};
   }
-  // As upstream: the lower part of the range is left to those who ask for an address, while the upper one has room.
-  const uint32_t count = range.count();
-  uint32_t reserved = std::clamp((count + 2) / 16, uint32_t{16}, uint32_t{256});
-  if (count < 32) reserved = 0;
-  const uint32_t upper = count - reserved;
-  const uint32_t start = random_() % upper;
-  for (uint32_t i = 0; i < count; ++i) {
-    const uint32_t number = i < upper ? reserved + (start + i) % upper : i - upper;
+  const SearchOrder order(range.count(), random_());
+  for (uint32_t i = 0; i < range.count(); ++i) {
+    const uint32_t number = order[i];
     if (number == 0 || !take_number({pool, number}, claim)) continue;
     ips[index] = range.address(number + 1);
     return {};
   }
   return Status::internal("failed to allocate a serviceIP: range is full");
+}
+
+Result<bool> ServiceAllocator::take_address(const IpAddress& address, const Service& service, Claim& claim) {
+  TRY_ASSIGN(const bool allocated, addresses_->allocate(address, service, claim.dry_run_));
+  if (!allocated || claim.dry_run_) return allocated;
+  claim.taken_ips_.push_back(address.to_string());
+  Numbers numbers;
+  add_ip(address.to_string(), numbers);
+  for (const Number& number : numbers) take_number(number, claim);
+  return true;
+}
+
+Status ServiceAllocator::take_given_address(const Service& service, const std::string& asked, Claim& claim) {
+  const IpAddress address = api::parse_legacy_ip(asked).value_or(IpAddress());
+  TRY_ASSIGN(const std::vector<IpPrefix> ranges, addresses_->ranges());
+  if (std::ranges::none_of(ranges, [&](const IpPrefix& range) { return is_usable(range, address); })) {
+    return ip_refused(service, asked, "the provided network does not match the current range");
+  }
+  // A server of the previous release may have given the address to a service without creating an IPAddress.
+  if (shared()) TRY(addresses_->repair());
+  TRY_ASSIGN(const bool allocated, take_address(address, service, claim));
+  return allocated ? Status() : ip_refused(service, asked, "provided IP is already allocated");
+}
+
+Result<std::string> ServiceAllocator::take_any_address(const Service& service, bool ipv6, Claim& claim) {
+  TRY_ASSIGN(const std::vector<IpPrefix> ranges, addresses_->ranges());
+  for (const IpPrefix& range : ranges) {
+    const uint32_t count = usable_count(range);
+    if (range.address.is_ipv6() != ipv6 || count == 0) continue;
+    const SearchOrder order(count, random_());
+    for (uint32_t i = 0; i < count; ++i) {
+      const IpAddress address = range.address.plus(order[i] + 1);
+      Numbers pooled;
+      add_ip(address.to_string(), pooled);
+      // The first address is that of default/kubernetes.
+      if (!pooled.empty() && (pooled[0].number == 0 || pools_[pooled[0].pool].is_taken(pooled[0].number))) continue;
+      // A look at the cache is cheaper than a write that fails.
+      if (caches_->get<api::networkingv1::IPAddress>("", address.to_string()).ok()) continue;
+      TRY_ASSIGN(const bool allocated, take_address(address, service, claim));
+      if (allocated) return address.to_string();
+    }
+  }
+  return Status::internal("failed to allocate a serviceIP: range is full");
+}
+
+void ServiceAllocator::release_addresses(const std::vector<std::string>& addresses,
+                                         const api::metav1::ObjectMeta& service) {
+  if (!addresses_) return;
+  for (const std::string& address : addresses) addresses_->release(address, service);
+}
+
+Status ServiceAllocator::repair_addresses() {
+  const std::scoped_lock lock(mutex_);
+  return addresses_ ? addresses_->repair() : Status();
+}
+
+std::vector<std::string> ServiceAllocator::default_ranges() const {
+  std::vector<std::string> cidrs;
+  cidrs.reserve(ranges_.size());
+  for (const ServiceRange& range : ranges_) cidrs.push_back(range.to_string());
+  return cidrs;
 }
 
 Status ServiceAllocator::take_ips(const Service* stored, Service& service, Claim& claim) {
@@ -254,7 +342,10 @@ Status ServiceAllocator::take_ips(const Service* stored, Service& service, Claim
   if (is_headless(*stored)) return {};
   const auto& before = stored->spec;
   const auto free_from = [&](size_t first) {
-    for (size_t i = first; i < before.cluster_ips.size(); ++i) add_ip(before.cluster_ips[i], claim.freed_);
+    for (size_t i = first; i < before.cluster_ips.size(); ++i) {
+      add_ip(before.cluster_ips[i], claim.freed_);
+      claim.freed_ips_.push_back(before.cluster_ips[i]);
+    }
   };
   if (is_external_name(service)) {
     free_from(0);
@@ -401,6 +492,8 @@ Result<ServiceAllocator::Claim> ServiceAllocator::claim(const Service* stored, S
   for (bool fresh = !shared();; fresh = true) {
     Claim claim;
     claim.dry_run_ = dry_run;
+    claim.service_.namespace_ = service.metadata.namespace_;
+    claim.service_.name = service.metadata.name;
     Status taken = take(stored, service, claim);
     if (taken.ok()) taken = publish(claim.taken_);
     if (taken.ok()) {
@@ -409,6 +502,7 @@ Result<ServiceAllocator::Claim> ServiceAllocator::claim(const Service* stored, S
     }
     // Nothing of it was published. The claim's destructor, which has no owner, leaves the pools alone.
     for (const Number& each : claim.taken_) pools_[each.pool].free(each.number);
+    release_addresses(claim.taken_ips_, claim.service_);
     // Another server may have taken what was free here, or freed what was taken.
     if (fresh && !taken.is(Reason::kConflict)) return taken;
     TRY(read_pools());
@@ -419,12 +513,16 @@ Result<ServiceAllocator::Claim> ServiceAllocator::claim(const Service* stored, S
 void ServiceAllocator::release(const Service& service) {
   std::scoped_lock lock(mutex_);
   free(numbers_of(service));
+  release_addresses(service.spec.cluster_ips, service.metadata);
 }
 
 ServiceAllocator::Claim& ServiceAllocator::Claim::operator=(Claim&& other) noexcept {
   std::swap(owner_, other.owner_);
   taken_.swap(other.taken_);
   freed_.swap(other.freed_);
+  taken_ips_.swap(other.taken_ips_);
+  freed_ips_.swap(other.freed_ips_);
+  std::swap(service_, other.service_);
   std::swap(dry_run_, other.dry_run_);
   std::swap(refusal_, other.refusal_);
   return *this;
@@ -434,12 +532,14 @@ ServiceAllocator::Claim::~Claim() {
   if (owner_ == nullptr) return;
   std::scoped_lock lock(owner_->mutex_);
   owner_->free(taken_);
+  owner_->release_addresses(taken_ips_, service_);
 }
 
 void ServiceAllocator::Claim::commit() {
   if (owner_ == nullptr) return;
   std::scoped_lock lock(owner_->mutex_);
   owner_->free(freed_);
+  owner_->release_addresses(freed_ips_, service_);
   owner_ = nullptr;
 }
 

@@ -12,6 +12,7 @@
 #include "api/names.h"
 #include "api/types/corev1.h"
 #include "apiserver/registry/allocation_pool.h"
+#include "apiserver/registry/ip_addresses.h"
 #include "apiserver/registry/service_range.h"
 #include "apiserver/watch/caches.h"
 #include "base/result.h"
@@ -23,6 +24,9 @@ namespace trireme::apiserver {
 /// What is taken is known from the stored services, read at the first use; claims keep concurrent writers apart until
 /// they are stored. Where other servers write, too, all of them keep the books in the store, as upstream's do, and put
 /// right now and then what a server left behind that died between a claim and its service.
+///
+/// From 1.33 on, IpAddresses decides about cluster IPs. The pools of the flags' ranges are still written, because a
+/// server of the previous release on the same store reads only them.
 class ServiceAllocator {
  public:
   /// `cidrs` is a range such as "10.96.0.0/16", or one of each family with a comma between them, of which the first is
@@ -30,6 +34,11 @@ class ServiceAllocator {
   static Result<std::shared_ptr<ServiceAllocator>> create(std::shared_ptr<Caches> caches, std::string_view cidrs,
                                                           uint16_t first_port, uint16_t last_port,
                                                           api::RandomSource random);
+
+  /// Allocates cluster IPs by objects from now on. Called before the first claim.
+  void use(std::unique_ptr<IpAddresses> addresses) { addresses_ = std::move(addresses); }
+  /// Brings the IPAddresses in line with the services, if they are used.
+  Status repair_addresses();
 
   /// A number of one of the pools.
   struct Number {
@@ -53,6 +62,8 @@ class ServiceAllocator {
     friend class ServiceAllocator;
     ServiceAllocator* owner_ = nullptr;
     Numbers taken_, freed_;
+    std::vector<std::string> taken_ips_, freed_ips_;  ///< Names of IPAddresses.
+    api::metav1::ObjectMeta service_;                 ///< Only its namespace and name.
     bool dry_run_ = false;
     Status refusal_;
   };
@@ -68,6 +79,8 @@ class ServiceAllocator {
 
   /// The first address of the first range, which default/kubernetes has.
   std::string first_ip() const { return ranges_.front().address(1); }
+  /// The ranges of the flag.
+  std::vector<std::string> default_ranges() const;
   const std::string& first_family() const { return families_.front(); }
 
  private:
@@ -88,6 +101,10 @@ class ServiceAllocator {
   Status take_health_port(const api::corev1::Service* stored, api::corev1::Service& service, Claim& claim);
   /// The `index`-th address, of the `index`-th family.
   Status take_ip(size_t index, api::corev1::Service& service, Claim& claim);
+  Status take_given_address(const api::corev1::Service& service, const std::string& asked, Claim& claim);
+  Result<std::string> take_any_address(const api::corev1::Service& service, bool ipv6, Claim& claim);
+  Result<bool> take_address(const IpAddress& address, const api::corev1::Service& service, Claim& claim);
+  void release_addresses(const std::vector<std::string>& addresses, const api::metav1::ObjectMeta& service);
   Status take_port(size_t index, api::corev1::Service& service, Claim& claim);
   /// Refuses a port out of range, in a dry run later.
   static Status refuse(Status refusal, Claim& claim);
@@ -110,7 +127,8 @@ class ServiceAllocator {
 
   std::mutex mutex_;
   bool loaded_ = false;
-  std::vector<AllocationPool> pools_;  ///< Of `ranges_`, in their order; then that of node ports.
+  std::unique_ptr<IpAddresses> addresses_;  ///< Null before 1.33.
+  std::vector<AllocationPool> pools_;       ///< Of `ranges_`, in their order; then that of node ports.
   Duration repaired_at_{};
   std::vector<std::map<uint32_t, int>> lost_;  ///< By pool: booked without a service, and how many repairs saw it.
 };

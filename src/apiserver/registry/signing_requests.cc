@@ -1,6 +1,7 @@
 #include "apiserver/registry/signing_requests.h"
 
 #include "api/types/certificatesv1.h"
+#include "base/base64.h"
 #include "net/certificate_checks.h"
 
 namespace trireme::apiserver {
@@ -13,7 +14,9 @@ void check_certificate_texts(const api::Object& object, const api::Object* old, 
   const auto* before = old != nullptr ? old->as<CertificateSigningRequest>() : nullptr;
   if (before == nullptr) {
     const Status status = net::check_certificate_request(request->spec.request);
-    if (!status.ok()) problems.push_back(api::field_error::invalid("spec.request", "<request>", status.message()));
+    if (!status.ok())
+      problems.push_back(
+          api::field_error::invalid("spec.request", base64_encode(request->spec.request), status.message()));
   }
   const std::string& certificate = request->status.certificate;
   if (!certificate.empty() && (before == nullptr || certificate != before->status.certificate)) {

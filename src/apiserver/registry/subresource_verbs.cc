@@ -73,6 +73,12 @@ void Registry::issue_token(const Context& context) {
     TokenRequest request = std::move(*body.as<TokenRequest>());
     const std::string& ns = context->info.ns;
     TRY_ASSIGN(auto account, options_.caches->get<api::corev1::ServiceAccount>(ns, context->info.name));
+    if (!request.metadata.uid.empty() && request.metadata.uid != account->metadata.uid) {
+      return api::conflict(
+          {"authentication.k8s.io", "TokenRequest"}, context->info.name,
+          fmt::format("the UID in the token request ({}) does not match the UID of the service account ({})",
+                      request.metadata.uid, account->metadata.uid));
+    }
     int64_t seconds = request.spec.expiration_seconds.value_or(3600);
     if (seconds < kMinTokenSeconds || seconds > kMaxTokenSeconds) {
       return api::invalid("authentication.k8s.io", "TokenRequest", "",
@@ -132,6 +138,7 @@ void Registry::issue_token(const Context& context) {
     TRY_ASSIGN(authn::IssuedToken issued, options_.token_issuer->issue(parameters));
     request.metadata.name = account->metadata.name;
     request.metadata.namespace_ = ns;
+    request.metadata.uid = account->metadata.uid;
     request.metadata.creation_timestamp = api::Time(clock_->now());
     request.spec.audiences = issued.audiences;
     request.spec.expiration_seconds = seconds;

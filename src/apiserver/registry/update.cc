@@ -6,13 +6,10 @@
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "api/validation/equal.h"
-#include "api/validation/validation.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/extensions/lifecycle.h"
-#include "apiserver/extensions/rules.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/reader.h"
-#include "apiserver/registry/signing_requests.h"
 #include "apiserver/registry/writer.h"
 #include "apiserver/strategy/strategy.h"
 
@@ -156,16 +153,16 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
     if (!strategy::allow_unconditional_update(stored_type)) {
       return api::invalid(
           request.resource.group, request.resource.resource, request.name,
-          {api::field_error::invalid_raw("metadata.resourceVersion", "0x0", "must be specified for an update")});
+          {api::field_error::invalid_raw("metadata.resourceVersion", "0", "must be specified for an update")});
     }
   } else if (version != stored->revision()) {
     return api::conflict(request.resource, request.name);
   }
   metadata.resource_version = old.resource_version;
   if (request.subresource.empty()) {
-    strategy::prepare_for_update(object, before, clock_->now());
+    strategy::prepare_for_update(object, before, clock_->now(), level_);
   } else {
-    strategy::prepare_for_subresource_update(object, before, request.subresource, clock_->now());
+    strategy::prepare_for_subresource_update(object, before, request.subresource, clock_->now(), level_);
   }
   if (request.custom && request.subresource == "status") {
     extensions::prepare_for_status_update(object, before);
@@ -183,19 +180,12 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
     names = definitions_->lock();
     TRY(definitions_->settle(*definition));
   }
-  auto problems = request.custom ? extensions::validate(*request.custom, object, &before, request.subresource)
-                  : request.subresource.empty()
-                      ? api::validation::validate_update(object, before, request.resource.type)
-                      : api::validation::validate_subresource_update(object, before, request.subresource);
-  check_certificate_texts(object, &before, problems);
-  extensions::check_rules(object, &before, problems);
-  if (!problems.empty()) {
-    return api::invalid(stored_group(request.resource), request.resource.kind, request.name, std::move(problems));
-  }
+  TRY(validate(request, object, &before));
   TRY(claim.refusal());
-  if (request.warnings != nullptr && request.subresource != "status") {
-    for (std::string& warning : strategy::warnings_on_update(object, before))
-      request.warnings->push_back(std::move(warning));
+  if (request.warnings != nullptr) {
+    auto warnings = request.subresource == "status" ? strategy::warnings_on_status(object)
+                                                    : strategy::warnings_on_update(object, before);
+    std::ranges::move(warnings, std::back_inserter(*request.warnings));
   }
   TRY(admission_.validate(attributes));
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/names.h"
 #include "api/object.h"
 #include "api/scheme.h"
@@ -54,7 +55,7 @@ class Writer {
  public:
   Writer(std::shared_ptr<Storage> storage, std::shared_ptr<Clock> clock, const admission::Chain& admission,
          std::shared_ptr<ServiceAllocator> services, std::shared_ptr<extensions::Lifecycle> definitions,
-         api::RandomSource random);
+         api::RandomSource random, api::Level level);
   /// Called when an object has gone, with what it was, on the thread of who removed it. Set before the first write.
   using Removed = std::function<void(const WriteRequest& request, const api::Object& object)>;
   void on_removed(Removed call) { removed_ = std::move(call); }
@@ -85,6 +86,7 @@ class Writer {
   Status admit_body(const WriteRequest& request, api::Object& body);
 
   Storage& storage() { return *storage_; }
+  api::Level level() const { return level_; }
 
  private:
   /// `has_version`: the client gave the object a resourceVersion.
@@ -92,6 +94,8 @@ class Writer {
                                     bool has_version);
   Result<Updated> update_once(const WriteRequest& request, const Change& change, const CachedPointer& stored,
                               bool& may_retry);
+  /// Validates an object that is ready to be stored; `old` is null for a new one. Invalid lists what is wrong.
+  Status validate(const WriteRequest& request, const api::Object& object, const api::Object* old);
   Status check_namespace(const WriteRequest& request, std::string_view name);
   Result<Deleted> remove_once(const WriteRequest& request, const api::metav1::DeleteOptions& options,
                               const CachedPointer& stored);
@@ -107,6 +111,7 @@ class Writer {
   std::shared_ptr<extensions::Lifecycle> definitions_;
   Removed removed_;
   const api::RandomSource random_;
+  const api::Level level_;
 };
 
 /// The group that refusals name: events of both APIs are of the core's kind.

@@ -56,7 +56,7 @@ Profile added_by(std::string_view annotation, const AppArmorProfile* of_pod, boo
 }
 
 template <typename Container>
-void sync_container(Pod& pod, Container& container) {
+void sync_container(Pod& pod, Container& container, bool annotate) {
   const std::string key = app_armor_annotation(container.name);
   const AppArmorProfile* of_pod = pod_profile(pod);
   auto& context = container.security_context;
@@ -65,7 +65,7 @@ void sync_container(Pod& pod, Container& container) {
   if (annotation == pod.metadata.annotations.end()) {
     const AppArmorProfile* in_force = own != nullptr ? own : of_pod;
     std::string text = in_force != nullptr ? annotation_of(*in_force) : "";
-    if (!text.empty()) pod.metadata.annotations[key] = std::move(text);
+    if (annotate && !text.empty()) pod.metadata.annotations[key] = std::move(text);
     return;
   }
   if (own != nullptr) return;
@@ -82,11 +82,12 @@ std::string app_armor_annotation(std::string_view container) {
   return std::string(api::corev1::kDeprecatedAppArmorBetaContainerAnnotationKeyPrefix) + std::string(container);
 }
 
-void sync_app_armor(Pod& pod) {
+void sync_app_armor(Pod& pod, bool annotate) {
   if (is_windows(pod)) return;
-  for (auto& container : pod.spec.init_containers) sync_container(pod, container);
-  for (auto& container : pod.spec.containers) sync_container(pod, container);
-  for (auto& container : pod.spec.ephemeral_containers) sync_container(pod, container.ephemeral_container_common);
+  for (auto& container : pod.spec.init_containers) sync_container(pod, container, annotate);
+  for (auto& container : pod.spec.containers) sync_container(pod, container, annotate);
+  for (auto& container : pod.spec.ephemeral_containers)
+    sync_container(pod, container.ephemeral_container_common, annotate);
 }
 
 std::vector<std::string> app_armor_warnings(const Pod& pod) {

@@ -13,7 +13,8 @@ namespace trireme::apiserver::strategy {
 std::string app_armor_annotation(std::string_view container);
 
 /// Makes fields of annotations and annotations of fields, where a new pod has only one of them.
-void sync_app_armor(api::corev1::Pod& pod);
+/// `annotate`: also writes annotations for fields, as releases before 1.34 do.
+void sync_app_armor(api::corev1::Pod& pod, bool annotate);
 
 /// A warning for each container of a new pod whose annotation has no field beside it. To be asked before
 /// `sync_app_armor`.

@@ -5,10 +5,13 @@
 #include <type_traits>
 
 #include "api/types/appsv1.h"
+#include "api/types/autoscalingv2.h"
 #include "api/types/batchv1.h"
 #include "api/types/coordinationv1.h"
 #include "api/types/corev1.h"
 #include "api/types/discoveryv1.h"
+#include "api/types/resourcev1.h"
+#include "api/types/storagev1.h"
 #include "api/validation/equal.h"
 
 namespace trireme::apiserver::strategy {
@@ -23,20 +26,22 @@ template <typename Field>
 bool is_set(const Field& field) {
   if constexpr (requires { field.has_value(); }) {
     return field.has_value();
+  } else if constexpr (std::is_integral_v<Field>) {
+    return field != 0;
   } else {
     return !field.empty();
   }
 }
 
-template <typename Spec, typename Feature>
-bool uses(const Spec& spec, const Feature& feature) {
+template <typename Spec, typename Fields>
+bool uses(const Spec& spec, const Fields& feature) {
   bool used = false;
   feature(spec, [&](const auto& field) { used = used || is_set(field); });
   return used;
 }
 
-template <typename Spec, typename Feature>
-void drop(Spec& spec, const Spec* old, const Feature& feature) {
+template <typename Spec, typename Fields>
+void drop(Spec& spec, const Spec* old, const Fields& feature) {
   if (old != nullptr && uses(*old, feature)) return;
   feature(spec, [](auto& field) { field = std::remove_reference_t<decltype(field)>(); });
 }
@@ -65,12 +70,57 @@ constexpr auto kResourceClaims = [](auto& spec, const auto& visit) {
   visit(spec.resource_claims);
   each_container(spec, [&](auto& container) { visit(container.resources.claims); });
 };
-constexpr auto kTrustBundles = [](auto& spec, const auto& visit) {
+
+template <typename Spec, typename Visit>
+void each_projection(Spec& spec, const Visit& visit) {
   for (auto& volume : spec.volumes) {
     if (!volume.volume_source.projected) continue;
-    for (auto& source : volume.volume_source.projected->sources) visit(source.cluster_trust_bundle);
+    for (auto& source : volume.volume_source.projected->sources) visit(source);
   }
+}
+
+constexpr auto kTrustBundles = [](auto& spec, const auto& visit) {
+  each_projection(spec, [&](auto& source) { visit(source.cluster_trust_bundle); });
 };
+constexpr auto kPodCertificates = [](auto& spec, const auto& visit) {
+  each_projection(spec, [&](auto& source) { visit(source.pod_certificate); });
+};
+constexpr auto kHostnameOverride = [](auto& spec, const auto& visit) { visit(spec.hostname_override); };
+constexpr auto kRestartRules = [](auto& spec, const auto& visit) {
+  each_container(spec, [&](auto& container) { visit(container.restart_policy_rules); });
+};
+constexpr auto kOwnRestartPolicy = [](auto& spec, const auto& visit) {
+  for (auto& container : spec.containers) visit(container.restart_policy);
+  for (auto& container : spec.ephemeral_containers) visit(container.ephemeral_container_common.restart_policy);
+};
+constexpr auto kEnvFiles = [](auto& spec, const auto& visit) {
+  each_container(spec, [&](auto& container) {
+    for (auto& variable : container.env) {
+      if (variable.value_from) visit(variable.value_from->file_key_ref);
+    }
+  });
+};
+constexpr auto kStopSignals = [](auto& spec, const auto& visit) {
+  each_container(spec, [&](auto& container) {
+    if (container.lifecycle) visit(container.lifecycle->stop_signal);
+  });
+};
+constexpr auto kObservedGeneration = [](auto& status, const auto& visit) {
+  visit(status.observed_generation);
+  for (auto& condition : status.conditions) visit(condition.observed_generation);
+};
+constexpr auto kExtendedClaims = [](auto& status, const auto& visit) { visit(status.extended_resource_claim_status); };
+
+/// A lifecycle that had nothing but a stop signal is removed with it.
+void drop_stop_signals(corev1::PodSpec& spec, const corev1::PodSpec* old) {
+  if (old != nullptr && uses(*old, kStopSignals)) return;
+  each_container(spec, [](auto& container) {
+    auto& lifecycle = container.lifecycle;
+    if (!lifecycle || !lifecycle->stop_signal) return;
+    lifecycle->stop_signal.reset();
+    if (!lifecycle->post_start && !lifecycle->pre_stop) lifecycle.reset();
+  });
+}
 
 /// A way of mounting /proc that is given becomes the default one instead of being dropped.
 void reset_proc_mount(corev1::PodSpec& spec, const corev1::PodSpec* old) {
@@ -102,16 +152,27 @@ void drop_image_volumes(corev1::PodSpec& spec, const corev1::PodSpec* old) {
   });
 }
 
-void drop_pod_fields(corev1::PodSpec& spec, const corev1::PodSpec* old) {
-  drop(spec, old, kPodLevelResources);
-  drop(spec, old, kUserNamespaces);
-  drop(spec, old, kGroupsPolicy);
-  drop(spec, old, kSeLinuxChangePolicy);
-  drop(spec, old, kResizePolicy);
-  drop(spec, old, kResourceClaims);
+void drop_pod_fields(corev1::PodSpec& spec, const corev1::PodSpec* old, Level level) {
+  if (!level.has(Feature::kPodLevelResources)) drop(spec, old, kPodLevelResources);
+  if (!level.has(Feature::kUserNamespaces)) drop(spec, old, kUserNamespaces);
+  if (!level.has(Feature::kSupplementalGroupsPolicy)) drop(spec, old, kGroupsPolicy);
+  if (!level.has(Feature::kSeLinuxChangePolicy)) drop(spec, old, kSeLinuxChangePolicy);
+  if (!level.has(Feature::kInPlaceResize)) drop(spec, old, kResizePolicy);
+  if (!level.has(Feature::kDynamicResourceAllocation)) drop(spec, old, kResourceClaims);
+  if (!level.has(Feature::kProcMountType)) reset_proc_mount(spec, old);
   drop(spec, old, kTrustBundles);
+  drop(spec, old, kPodCertificates);
+  drop(spec, old, kHostnameOverride);
+  drop(spec, old, kRestartRules);
+  if (level.has(Feature::kDroppedRestartPolicy)) drop(spec, old, kOwnRestartPolicy);
+  drop(spec, old, kEnvFiles);
+  drop_stop_signals(spec, old);
   drop_image_volumes(spec, old);
-  reset_proc_mount(spec, old);
+}
+
+void drop_pod_status_fields(corev1::PodStatus& status, const corev1::PodStatus* old, Level level) {
+  if (!level.has(Feature::kPodObservedGeneration)) drop(status, old, kObservedGeneration);
+  drop(status, old, kExtendedClaims);
 }
 
 // Volumes
@@ -136,7 +197,6 @@ void drop_unknown_source(corev1::PersistentVolumeClaimSpec& spec, const corev1::
 }
 
 void drop_claim_fields(corev1::PersistentVolumeClaimSpec& spec, const corev1::PersistentVolumeClaimSpec* old) {
-  drop(spec, old, kVolumeAttributes);
   drop_foreign_source(spec, old);
   drop_unknown_source(spec, old);
 }
@@ -146,7 +206,69 @@ constexpr auto kCurrentAttributes = [](auto& claim, const auto& visit) {
   visit(claim.status.modify_volume_status);
 };
 
+// Devices
+
+/// A claim's or a template's specification.
+constexpr auto kNewerRequests = [](auto& spec, const auto& visit) {
+  for (auto& constraint : spec.devices.constraints) visit(constraint.distinct_attribute);
+  const auto of_request = [&](auto& request) {
+    visit(request.tolerations);
+    visit(request.capacity);
+  };
+  for (auto& request : spec.devices.requests) {
+    if (request.exactly) of_request(*request.exactly);
+    for (auto& alternative : request.first_available) of_request(alternative);
+  }
+};
+constexpr auto kNewerResults = [](auto& status, const auto& visit) {
+  for (auto& device : status.devices) visit(device.share_id);
+  if (!status.allocation) return;
+  visit(status.allocation->allocation_timestamp);
+  for (auto& result : status.allocation->devices.results) {
+    visit(result.tolerations);
+    visit(result.binding_conditions);
+    visit(result.binding_failure_conditions);
+    visit(result.share_id);
+    visit(result.consumed_capacity);
+  }
+};
+constexpr auto kNewerDevices = [](auto& spec, const auto& visit) {
+  visit(spec.per_device_node_selection);
+  visit(spec.shared_counters);
+  for (auto& device : spec.devices) {
+    visit(device.consumes_counters);
+    visit(device.node_name);
+    visit(device.node_selector);
+    visit(device.all_nodes);
+    visit(device.taints);
+    visit(device.binds_to_node);
+    visit(device.binding_conditions);
+    visit(device.binding_failure_conditions);
+    visit(device.allow_multiple_allocations);
+    for (auto& [name, capacity] : device.capacity) visit(capacity.request_policy);
+  }
+};
+constexpr auto kExtendedResource = [](auto& spec, const auto& visit) { visit(spec.extended_resource_name); };
+
 // Others
+
+constexpr auto kNodeHints = [](auto& slice, const auto& visit) {
+  for (auto& endpoint : slice.endpoints) {
+    if (endpoint.hints) visit(endpoint.hints->for_nodes);
+  }
+};
+constexpr auto kTerminatingReplicas = [](auto& status, const auto& visit) { visit(status.terminating_replicas); };
+constexpr auto kTolerance = [](auto& spec, const auto& visit) {
+  if (spec.behavior && spec.behavior->scale_up) visit(spec.behavior->scale_up->tolerance);
+  if (spec.behavior && spec.behavior->scale_down) visit(spec.behavior->scale_down->tolerance);
+};
+constexpr auto kAllocatablePeriod = [](auto& spec, const auto& visit) {
+  visit(spec.node_allocatable_update_period_seconds);
+};
+constexpr auto kErrorCodes = [](auto& status, const auto& visit) {
+  if (status.attach_error) visit(status.attach_error->error_code);
+  if (status.detach_error) visit(status.detach_error->error_code);
+};
 
 /// The old form of an endpoint's place, which version v1 only shows. It stays while the endpoints do.
 void drop_topology(discoveryv1::EndpointSlice& slice, const discoveryv1::EndpointSlice* old) {
@@ -180,40 +302,61 @@ void with(Object& object, const Object* old, const Part& part, const Apply& appl
 
 constexpr auto kWhole = [](auto& object) -> auto& { return object; };
 constexpr auto kSpec = [](auto& object) -> auto& { return object.spec; };
+constexpr auto kStatus = [](auto& object) -> auto& { return object.status; };
 constexpr auto kPod = [](auto& object) -> auto& { return object.spec.template_.spec; };
 
 }  // namespace
 
-void drop_disabled_fields(Object& object, const Object* old) {
-  with<corev1::Pod>(object, old, kSpec, drop_pod_fields);
-  with<appsv1::Deployment>(object, old, kPod, drop_pod_fields);
-  with<appsv1::ReplicaSet>(object, old, kPod, drop_pod_fields);
-  with<appsv1::DaemonSet>(object, old, kPod, drop_pod_fields);
-  with<appsv1::StatefulSet>(object, old, kPod, drop_pod_fields);
-  with<batchv1::Job>(object, old, kPod, drop_pod_fields);
+void drop_disabled_fields(Object& object, const Object* old, Level level) {
+  const auto of_pod = [level](corev1::PodSpec& spec, const corev1::PodSpec* before) {
+    drop_pod_fields(spec, before, level);
+  };
+  with<corev1::Pod>(object, old, kSpec, of_pod);
+  with<corev1::Pod>(object, old, kStatus,
+                    [level](auto& status, const auto* before) { drop_pod_status_fields(status, before, level); });
+  with<appsv1::Deployment>(object, old, kPod, of_pod);
+  with<appsv1::ReplicaSet>(object, old, kPod, of_pod);
+  with<appsv1::DaemonSet>(object, old, kPod, of_pod);
+  with<appsv1::StatefulSet>(object, old, kPod, of_pod);
+  with<batchv1::Job>(object, old, kPod, of_pod);
   with<batchv1::CronJob>(
-      object, old, [](auto& cron_job) -> auto& { return cron_job.spec.job_template.spec.template_.spec; },
-      drop_pod_fields);
+      object, old, [](auto& cron_job) -> auto& { return cron_job.spec.job_template.spec.template_.spec; }, of_pod);
   with<corev1::PodTemplate>(
-      object, old, [](auto& pod) -> auto& { return pod.template_.spec; }, drop_pod_fields);
+      object, old, [](auto& pod) -> auto& { return pod.template_.spec; }, of_pod);
   if (auto* controller = object.as<corev1::ReplicationController>();
       controller != nullptr && controller->spec.template_) {
     const auto* before = old != nullptr ? old->as<corev1::ReplicationController>() : nullptr;
-    drop_pod_fields(controller->spec.template_->spec,
-                    before != nullptr && before->spec.template_ ? &before->spec.template_->spec : nullptr);
+    of_pod(controller->spec.template_->spec,
+           before != nullptr && before->spec.template_ ? &before->spec.template_->spec : nullptr);
   }
   with<corev1::PersistentVolumeClaim>(object, old, kSpec, drop_claim_fields);
   auto drop_one = [](const auto& feature) {
     return [&feature](auto& spec, const auto* before) { drop(spec, before, feature); };
   };
-  with<corev1::PersistentVolumeClaim>(object, old, kWhole, drop_one(kCurrentAttributes));
+  if (!level.has(Feature::kVolumeAttributesClass)) {
+    with<corev1::PersistentVolumeClaim>(object, old, kSpec, drop_one(kVolumeAttributes));
+    with<corev1::PersistentVolumeClaim>(object, old, kWhole, drop_one(kCurrentAttributes));
+    with<corev1::PersistentVolume>(object, old, kSpec, drop_one(kVolumeAttributes));
+  }
+  if (!level.has(Feature::kPreferSameNode)) with<discoveryv1::EndpointSlice>(object, old, kWhole, drop_one(kNodeHints));
   with<discoveryv1::EndpointSlice>(object, old, kWhole, drop_topology);
-  with<corev1::PersistentVolume>(object, old, kSpec, drop_one(kVolumeAttributes));
+  with<resourcev1::ResourceClaim>(object, old, kSpec, drop_one(kNewerRequests));
+  with<resourcev1::ResourceClaim>(object, old, kStatus, drop_one(kNewerResults));
+  with<resourcev1::ResourceClaimTemplate>(
+      object, old, [](auto& each) -> auto& { return each.spec.spec; }, drop_one(kNewerRequests));
+  with<resourcev1::ResourceSlice>(object, old, kSpec, drop_one(kNewerDevices));
+  with<resourcev1::DeviceClass>(object, old, kSpec, drop_one(kExtendedResource));
+  with<appsv1::Deployment>(object, old, kStatus, drop_one(kTerminatingReplicas));
+  with<appsv1::ReplicaSet>(object, old, kStatus, drop_one(kTerminatingReplicas));
+  with<autoscalingv2::HorizontalPodAutoscaler>(object, old, kSpec, drop_one(kTolerance));
+  with<storagev1::CSIDriver>(object, old, kSpec, drop_one(kAllocatablePeriod));
+  with<storagev1::VolumeAttachment>(object, old, kStatus, drop_one(kErrorCodes));
   with<coordinationv1::Lease>(object, old, kSpec, drop_one(kCoordinatedElection));
   with<appsv1::StatefulSet>(object, old, kSpec, drop_one(kMaxUnavailable));
   with<corev1::Node>(object, old, kWhole, drop_one(kDynamicConfig));
   // A kubelet may report them in a status, but not create its node with them.
-  if (old == nullptr) with<corev1::Node>(object, old, kWhole, drop_one(kNodeFeatures));
+  if (old == nullptr && !level.has(Feature::kSupplementalGroupsPolicy))
+    with<corev1::Node>(object, old, kWhole, drop_one(kNodeFeatures));
 }
 
 }  // namespace trireme::apiserver::strategy

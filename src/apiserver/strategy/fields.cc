@@ -12,6 +12,7 @@
 #include "api/types/certificatesv1.h"
 #include "api/types/corev1.h"
 #include "api/types/eventsv1.h"
+#include "api/types/resourcev1.h"
 #include "apiserver/strategy/strategy.h"
 
 namespace trireme::apiserver::strategy {
@@ -88,6 +89,9 @@ std::vector<Field> all_fields() {
                           [](const batchv1::Job& j) { return std::to_string(j.status.succeeded); }),
       field<certificatesv1::CertificateSigningRequest>(
           "spec.signerName", [](const certificatesv1::CertificateSigningRequest& r) { return r.spec.signer_name; }),
+      field<resourcev1::ResourceSlice>(
+          "spec.nodeName", [](const resourcev1::ResourceSlice& s) { return s.spec.node_name.value_or(""); }),
+      field<resourcev1::ResourceSlice>("spec.driver", [](const resourcev1::ResourceSlice& s) { return s.spec.driver; }),
       field<corev1::Event>("reason", [](const corev1::Event& e) { return e.reason; }),
       field<corev1::Event>("type", [](const corev1::Event& e) { return e.type; }),
       field<corev1::Event>("reportingComponent", [](const corev1::Event& e) { return e.reporting_component; }),
@@ -135,6 +139,7 @@ bool field_supported(const TypeInfo& type, std::string_view field) {
   }
   // Kinds of the cluster with fields of their own do without the namespace, others take it.
   const bool in_no_namespace = &type == &type_info<corev1::Node>() || &type == &type_info<corev1::Namespace>() ||
+                               &type == &type_info<resourcev1::ResourceSlice>() ||
                                &type == &type_info<certificatesv1::CertificateSigningRequest>();
   if (field == "metadata.namespace") return !in_no_namespace;
   return field == "metadata.name" || find_field(type, field) != nullptr;
@@ -142,6 +147,9 @@ bool field_supported(const TypeInfo& type, std::string_view field) {
 
 std::string unsupported_field(const TypeInfo& type, std::string_view field) {
   if (&type == &type_info<batchv1::Job>()) return fmt::format("field label {} not supported for Job", go_quote(field));
+  if (&type == &type_info<resourcev1::ResourceSlice>()) {
+    return fmt::format("field label not supported for resource.k8s.io/v1, Kind=ResourceSlice: {}", field);
+  }
   const bool has_own = std::ranges::find(fields(), &type, &Field::type) != fields().end();
   if (has_own || is_custom(type)) return fmt::format("field label not supported: {}", field);
   return fmt::format("{} is not a known field selector: only \"metadata.name\", \"metadata.namespace\"",

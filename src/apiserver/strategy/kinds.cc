@@ -4,16 +4,16 @@
 #include <charconv>
 #include <type_traits>
 
-#include "api/pod_resources.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/types/apiregistrationv1.h"
 #include "api/types/appsv1.h"
 #include "api/types/batchv1.h"
 #include "api/types/certificatesv1.h"
 #include "api/types/discoveryv1.h"
+#include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "api/validation/equal.h"
-#include "apiserver/strategy/app_armor.h"
+#include "apiserver/strategy/pods.h"
 #include "apiserver/strategy/services.h"
 
 namespace trireme::apiserver::strategy {
@@ -22,58 +22,6 @@ namespace {
 using namespace api;  // NOLINT: every kind of every group appears here
 
 constexpr std::string_view kTemplateGeneration = "deprecated.daemonset.template.generation";
-
-// Pods
-
-/// matchLabelKeys become part of the selector when a pod is created (KEP-3633).
-void merge_label_keys(corev1::PodAffinityTerm& term, const Map<std::string>& labels) {
-  if (!term.label_selector) return;
-  auto merge = [&](const std::vector<std::string>& keys, std::string_view op) {
-    for (const auto& key : keys) {
-      const auto label = labels.find(key);
-      if (label == labels.end()) continue;
-      auto& requirement = term.label_selector->match_expressions.emplace_back();
-      requirement.key = key;
-      requirement.operator_ = op;
-      requirement.values = {label->second};
-    }
-  };
-  merge(term.match_label_keys, "In");
-  merge(term.mismatch_label_keys, "NotIn");
-}
-
-template <typename PodAffinity>
-void merge_label_keys(Box<PodAffinity>& affinity, const Map<std::string>& labels) {
-  if (!affinity) return;
-  for (auto& term : affinity->required_during_scheduling_ignored_during_execution) merge_label_keys(term, labels);
-  for (auto& term : affinity->preferred_during_scheduling_ignored_during_execution) {
-    merge_label_keys(term.pod_affinity_term, labels);
-  }
-}
-
-void create_pod(corev1::Pod& pod, WallTime now) {
-  sync_app_armor(pod);
-  pod.status.phase = corev1::kPodPending;
-  pod.status.qos_class = api::qos_class(pod.spec);
-  if (pod.spec.affinity) {
-    merge_label_keys(pod.spec.affinity->pod_affinity, pod.metadata.labels);
-    merge_label_keys(pod.spec.affinity->pod_anti_affinity, pod.metadata.labels);
-  }
-  if (!pod.spec.scheduling_gates.empty()) {
-    auto& condition = pod.status.conditions.emplace_back();
-    condition.type = corev1::kPodScheduled;
-    condition.status = corev1::kConditionFalse;
-    condition.last_transition_time = Time(now);
-    condition.reason = corev1::kPodReasonSchedulingGated;
-    condition.message = "Scheduling is blocked due to non-empty scheduling gates";
-  }
-}
-
-void update_pod_status(corev1::Pod& pod, const corev1::Pod& old, WallTime) {
-  pod.metadata.owner_references = old.metadata.owner_references;
-  pod.metadata.deletion_timestamp = old.metadata.deletion_timestamp;
-  if (pod.status.qos_class.empty()) pod.status.qos_class = old.status.qos_class;
-}
 
 // Namespaces and what belongs to them
 
@@ -158,6 +106,20 @@ void update_claim(corev1::PersistentVolumeClaim& claim, const corev1::Persistent
 /// A new driver has no generation; its changes are counted from then on.
 void update_driver(storagev1::CSIDriver& driver, const storagev1::CSIDriver& old, WallTime) {
   if (!validation::semantic_equal(driver.spec, old.spec)) driver.metadata.generation = old.metadata.generation + 1;
+}
+
+// Devices
+
+/// A driver's report about a device is removed with the device's allocation.
+void update_claim_status(resourcev1::ResourceClaim& claim, const resourcev1::ResourceClaim& old, WallTime) {
+  std::erase_if(claim.status.devices, [&](const resourcev1::AllocatedDeviceStatus& device) {
+    const auto has_device = [&](const Box<resourcev1::AllocationResult>& allocation) {
+      return allocation && std::ranges::any_of(allocation->devices.results, [&](const auto& result) {
+               return result.driver == device.driver && result.pool == device.pool && result.device == device.device;
+             });
+    };
+    return has_device(old.status.allocation) && !has_device(claim.status.allocation);
+  });
 }
 
 // Workloads
@@ -312,7 +274,8 @@ KindHooks hooks() {
 
 std::span<const KindHooks> kind_hooks() {
   static const KindHooks kHooks[] = {
-      hooks<corev1::Pod, create_pod, nullptr, update_pod_status>(),
+      hooks<corev1::Pod, nullptr, nullptr, prepare_pod_status>(),
+      hooks<resourcev1::ResourceClaim, nullptr, nullptr, update_claim_status>(),
       hooks<corev1::Namespace, create_namespace, update_namespace>(),
       hooks<corev1::LimitRange, create_limit_range>(),
       hooks<corev1::Service, create_service, update_service>(),

@@ -10,6 +10,7 @@
 
 #include "api/pod_resources.h"
 #include "api/validation/pod_parts.h"
+#include "apiserver/strategy/address_warnings.h"
 #include "apiserver/strategy/app_armor.h"
 
 namespace trireme::apiserver::strategy {
@@ -107,7 +108,7 @@ void warn_volumes(const PodSpec& spec, const Path& at, Warnings& out) {
     const std::tuple<bool, std::string_view, std::string_view> kinds[] = {
         {source.photon_persistent_disk.has_value(), "photonPersistentDisk",
          "deprecated in v1.11, non-functional in v1.16+"},
-        {source.git_repo.has_value(), "gitRepo", "deprecated in v1.11"},
+        {source.git_repo.has_value(), "gitRepo", "deprecated in v1.11, and disabled by default in v1.33+"},
         {source.scale_io.has_value(), "scaleIO", "deprecated in v1.16, non-functional in v1.22+"},
         {source.flocker.has_value(), "flocker", "deprecated in v1.22, non-functional in v1.25+"},
         {source.storageos.has_value(), "storageOS", "deprecated in v1.22, non-functional in v1.25+"},
@@ -161,8 +162,8 @@ void place(std::vector<PlacedFile> files, const std::string& volume, std::string
 
 void warn_projection(const ProjectedVolumeSource& projected, const std::string& volume, Warnings& out) {
   std::vector<PlacedFile> placed;
-  std::vector<PlacedFile> files;  // Those of the source before stay when a source lists none: so does upstream.
   for (const VolumeProjection& source : projected.sources) {
+    std::vector<PlacedFile> files;
     if (source.config_map && !source.config_map->items.empty()) {
       const std::string& name = source.config_map->local_object_reference.name;
       files = files_of(source.config_map->items, "ConfigMap " + go_quote(name));
@@ -180,7 +181,7 @@ void warn_projection(const ProjectedVolumeSource& projected, const std::string& 
       out.push_back(fmt::format("volume {} (Projected) has no sources provided", go_quote(volume)));
       continue;
     }
-    place(files, volume, "Projected", placed, out);
+    place(std::move(files), volume, "Projected", placed, out);
   }
 }
 
@@ -251,6 +252,7 @@ void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
     const ContainerPort* port;
   };
   std::map<std::string, std::vector<Seen>> all;
+  std::map<std::string_view, std::string> names;
   api::validation::visit_containers(spec, at, [&](const auto& container, const Path& path) {
     for (size_t i = 0; i < container.ports.size(); ++i) {
       const ContainerPort& port = container.ports[i];
@@ -271,6 +273,12 @@ void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
         }
       }
       others.push_back({port_path.str(), &port});
+      if (port.name.empty()) continue;
+      if (const auto [first, is_new] = names.emplace(port.name, port_path.str()); !is_new) {
+        warn(out, port_path,
+             fmt::format("duplicate port name {} with {}, services and probes that select ports by name will use {}",
+                         go_quote(port.name), first->second, first->second));
+      }
     }
   });
 }
@@ -290,6 +298,17 @@ void warn_duplicates(const PodSpec& spec, const Path& at, Warnings& out) {
   }
   for (size_t i = 0; i < secrets.size(); ++i) {
     if (secrets[i].name.empty()) warn(out, path(i), "invalid empty name \"\"");
+  }
+}
+
+/// Fields that upstream's kubelet honours, and for which Trireme's rejects the pod.
+void warn_unsupported(const PodSpec& spec, const Path& at, Warnings& out) {
+  constexpr std::string_view kRejected = "Trireme's kubelet does not support this yet and rejects the pod";
+  if (!spec.host_users.value_or(true)) warn(out, at.child("hostUsers"), kRejected);
+  if (!spec.resource_claims.empty()) warn(out, at.child("resourceClaims"), kRejected);
+  if (spec.security_context &&
+      spec.security_context->supplemental_groups_policy == api::corev1::kSupplementalGroupsPolicyStrict) {
+    warn(out, at.child("securityContext", "supplementalGroupsPolicy"), kRejected);
   }
 }
 
@@ -343,6 +362,12 @@ void warn_pod(const api::metav1::ObjectMeta& metadata, const PodSpec& spec, cons
     warn(out, at.child("terminationGracePeriodSeconds"),
          "must be >= 0; negative values are invalid and will be treated as 1");
   }
+  for (size_t i = 0; spec.dns_config && i < spec.dns_config->nameservers.size(); ++i) {
+    warn_ip(spec.dns_config->nameservers[i], at.child("dnsConfig", "nameservers").index(i), out);
+  }
+  for (size_t i = 0; i < spec.host_aliases.size(); ++i)
+    warn_ip(spec.host_aliases[i].ip, at.child("hostAliases").index(i).child("ip"), out);
+  warn_unsupported(spec, at, out);
   if (!spec.affinity) return;
   if (spec.affinity->pod_affinity) {
     warn_pod_affinity(*spec.affinity->pod_affinity, at.child("affinity", "podAffinity"), out);

@@ -85,7 +85,7 @@ TEST(AppArmor, FieldsAndAnnotationsFollowEachOther) {
   const std::string advice = "]: deprecated since v1.30; use the \"appArmorProfile\" field instead";
   EXPECT_THAT(app_armor_warnings(pod), ElementsAre("metadata.annotations[" + prefix + "a" + advice,
                                                    "metadata.annotations[" + prefix + "d" + advice));
-  sync_app_armor(pod);
+  sync_app_armor(pod, /*annotate=*/true);
   EXPECT_EQ(pod.spec.containers[0].security_context->app_armor_profile->type, "Localhost");
   EXPECT_EQ(*pod.spec.containers[0].security_context->app_armor_profile->localhost_profile, "x");
   EXPECT_EQ(pod.metadata.annotations.get(prefix + "b"), "runtime/default");
@@ -96,7 +96,7 @@ TEST(AppArmor, FieldsAndAnnotationsFollowEachOther) {
       pod_of(R"({"metadata":{"annotations":{")" + prefix +
              R"(a":"unconfined"}},"spec":{"os":{"name":"windows"},"containers":[{"name":"a"}]}})");
   EXPECT_THAT(app_armor_warnings(windows), IsEmpty());
-  sync_app_armor(windows);
+  sync_app_armor(windows, /*annotate=*/true);
   EXPECT_FALSE(windows.spec.containers[0].security_context);
 }
 

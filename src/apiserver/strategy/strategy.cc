@@ -12,6 +12,7 @@
 #include "api/validation/equal.h"
 #include "apiserver/strategy/disabled_fields.h"
 #include "apiserver/strategy/kinds.h"
+#include "apiserver/strategy/pods.h"
 
 namespace trireme::apiserver::strategy {
 namespace {
@@ -54,6 +55,13 @@ constexpr Traits kTraits[] = {
     {.api_version = "networking.k8s.io/v1", .kind = "Ingress", .generation = true},
     {.api_version = "networking.k8s.io/v1", .kind = "IngressClass", .generation = true},
     {.api_version = "networking.k8s.io/v1", .kind = "NetworkPolicy", .generation = true},
+    {.api_version = "resource.k8s.io/v1", .kind = "DeviceClass", .generation = true},
+    {.api_version = "resource.k8s.io/v1", .kind = "ResourceSlice", .generation = true},
+    {.api_version = "resource.k8s.io/v1", .kind = "ResourceClaim", .status_keeps = Traits::Kept::kOwnershipAndDeletion},
+    {.api_version = "networking.k8s.io/v1",
+     .kind = "ServiceCIDR",
+     .keeps_status = true,
+     .status_keeps = Traits::Kept::kOwnershipAndDeletion},
     {.api_version = "policy/v1", .kind = "PodDisruptionBudget", .generation = true, .unconditional_update = false},
     {.api_version = "scheduling.k8s.io/v1", .kind = "PriorityClass", .generation = true, .counts_changes = false},
     {.api_version = "discovery.k8s.io/v1", .kind = "EndpointSlice", .generation = true, .counts_dropped = true},
@@ -217,33 +225,9 @@ void keep_decision(api::certificatesv1::CertificateSigningRequest& updated,
   }
 }
 
-/// The stored pod with nothing but its ephemeral containers from the request.
-void prepare_ephemeral_containers(api::corev1::Pod& updated, const api::corev1::Pod& old) {
-  api::corev1::Pod merged = old;
-  merged.metadata.name = updated.metadata.name;
-  if (!updated.metadata.uid.empty()) merged.metadata.uid = updated.metadata.uid;
-  merged.metadata.resource_version = updated.metadata.resource_version;
-  merged.metadata.managed_fields = updated.metadata.managed_fields;
-  merged.spec.ephemeral_containers = updated.spec.ephemeral_containers;
-  updated = std::move(merged);
-}
-
-/// The stored pod with nothing but its containers' resources from the request (KEP-1287).
-void prepare_resize(api::corev1::Pod& updated, const api::corev1::Pod& old) {
-  api::corev1::Pod merged = old;
-  merged.metadata.resource_version = updated.metadata.resource_version;
-  merged.metadata.managed_fields = updated.metadata.managed_fields;
-  for (auto& container : merged.spec.containers) {
-    for (const auto& wanted : updated.spec.containers) {
-      if (wanted.name == container.name) container.resources = wanted.resources;
-    }
-  }
-  updated = std::move(merged);
-}
-
 }  // namespace
 
-void prepare_for_create(Object& object, WallTime now) {
+void prepare_for_create(Object& object, WallTime now, api::Level level) {
   const Plan& plan = plan_of(object.type());
   auto& meta = object.metadata();
   meta.deletion_timestamp.reset();
@@ -252,7 +236,8 @@ void prepare_for_create(Object& object, WallTime now) {
   meta.resource_version.clear();
   if (plan.traits.generation) meta.generation = 1;
   if (plan.status != nullptr && !plan.traits.keeps_status) clear(object, *plan.status);
-  drop_disabled_fields(object, nullptr);
+  drop_disabled_fields(object, nullptr, level);
+  if (auto* pod = object.as<api::corev1::Pod>()) prepare_new_pod(*pod, now, level);
   if (plan.hooks != nullptr && plan.hooks->create != nullptr) plan.hooks->create(object.data(), now);
 }
 
@@ -265,33 +250,37 @@ void complete_created(Object& object) {
   }
 }
 
-void prepare_for_update(Object& updated, const Object& old, WallTime now) {
+void prepare_for_update(Object& updated, const Object& old, WallTime now, api::Level level) {
   const Plan& plan = plan_of(updated.type());
   keep_system_metadata(updated, old);
   if (plan.status != nullptr) plan.status->type->copy(at(updated, *plan.status), at(old, *plan.status));
   const bool asks_for_change = plan.traits.counts_dropped && specification_changed(updated, old);
-  drop_disabled_fields(updated, &old);
+  drop_disabled_fields(updated, &old, level);
   if (plan.hooks != nullptr && plan.hooks->update != nullptr) plan.hooks->update(updated.data(), old.data(), now);
   if (plan.traits.generation && plan.traits.counts_changes &&
       (asks_for_change || specification_changed(updated, old))) {
     updated.metadata().generation = old.metadata().generation + 1;
   }
+  if (auto* pod = updated.as<api::corev1::Pod>()) count_generation(*pod, *old.as<api::corev1::Pod>(), level);
 }
 
-void prepare_for_subresource_update(Object& updated, const Object& old, std::string_view subresource, WallTime now) {
+void prepare_for_subresource_update(Object& updated, const Object& old, std::string_view subresource, WallTime now,
+                                    api::Level level) {
   const Plan& plan = plan_of(updated.type());
   auto* pod = updated.as<api::corev1::Pod>();
   auto* ns = updated.as<api::corev1::Namespace>();
-  if (pod != nullptr && subresource == "ephemeralcontainers") {
-    prepare_ephemeral_containers(*pod, *old.as<api::corev1::Pod>());
-  } else if (pod != nullptr && subresource == "resize") {
-    prepare_resize(*pod, *old.as<api::corev1::Pod>());
+  if (pod != nullptr && (subresource == "ephemeralcontainers" || subresource == "resize")) {
+    const auto& before = *old.as<api::corev1::Pod>();
+    keep_system_metadata(updated, old);
+    subresource == "resize" ? prepare_resize(*pod, before) : prepare_ephemeral_containers(*pod, before);
+    drop_disabled_fields(updated, &old, level);
+    count_generation(*pod, before, level);
   } else if (ns != nullptr && subresource == "finalize") {
     keep_system_metadata(updated, old);
     ns->status = old.as<api::corev1::Namespace>()->status;
   } else if (subresource == "status" || subresource == "approval") {
     prepare_status_update(updated, old, plan);
-    drop_disabled_fields(updated, &old);
+    drop_disabled_fields(updated, &old, level);
     if (auto* request = updated.as<api::certificatesv1::CertificateSigningRequest>()) {
       const auto& before = *old.as<api::certificatesv1::CertificateSigningRequest>();
       if (subresource == "status") {
@@ -302,7 +291,7 @@ void prepare_for_subresource_update(Object& updated, const Object& old, std::str
     }
     if (plan.hooks != nullptr && plan.hooks->status != nullptr) plan.hooks->status(updated.data(), old.data(), now);
   } else {
-    prepare_for_update(updated, old, now);
+    prepare_for_update(updated, old, now, level);
   }
 }
 

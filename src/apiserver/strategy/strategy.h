@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/object.h"
 #include "apiserver/authn/authn.h"
 #include "base/clock.h"
@@ -20,18 +21,18 @@ namespace trireme::apiserver::strategy {
 
 /// Clears what only the server writes and sets initial values: status, generation, a pod's phase and QoS class, a
 /// namespace's finalizer, a job's selector. The object's name and uid are already set.
-void prepare_for_create(api::Object& object, WallTime now);
+void prepare_for_create(api::Object& object, WallTime now, api::Level level = {});
 /// Fills in what follows from the name and nobody wrote, so after validation: a namespace's label, a job's labels.
 void complete_created(api::Object& object);
 /// Writes who asks into kinds that carry it, over whatever the client claimed: a certificate request's username, uid,
 /// groups and extra.
 void record_requester(api::Object& object, const authn::UserInfo& user);
 /// Keeps the old status and system metadata, and counts the generation up when the specification changed.
-void prepare_for_update(api::Object& updated, const api::Object& old, WallTime now);
+void prepare_for_update(api::Object& updated, const api::Object& old, WallTime now, api::Level level = {});
 /// For "status", "finalize", "approval", "ephemeralcontainers" and "resize": keeps everything else as it was. Others
 /// are prepared as plain updates.
 void prepare_for_subresource_update(api::Object& updated, const api::Object& old, std::string_view subresource,
-                                    WallTime now);
+                                    WallTime now, api::Level level = {});
 
 /// Whether PUT creates an object that does not exist.
 bool allow_create_on_update(const api::TypeInfo& type);
@@ -54,5 +55,6 @@ std::string field_value(const api::Object& object, std::string_view field);
 std::vector<std::string> warnings_before_create(const api::Object& object);
 std::vector<std::string> warnings_on_create(const api::Object& object);
 std::vector<std::string> warnings_on_update(const api::Object& updated, const api::Object& old);
+std::vector<std::string> warnings_on_status(const api::Object& updated);
 
 }  // namespace trireme::apiserver::strategy

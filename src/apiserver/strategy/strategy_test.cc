@@ -37,7 +37,7 @@ TEST(StrategyTest, CreateClearsWhatOnlyTheServerWrites) {
   Object pod = object<corev1::Pod>(R"({"metadata": {"name": "p", "resourceVersion": "3",
       "deletionTimestamp": "2025-01-01T00:00:00Z"}, "status": {"phase": "Running", "message": "x"}})");
   prepare_for_create(pod, kNow);
-  EXPECT_EQ(pod.metadata().generation, 0);
+  EXPECT_EQ(pod.metadata().generation, 1);
   EXPECT_EQ(pod.metadata().resource_version, "");
   EXPECT_FALSE(pod.metadata().deletion_timestamp.has_value());
   EXPECT_EQ(encode_json(pod.as<corev1::Pod>()->status), R"({"phase":"Pending","qosClass":"BestEffort"})");
@@ -287,7 +287,7 @@ TEST(StrategyTest, Warnings) {
   EXPECT_THAT(warnings_on_create(pod),
               ElementsAre("spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use \"kubernetes.io/os\" "
                           "instead",
-                          "spec.volumes[0].gitRepo: deprecated in v1.11",
+                          "spec.volumes[0].gitRepo: deprecated in v1.11, and disabled by default in v1.33+",
                           "spec.containers[0].resources.limits[memory]: fractional byte value \"100m\" is invalid, "
                           "must be an integer",
                           "spec.containers[0].resources.requests[memory]: fractional byte value \"100m\" is invalid, "

@@ -2,52 +2,11 @@
 
 #include <chrono>
 
-#include "apiserver/strategy/address_texts.h"
 #include "apiserver/strategy/certificate_texts.h"
 #include "net/x509.h"
 
 namespace trireme::apiserver::strategy {
 namespace {
-
-TEST(AddressTexts, SayWhatGoRefuses) {
-  struct Case {
-    const char* address;
-    const char* problem;
-  };
-  for (const Case& each : {
-           Case{"192.0.2.1", ""},
-           Case{"::1%eth0", ""},
-           Case{"::ffff:1.2.3.4", ""},
-           Case{"192.0.2.010", "IPv4 field has octet with leading zero"},
-           Case{"A_B", "unable to parse IP"},
-           Case{"1.2.3", "IPv4 address too short"},
-           Case{"1.2.3.4.5", "IPv4 address too long"},
-           Case{"1..2.3", R"(IPv4 field must have at least one digit (at ".2.3"))"},
-           Case{"1.2.3.400", "IPv4 field has value >255"},
-           Case{"1.2.3.4x", R"(unexpected character (at "x"))"},
-           Case{"%a", "missing IPv6 address"},
-           Case{"fe80::1%", "zone must be a non-empty string"},
-           Case{"1:2", "address string too short"},
-           Case{"1:2:3:4:5:6:7:8:9", R"(trailing garbage after address (at "9"))"},
-           Case{"1:2:3:4:5:6:7:8::", "the :: must expand to at least one field of zeros"},
-           Case{"12345::", R"(each group must have 4 or less digits (at "12345::"))"},
-           Case{":::", R"(each colon-separated field must have at least one digit (at ":"))"},
-           Case{"::1::", R"(multiple :: in address (at ":"))"},
-           Case{"a:", R"(colon must be followed by more characters (at ":"))"},
-           Case{"::1 ", R"(unexpected character, want colon (at " "))"},
-           Case{"::1.2.3", "IPv4 address too short"},
-       }) {
-    const std::string problem =
-        *each.problem == '\0' ? "" : "ParseAddr(\"" + std::string(each.address) + "\"): " + each.problem;
-    EXPECT_EQ(address_problem(each.address), problem);
-  }
-  EXPECT_EQ(prefix_problem("10.0.0.1/8"), "");
-  EXPECT_EQ(prefix_problem("::/0"), "");
-  EXPECT_EQ(prefix_problem("10.0.0.0/08"), R"(netip.ParsePrefix("10.0.0.0/08"): bad bits after slash: "08")");
-  EXPECT_EQ(prefix_problem(" 10.0.0.0/8"),
-            R"(netip.ParsePrefix(" 10.0.0.0/8"): ParseAddr(" 10.0.0.0"): unexpected character (at " 10.0.0.0"))");
-  EXPECT_EQ(prefix_problem("10.0.0.0/33"), R"(netip.ParsePrefix("10.0.0.0/33"): prefix length out of range)");
-}
 
 TEST(CertificateTexts, SayWhyAPairIsOfNoUse) {
   const WallTime now{};

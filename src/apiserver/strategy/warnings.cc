@@ -21,12 +21,11 @@
 #include "api/validation/equal.h"
 #include "api/validation/field.h"
 #include "api/validation/meta.h"
-#include "apiserver/strategy/address_texts.h"
+#include "apiserver/strategy/address_warnings.h"
 #include "apiserver/strategy/app_armor.h"
 #include "apiserver/strategy/certificate_texts.h"
 #include "apiserver/strategy/pod_warnings.h"
 #include "apiserver/strategy/strategy.h"
-#include "base/ip_address.h"
 
 namespace trireme::apiserver::strategy {
 namespace {
@@ -52,31 +51,6 @@ void warn_job(const batchv1::JobSpec& spec, const Path& at, Warnings& out) {
   warn_template(spec.template_, at.child("template"), out);
 }
 
-/// Addresses that are accepted as they are, and compared as text by some controllers.
-void warn_address(std::string_view text, const Path& at, Warnings& out) {
-  if (const std::string problem = address_problem(text); !problem.empty()) {
-    return warn(out, at, "IP address was accepted, but will be invalid in a future Kubernetes release: " + problem);
-  }
-  const auto address = IpAddress::parse(text);
-  if (!address || !address->is_ipv6() || address->to_string() == text) return;
-  warn(out, at,
-       fmt::format("IPv6 address {} is not in RFC 5952 canonical format ({}), which may cause controller "
-                   "apply-loops",
-                   go_quote(text), go_quote(address->to_string())));
-}
-
-void warn_prefix(std::string_view text, const Path& at, Warnings& out) {
-  if (const std::string problem = prefix_problem(text); !problem.empty()) {
-    return warn(out, at, "IP prefix was accepted, but will be invalid in a future Kubernetes release: " + problem);
-  }
-  const auto prefix = IpPrefix::parse(text);
-  if (!prefix || !prefix->address.is_ipv6() || prefix->to_string() == text) return;
-  warn(out, at,
-       fmt::format("IPv6 prefix {} is not in RFC 5952 canonical format ({}), which may cause controller "
-                   "apply-loops",
-                   go_quote(text), go_quote(prefix->to_string())));
-}
-
 void warn_service(const corev1::Service& service, Warnings& out) {
   const corev1::ServiceSpec& spec = service.spec;
   if (service.metadata.annotations.contains("service.kubernetes.io/topology-aware-hints")) {
@@ -84,15 +58,12 @@ void warn_service(const corev1::Service& service, Warnings& out) {
         "annotation service.kubernetes.io/topology-aware-hints is deprecated, please use "
         "service.kubernetes.io/topology-mode instead");
   }
-  const auto each = [](const std::vector<std::string>& list, const char* field, auto look) {
-    for (size_t i = 0; i < list.size(); ++i) look(list[i], Path("spec").child(field).index(i));
-  };
-  const auto address = [&](const std::string& text, const Path& at) { warn_address(text, at, out); };
-  if (!spec.cluster_ip.empty() && spec.cluster_ip != "None") each(spec.cluster_ips, "clusterIPs", address);
-  each(spec.external_ips, "externalIPs", address);
-  if (!spec.load_balancer_ip.empty()) address(spec.load_balancer_ip, Path("spec.loadBalancerIP"));
-  each(spec.load_balancer_source_ranges, "loadBalancerSourceRanges",
-       [&](const std::string& text, const Path& at) { warn_prefix(text, at, out); });
+  if (spec.cluster_ip == api::corev1::kClusterIPNone) {
+    if (!spec.load_balancer_ip.empty()) out.emplace_back("spec.loadBalancerIP is ignored for headless services");
+    if (!spec.external_ips.empty()) out.emplace_back("spec.externalIPs is ignored for headless services");
+    if (spec.session_affinity != corev1::kServiceAffinityNone)
+      out.emplace_back("spec.SessionAffinity is ignored for headless services");
+  }
   const bool external_name = spec.type == corev1::kServiceTypeExternalName;
   if (external_name && !spec.external_ips.empty()) {
     out.emplace_back("spec.externalIPs is ignored when spec.type is \"ExternalName\"");
@@ -253,6 +224,7 @@ void warn_name(const Object& object, Warnings& out) {
 }
 
 void warn_contents(const Object& object, Warnings& out) {
+  warn_addresses(object, out);
   const Path at("spec.template");
   if (const auto* pod = object.as<corev1::Pod>()) {
     warn_pod(pod->metadata, pod->spec, Path(), out);
@@ -274,6 +246,10 @@ void warn_contents(const Object& object, Warnings& out) {
     warn_template(daemon_set->spec.template_, at, out);
   } else if (const auto* stateful_set = object.as<appsv1::StatefulSet>()) {
     warn_template(stateful_set->spec.template_, at, out);
+    if (stateful_set->spec.revision_history_limit.value_or(0) < 0) {
+      warn(out, Path("spec.revisionHistoryLimit"),
+           "a negative value retains all historical revisions; a value >= 0 is recommended");
+    }
   } else if (const auto* job = object.as<batchv1::Job>()) {
     warn_job(job->spec, Path("spec"), out);
   } else if (const auto* cron_job = object.as<batchv1::CronJob>()) {
@@ -373,6 +349,12 @@ std::vector<std::string> warnings_on_update(const Object& updated, const Object&
   warn_finalizers(updated, &old, out);
   if (!is_silent_update(updated, old)) warn_contents(updated, out);
   warn_claim_templates(updated, "Spec", out);
+  return out;
+}
+
+std::vector<std::string> warnings_on_status(const Object& updated) {
+  Warnings out;
+  warn_status_addresses(updated, out);
   return out;
 }
 

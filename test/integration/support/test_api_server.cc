@@ -120,6 +120,11 @@ void TestApiServer::restart() {
   start();
 }
 
+void TestApiServer::restart(apiserver::Options options) {
+  options_ = std::move(options);
+  restart();
+}
+
 std::shared_ptr<net::Transport> TestApiServer::transport(std::string user, std::vector<std::string> groups) {
   net::Peer peer;
   if (!user.empty()) peer.certificate = net::CertificateSubject{std::move(user), std::move(groups)};

@@ -71,6 +71,7 @@ class TestApiServer {
   apiserver::ApiServer& server() { return *server_; }
   /// Stops this server and starts another one on the same store.
   void restart();
+  void restart(apiserver::Options options);
 
   std::shared_ptr<net::Transport> transport(std::string user = "system:admin",
                                             std::vector<std::string> groups = {"system:masters"});

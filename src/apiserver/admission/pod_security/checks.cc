@@ -149,6 +149,34 @@ Found host_path_volumes(const Subject& subject) {
   return Violation{"hostPath volumes", named("volume", names)};
 }
 
+/// A probe or a hook with a host makes the kubelet send requests to an address of the pod author's choice.
+Found probe_hosts(const Subject& subject) {
+  Values hosts;
+  Names offenders;
+  api::validation::visit_containers(subject.spec, {}, [&](const auto& container, const api::validation::Path&) {
+    bool any = false;
+    const auto look = [&](const auto& handler) {
+      for (const std::string& host :
+           {handler.http_get ? handler.http_get->host : "", handler.tcp_socket ? handler.tcp_socket->host : ""}) {
+        if (host.empty()) continue;
+        any = true;
+        hosts.insert(host);
+      }
+    };
+    for (const auto* probe : {&container.liveness_probe, &container.readiness_probe, &container.startup_probe}) {
+      if (*probe) look((*probe)->probe_handler);
+    }
+    if (container.lifecycle && container.lifecycle->post_start) look(*container.lifecycle->post_start);
+    if (container.lifecycle && container.lifecycle->pre_stop) look(*container.lifecycle->pre_stop);
+    if (any) offenders.push_back(container.name);
+  });
+  if (offenders.empty()) return std::nullopt;
+  std::ranges::sort(offenders);
+  return Violation{"probe or lifecycle host",
+                   fmt::format("{} {} {}", named("container", offenders), offenders.size() == 1 ? "uses" : "use",
+                               named("probe or lifecycle host", Names(hosts.begin(), hosts.end())))};
+}
+
 Found host_ports(const Subject& subject) {
   Values ports;
   const Names offenders = subject.containers_where([&](const ContainerView& container) {
@@ -433,6 +461,7 @@ constexpr Check kChecks[] = {
     {host_namespaces, Level::kBaseline},
     {host_path_volumes, Level::kBaseline, 0, 0},
     {host_ports, Level::kBaseline},
+    {probe_hosts, Level::kBaseline, 34},
     {privileged, Level::kBaseline},
     {proc_mount, Level::kBaseline},
     {selinux_options, Level::kBaseline},

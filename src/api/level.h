@@ -1,0 +1,57 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/scheme.h"
+#include "base/result.h"
+
+namespace trireme::api {
+
+/// A behaviour that an API server which emulates an older release does not have. The value is the minor version that
+/// introduced it.
+enum class Feature {
+  kEndpointsDeprecation = 33,
+  kInPlaceResize = 33,
+  kNodeSelectorLabelValues = 33,
+  kPodGeneration = 33,
+  kProcMountType = 33,
+  kRelaxedDnsSearches = 33,
+  kSeLinuxChangePolicy = 33,
+  kServiceCidrs = 33,
+  kStatefulSetServiceName = 33,
+  kSupplementalGroupsPolicy = 33,
+  kUserNamespaces = 33,
+  kZeroSleep = 33,
+
+  kDroppedRestartPolicy = 34,
+  kDynamicResourceAllocation = 34,
+  kNoAppArmorAnnotations = 34,
+  kNodeReadsServiceAccounts = 34,
+  kPodLevelResources = 34,
+  kPodObservedGeneration = 34,
+  kPreferSameNode = 34,
+  kScaleTargetVersion = 34,
+  kSpreadSelectorMerge = 34,
+  kStatefulSetTemplates = 34,
+  kVolumeAttributesClass = 34,
+};
+
+/// The Kubernetes release whose behaviour an API server has: that of level.tsv, or an older one (--emulated-version).
+struct Level {
+  static constexpr int kOldest = 32;
+  static constexpr int kNewest = 34;
+
+  int minor = kNewest;
+
+  /// "1.33", or upstream's "kube=1.33"; the newest for an empty text. BadRequest names the releases that are possible.
+  static Result<Level> parse(std::string_view text);
+
+  bool has(Feature feature) const { return minor >= static_cast<int>(feature); }
+  bool serves(const ResourceInfo& resource, std::string_view subresource = {}) const;
+  /// Copies of the `api::resources()` that are served, without the subresources that are not.
+  std::vector<ResourceInfo> served_resources() const;
+};
+
+}  // namespace trireme::api

@@ -1,0 +1,122 @@
+// The resources of a pod as a whole (KEP-2837), and resizing its containers in place (KEP-1287).
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/pod_resources.h"
+#include "api/validation/equal.h"
+#include "api/validation/pod_parts.h"
+#include "api/validation/resources.h"
+
+namespace trireme::api::validation {
+namespace {
+
+using corev1::Container;
+
+void check_covers(const ResourceList& of_pod, const ResourceList& of_containers, std::string_view what, const Path& at,
+                  ErrorList& errors) {
+  for (const auto& [name, sum] : of_containers) {
+    const auto own = of_pod.find(name);
+    if (own == of_pod.end() || own->second >= sum || (what == "limits" && !is_hugepage_resource(name))) continue;
+    errors.invalid(at.child(what).key(name), own->second.to_string(),
+                   fmt::format("must be greater than or equal to aggregate container {} of {}", what, sum.to_string()));
+  }
+}
+
+bool is_sidecar(const Container& container) {
+  return container.restart_policy == corev1::kContainerRestartPolicyAlways;
+}
+
+/// A kubelet that resizes reports the resources of each running container.
+bool node_can_resize(const corev1::Pod& pod) {
+  const auto& statuses = pod.status.container_statuses;
+  const auto running = std::ranges::find_if(statuses, [](const auto& each) { return each.state.running.has_value(); });
+  return running == statuses.end() || running->resources.has_value();
+}
+
+void check_same_order(const std::vector<Container>& updated, const std::vector<Container>& old, std::string_view field,
+                      ErrorList& errors) {
+  const Path at = Path("spec").child(field);
+  if (updated.size() != old.size()) {
+    return errors.forbidden(at, fmt::format("{} may not be added or removed on resize", field));
+  }
+  for (size_t i = 0; i < old.size(); ++i) {
+    if (updated[i].name == old[i].name) continue;
+    errors.forbidden(at.index(i).child("name"), fmt::format("{} may not be renamed or reordered on resize", field));
+  }
+}
+
+void check_nothing_removed(const Container& updated, const Container& old, const Path& at, ErrorList& errors) {
+  const auto check = [&](const ResourceList& now, const ResourceList& before, std::string_view what) {
+    if (std::ranges::all_of(before, [&](const auto& each) { return now.contains(each.first); })) return;
+    errors.forbidden(at.child("resources", what), fmt::format("resource {} cannot be removed", what));
+  };
+  check(updated.resources.requests, old.resources.requests, "requests");
+  check(updated.resources.limits, old.resources.limits, "limits");
+}
+
+bool differs_beyond_compute(Container updated, Container old) {
+  for (Container* each : {&updated, &old}) {
+    each->resize_policy.clear();
+    for (const std::string_view name : {corev1::kResourceCPU, corev1::kResourceMemory}) {
+      each->resources.limits.erase(name);
+      each->resources.requests.erase(name);
+    }
+  }
+  return !semantic_equal(updated, old);
+}
+
+}  // namespace
+
+void check_pod_resources(const corev1::PodSpec& spec, const Path& at, ErrorList& errors) {
+  if (!spec.resources) return;
+  if (spec.os && spec.os->name == corev1::kWindows) return errors.forbidden(at, "may not be set for a windows pod");
+  const auto& own = *spec.resources;
+  if (!own.claims.empty()) errors.forbidden(at.child("claims"), "claims may not be set for Resources at pod-level");
+  check_requirements(own.limits, own.requests, at, errors, check_pod_resource_name);
+  check_covers(own.requests, container_requests(spec), "requests", at, errors);
+  check_covers(own.limits, container_limits(spec), "limits", at, errors);
+  for (size_t i = 0; i < spec.containers.size(); ++i) {
+    for (const auto& [name, limit] : spec.containers[i].resources.limits) {
+      const auto of_pod = own.limits.find(name);
+      if (is_hugepage_resource(name) || of_pod == own.limits.end() || limit <= of_pod->second) continue;
+      errors.invalid(at.child("containers").index(i).key(name).child("limits"), limit.to_string(),
+                     fmt::format("must be less than or equal to pod limits of {}", of_pod->second.to_string()));
+    }
+  }
+}
+
+void check_resized_containers(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors) {
+  const Path spec("spec");
+  const std::string_view before = old.status.qos_class.empty() ? qos_class(old.spec) : old.status.qos_class;
+  if (before != qos_class(updated.spec)) {
+    errors.invalid(spec, updated.status.qos_class, "Pod QOS Class may not change as a result of resizing");
+  }
+  if (!node_can_resize(old)) errors.forbidden(spec, "Pod running on node without support for resize");
+  const size_t earlier = errors.size();
+  check_same_order(updated.spec.containers, old.spec.containers, "containers", errors);
+  check_same_order(updated.spec.init_containers, old.spec.init_containers, "initContainers", errors);
+  if (errors.size() > earlier) return;
+  for (size_t i = 0; i < old.spec.init_containers.size(); ++i) {
+    const Container& now = updated.spec.init_containers[i];
+    const Container& was = old.spec.init_containers[i];
+    if (!is_sidecar(was)) {
+      if (!semantic_equal(now, was)) errors.forbidden(spec, "resources for non-sidecar init containers are immutable");
+      continue;
+    }
+    check_nothing_removed(now, was, spec.child("initContainers").index(i), errors);
+    if (differs_beyond_compute(now, was)) {
+      errors.forbidden(spec, "only cpu and memory resources for sidecar containers are mutable");
+    }
+  }
+  for (size_t i = 0; i < old.spec.containers.size(); ++i) {
+    check_nothing_removed(updated.spec.containers[i], old.spec.containers[i], spec.child("containers").index(i),
+                          errors);
+    if (differs_beyond_compute(updated.spec.containers[i], old.spec.containers[i])) {
+      errors.forbidden(spec, "only cpu and memory resources are mutable");
+    }
+  }
+}
+
+}  // namespace trireme::api::validation

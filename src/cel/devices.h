@@ -1,0 +1,26 @@
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "api/types/resourcev1.h"
+#include "base/result.h"
+
+namespace trireme::cel {
+
+struct Expression;
+
+/// A compiled selector of a DeviceClass or a ResourceClaim. Immutable; cheap to copy.
+class DeviceSelector {
+ public:
+  /// BadRequest, in upstream's words, for a text that is no expression about `device`.
+  static Result<DeviceSelector> compile(std::string_view text);
+
+  /// Fails when the expression does, for example over an attribute that the device does not have.
+  Result<bool> matches(std::string_view driver, const api::resourcev1::Device& device) const;
+
+ private:
+  std::shared_ptr<const Expression> expression_;
+};
+
+}  // namespace trireme::cel
