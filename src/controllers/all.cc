@@ -26,10 +26,12 @@
 #include "controllers/podautoscaler/horizontal_controller.h"
 #include "controllers/podgc/pod_gc_controller.h"
 #include "controllers/replicas/replica_controller.h"
+#include "controllers/resourceclaim/resource_claim_controller.h"
 #include "controllers/resourcequota/resource_quota_controller.h"
 #include "controllers/serviceaccount/legacy_token_cleaner.h"
 #include "controllers/serviceaccount/service_account_controller.h"
 #include "controllers/serviceaccount/token_controller.h"
+#include "controllers/servicecidr/service_cidr_controller.h"
 #include "controllers/servicelb/service_lb_controller.h"
 #include "controllers/statefulset/stateful_set_controller.h"
 #include "controllers/ttl/ttl_controller.h"
@@ -80,6 +82,7 @@ std::span<const ControllerDescriptor> all_controllers() {
       {"cronjob-controller", "cronjob", make<CronJobController>},
       {"ttl-after-finished-controller", "ttl-after-finished", make<TtlAfterFinishedController>},
       {"service-lb-controller", "", make<ServiceLbController>},
+      {"service-cidr-controller", "", make<ServiceCidrController>},
       {"endpoints-controller", "endpoint", make<EndpointsController>},
       {"endpointslice-controller", "endpointslice", make<EndpointSliceController>},
       {"endpointslice-mirroring-controller", "endpointslicemirroring", make<EndpointSliceMirroringController>},
@@ -89,9 +92,11 @@ std::span<const ControllerDescriptor> all_controllers() {
       {"persistentvolume-binder-controller", "persistentvolume-binder", make<PersistentVolumeBinder>},
       {"persistentvolumeclaim-protection-controller", "pvc-protection", make<ClaimProtectionController>},
       {"persistentvolume-protection-controller", "pv-protection", make<VolumeProtectionController>},
+      {"volumeattributesclass-protection-controller", "", make<AttributesClassProtectionController>},
       {"persistentvolume-attach-detach-controller", "attachdetach", make<AttachDetachController>},
       {"persistentvolume-expander-controller", "persistentvolume-expander", make<VolumeExpandController>},
       {"ephemeral-volume-controller", "ephemeral-volume", make<EphemeralVolumeController>},
+      {"resourceclaim-controller", "resource-claim-controller", make<ResourceClaimController>},
       {"local-path-provisioner-controller", "", make<LocalPathProvisioner>},
       {"clusterrole-aggregation-controller", "clusterrole-aggregation", make<ClusterRoleAggregationController>},
       {"disruption-controller", "disruption", make<DisruptionController>},

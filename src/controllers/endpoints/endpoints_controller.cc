@@ -149,6 +149,7 @@ Result<Outcome> EndpointsController::reconcile(const std::string& key) {
   wanted.metadata.namespace_ = ns;
   wanted.metadata.name = name;
   wanted.metadata.labels = service->metadata.labels;
+  wanted.metadata.labels.insert_or_assign("endpoints.kubernetes.io/managed-by", "endpoint-controller");
   wanted.metadata.labels.erase(api::corev1::kIsHeadlessService);
   if (is_headless(*service)) wanted.metadata.labels.insert_or_assign(api::corev1::kIsHeadlessService, "");
   const std::vector<PodPointer> pods = pods_of(*service, pods_);

@@ -195,10 +195,13 @@ std::vector<HintNotice> add_hints(const Service& service, const ZoneCpu& cpu, co
   if (had_hints) {
     for (const std::string& family : families) notice(false, "Topology Aware Hints has been disabled", family);
   }
-  if (service.spec.traffic_distribution == api::corev1::kServiceTrafficDistributionPreferClose) {
+  if (const auto& distribution = service.spec.traffic_distribution) {
+    const bool same_node = *distribution == api::corev1::kServiceTrafficDistributionPreferSameNode;
     for (const auto& [family, endpoints] : ready) {
       for (Endpoint* endpoint : endpoints) {
         if (endpoint->zone) set_hint(*endpoint, *endpoint->zone);
+        if (same_node && endpoint->node_name)
+          endpoint->hints.ensure().for_nodes.emplace_back().name = *endpoint->node_name;
       }
     }
   }

@@ -149,6 +149,17 @@ TEST(TopologyHintsTest, TrafficThatPrefersCloseStaysInItsZone) {
   EXPECT_EQ(hints(groups), "---") << "the annotation counts for more";
 }
 
+TEST(TopologyHintsTest, PreferSameNodeNamesNodeAndZone) {
+  Service same_node = service("");
+  same_node.spec.traffic_distribution = "PreferSameNode";
+  auto groups = endpoints("a");
+  groups[0].endpoints[0].node_name = "n";
+  bool hinted = false;
+  add_hints(same_node, {}, {}, groups, hinted);
+  ASSERT_EQ(hints(groups), "a");
+  EXPECT_EQ(groups[0].endpoints[0].hints->for_nodes.at(0).name, "n");
+}
+
 TEST(TopologyHintsTest, NoticesTellOfTheAnnotationAlone) {
   Service close = service("");
   close.spec.traffic_distribution = "PreferClose";

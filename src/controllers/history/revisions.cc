@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "api/object.h"
+#include "api/validation/equal.h"
 #include "api/value.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/template_hash.h"
@@ -39,12 +40,23 @@ std::string escape_html(const std::string& json) {
   return out;
 }
 
+Result<PodTemplateSpec> read_template(const std::string& patch) {
+  TRY_ASSIGN(api::Value data, api::parse_value(patch));
+  const api::Value* stored = data.at_path({"spec", "template"});
+  if (stored == nullptr || !stored->is_object()) return Status::internal("holds no pod template");
+  api::Value copy = *stored;
+  copy.erase(kPatchMember);
+  TRY_ASSIGN(api::Object object, api::from_value(api::type_info<PodTemplateSpec>(), copy));
+  return std::move(*object.as<PodTemplateSpec>());
+}
+
 bool same_data(const std::string& a, const std::string& b) {
   if (a == b) return true;
-  // Others may have written the members in another order.
-  const auto x = api::parse_value(a);
-  const auto y = api::parse_value(b);
-  return x.ok() && y.ok() && *x == *y;
+  // Templates are compared, because their JSON differs between releases: 1.32 wrote `"creationTimestamp":null`. A
+  // difference here would restart all pods after an upgrade.
+  const auto x = read_template(a);
+  const auto y = read_template(b);
+  return x.ok() && y.ok() && api::validation::semantic_equal(*x, *y);
 }
 
 }  // namespace
@@ -63,15 +75,9 @@ std::string template_patch(const PodTemplateSpec& pod_template) {
 }
 
 Result<PodTemplateSpec> template_of(const ControllerRevision& revision) {
-  TRY_ASSIGN(api::Value data, api::parse_value(revision.data.text));
-  const api::Value* stored = data.at_path({"spec", "template"});
-  if (stored == nullptr || !stored->is_object()) {
-    return Status::internal("revision " + revision.metadata.name + " holds no pod template");
-  }
-  api::Value copy = *stored;
-  copy.erase(kPatchMember);
-  TRY_ASSIGN(api::Object object, api::from_value(api::type_info<PodTemplateSpec>(), copy));
-  return std::move(*object.as<PodTemplateSpec>());
+  auto read = read_template(revision.data.text);
+  if (!read.ok()) return read.status().with_context("revision " + revision.metadata.name);
+  return read;
 }
 
 ControllerRevision make_revision(const Owner& owner, const std::string& data, int64_t number,

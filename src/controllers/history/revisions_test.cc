@@ -47,6 +47,14 @@ TEST(RevisionsTest, IsWhatUpstreamWouldWrite) {
   EXPECT_EQ(counted.metadata.labels.get("hash"), safe_encode("1886858602"));
 }
 
+TEST(RevisionsTest, AnUpgradeFromRelease132RollsNoPods) {
+  const std::string now = template_patch(with_image("a"));
+  ControllerRevision old;
+  old.data.text = now;
+  old.data.text.insert(now.find(R"("labels")"), R"("creationTimestamp":null,)");
+  EXPECT_TRUE(find_equal({std::make_shared<const ControllerRevision>(old)}, now));
+}
+
 TEST(RevisionsTest, EqualContentIsFoundWhateverItsOrder) {
   std::vector<RevisionPointer> revisions{stored("b", 2), stored("a", 1), stored("c", 3)};
   sort_revisions(revisions);
@@ -55,9 +63,9 @@ TEST(RevisionsTest, EqualContentIsFoundWhateverItsOrder) {
   EXPECT_EQ(find_equal(revisions, template_patch(with_image("b")))->metadata.name, "b");
   EXPECT_EQ(find_equal(revisions, template_patch(with_image("x"))), nullptr);
   ControllerRevision other;
-  other.data.text = R"({"b":1,"a":[1,2]})";
+  other.data.text = R"({"spec":{"template":{"spec":{"hostname":"a","subdomain":"b"}}}})";
   revisions.push_back(std::make_shared<const ControllerRevision>(other));
-  EXPECT_TRUE(find_equal(revisions, R"({"a":[1,2],"b":1})"));
+  EXPECT_TRUE(find_equal(revisions, R"({"spec":{"template":{"spec":{"subdomain":"b","hostname":"a"}}}})"));
 }
 
 TEST_F(ControllersSuite, ACollidingRevisionGetsAnotherName) {

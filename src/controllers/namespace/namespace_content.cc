@@ -129,10 +129,12 @@ ContentReport delete_content(client::RawClient& client, const std::string& ns) {
     return report;
   }
   report.discovery_failure = discovered->incomplete;
-  // Pods first: what they use should outlast them where it can.
-  std::stable_partition(discovered->resources.begin(), discovered->resources.end(),
-                        [](const auto& resource) { return resource.resource == "pods"; });
+  // Nothing else is deleted while a pod remains, so that no pod runs without its network policies (KEP-5080).
+  const api::ResourceInfo& pods = api::resource_of<api::corev1::Pod>();
+  delete_resource(client, pods, ns, report);
+  if (!report.remaining.empty() || !report.deletion_failures.empty()) return report;
   for (const api::ResourceInfo& resource : discovered->resources) {
+    if (resource.group == pods.group && resource.resource == pods.resource) continue;
     if (!resource.namespaced || !has_verb(resource, "delete") || !has_verb(resource, "list")) continue;
     // Events in events.k8s.io are the core group's, seen once more.
     if (api::is_event(resource) && !resource.group.empty()) continue;

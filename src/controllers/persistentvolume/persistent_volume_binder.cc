@@ -286,6 +286,10 @@ Status PersistentVolumeBinder::set_claim_phase(const Claim& claim, std::string_v
     // Once bound, the size is what the file system was grown to, which is told by whoever grows it.
     const bool first = claim.status.phase == api::corev1::kClaimPending || !claim.status.capacity.contains("storage");
     if (first) changed.status.capacity = volume->spec.capacity;
+    // After the binding, the CSI resizer reports the class that is in effect.
+    if (claim.status.phase == api::corev1::kClaimPending) {
+      changed.status.current_volume_attributes_class_name = volume->spec.volume_attributes_class_name;
+    }
   }
   const bool same = changed.status.phase == claim.status.phase &&
                     changed.status.access_modes == claim.status.access_modes &&

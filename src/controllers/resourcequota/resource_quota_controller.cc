@@ -45,6 +45,7 @@ ResourceQuotaController::ResourceQuotaController(const ControllerContext& contex
   context.informers->informer<Pod>();
   context.informers->informer<Service>();
   context.informers->informer<PersistentVolumeClaim>();
+  context.informers->informer<api::resourcev1::ResourceClaim>();
   std::set<std::pair<std::string, std::string>> seen;
   for (const api::ResourceInfo& resource : api::resources()) {
     if (is_countable(resource) && seen.emplace(resource.group, resource.resource).second) {
@@ -60,7 +61,8 @@ void ResourceQuotaController::follow(const std::shared_ptr<client::Reflector>& r
   const api::ResourceInfo& resource = reflector->resource();
   auto counted = std::make_shared<Counted>(Counted{quota::Evaluator::of(resource)});
   counted->pods = is<Pod>(resource);
-  counted->by_content = counted->pods || is<Service>(resource) || is<PersistentVolumeClaim>(resource);
+  counted->by_content = counted->pods || is<Service>(resource) || is<PersistentVolumeClaim>(resource) ||
+                        is<api::resourcev1::ResourceClaim>(resource);
   counted->objects = reflector;
   const Counted& own = *counted;
   {

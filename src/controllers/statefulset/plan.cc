@@ -110,7 +110,7 @@ class Planner {
   void update() {
     if (!rolls(set_)) return;
     // From the last to the first, each when all after it are well; one that is old goes even if it is not.
-    // `rollingUpdate.maxUnavailable` has no effect: its feature gate, MaxUnavailableStatefulSet, is off in 1.32.
+    // `rollingUpdate.maxUnavailable` has no effect: its feature gate, MaxUnavailableStatefulSet, is off by default.
     for (auto slot = members_.slots.rbegin(); slot != members_.slots.rend(); ++slot) {
       if (slot->ordinal < first_updated(set_)) return;
       const PodPointer& pod = slot->pod;

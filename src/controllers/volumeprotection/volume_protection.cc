@@ -4,6 +4,7 @@
 
 #include "api/volumes.h"
 #include "controllers/persistentvolume/persistent_volume_binder.h"
+#include "controllers/support/finalizers.h"
 
 namespace trireme::controllers {
 
@@ -19,14 +20,22 @@ bool is_shut_down(const Pod& pod) {
   return pod.metadata.deletion_timestamp && pod.metadata.deletion_grace_period_seconds == int64_t{0};
 }
 
-/// What a controller writes when nothing but the finalizer is to change.
+constexpr std::string_view kByAttributesClass = "attributes class";
+
 template <typename T>
-Result<Outcome> set_finalizer(client::Client& client, T object, std::string_view finalizer, bool present) {
-  std::erase(object.metadata.finalizers, finalizer);
-  if (present) object.metadata.finalizers.emplace_back(finalizer);
-  const Status status = client.update(object).status();
-  if (!status.ok() && !status.is(Reason::kNotFound)) return status;
+Result<Outcome> protect(client::Client& client, const T& object, std::string_view finalizer, bool present) {
+  TRY(set_finalizer(client, object, finalizer, present));
   return Outcome::done();
+}
+
+std::vector<std::string> classes_of_claim(const PersistentVolumeClaim& claim) {
+  const std::set<std::string> names = api::attributes_classes_of(claim);
+  return {names.begin(), names.end()};
+}
+
+std::vector<std::string> classes_of_volume(const PersistentVolume& volume) {
+  const auto& name = volume.spec.volume_attributes_class_name;
+  return name ? std::vector{*name} : std::vector<std::string>();
 }
 
 }  // namespace
@@ -81,10 +90,10 @@ Result<Outcome> ClaimProtectionController::reconcile(const std::string& key) {
   const bool held = api::has_finalizer(claim->metadata, api::kClaimProtection);
   const bool ending = static_cast<bool>(claim->metadata.deletion_timestamp);
   if (held != ending) return Outcome::done();
-  if (!ending) return set_finalizer(client(), *claim, api::kClaimProtection, true);
+  if (!ending) return protect(client(), *claim, api::kClaimProtection, true);
   TRY_ASSIGN(const bool used, in_use(*claim));
   if (used) return Outcome::done();  // The pods' end calls again.
-  return set_finalizer(client(), *claim, api::kClaimProtection, false);
+  return protect(client(), *claim, api::kClaimProtection, false);
 }
 
 VolumeProtectionController::VolumeProtectionController(const ControllerContext& context)
@@ -101,10 +110,40 @@ Result<Outcome> VolumeProtectionController::reconcile(const std::string& key) {
   const bool held = api::has_finalizer(volume->metadata, api::kVolumeProtection);
   if (!volume->metadata.deletion_timestamp) {
     if (held) return Outcome::done();
-    return set_finalizer(client(), *volume, api::kVolumeProtection, true);
+    return protect(client(), *volume, api::kVolumeProtection, true);
   }
   if (!held || volume->status.phase == api::corev1::kVolumeBound) return Outcome::done();
-  return set_finalizer(client(), *volume, api::kVolumeProtection, false);
+  return protect(client(), *volume, api::kVolumeProtection, false);
+}
+
+AttributesClassProtectionController::AttributesClassProtectionController(const ControllerContext& context)
+    : Controller(context, "volumeattributesclass-protection-controller"),
+      classes_(context.informers->informer<api::storagev1::VolumeAttributesClass>()),
+      claims_(context.informers->informer<PersistentVolumeClaim>()),
+      volumes_(context.informers->informer<PersistentVolume>()) {
+  classes_.add_handler([this](const auto&, const auto& after) {
+    if (after) enqueue(after->metadata.name);
+  });
+  const auto follow = [this](auto& users, auto classes_of) {
+    users.add_index(std::string(kByAttributesClass), classes_of);
+    users.add_handler([this, classes_of](const auto& before, const auto&) {
+      if (!before) return;
+      for (std::string& name : classes_of(*before)) enqueue(std::move(name));
+    });
+  };
+  follow(claims_, classes_of_claim);
+  follow(volumes_, classes_of_volume);
+}
+
+Result<Outcome> AttributesClassProtectionController::reconcile(const std::string& key) {
+  const auto object = classes_.get(key);
+  if (!object) return Outcome::done();
+  const bool wanted = !object->metadata.deletion_timestamp;
+  if (api::has_finalizer(object->metadata, api::kAttributesClassProtection) == wanted) return Outcome::done();
+  const bool used =
+      !claims_.by_index(kByAttributesClass, key).empty() || !volumes_.by_index(kByAttributesClass, key).empty();
+  if (!wanted && used) return Outcome::done();
+  return protect(client(), *object, api::kAttributesClassProtection, wanted);
 }
 
 }  // namespace trireme::controllers

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "api/types/corev1.h"
+#include "api/types/storagev1.h"
 #include "controllers/runtime/controller.h"
 #include "controllers/support/pods.h"
 
@@ -33,6 +34,18 @@ class VolumeProtectionController final : public Controller {
   Result<Outcome> reconcile(const std::string& key) override;
 
  private:
+  client::Informer<api::corev1::PersistentVolume>& volumes_;
+};
+
+/// Keeps VolumeAttributesClasses while a claim or a volume names them. Keys are classes.
+class AttributesClassProtectionController final : public Controller {
+ public:
+  explicit AttributesClassProtectionController(const ControllerContext& context);
+  Result<Outcome> reconcile(const std::string& key) override;
+
+ private:
+  client::Informer<api::storagev1::VolumeAttributesClass>& classes_;
+  client::Informer<api::corev1::PersistentVolumeClaim>& claims_;
   client::Informer<api::corev1::PersistentVolume>& volumes_;
 };
 
