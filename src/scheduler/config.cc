@@ -224,6 +224,7 @@ void read_args(const std::string& plugin, Reader& reader, PluginArgs& args) {
   if (plugin == "PodTopologySpread") return read_spread(reader, args.topology_spread);
   if (plugin == "NodeAffinity") return read_node_affinity(reader, args.node_affinity);
   if (plugin == "DefaultPreemption") return read_preemption(reader, args.preemption);
+  if (plugin == "DynamicResources") return void(reader.take("filterTimeout"));  // The search is limited by its steps.
   if (plugin == "VolumeBinding") return read_volume_binding(reader, args.volume_binding);
   if (plugin == "InterPodAffinity") {
     reader.read("hardPodAffinityWeight", args.inter_pod_affinity.hard_pod_affinity_weight);

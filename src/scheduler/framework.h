@@ -101,6 +101,7 @@ enum Change : uint32_t {
   kCsiDriverUpdated = 1U << 24,
   kCsiCapacityAdded = 1U << 25,  ///< CSIStorageCapacity
   kCsiCapacityUpdated = 1U << 26,
+  kDevicesChanged = 1U << 27,  ///< A ResourceClaim, ResourceSlice or DeviceClass.
 };
 struct ClusterChange {
   uint32_t kinds = 0;

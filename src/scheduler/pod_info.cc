@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "api/pod_resources.h"
 #include "api/types/metav1.h"
 
 namespace trireme::scheduler {
@@ -35,8 +36,9 @@ bool is_sidecar(const Container& container) {
   return container.restart_policy == api::corev1::kContainerRestartPolicyAlways;
 }
 
-Resources container_requests(const Container& container, bool fill_missing) {
-  Resources out = resources_of(container.resources.requests);
+Resources container_requests(const Pod& pod, const Container& container, bool fill_missing) {
+  Resources out = resources_of(pod.spec.node_name.empty() ? container.resources.requests
+                                                          : api::reserved_for(pod, container).requests);
   if (fill_missing) {
     if (!container.resources.requests.contains(api::corev1::kResourceCPU)) out.milli_cpu = kDefaultMilliCpu;
     if (!container.resources.requests.contains(api::corev1::kResourceMemory)) out.memory = kDefaultMemory;
@@ -46,11 +48,11 @@ Resources container_requests(const Container& container, bool fill_missing) {
 
 Resources requests_of(const Pod& pod, bool fill_missing) {
   Resources total;
-  for (const Container& container : pod.spec.containers) total.add(container_requests(container, fill_missing));
+  for (const Container& container : pod.spec.containers) total.add(container_requests(pod, container, fill_missing));
   Resources sidecars;
   Resources starting;
   for (const Container& container : pod.spec.init_containers) {
-    Resources needed = container_requests(container, fill_missing);
+    Resources needed = container_requests(pod, container, fill_missing);
     if (is_sidecar(container)) {
       total.add(needed);
       sidecars.add(needed);
@@ -61,6 +63,13 @@ Resources requests_of(const Pod& pod, bool fill_missing) {
     }
   }
   total.raise_to(starting);
+  if (pod.spec.resources) {
+    const auto& requests = pod.spec.resources->requests;
+    const Resources of_pod = resources_of(requests);
+    if (requests.contains(api::corev1::kResourceCPU)) total.milli_cpu = of_pod.milli_cpu;
+    if (requests.contains(api::corev1::kResourceMemory)) total.memory = of_pod.memory;
+    for (const auto& [name, amount] : of_pod.scalar) total.scalar[name] = amount;
+  }
   if (!pod.spec.overhead.empty()) total.add(resources_of(pod.spec.overhead));
   total.pods = 0;
   return total;

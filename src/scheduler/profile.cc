@@ -59,6 +59,7 @@ std::span<const PluginDescriptor> plugin_registry() {
        [](const Context& context) { return plugins::pod_topology_spread(context.args.topology_spread); }},
       {"InterPodAffinity", 2, true,
        [](const Context& context) { return plugins::inter_pod_affinity(context.args.inter_pod_affinity); }},
+      {"DynamicResources", 0, true, [](const Context& context) { return plugins::dynamic_resources(context); }},
       {"DefaultPreemption", 0, true, [](const Context& context) { return default_preemption(context); }},
       {"NodeResourcesBalancedAllocation", 1, true,
        [](const Context& context) {

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -121,6 +122,9 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     follow_object<api::storagev1::VolumeAttachment>(0, 0, kAttachmentRemoved);
     follow_object<api::storagev1::CSIDriver>(kCsiDriverAdded, kCsiDriverUpdated);
     follow_object<api::storagev1::CSIStorageCapacity>(kCsiCapacityAdded, kCsiCapacityUpdated);
+    follow_object<api::resourcev1::ResourceClaim>(kDevicesChanged, kDevicesChanged, kDevicesChanged);
+    follow_object<api::resourcev1::ResourceSlice>(kDevicesChanged, kDevicesChanged);
+    follow_object<api::resourcev1::DeviceClass>(kDevicesChanged, kDevicesChanged);
   }
   ~SchedulerImpl() override { stop(); }
 

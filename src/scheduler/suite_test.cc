@@ -243,7 +243,7 @@ TEST_F(SchedulerSuite, TellsWhyAPodWaitsAndBindsItOnceSomethingHelps) {
   EXPECT_EQ(
       scheduled_condition("q").message,
       "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint {a: b}. preemption: 0/2 nodes "
-      "are available: 1 No preemption victims found for incoming pod, 1 Preemption is not helpful for scheduling.");
+      "are available: 2 Preemption is not helpful for scheduling.");
   // The back-off is over before the change, so that nothing but the change moves the pod.
   clock_->advance(seconds(2));
   change<Node>("", "n1", [](Node& node) { node.metadata.labels.emplace("disk", "ssd"); });

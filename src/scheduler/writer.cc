@@ -37,6 +37,7 @@ std::string condition_json(const Pod& pod, std::string_view type, std::string_vi
   condition.reason = reason;
   condition.message = message;
   condition.last_transition_time = since;
+  condition.observed_generation = pod.metadata.generation;
   return api::encode_json(condition);
 }
 

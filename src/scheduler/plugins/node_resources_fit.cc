@@ -63,12 +63,12 @@ class NodeResourcesFitFilter final : public NodeFilter {
   bool local() const override { return true; }
 
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
-    // Also where the pod asks for more than the whole node has: as of 1.32 that is for preemption to find out.
     Fit fit = Fit::kFits;
     const auto compare = [&](std::string_view name, int64_t wanted, int64_t allocatable, int64_t requested) {
       if (wanted <= 0 || wanted <= allocatable - requested) return;
       reasons.push_back(fmt::format("Insufficient {}", name));
-      fit = Fit::kUnschedulable;
+      // Preemption cannot help a pod that asks for more than the whole node has.
+      fit = std::max(fit, wanted > allocatable ? Fit::kUnresolvable : Fit::kUnschedulable);
     };
     if (static_cast<int64_t>(node.pods.size()) + 1 > node.allocatable.pods) {
       reasons.emplace_back("Too many pods");

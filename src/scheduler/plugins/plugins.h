@@ -31,6 +31,8 @@ std::shared_ptr<Plugin> node_volume_limits(const PluginContext& context);
 std::shared_ptr<Plugin> volume_binding(const PluginContext& context);
 /// Volumes labelled with a zone are used in that zone. Null without informers.
 std::shared_ptr<Plugin> volume_zone(const PluginContext& context);
+/// Allocates devices to the pod's ResourceClaims. Null without a client.
+std::shared_ptr<Plugin> dynamic_resources(const PluginContext& context);
 /// Posts a Binding to the API. Null without a client.
 std::shared_ptr<Plugin> default_binder(const PluginContext& context);
 

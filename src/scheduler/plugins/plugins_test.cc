@@ -165,7 +165,7 @@ TEST(NodeResourcesFit, NamesEverythingThatIsShort) {
   check(cluster, *plugins::node_resources_fit(), {{"places", "{}", "Too many pods"}});
 }
 
-TEST(NodeResourcesFit, LeavesItToPreemptionToFindThatTheNodeIsTooSmall) {
+TEST(NodeResourcesFit, SparesPreemptionANodeThatIsTooSmall) {
   Cluster cluster;
   cluster.cache.set_node(make_node("n"));
   cluster.place("n", make_info("other", asking("{cpu: 3}")));
@@ -177,7 +177,7 @@ TEST(NodeResourcesFit, LeavesItToPreemptionToFindThatTheNodeIsTooSmall) {
   };
   EXPECT_EQ(fit("{cpu: 1}"), Fit::kFits);
   EXPECT_EQ(fit("{cpu: 4}"), Fit::kUnschedulable);
-  EXPECT_EQ(fit("{cpu: 5}"), Fit::kUnschedulable);
+  EXPECT_EQ(fit("{cpu: 5}"), Fit::kUnresolvable);
 }
 
 TEST(NodeResourcesFit, ANewNodeHelpsThoughItLacksWhatAnExtenderAnswersFor) {

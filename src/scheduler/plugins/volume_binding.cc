@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "api/node_matching.h"
 #include "api/version_number.h"
 #include "client/event_recorder.h"
 #include "scheduler/plugins/plugins.h"
@@ -48,9 +49,7 @@ bool is_bound(const PersistentVolumeClaim& claim) {
 
 bool can_be_reached(const PersistentVolume& volume, const api::corev1::Node& node) {
   const auto& affinity = volume.spec.node_affinity;
-  if (!affinity || !affinity->required) return true;
-  return std::ranges::any_of(affinity->required->node_selector_terms,
-                             [&](const auto& term) { return matches_term(term, node); });
+  return !affinity || !affinity->required || api::matches_selector(*affinity->required, node);
 }
 
 /// A class without topologies allows every node.

@@ -1,0 +1,109 @@
+#include "scheduler/plugins/device_allocator.h"
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "scheduler/testing.h"
+
+namespace trireme::scheduler::plugins {
+namespace {
+
+using testing::from_yaml;
+
+class DeviceAllocatorTest : public ::testing::Test {
+ protected:
+  DeviceAllocatorTest() {
+    inputs_.classes["gpu"] = from_yaml<api::resourcev1::DeviceClass>(
+        R"({metadata: {name: gpu}, spec: {selectors: [{cel: {expression: 'device.driver == "gpu.example.com"'}}]}})");
+  }
+
+  /// A device for each digit of `numa`, which is its attribute of that name. They are named d0, d1, …
+  void add_slice(std::string_view node, std::string_view numa, int generation = 1, int slices = 1) {
+    std::string devices;
+    for (size_t i = 0; i < numa.size(); ++i) {
+      devices += fmt::format("{{name: d{}, attributes: {{numa: {{int: {}}}}}}},", i, numa[i]);
+    }
+    inputs_.slices.push_back(from_yaml<api::resourcev1::ResourceSlice>(fmt::format(
+        "{{spec: {{driver: gpu.example.com, nodeName: {0}, pool: {{name: {0}, generation: {1}, resourceSliceCount: "
+        "{2}}}, devices: [{3}]}}}}",
+        node, generation, slices, devices)));
+  }
+
+  /// "request=device …" for the node "here", or the failure.
+  std::string allocate(const std::vector<std::string>& claims) {
+    DeviceAllocator::Inputs inputs = inputs_;
+    for (const std::string& devices : claims) {
+      inputs.claims.push_back(from_yaml<api::resourcev1::ResourceClaim>(
+          fmt::format("{{metadata: {{namespace: ns, name: c}}, spec: {{devices: {{{}}}}}}}", devices)));
+    }
+    const auto allocator = DeviceAllocator::create(std::move(inputs), selectors_);
+    if (!allocator.ok()) return allocator.status().message();
+    const auto results = allocator->allocate(*from_yaml<api::corev1::Node>("{metadata: {name: here}}"));
+    if (!results.ok()) return results.status().message();
+    std::string out;
+    for (const auto& result : *results) {
+      for (const auto& each : result.devices.results) out += fmt::format("{}={} ", each.request, each.device);
+    }
+    return out;
+  }
+
+  static std::string exactly(std::string_view members) {
+    return fmt::format("requests: [{{name: r, exactly: {{deviceClassName: gpu, {}}}}}]", members);
+  }
+
+  static constexpr std::string_view kNone = "cannot allocate all claims";
+  DeviceAllocator::Inputs inputs_;
+  SelectorCache selectors_;
+};
+
+TEST_F(DeviceAllocatorTest, GivesADeviceToOneClaim) {
+  add_slice("here", "000");
+  add_slice("elsewhere", "0000");
+  inputs_.in_use = {{"gpu.example.com", "here", "d0"}};
+  EXPECT_EQ(allocate({exactly("count: 1"), exactly("count: 1")}), "r=d1 r=d2 ");
+  EXPECT_EQ(allocate({exactly("count: 2"), exactly("count: 1")}), kNone);
+  EXPECT_EQ(allocate({exactly("allocationMode: All")}), kNone);
+  EXPECT_EQ(allocate({exactly("allocationMode: All, adminAccess: true")}), "r=d0 r=d1 r=d2 ");
+}
+
+TEST_F(DeviceAllocatorTest, BacktracksToMeetAConstraint) {
+  add_slice("here", "0121");
+  const std::string same_numa = ", constraints: [{matchAttribute: gpu.example.com/numa}]";
+  EXPECT_EQ(allocate({exactly("count: 2") + same_numa}), "r=d1 r=d3 ");
+  EXPECT_EQ(allocate({exactly("count: 3") + same_numa}), kNone);
+}
+
+TEST_F(DeviceAllocatorTest, TakesTheFirstAlternativeThatIsAvailable) {
+  add_slice("here", "00");
+  EXPECT_EQ(allocate({"requests: [{name: r, firstAvailable: [{name: many, deviceClassName: gpu, count: 3}, "
+                      "{name: one, deviceClassName: gpu, count: 1}]}]"}),
+            "r/one=d0 ");
+}
+
+TEST_F(DeviceAllocatorTest, UsesTheNewestGenerationOfAPool) {
+  add_slice("here", "000", 1);
+  add_slice("here", "0", 2, 2);
+  EXPECT_EQ(allocate({exactly("count: 1")}), "r=d0 ");
+  EXPECT_EQ(allocate({exactly("count: 2")}), kNone);
+  EXPECT_EQ(allocate({exactly("allocationMode: All")}), kNone) << "a slice of the pool is missing";
+}
+
+TEST_F(DeviceAllocatorTest, NamesTheSelectorThatFails) {
+  add_slice("here", "01");
+  const auto selecting = [](std::string_view attribute) {
+    return exactly(
+        fmt::format(R"(count: 1, selectors: [{{cel: {{expression: 'device.attributes["gpu.example.com"].{} == 1'}}}}])",
+                    attribute));
+  };
+  EXPECT_EQ(allocate({selecting("numa")}), "r=d1 ");
+  EXPECT_EQ(allocate({selecting("other")}), "claim ns/c: selector #0: CEL runtime error: no such key: other");
+}
+
+TEST_F(DeviceAllocatorTest, GivesUpOnAnExponentialSearch) {
+  add_slice("here", std::string(31, '0'));
+  EXPECT_EQ(allocate({exactly("count: 16"), exactly("count: 16")}), "timed out trying to allocate devices");
+}
+
+}  // namespace
+}  // namespace trireme::scheduler::plugins
