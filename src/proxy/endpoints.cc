@@ -31,6 +31,9 @@ std::vector<EndpointInfo> endpoints_of(const ServiceView& view, const api::corev
         info.local = endpoint.node_name && *endpoint.node_name == node.name;
         if (endpoint.hints) {
           for (const auto& zone : endpoint.hints->for_zones) info.zone_hints.push_back(zone.name);
+          info.has_node_hints = !endpoint.hints->for_nodes.empty();
+          info.for_this_node =
+              std::ranges::count(endpoint.hints->for_nodes, node.name, &api::discoveryv1::ForNode::name) > 0;
         }
         // While a pod moves from one slice to another it is in both: the better word counts.
         auto [at, added] = found.try_emplace(info.target, info);
@@ -67,7 +70,11 @@ ChosenEndpoints choose(const std::vector<EndpointInfo>& endpoints, bool uses_clu
   }
   const bool by_zone = all_hinted && one_here;
   if (uses_cluster) {
-    out.cluster = pick([&](const EndpointInfo& e) { return e.ready && (!by_zone || hinted_here(e)); });
+    if (std::ranges::all_of(endpoints, [](const EndpointInfo& e) { return !e.ready || e.has_node_hints; })) {
+      out.cluster = pick([](const EndpointInfo& e) { return e.ready && e.for_this_node; });
+    }
+    if (out.cluster.empty())
+      out.cluster = pick([&](const EndpointInfo& e) { return e.ready && (!by_zone || hinted_here(e)); });
     if (out.cluster.empty()) out.cluster = pick([](const EndpointInfo& e) { return e.serving && e.terminating; });
   }
   if (uses_local) {

@@ -43,6 +43,8 @@ struct EndpointInfo {
   bool terminating = false;
   bool local = false;
   std::vector<std::string> zone_hints;
+  bool has_node_hints = false;
+  bool for_this_node = false;
 };
 
 /// The endpoints of one port (by its name and protocol) in the slices of one family, each target once, in the order of
@@ -55,9 +57,9 @@ struct ChosenEndpoints {
   std::vector<Target> local;    ///< For traffic that may only stay here.
   bool any = false;             ///< Some node could serve it.
 };
-/// Ready ones, those in this node's zone when all of them carry hints and one hints at it; when there are no ready
-/// ones those that still serve while they terminate, each of the two lists for itself.
-/// https://kep.k8s.io/1669, https://kep.k8s.io/2433, https://kep.k8s.io/4444
+/// Ready ones: those for this node, or else for its zone, when all of them carry such hints and one names it; when
+/// there are no ready ones those that still serve while they terminate, each of the two lists for itself.
+/// https://kep.k8s.io/1669, https://kep.k8s.io/2433, https://kep.k8s.io/4444, https://kep.k8s.io/3015
 ChosenEndpoints choose(const std::vector<EndpointInfo>& endpoints, bool uses_cluster, bool uses_local,
                        const std::string& zone);
 

@@ -305,6 +305,13 @@ TEST(EndpointsTest, HintsCountWhenAllHaveThemAndOneIsForThisZone) {
   EXPECT_EQ(addresses({z1, z2}, "z3"), "10.0.0.1 10.0.0.2 ");
   EXPECT_EQ(addresses({z1, z2}, ""), "10.0.0.1 10.0.0.2 ");
   EXPECT_EQ(addresses({z1, z2, unhinted}, "z1"), "10.0.0.1 10.0.0.2 10.0.0.3 ");
+
+  const TestEndpoint here{.address = "10.0.0.5", .zone_hint = "z1", .node_hint = "here"};
+  const TestEndpoint beside{.address = "10.0.0.6", .zone_hint = "z1", .node_hint = "beside"};
+  const TestEndpoint far{.address = "10.0.0.7", .zone_hint = "z2", .node_hint = "far"};
+  EXPECT_EQ(addresses({here, beside, far}, "z1"), "10.0.0.5 ");
+  EXPECT_EQ(addresses({beside, far}, "z1"), "10.0.0.6 ");
+  EXPECT_EQ(addresses({z1, here, far}, "z1"), "10.0.0.1 10.0.0.5 ");
 }
 
 TEST(EndpointsTest, AnAddressInTwoSlicesCountsOnce) {

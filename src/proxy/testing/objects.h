@@ -20,6 +20,7 @@ struct TestEndpoint {
   bool serving = true;
   bool terminating = false;
   std::string zone_hint = {};
+  std::string node_hint = {};
 };
 
 inline std::shared_ptr<Service> make_service(const std::string& name, std::vector<std::string> cluster_ips,
@@ -64,6 +65,7 @@ inline std::shared_ptr<EndpointSlice> make_slice(const std::string& service, con
       endpoint.hints->for_zones.emplace_back();
       endpoint.hints->for_zones.back().name = from.zone_hint;
     }
+    if (!from.node_hint.empty()) endpoint.hints.ensure().for_nodes.emplace_back().name = from.node_hint;
     slice->endpoints.push_back(std::move(endpoint));
   }
   return slice;
