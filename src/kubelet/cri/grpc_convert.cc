@@ -43,20 +43,6 @@ std::string former_apparmor(const SecurityProfile& profile) {
   return "localhost/" + profile.localhost_ref;
 }
 
-void to_wire(const Resources& from, wire::LinuxContainerResources* to) {
-  to->set_cpu_period(from.cpu_period);
-  to->set_cpu_quota(from.cpu_quota);
-  to->set_cpu_shares(from.cpu_shares);
-  to->set_memory_limit_in_bytes(from.memory_limit_bytes);
-  to->set_oom_score_adj(from.oom_score_adj);
-  for (const auto& [size, limit] : from.hugepage_limits) {
-    wire::HugepageLimit* entry = to->add_hugepage_limits();
-    entry->set_page_size(size);
-    entry->set_limit(limit);
-  }
-  copy_map(from.unified, to->mutable_unified());
-}
-
 wire::Protocol protocol(const std::string& name) {
   if (name == "UDP") return wire::UDP;
   if (name == "SCTP") return wire::SCTP;
@@ -85,6 +71,20 @@ ContainerState state_of(wire::ContainerState state) {
 }
 
 }  // namespace
+
+void to_wire(const Resources& from, wire::LinuxContainerResources* to) {
+  to->set_cpu_period(from.cpu_period);
+  to->set_cpu_quota(from.cpu_quota);
+  to->set_cpu_shares(from.cpu_shares);
+  to->set_memory_limit_in_bytes(from.memory_limit_bytes);
+  to->set_oom_score_adj(from.oom_score_adj);
+  for (const auto& [size, limit] : from.hugepage_limits) {
+    wire::HugepageLimit* entry = to->add_hugepage_limits();
+    entry->set_page_size(size);
+    entry->set_limit(limit);
+  }
+  copy_map(from.unified, to->mutable_unified());
+}
 
 void to_wire(const SandboxConfig& from, wire::PodSandboxConfig* to) {
   wire::PodSandboxMetadata* metadata = to->mutable_metadata();

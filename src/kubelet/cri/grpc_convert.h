@@ -14,6 +14,7 @@ namespace trireme::kubelet::cri {
 namespace wire = ::runtime::v1;
 namespace events = ::containerd::services::events::v1;
 
+void to_wire(const Resources& from, wire::LinuxContainerResources* to);
 void to_wire(const SandboxConfig& from, wire::PodSandboxConfig* to);
 void to_wire(const ContainerConfig& from, wire::ContainerConfig* to);
 void to_wire(const AuthConfig& from, wire::AuthConfig* to);

@@ -170,6 +170,16 @@ class GrpcRuntime final : public Runtime {
         .status();
   }
 
+  Status update_container(const std::string& id, const Resources& resources) override {
+    wire::UpdateContainerResourcesRequest request;
+    request.set_container_id(id);
+    to_wire(resources, request.mutable_linux());
+    return call<wire::UpdateContainerResourcesResponse>(
+               kCallTimeout,
+               [&](auto* context, auto* out) { return runtime_->UpdateContainerResources(context, request, out); })
+        .status();
+  }
+
   Status remove_container(const std::string& id) override {
     wire::RemoveContainerRequest request;
     request.set_container_id(id);

@@ -210,6 +210,16 @@ Status HollowRuntime::stop_container(const std::string& id, std::chrono::seconds
   return {};
 }
 
+Status HollowRuntime::update_container(const std::string& id, const Resources& resources) {
+  TRY(fault("update_container"));
+  std::lock_guard lock(mutex_);
+  auto entry = containers_.find(id);
+  if (entry == containers_.end()) return no("container", id);
+  calls_.push_back("update:" + entry->second.status.name);
+  entry->second.config.resources = resources;
+  return {};
+}
+
 Status HollowRuntime::remove_container(const std::string& id) {
   std::lock_guard lock(mutex_);
   return containers_.erase(id) > 0 ? Status() : no("container", id);

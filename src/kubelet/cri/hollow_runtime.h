@@ -52,6 +52,7 @@ class HollowRuntime final : public Runtime {
                                        const SandboxConfig& sandbox) override;
   Status start_container(const std::string& id) override;
   Status stop_container(const std::string& id, std::chrono::seconds grace) override;
+  Status update_container(const std::string& id, const Resources& resources) override;
   Status remove_container(const std::string& id) override;
   Result<ContainerStatus> container_status(const std::string& id) override;
   Result<std::vector<Container>> list_containers(const ContainerFilter& filter) override;

@@ -34,6 +34,8 @@ class Runtime {
   virtual Status start_container(const std::string& id) = 0;
   /// SIGTERM (or the image's stop signal), and SIGKILL after `grace`; returns when the container has exited.
   virtual Status stop_container(const std::string& id, std::chrono::seconds grace) = 0;
+  /// Changes the limits of a running container.
+  virtual Status update_container(const std::string& id, const Resources& resources) = 0;
   virtual Status remove_container(const std::string& id) = 0;
   virtual Result<ContainerStatus> container_status(const std::string& id) = 0;
   virtual Result<std::vector<Container>> list_containers(const ContainerFilter& filter) = 0;

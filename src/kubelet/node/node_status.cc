@@ -192,7 +192,7 @@ NodeStatus make_node_status(const NodeFacts& facts, const NodeStatus& before) {
   info.os_image = facts.machine.os_image;
   info.container_runtime_version = facts.runtime.runtime_name + "://" + facts.runtime.runtime_version;
   info.kubelet_version = kVersion;
-  info.kube_proxy_version = kVersion;
+  info.kube_proxy_version.clear();
   info.operating_system = "linux";
   info.architecture = facts.machine.architecture;
   status.images = image_list(facts.images);

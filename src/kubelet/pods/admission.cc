@@ -66,9 +66,9 @@ std::optional<PodFailure> lacking_resource(const Pod& pod, std::span<const std::
     const auto number = [milli = name == corev1::kResourceCPU](const Quantity& quantity) {
       return milli ? quantity.milli_value() : quantity.value();
     };
-    return failure("OutOf" + name,
-                   fmt::format("Node didn't have enough resource: {}, requested: {}, used: {}, capacity: {}", name,
-                               number(amount), number(used.get(name)), number(room->second)));
+    return PodFailure{"OutOf" + name,
+                      fmt::format("Node didn't have enough resource: {}, requested: {}, used: {}, capacity: {}", name,
+                                  number(amount), number(used.get(name)), number(room->second))};
   }
   return std::nullopt;
 }
@@ -146,6 +146,30 @@ std::optional<PodFailure> kernel_refusal(const Pod& pod, bool apparmor_enabled) 
   return failure("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host");
 }
 
+std::optional<PodFailure> unsupported_refusal(const Pod& pod) {
+  if (!pod.spec.host_users.value_or(true)) {
+    return failure("UserNamespacesNotSupported", "this node does not support spec.hostUsers: false");
+  }
+  if (!pod.spec.resource_claims.empty()) {
+    return failure("ResourceClaimsNotSupported", "this node cannot prepare the devices of spec.resourceClaims");
+  }
+  const auto& context = pod.spec.security_context;
+  if (context && context->supplemental_groups_policy == corev1::kSupplementalGroupsPolicyStrict) {
+    return failure("SupplementalGroupsPolicyNotSupported",
+                   "SupplementalGroupsPolicy=Strict is not supported in this node");
+  }
+  return std::nullopt;
+}
+
+std::optional<PodFailure> resize_refusal(const Pod& pod, std::span<const std::shared_ptr<const Pod>> others,
+                                         const corev1::Node& node) {
+  if (auto lacking = lacking_resource(pod, {}, node))
+    return PodFailure{std::string(corev1::kPodReasonInfeasible), std::move(lacking->message)};
+  if (auto lacking = lacking_resource(pod, others, node))
+    return PodFailure{std::string(corev1::kPodReasonDeferred), std::move(lacking->message)};
+  return std::nullopt;
+}
+
 bool awaits_admission(const Pod& pod) {
   const auto& status = pod.status;
   return !pod.metadata.deletion_timestamp && !status.start_time && status.container_statuses.empty() &&
@@ -155,7 +179,7 @@ bool awaits_admission(const Pod& pod) {
 std::optional<PodFailure> refusal(const Pod& pod, std::span<const std::shared_ptr<const Pod>> others,
                                   const corev1::Node* node) {
   if (node != nullptr) {
-    if (auto lacking = lacking_resource(pod, others, *node)) return lacking;
+    if (auto lacking = lacking_resource(pod, others, *node)) return failure(lacking->reason, lacking->message);
     if (!api::matches_required_node_affinity(pod.spec, *node)) {
       return failure("NodeAffinity",
                      "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector");

@@ -22,6 +22,16 @@ std::optional<PodFailure> refusal(const api::corev1::Pod& pod,
 /// AppArmor profile where the node cannot enforce any ("AppArmor"). Pure.
 std::optional<PodFailure> kernel_refusal(const api::corev1::Pod& pod, bool apparmor_enabled);
 
+/// The same for fields that this kubelet does not implement, and without which the pod would run with fewer devices or
+/// more rights than it asks for. Pure.
+std::optional<PodFailure> unsupported_refusal(const api::corev1::Pod& pod);
+
+/// Why the node cannot give a running pod the resources that it asks for now: "Infeasible" when the node is too small,
+/// "Deferred" when `others` have them. Pure.
+std::optional<PodFailure> resize_refusal(const api::corev1::Pod& pod,
+                                         std::span<const std::shared_ptr<const api::corev1::Pod>> others,
+                                         const api::corev1::Node& node);
+
 /// Nothing of the pod has been started anywhere: it is to be admitted first.
 bool awaits_admission(const api::corev1::Pod& pod);
 

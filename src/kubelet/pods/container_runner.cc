@@ -20,7 +20,7 @@ using std::chrono::seconds;
 
 constexpr seconds kMinimumStopGrace{2};  // what a container gets after its preStop hook took all
 constexpr seconds kHookHttpTimeout{30};
-constexpr const char* kHookUserAgent = "kube-lifecycle/1.32";
+constexpr const char* kHookUserAgent = "kube-lifecycle/1.34";
 /// The servers that systemd-resolved asks: /etc/resolv.conf names only itself.
 constexpr const char* kResolvedServers = "/run/systemd/resolve/resolv.conf";
 

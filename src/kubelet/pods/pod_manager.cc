@@ -41,6 +41,11 @@ void PodManager::start(client::Informer<Pod>& pods) {
   informer_ = &pods;
   // Known pods first, so that what runs of them is no orphan.
   pods.add_handler([this](const auto& before, const auto& after) { on_pod(before, after); });
+  {
+    std::lock_guard lock(mutex_);
+    started_ = true;
+    admit_resizes();
+  }
   relist();
   remove_leftovers();
   watcher_ = named_thread("runtime-events", [this](std::stop_token stop) { watch_runtime(stop); });
@@ -63,26 +68,50 @@ void PodManager::on_pod(const std::shared_ptr<const Pod>& before, const std::sha
   if (before && (!after || after->metadata.uid != before->metadata.uid)) {
     if (auto entry = workers_.find(before->metadata.uid); entry != workers_.end()) entry->second->removed();
   }
-  if (!after) return;
-  auto [entry, added] = workers_.try_emplace(after->metadata.uid);
-  if (!added) {
-    entry->second->update(after);
-    return;
+  if (after) {
+    std::shared_ptr<PodWorker>& worker = workers_[after->metadata.uid];
+    if (worker) {
+      worker->update(after);
+    } else {
+      worker = std::make_shared<PodWorker>(node_, after, [this](const std::string& uid) { gone(uid); });
+      admit(*after, *worker);
+      worker->wake();
+    }
   }
-  entry->second = std::make_shared<PodWorker>(node_, after, [this](const std::string& uid) { gone(uid); });
-  admit(*after, *entry->second);
-  entry->second->wake();
+  // At the start, pods arrive one by one: the others' resources are known only after the last of them.
+  if (started_) admit_resizes();
+}
+
+std::vector<std::shared_ptr<const Pod>> PodManager::pods_beside(const std::string& uid) const {
+  std::vector<std::shared_ptr<const Pod>> others;
+  for (const auto& [other_uid, other] : workers_) {
+    if (other_uid != uid && other->occupies()) others.push_back(other->allocated());
+  }
+  return others;
+}
+
+std::shared_ptr<const api::corev1::Node> PodManager::own_node() const {
+  return node_.own_node != nullptr ? node_.own_node->get("", node_.options.node_name) : nullptr;
+}
+
+void PodManager::admit_resizes() {
+  // A pod that shrinks can make room for one that was deferred earlier in the same pass.
+  for (bool allocated = true; std::exchange(allocated, false);) {
+    for (const auto& [uid, worker] : workers_) {
+      if (!worker->wants_resize() || !worker->occupies()) continue;
+      const auto node = own_node();
+      auto refused = node ? resize_refusal(*worker->pod(), pods_beside(uid), *node) : std::nullopt;
+      allocated = allocated || !refused;
+      worker->allocate(std::move(refused));
+    }
+  }
 }
 
 void PodManager::admit(const Pod& pod, PodWorker& worker) {
   if (!awaits_admission(pod)) return;
-  std::vector<std::shared_ptr<const Pod>> others;
-  for (const auto& [uid, other] : workers_) {
-    if (uid != pod.metadata.uid && other->occupies()) others.push_back(other->pod());
-  }
-  const auto node = node_.own_node != nullptr ? node_.own_node->get("", node_.options.node_name) : nullptr;
   auto refused = kernel_refusal(pod, apparmor_enabled());
-  if (!refused) refused = refusal(pod, others, node.get());
+  if (!refused) refused = unsupported_refusal(pod);
+  if (!refused) refused = refusal(pod, pods_beside(pod.metadata.uid), own_node().get());
   if (!refused) return;
   node_.events->warning(pod, refused->reason, refused->message);
   worker.fail(*refused);

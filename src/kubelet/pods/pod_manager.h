@@ -51,6 +51,10 @@ class PodManager {
   std::shared_ptr<PodWorker> worker(const std::string& uid) const;
   /// Fails a pod that this node must not run. Needs the mutex.
   void admit(const api::corev1::Pod& pod, PodWorker& worker);
+  /// Allocates the new resources of the pods that fit. This and the next are called with `mutex_` held.
+  void admit_resizes();
+  std::vector<std::shared_ptr<const api::corev1::Pod>> pods_beside(const std::string& uid) const;
+  std::shared_ptr<const api::corev1::Node> own_node() const;
   void gone(const std::string& uid);
 
   NodeServices& node_;
@@ -61,6 +65,7 @@ class PodManager {
   std::map<std::string, std::string> pod_of_;  ///< Container or sandbox id to pod uid, likewise.
   std::set<std::string> orphans_;              ///< Being ended.
   std::atomic<bool> events_flow_ = false;
+  bool started_ = false;
   bool stopping_ = false;
   std::jthread watcher_;
   std::jthread checker_;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/codec.h"
 #include "base/log.h"
@@ -22,6 +23,7 @@ using std::chrono::seconds;
 constexpr int kExitRechecks = 10;
 constexpr std::chrono::seconds kNetworkRetry{1};  // upstream's back-off for "network is not ready"
 constexpr std::chrono::minutes kVolumeRetry{1};   // an object that comes back is told of at once
+constexpr seconds kResizeRetry{10};
 constexpr size_t kMaxTerminationMessage = 4096;
 constexpr size_t kMaxLogMessageBytes = 2048;
 constexpr size_t kMaxLogMessageLines = 80;
@@ -65,11 +67,37 @@ std::string annotation(const cri::ContainerStatus& container, std::string_view n
 
 PodWorker::PodWorker(NodeServices& node, std::shared_ptr<const Pod> pod,
                      std::function<void(const std::string&)> on_gone)
-    : node_(node), uid_(pod->metadata.uid), on_gone_(std::move(on_gone)), pod_(std::move(pod)) {}
+    : node_(node),
+      uid_(pod->metadata.uid),
+      on_gone_(std::move(on_gone)),
+      pod_(std::move(pod)),
+      allocated_(with_reported_resources(pod_)) {}
 
 std::shared_ptr<const Pod> PodWorker::pod() const {
   std::lock_guard lock(mutex_);
   return pod_;
+}
+
+std::shared_ptr<const Pod> PodWorker::allocated() const {
+  std::lock_guard lock(mutex_);
+  return allocated_;
+}
+
+bool PodWorker::wants_resize() const {
+  std::lock_guard lock(mutex_);
+  return pod_ != allocated_;
+}
+
+void PodWorker::allocate(std::optional<PodFailure> refusal) {
+  {
+    std::lock_guard lock(mutex_);
+    if (refusal && resize_.pending && refusal->message == resize_.pending->message) return;
+    if (refusal) node_.events->warning(*pod_, "Resize" + refusal->reason, refusal->message);
+    if (!refusal) allocated_ = pod_;
+    resize_.pending = std::move(refusal);
+    volumes_stale_ = true;
+  }
+  wake();
 }
 
 bool PodWorker::in_api() const {
@@ -84,7 +112,7 @@ bool PodWorker::occupies() const {
 
 Pod PodWorker::pod_with_status() const {
   std::lock_guard lock(mutex_);
-  Pod merged = *pod_;
+  Pod merged = *allocated_;
   if (status_) merged.status = with_conditions_of_others(*status_, pod_->status);
   return merged;
 }
@@ -95,6 +123,8 @@ void PodWorker::update(std::shared_ptr<const Pod> pod) {
     std::lock_guard lock(mutex_);
     bool relevant = differs(*pod_, *pod);
     pod_ = std::move(pod);
+    allocated_ = with_resources_of(pod_, *allocated_);
+    if (pod_ == allocated_) resize_.pending.reset();
     if (!relevant) return;
     volumes_stale_ = true;
     deleted = pod_->metadata.deletion_timestamp.has_value();
@@ -194,7 +224,7 @@ void PodWorker::run() {
       std::lock_guard lock(mutex_);
       if (stopping_) return;
       again_ = false;
-      pod = pod_;
+      pod = allocated_;
       removed = removed_;
       failed = failure_.has_value();
     }
@@ -226,6 +256,8 @@ std::optional<RuntimePod> PodWorker::observe(const Pod& pod) {
   }
   recheck_exits(*runtime);
   read_termination_messages(pod, *runtime);
+  std::lock_guard lock(mutex_);
+  track_containers(pod, *runtime, resize_.applied);
   return std::move(*runtime);
 }
 
@@ -271,10 +303,10 @@ void PodWorker::read_termination_messages(const Pod& pod, const RuntimePod& runt
   }
 }
 
-void PodWorker::report(const std::shared_ptr<const Pod>& pod, const RuntimePod& runtime, bool terminal) {
+void PodWorker::report(const RuntimePod& runtime, bool terminal) {
   PodStatus status = make_status(runtime, waiting_, termination_messages_, terminal);
   std::lock_guard lock(mutex_);
-  publish_locked(pod, std::move(status));
+  publish_locked(std::move(status));
 }
 
 void PodWorker::report_drain() {
@@ -287,28 +319,32 @@ void PodWorker::report_drain() {
   if (!drain) return;
   PodStatus status = make_status(drain->runtime, drain->waiting, drain->termination_messages, false);
   std::lock_guard lock(mutex_);
-  if (drain_ == drain) publish_locked(drain->pod, std::move(status));
+  if (drain_ == drain) publish_locked(std::move(status));
 }
 
 PodStatus PodWorker::make_status(const RuntimePod& runtime, const std::map<std::string, WaitingReason>& waiting,
                                  const std::map<std::string, std::string>& messages, bool terminal) const {
   Pod merged = pod_with_status();
   std::optional<PodFailure> failure;
+  ResizeState resize;
   {
     std::lock_guard lock(mutex_);
     failure = failure_;
+    resize = resize_;
   }
   StatusInputs inputs{
       merged,   runtime, waiting,           node_.probe_results, node_.host_ips.get(), messages, node_.runtime_name,
       terminal, failure, node_.clock->now()};
-  return make_pod_status(inputs);
+  PodStatus status = make_pod_status(inputs);
+  report_resize(merged, runtime, resize, inputs.now, status);
+  return status;
 }
 
-void PodWorker::publish_locked(const std::shared_ptr<const Pod>& pod, PodStatus status) {
+void PodWorker::publish_locked(PodStatus status) {
   const PodStatus& before = status_ ? *status_ : pod_->status;
   const bool same = api::encode_json(before) == api::encode_json(status);
   status_ = status;
-  if (!same && !removed_) node_.statuses.set(pod, std::move(status));
+  if (!same && !removed_) node_.statuses.set(pod_, std::move(status));
 }
 
 bool PodWorker::past_deadline(const Pod& pod) {
@@ -343,13 +379,14 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
     terminate(pod);
     return;
   }
+  resize(*pod, *runtime, actions);
   node_.probes.sync(pod, *runtime);
   // A container that runs again has nothing left to wait for.
   std::erase_if(waiting_, [&](const auto& entry) {
     const cri::ContainerStatus* status = runtime->latest(entry.first);
     return status != nullptr && status->state == cri::ContainerState::kRunning;
   });
-  report(pod, *runtime, false);
+  report(*runtime, false);
   if (past_deadline(*pod)) return wake();
 
   bool acted = !actions.kill.empty();
@@ -366,7 +403,7 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
   Prepared prepared;
   if (actions.create_sandbox || !actions.start.empty()) {
     if (!prepare(pod, actions, *runtime, prepared)) {
-      if (auto now = observe(*pod)) report(pod, *now, false);
+      if (auto now = observe(*pod)) report(*now, false);
       return;
     }
     start_containers(pod, actions, *runtime, prepared);
@@ -380,7 +417,7 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
   auto now = observe(*pod);
   if (!now) return;
   node_.probes.sync(pod, *now);
-  report(pod, *now, false);
+  report(*now, false);
   collect_dead(*pod, *now);
   // A finished init container, or one that ended at once, is the next step's beginning; nobody tells of it when it
   // happened before this look.
@@ -391,12 +428,67 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
   if (progress) wake();
 }
 
+void PodWorker::resize(const Pod& pod, const RuntimePod& runtime, PodActions& actions) {
+  std::vector<ContainerResize> plan;
+  {
+    std::lock_guard lock(mutex_);
+    plan = plan_resize(pod, runtime, resize_.applied);
+  }
+  if (plan.empty() || actions.stop_sandboxes) return;
+  // A container that is replaced anyway starts with the new resources.
+  std::erase_if(plan, [&](const ContainerResize& each) {
+    const bool replaced = std::ranges::count(actions.kill, each.id, &PodActions::Kill::container_id) > 0;
+    if (replaced || !each.restart) return replaced;
+    const std::string& name = each.container->name;
+    actions.kill.push_back({each.id, name, fmt::format("Container {} resize requires restart", name), std::nullopt});
+    actions.start.push_back(each.container);
+    return true;
+  });
+  if (plan.empty()) return;
+  const Status applied = apply_resize(pod, plan);
+  if (applied.ok()) {
+    node_.events->normal(pod, "ResizeCompleted", "Pod resize completed");
+  } else {
+    node_.events->warning(pod, "ResizeError", applied.message());
+    wake_after(kResizeRetry);
+  }
+  std::lock_guard lock(mutex_);
+  resize_.error = applied.message();
+}
+
+Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize>& plan) {
+  const std::string group = pod_cgroup(node_.options.cgroup_root, pod);
+  if (node_.cgroups) {
+    // The kernel refuses a container more than its pod has, so the pod is unlimited until all containers have changed.
+    cgroup_limits_.reset();
+    TRY(node_.cgroups->apply(group, {.cpu_quota_us = -1, .memory_bytes = -1}));
+  }
+  for (const ContainerResize& each : plan) {
+    const cri::Resources wanted =
+        container_resources(pod, *each.container, node_.node.memory_capacity, node_.node.cgroup_v2);
+    const auto usage =
+        node_.cgroups ? node_.cgroups->usage(fmt::format("{}/{}", group, each.id)) : linux::CgroupUsage();
+    if (usage.ok() && wanted.memory_limit_bytes > 0 &&
+        std::cmp_greater_equal(usage->memory_working_set_bytes, wanted.memory_limit_bytes)) {
+      return Status(Reason::kConflict,
+                    fmt::format("cannot decrease memory limits: attempting to set container \"{}\" memory limit ({}) "
+                                "below current usage ({})",
+                                each.container->name, wanted.memory_limit_bytes, usage->memory_working_set_bytes));
+    }
+    TRY(node_.runtime->update_container(each.id, wanted));
+    std::lock_guard lock(mutex_);
+    resize_.applied[each.id] = each.container->resources;
+  }
+  return make_cgroup(pod);
+}
+
 Status PodWorker::make_cgroup(const Pod& pod) {
-  if (!node_.cgroups || cgroup_made_) return {};
+  const linux::CgroupLimits limits = pod_limits(pod);
+  if (!node_.cgroups || cgroup_limits_ == limits) return {};
   std::string path = pod_cgroup(node_.options.cgroup_root, pod);
   TRY(node_.cgroups->create(path));
-  TRY(node_.cgroups->apply(path, pod_limits(pod)));
-  cgroup_made_ = true;
+  TRY(node_.cgroups->apply(path, limits));
+  cgroup_limits_ = limits;
   return {};
 }
 
@@ -717,7 +809,7 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
     std::lock_guard lock(mutex_);
     terminating_ = true;
     if (pod->metadata.deletion_timestamp) {
-      drain_ = std::make_shared<Drain>(Drain{pod, *runtime, waiting_, termination_messages_});
+      drain_ = std::make_shared<Drain>(Drain{*runtime, waiting_, termination_messages_});
     }
   }
   report_drain();
@@ -734,7 +826,7 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
     return;
   }
   node_.probes.remove_pod(uid_);
-  report(pod, *after, true);
+  report(*after, true);
   if (Status status = node_.volumes.tear_down(uid_); !status.ok()) {
     log::warning("Could not remove a pod's volumes; will try again", {{"pod", pod->metadata.name}, {"error", status}});
     retry_soon();
@@ -755,7 +847,7 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
 
 void PodWorker::clean_up(const std::shared_ptr<const Pod>& pod, bool in_api) {
   if (in_api) {
-    node_.statuses.finish(pod);
+    node_.statuses.finish(this->pod());
   } else {
     node_.statuses.forget(uid_);
   }

@@ -15,6 +15,7 @@
 #include "kubelet/pods/actions.h"
 #include "kubelet/pods/container_runner.h"
 #include "kubelet/pods/node_services.h"
+#include "kubelet/pods/resize.h"
 #include "kubelet/pods/status.h"
 
 namespace trireme::kubelet {
@@ -31,6 +32,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
             std::function<void(const std::string&)> on_gone);
 
   void update(std::shared_ptr<const api::corev1::Pod> pod);
+  /// The node's answer to the resources that `pod()` asks for: they are allocated, unless there is a refusal.
+  void allocate(std::optional<PodFailure> refusal);
   /// The API has no such pod any more.
   void removed();
   /// Look again.
@@ -45,6 +48,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void stop();
 
   std::shared_ptr<const api::corev1::Pod> pod() const;
+  /// `pod()` with the resources that the node has allocated to it.
+  std::shared_ptr<const api::corev1::Pod> allocated() const;
+  bool wants_resize() const;
   /// Not since `removed`: its name may be another pod's by now.
   bool in_api() const;
   /// It is in the API, and has not ended or been failed: what it asks for is taken.
@@ -63,10 +69,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::optional<RuntimePod> observe(const api::corev1::Pod& pod);
   void recheck_exits(const RuntimePod& runtime);
   void read_termination_messages(const api::corev1::Pod& pod, const RuntimePod& runtime);
-  void report(const std::shared_ptr<const api::corev1::Pod>& pod, const RuntimePod& runtime, bool terminal);
+  void report(const RuntimePod& runtime, bool terminal);
   /// What a status is made of, but for the probes' verdicts.
   struct Drain {
-    std::shared_ptr<const api::corev1::Pod> pod;
     RuntimePod runtime;
     std::map<std::string, WaitingReason> waiting;
     std::map<std::string, std::string> termination_messages;
@@ -75,7 +80,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void report_drain();
   api::corev1::PodStatus make_status(const RuntimePod& runtime, const std::map<std::string, WaitingReason>& waiting,
                                      const std::map<std::string, std::string>& messages, bool terminal) const;
-  void publish_locked(const std::shared_ptr<const api::corev1::Pod>& pod, api::corev1::PodStatus status);
+  void publish_locked(api::corev1::PodStatus status);
   bool past_deadline(const api::corev1::Pod& pod);
 
   struct Prepared {
@@ -90,6 +95,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   Status admit_network(const std::shared_ptr<const api::corev1::Pod>& pod, const std::string& sandbox_id,
                        const std::vector<std::string>& ips);
   bool refresh_volumes(const api::corev1::Pod& pod, const std::vector<std::string>& ips);
+  /// Brings running containers to the pod's resources. Adds to `actions` those that have to be restarted for it.
+  void resize(const api::corev1::Pod& pod, const RuntimePod& runtime, PodActions& actions);
+  Status apply_resize(const api::corev1::Pod& pod, const std::vector<ContainerResize>& plan);
   Status make_cgroup(const api::corev1::Pod& pod);
   void start_containers(const std::shared_ptr<const api::corev1::Pod>& pod, const PodActions& actions,
                         const RuntimePod& runtime, Prepared& prepared);
@@ -109,6 +117,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
 
   mutable std::mutex mutex_;
   std::shared_ptr<const api::corev1::Pod> pod_;
+  std::shared_ptr<const api::corev1::Pod> allocated_;
+  ResizeState resize_;
   bool removed_ = false;
   bool scheduled_ = false;  ///< A run is queued or under way.
   bool again_ = false;      ///< Something happened during it.
@@ -135,8 +145,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   bool volumes_complete_ = false;  ///< All have been set up once.
   std::map<std::string, WaitingReason> waiting_;
   std::map<std::string, std::string> termination_messages_;
-  bool cgroup_made_ = false;
-  std::string admitted_sandbox_;  ///< The one that the network's hook has let pass.
+  std::optional<linux::CgroupLimits> cgroup_limits_;  ///< Of the pod's control group, once it has been made.
+  std::string admitted_sandbox_;                      ///< The one that the network's hook has let pass.
   int failures_ = 0;
 };
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "api/pod_resources.h"
+
 namespace trireme::kubelet {
 namespace {
 
@@ -29,55 +31,40 @@ int64_t limit_of(const Container& container, const std::string& name) {
   return amount(container.resources.limits, name).value_or(0);
 }
 
-bool is_sidecar(const Container& container) {
-  return container.restart_policy && *container.restart_policy == "Always";
+int64_t pod_level_limit(const Pod& pod, const std::string& name) {
+  return pod.spec.resources ? amount(pod.spec.resources->limits, name).value_or(0) : 0;
 }
 
-/// Combines the containers' figures as they run: init steps one after another, sidecars beside all that follow.
-template <typename Figure>
-int64_t combined(const Pod& pod, Figure figure) {
-  int64_t running = 0;
-  for (const Container& container : pod.spec.containers) running += figure(container);
-  int64_t sidecars = 0;
-  int64_t init_peak = 0;
-  for (const Container& container : pod.spec.init_containers) {
-    int64_t own = figure(container);
-    if (is_sidecar(container)) {
-      sidecars += own;
-      init_peak = std::max(init_peak, sidecars);
-    } else {
-      init_peak = std::max(init_peak, sidecars + own);
-    }
-  }
-  return std::max(running + sidecars, init_peak);
+/// A container without a limit of its own has the pod's, so that its programs can size themselves by it.
+int64_t effective_limit(const Pod& pod, const Container& container, const std::string& name) {
+  const int64_t own = limit_of(container, name);
+  return own > 0 ? own : pod_level_limit(pod, name);
 }
 
-int64_t overhead(const Pod& pod, const std::string& name) { return amount(pod.spec.overhead, name).value_or(0); }
+/// 0 unless the pod as a whole, or each of its containers, has a limit.
+int64_t pod_limit(const Pod& pod, const std::string& name) {
+  auto limited = [&](const Container& container) { return effective_limit(pod, container, name) > 0; };
+  if (!std::ranges::all_of(pod.spec.containers, limited) || !std::ranges::all_of(pod.spec.init_containers, limited))
+    return 0;
+  return amount(api::pod_limits(pod.spec), name).value_or(0);
+}
 
-/// Whether every container that runs to the end has a limit.
-bool all_limited(const Pod& pod, const std::string& name) {
-  auto limited = [&](const Container& container) { return limit_of(container, name) > 0; };
-  return std::all_of(pod.spec.containers.begin(), pod.spec.containers.end(), limited) &&
-         std::all_of(pod.spec.init_containers.begin(), pod.spec.init_containers.end(), limited);
+/// The container's request, and an equal share of what the pod requests beyond its containers.
+int64_t memory_share(const Pod& pod, const Container& container) {
+  const int64_t own = request_of(container, "memory");
+  if (!pod.spec.resources) return own;
+  const int64_t rest = amount(pod.spec.resources->requests, "memory").value_or(0) -
+                       amount(api::container_requests(pod.spec), "memory").value_or(0);
+  return own + std::max<int64_t>(rest, 0) /
+                   std::max<int64_t>(std::ssize(pod.spec.containers) + std::ssize(pod.spec.init_containers), 1);
 }
 
 }  // namespace
 
 QosClass qos_class(const Pod& pod) {
-  bool any = false;
-  bool guaranteed = true;
-  for (const auto* list : {&pod.spec.containers, &pod.spec.init_containers}) {
-    for (const Container& container : *list) {
-      for (const char* name : {"cpu", "memory"}) {
-        int64_t request = amount(container.resources.requests, name).value_or(0);
-        int64_t limit = limit_of(container, name);
-        if (request > 0 || limit > 0) any = true;
-        if (limit <= 0 || (request > 0 && request != limit)) guaranteed = false;
-      }
-    }
-  }
-  if (!any) return QosClass::kBestEffort;
-  return guaranteed ? QosClass::kGuaranteed : QosClass::kBurstable;
+  const std::string_view name = api::qos_class(pod.spec);
+  if (name == api::corev1::kPodQOSBestEffort) return QosClass::kBestEffort;
+  return name == api::corev1::kPodQOSGuaranteed ? QosClass::kGuaranteed : QosClass::kBurstable;
 }
 
 std::string_view to_string(QosClass qos) {
@@ -112,7 +99,7 @@ int64_t oom_score_adjust(const Pod& pod, const Container& container, uint64_t ca
     case QosClass::kBurstable:
       break;
   }
-  int64_t request = request_of(container, "memory");
+  int64_t request = memory_share(pod, container);
   int64_t capacity = std::max<int64_t>(static_cast<int64_t>(capacity_bytes), 1);
   auto score = static_cast<int64_t>(1000 - static_cast<double>(request) * 1000.0 / static_cast<double>(capacity));
   // Burstable stays killable after guaranteed and before best-effort.
@@ -123,11 +110,11 @@ cri::Resources container_resources(const Pod& pod, const Container& container, u
                                    bool cgroup_v2) {
   cri::Resources result;
   result.cpu_shares = static_cast<int64_t>(milli_cpu_to_shares(request_of(container, "cpu")));
-  if (int64_t quota = milli_cpu_to_quota(limit_of(container, "cpu")); quota > 0) {
+  if (int64_t quota = milli_cpu_to_quota(effective_limit(pod, container, "cpu")); quota > 0) {
     result.cpu_quota = quota;
     result.cpu_period = kQuotaPeriod;
   }
-  result.memory_limit_bytes = limit_of(container, "memory");
+  result.memory_limit_bytes = effective_limit(pod, container, "memory");
   result.oom_score_adj = oom_score_adjust(pod, container, capacity_bytes);
   for (const auto& [name, quantity] : container.resources.limits) {
     constexpr std::string_view kPrefix = "hugepages-";
@@ -157,21 +144,14 @@ std::string pod_cgroup(std::string_view cgroup_root, const Pod& pod) {
 }
 
 int64_t pod_request(const Pod& pod, const std::string& resource) {
-  return combined(pod, [&](const Container& container) { return request_of(container, resource); }) +
-         overhead(pod, resource);
+  return amount(api::pod_requests(pod.spec), resource).value_or(0);
 }
 
 linux::CgroupLimits pod_limits(const Pod& pod) {
   linux::CgroupLimits limits;
   limits.cpu_shares = qos_class(pod) == QosClass::kBestEffort ? 2 : milli_cpu_to_shares(pod_request(pod, "cpu"));
-  if (all_limited(pod, "cpu")) {
-    limits.cpu_quota_us =
-        milli_cpu_to_quota(combined(pod, [](const Container& c) { return limit_of(c, "cpu"); }) + overhead(pod, "cpu"));
-  }
-  if (all_limited(pod, "memory")) {
-    limits.memory_bytes =
-        combined(pod, [](const Container& c) { return limit_of(c, "memory"); }) + overhead(pod, "memory");
-  }
+  if (const int64_t cpu = pod_limit(pod, "cpu"); cpu > 0) limits.cpu_quota_us = milli_cpu_to_quota(cpu);
+  if (const int64_t memory = pod_limit(pod, "memory"); memory > 0) limits.memory_bytes = memory;
   return limits;
 }
 

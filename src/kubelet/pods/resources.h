@@ -32,7 +32,7 @@ cri::Resources container_resources(const api::corev1::Pod& pod, const api::corev
 /// "/kubepods", "/kubepods/burstable" or "/kubepods/besteffort" below `cgroup_root`.
 std::string qos_cgroup(std::string_view cgroup_root, QosClass qos);
 std::string pod_cgroup(std::string_view cgroup_root, const api::corev1::Pod& pod);
-/// Limits of the pod's group: memory and CPU only where every container has a limit.
+/// Limits of the pod's group: memory and CPU only where the pod or every container has a limit.
 linux::CgroupLimits pod_limits(const api::corev1::Pod& pod);
 
 /// A pod's effective request or limit of "cpu" (thousandths) or "memory" (bytes): the sum over containers and

@@ -48,7 +48,7 @@ class StatusMaker {
     status_.nominated_node_name = "";
     status_.qos_class = std::string(to_string(qos_class(pod_)));
     status_.start_time = old_.start_time ? old_.start_time : std::optional(api::Time(in_.now));
-    status_.resize = old_.resize;
+    status_.observed_generation = pod_.metadata.generation;
     add_addresses();
     add_conditions();
     return std::move(status_);
@@ -334,6 +334,7 @@ class StatusMaker {
     condition.status = value ? "True" : "False";
     condition.reason = std::move(reason);
     condition.message = std::move(message);
+    condition.observed_generation = pod_.metadata.generation;
     const PodCondition* before = api::find_condition(old_.conditions, type);
     bool same = before != nullptr && before->status == condition.status;
     condition.last_transition_time = same ? before->last_transition_time : api::Time(in_.now);
@@ -437,7 +438,9 @@ PodStatus make_pod_status(const StatusInputs& inputs) { return StatusMaker(input
 
 PodStatus with_conditions_of_others(PodStatus own, const PodStatus& stored) {
   const auto is_others = [](const PodCondition& condition) {
-    constexpr std::string_view kOwn[] = {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"};
+    constexpr std::string_view kOwn[] = {
+        "PodReadyToStartContainers",      "Initialized", "Ready", "ContainersReady", api::corev1::kPodResizePending,
+        api::corev1::kPodResizeInProgress};
     return std::ranges::find(kOwn, condition.type) == std::end(kOwn);
   };
   // A static pod has no scheduler that would tell.
@@ -445,6 +448,7 @@ PodStatus with_conditions_of_others(PodStatus own, const PodStatus& stored) {
     return is_others(each) &&
            (each.type != api::corev1::kPodScheduled || api::find_condition(stored.conditions, each.type) != nullptr);
   });
+  own.resource_claim_statuses = stored.resource_claim_statuses;
   std::ranges::copy_if(stored.conditions, std::back_inserter(own.conditions), is_others);
   return own;
 }

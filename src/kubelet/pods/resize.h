@@ -1,0 +1,55 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/types/corev1.h"
+#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/pods/status.h"
+
+/// Resizing containers in place. A pod's resources pass three stages: desired (the spec), allocated (admitted by this
+/// node), applied (in the containers' control groups). Pure functions.
+/// https://kubernetes.io/docs/tasks/configure-pod-container/resize-container-resources/
+namespace trireme::kubelet {
+
+/// Whether the two versions of a pod ask for the same resources.
+bool same_resources(const api::corev1::Pod& a, const api::corev1::Pod& b);
+/// `pod` with the containers' resources of `allocated`, an earlier version of it.
+std::shared_ptr<const api::corev1::Pod> with_resources_of(const std::shared_ptr<const api::corev1::Pod>& pod,
+                                                          const api::corev1::Pod& allocated);
+/// `pod` with the resources that its status reports: what the kubelet had allocated before its restart.
+std::shared_ptr<const api::corev1::Pod> with_reported_resources(const std::shared_ptr<const api::corev1::Pod>& pod);
+
+/// The resources that running containers have, by container id.
+using AppliedResources = std::map<std::string, api::corev1::ResourceRequirements>;
+
+/// Adds the running containers that `applied` lacks, and drops those that have ended. A container has the resources
+/// that the status reports for its id, else those of `pod`.
+void track_containers(const api::corev1::Pod& pod, const RuntimePod& runtime, AppliedResources& applied);
+
+/// A running container whose resources differ from the pod's.
+struct ContainerResize {
+  const api::corev1::Container* container;
+  std::string id;
+  bool restart;  ///< Its resize policy asks for a restart.
+  bool grows;    ///< No limit is lowered.
+};
+/// Those that shrink first, so that the containers together never exceed the pod's limits.
+std::vector<ContainerResize> plan_resize(const api::corev1::Pod& pod, const RuntimePod& runtime,
+                                         const AppliedResources& applied);
+
+/// How far a resize is.
+struct ResizeState {
+  AppliedResources applied;
+  std::optional<PodFailure> pending;  ///< Why the spec's resources are not allocated.
+  std::string error;                  ///< Why the allocated resources are not applied.
+};
+/// Adds the containers' resources and the conditions PodResizePending and PodResizeInProgress to a status. `allocated`
+/// has the status that was reported last.
+void report_resize(const api::corev1::Pod& allocated, const RuntimePod& runtime, const ResizeState& state, WallTime now,
+                   api::corev1::PodStatus& status);
+
+}  // namespace trireme::kubelet
