@@ -25,7 +25,7 @@ struct DataFolder {
 /// "20261225T181500Z", for names of files and folders.
 std::string name_stamp(WallTime time);
 
-/// "v1.32.4+trireme build 1a2b3c4d5e6f". Many releases serve the same version of Kubernetes, so that alone shows no
+/// "v1.34.3+trireme build 1a2b3c4d5e6f". Many releases serve the same version of Kubernetes, so that alone shows no
 /// upgrade.
 std::string program_version();
 

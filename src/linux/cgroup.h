@@ -21,6 +21,8 @@ struct CgroupLimits {
   uint64_t cpu_period_us = 100'000;
   std::optional<int64_t> memory_bytes;  ///< -1: no limit.
   std::optional<int64_t> pids;          ///< -1: no limit.
+
+  bool operator==(const CgroupLimits&) const = default;
 };
 
 struct CgroupUsage {

@@ -2,6 +2,15 @@
 
 # Texts that say the same in other words: what fits the regular expression `text` is replaced by `is` in the answers of both.
 same:
+- text: '((?:Invalid|Unsupported) value: )(?:null|"")(?=: (?!must be a valid IP))'
+  is: '\1{…}'
+  why: Upstream prints a missing list, map or byte string as null.
+- text: 'the provided IP \(<service address>\) is not in the valid range\..*'
+  is: 'the provided network does not match the current range'
+  why: Upstream has both messages, for dry runs and for real ones.
+- text: 'no new claims to deallocate, '
+  is: ''
+  why: The scheduler's message names only what has prevented the placement.
 - text: 'resource\.Quantity\{i:[^{}]*\{[^{}]*\}, d:[^{}]*\{Dec:\(\*inf\.Dec\)\(0x\w+\)\}[^{}]*\}(?=: must be an integer)'
   is: '<8 Pi or more>'
   why: Go's notation of such an amount.
@@ -103,7 +112,7 @@ meant:
   why: The same.
 - at: 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
   why: Upstream warns of the template before the update.
-- at: 'completionTime cannot be set before startTime'
+- at: 'must be equal to or after `startTime`'
   with: .5Z
   why: Fractions of a second, which are not stored, are not compared.
 - at: 'body.protobuf*: [""] / (nothing)'
@@ -260,6 +269,53 @@ meant:
   why: A path that is not served is answered as every other error, which kubectl prints without the resource.
 - at: 'scale-as-table.case*columnDefinitions[0].format:  / name'
   why: The first column is a name in every table.
+- at: 'All content successfully removed* / *Some resources are remaining: pods'
+  why: While a namespace waits for its pods, its conditions name them.
+- at: 'resourceclaim'
+  with: '"tolerations"'
+  why: Device taints are switched off, so their fields are dropped; upstream keeps them in claims, without an effect.
+- at: 'resourceclaim'
+  with: '"distinctAttribute"'
+  why: The same of consumable capacity.
+- at: 'resourceclaim'
+  with: /tolerations
+  why: The same in a JSON patch.
+- at: 'resourceclaim'
+  with: /distinctAttribute
+  why: The same.
+- at: 'resourceclaimtemplates'
+  with: '"managedFields": []'
+  why: An empty list is none.
+- at: '{"f:requests": {}}} / (nothing)'
+  why: An empty list is none, so nobody manages it.
+- at: 'resourceslices body*devices*: * / (nothing)'
+  why: A slice without devices has no such member, as from Kubernetes 1.35 on.
+- at: 'deviceclasses body.metadata.generation: 2 / 1'
+  why: Upstream compares opaque parameters by their spaces.
+- at: 'servicecidrs body.metadata.managedFields'
+  with: '"status"'
+  why: Nobody manages a status that a write leaves as it is.
+- at: 'servicecidrs body.metadata.managedFields[0].fieldsV1.[f:status]'
+  why: The same of the seed.
+- at: 'pods body.metadata.managedFields*"resize"'
+  why: Managers of a resize are noted by its whole body, not by what it changes.
+- at: 'pods body.metadata.managedFields'
+  with: /resize
+  why: The same.
+- at: 'pods causes: spec: *only cpu and memory resources are mutable"] / []'
+  with: /resize
+  why: A resize takes resources and resize policies from its body, and ignores the rest.
+- at: 'resources.claims[0]: [*must be one of the names in pod.spec.resourceClaims* / []'
+  why: Claims of a pod as a whole are forbidden; that is said once.
+- at: 'ipaddresses body.rows*.cells[…]'
+  why: Upstream's rows have an age, for which its table has no column.
+- at: "Trireme's kubelet does not support this yet"
+  why: What is not there yet says so.
+
+# With --emulate. Upstream's own server of 1.34 has these differences from 1.32 when it emulates that release.
+emulated:
+  same: []
+  meant: []
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:

@@ -14,6 +14,8 @@
 import argparse
 import concurrent.futures
 import contextlib
+import functools
+import itertools
 import pathlib
 import shutil
 import signal
@@ -29,10 +31,13 @@ def run_cases(options, mode, pair, kubectl, folder, known):
     from differential import case
 
     cases = case.load(HERE / mode, options.names)
+    cases.sort(key=lambda each: each.about.startswith("Alone:"))
+    together = sum(not each.about.startswith("Alone:") for each in cases)
     show = print if options.show else lambda text: None
     failures = 0
+    run = functools.partial(case.run, pair=pair, kubectl=kubectl, folder=folder, is_known=known.has, show=show)
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
-        for each, found in zip(cases, pool.map(lambda one: case.run(one, pair, kubectl, folder, known.has, show), cases)):
+        for each, found in zip(cases, itertools.chain(pool.map(run, cases[:together]), map(run, cases[together:]))):
             found = [difference for difference in found if not known.has(difference)]
             missing = known.pending.get(each.name)
             if not found:
@@ -106,7 +111,9 @@ def run_mode(options, mode, programs, kubectl, folder, known):
     elif mode == "swapped":
         started = clusters.swapped(options.trireme, programs, folder)
     else:
-        started = clusters.both(None if options.control else options.trireme, programs, folder, not options.without_controllers and mode != "generate")
+        flags = [f"--emulated-version={options.emulate.rsplit('.', 1)[0]}"] if options.emulate else []
+        controllers = not options.without_controllers and mode != "generate"
+        started = clusters.both(None if options.control else options.trireme, programs, folder, controllers, flags)
     with started as pair, contextlib.ExitStack() as nodes:
         if mode == "serve":
             return serve(pair)
@@ -122,6 +129,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--trireme", default="trireme", help="the program that is compared")
     parser.add_argument("--control", action="store_true", help="compare upstream with itself: what differs then is not ours")
+    parser.add_argument("--emulate", metavar="1.32.3", help="cases, generate, serve: compare --emulated-version with this release")
     parser.add_argument("--pair", help="use running clusters: upstream's port and ours, with a comma between them")
     parser.add_argument("--show", action="store_true", help="print upstream's answers")
     parser.add_argument("--without-controllers", action="store_true", help="serve: the API servers alone")
@@ -139,14 +147,14 @@ def main():
     from differential import clusters
     from differential.known import Known
 
-    programs, missing = clusters.upstream_programs()
+    programs, missing = clusters.upstream_programs(options.emulate)
     kubectl = programs and clusters.kubectl(programs)
     if missing is None:
         missing = "needs etcd" if not shutil.which("etcd") else None if kubectl else "needs kubectl"
     if missing:
         print(f"skipped: {missing}")
         return SKIPPED
-    known = Known(HERE / "known.yaml")
+    known = Known(HERE / "known.yaml", emulated=bool(options.emulate))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the folder is removed
     memory = pathlib.Path("/dev/shm")  # etcd's writes need not survive the test
     folder = pathlib.Path(tempfile.mkdtemp(prefix="differential-", dir=memory if memory.is_dir() else None))

@@ -587,6 +587,68 @@ spec:
               map: {type: object, additionalProperties: {type: string, nullable: true}}
           status: {type: object, properties: {replicas: {type: integer}, selector: {type: string}}}
 ---
+apiVersion: networking.k8s.io/v1
+kind: ServiceCIDR
+metadata: {name: seed}
+spec: {cidrs: ["fd00:200::/112"]}  # of the other family, so that services get no addresses from it
+status: {conditions: [{type: Ready, status: "True", reason: Ready, message: a, lastTransitionTime: "2024-01-01T00:00:00Z"}]}
+---
+apiVersion: networking.k8s.io/v1
+kind: IPAddress
+metadata: {name: 10.201.0.1}
+spec: {parentRef: {group: example.com, resource: things, namespace: generated, name: seed}}
+---
+apiVersion: storage.k8s.io/v1
+kind: VolumeAttributesClass
+metadata: {name: seed}
+driverName: csi.example.com
+parameters: {iops: "100"}
+---
+apiVersion: resource.k8s.io/v1
+kind: DeviceClass
+metadata: {name: seed}
+spec:
+  selectors: [{cel: {expression: 'device.driver == "gpu.example.com"'}}]
+  config: [{opaque: {driver: gpu.example.com, parameters: {a: b}}}]
+---
+apiVersion: resource.k8s.io/v1
+kind: ResourceClaim
+metadata: {name: seed}
+spec:
+  devices:
+    requests:
+    - {name: a, exactly: {deviceClassName: seed, count: 2, selectors: [{cel: {expression: "true"}}]}}
+    - {name: b, firstAvailable: [{name: large, deviceClassName: seed, allocationMode: All}, {name: small, deviceClassName: seed}]}
+    constraints: [{requests: [a, b/small], matchAttribute: gpu.example.com/model}]
+    config: [{requests: [a], opaque: {driver: gpu.example.com, parameters: {a: b}}}]
+status:
+  allocation:
+    devices:
+      results: [{request: a, driver: gpu.example.com, pool: node/a, device: gpu-0}]
+      config: [{source: FromClaim, requests: [a], opaque: {driver: gpu.example.com, parameters: {a: b}}}]
+    nodeSelector: {nodeSelectorTerms: [{matchFields: [{key: metadata.name, operator: In, values: [a]}]}]}
+  reservedFor: [{apiGroup: example.com, resource: things, name: a, uid: a}]
+  devices: [{driver: gpu.example.com, pool: node/a, device: gpu-0, data: {a: b}, networkData: {interfaceName: eth1, ips: [10.0.0.1/24], hardwareAddress: a}}]
+---
+apiVersion: resource.k8s.io/v1
+kind: ResourceClaimTemplate
+metadata: {name: seed}
+spec:
+  metadata: {labels: {a: b}, annotations: {a: b}}
+  spec: {devices: {requests: [{name: a, exactly: {deviceClassName: seed}}]}}
+---
+apiVersion: resource.k8s.io/v1
+kind: ResourceSlice
+metadata: {name: seed}
+spec:
+  driver: gpu.example.com
+  pool: {name: node/a, generation: 1, resourceSliceCount: 1}
+  nodeSelector: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: In, values: [b]}]}]}
+  devices:
+  - name: gpu-0
+    attributes: {model: {string: a}, example.com/cores: {int: 4}, shared: {bool: true}, driver: {version: 1.2.3}}
+    capacity: {memory: {value: 8Gi}}
+---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata: {name: seed}

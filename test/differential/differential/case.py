@@ -21,7 +21,7 @@ sent as it is); `table`, `metadata`, `metadata-list`, `protobuf` (the form of th
 Each case has a namespace of its own, $NS, which is also kubectl's. Reads (GET, `kubectl get` and such) are tried again for
 some seconds while the answers differ, because controllers take their time. After a request that has written an object,
 the stored object is compared, too. Objects outside the namespace are deleted in the end by `finally`, a command that is run
-but not compared.
+but not compared. A case whose first line begins with "Alone:" changes what others depend on, and runs after them.
 """
 
 import concurrent.futures
@@ -112,6 +112,10 @@ class Difference:
         return f"  {self.where}\n    upstream: {normal.show(self.upstream)}\n    trireme:  {normal.show(self.ours)}"
 
 
+def expand(text, namespace):
+    return text.replace("$NS", namespace)
+
+
 def headers_of(answer):
     chosen = {}
     for name, content in answer.headers:
@@ -129,8 +133,8 @@ def attempt(cluster, method, path, body, headers):
 
 def send(cluster, namespace, step):
     """The normal form of a request's answer, and the path of the object that it wrote."""
-    method, path, *words = shlex.split(step.text.replace("$NS", namespace))
-    text = step.body().replace("$NS", namespace)
+    method, path, *words = shlex.split(expand(step.text, namespace))
+    text = expand(step.body(), namespace)
     headers = {}
     body = None
     if text:
@@ -211,7 +215,7 @@ class Side:
         if step.kind == "request":
             return send(self.cluster, self.namespace, step)
         try:
-            done = subprocess.run(["bash", "-c", step.text], cwd=self.folder, env=self.environment, input=step.body().encode(),
+            done = subprocess.run(["bash", "-c", step.text], cwd=self.folder, env=self.environment, input=expand(step.body(), self.namespace).encode(),
                                   capture_output=True, timeout=COMMAND_TIMEOUT, check=False)
         except subprocess.TimeoutExpired:
             return {"output": f"no end within {COMMAND_TIMEOUT:.0f} s"}, None
@@ -222,9 +226,10 @@ class Side:
 
     def wait(self, step):
         deadline = time.monotonic() + WAIT
-        while (printed := self.run(step)[0]) != step.expected:
+        while (printed := self.run(step)[0]) != expand(step.expected, self.namespace):
             if time.monotonic() > deadline:
-                return {"waited for": step.expected, "printed last": normal.output(printed)}, None
+                # With the cluster's name, so that it is a difference when both wait in vain.
+                return {"waited for": f"{step.expected} on {self.cluster.name}", "printed last": normal.output(printed)}, None
             time.sleep(0.1)
         return {}, None
 

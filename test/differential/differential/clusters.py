@@ -29,8 +29,11 @@ START_TIMEOUT = 300.0
 TIMEOUT = 120.0  # seconds for an answer, on a machine that is busy with something else
 
 
-def upstream_programs():
-    """The folder that holds upstream's programs, and why there is none (one of the two is None)."""
+def upstream_programs(version=None):
+    """The folder that holds upstream's programs, and why there is none (one of the two is None).
+    `version`: an older release than that of the API level."""
+    if version:
+        return _install(ROOT / f"build/upstream-programs-{version}", version)
     named = os.environ.get("TRIREME_UPSTREAM_DIR")
     folders = [named] if named else os.environ.get("PATH", "").split(os.pathsep)
     for folder in folders:
@@ -38,7 +41,11 @@ def upstream_programs():
             return pathlib.Path(folder), None
     if named:
         return None, f"TRIREME_UPSTREAM_DIR={named} lacks some of {', '.join(SERVER_PROGRAMS)}"
-    fetched = subprocess.run([INSTALLER, ROOT / "build/upstream-programs"], capture_output=True, text=True, check=False)
+    return _install(ROOT / "build/upstream-programs")
+
+
+def _install(*arguments):
+    fetched = subprocess.run([INSTALLER, *arguments], capture_output=True, text=True, check=False)
     if fetched.returncode != 0:
         return None, (fetched.stderr.strip() or f"{INSTALLER.name} failed").splitlines()[-1]
     return pathlib.Path(fetched.stdout.strip()), None
@@ -218,8 +225,9 @@ class Upstream(Cluster):
 
 
 class Trireme(Cluster):
-    def __init__(self, folder, program):
+    def __init__(self, folder, program, flags=()):
         super().__init__(folder)
+        self.flags = flags
         self.program = pathlib.Path(program).resolve()
 
     def start(self, controllers=True):
@@ -228,7 +236,7 @@ class Trireme(Cluster):
         words = ["up", "--no-node", "--allocate-node-cidrs=false"] if controllers else ["apiserver"]
         process = self._spawn("trireme", self.program, *words, "--data-dir", self.folder / "data", f"--https-port={self.port}",
                               "--bind-address=127.0.0.1", "--ready-file", ready, "--token-auth-file=tokens.csv",
-                              f"--service-cluster-ip-range={SERVICE_RANGE}")
+                              f"--service-cluster-ip-range={SERVICE_RANGE}", *self.flags)
         self._await("trireme", process, ready.exists)
 
     def authority(self):
@@ -252,10 +260,10 @@ def stopped_afterwards(pair):
 
 
 @contextlib.contextmanager
-def both(trireme, programs, folder, controllers=True):
+def both(trireme, programs, folder, controllers=True, flags=()):
     """Upstream's and our cluster, running, as a pair; everything ends with the context. Without `controllers`: API servers only.
     Without `trireme`, the second is another one of upstream's."""
-    other = Trireme(folder / "trireme", trireme) if trireme else Upstream(folder / "upstream-again", programs)
+    other = Trireme(folder / "trireme", trireme, flags) if trireme else Upstream(folder / "upstream-again", programs)
     with stopped_afterwards((Upstream(folder / "upstream", programs), other)) as pair:
         for cluster in pair:
             cluster.start(controllers)

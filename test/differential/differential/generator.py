@@ -201,7 +201,8 @@ class Generator:
     @staticmethod
     def fresh(seed):
         """The same object by another name."""
-        made = json.loads(json.dumps(seed).replace('"name": "seed', '"name": "fresh', 1).replace("seed.example", "fresh.example"))
+        made = json.loads(json.dumps(seed).replace('"name": "seed', '"name": "fresh', 1).replace("seed.example", "fresh.example")
+                          .replace('"name": "10.201.0.1"', '"name": "10.201.0.2"'))  # an IPAddress is named by its address
         return {**made, "apiVersion": seed["apiVersion"]}
 
     def _create(self, kind, seed):
@@ -266,7 +267,7 @@ class Generator:
 
     def _subresource(self, kind, seed):
         path = f"{kind.collection(seed)}/{seed['metadata']['name']}"
-        choices = [each for each in kind.subresources if each in ("status", "scale", "approval", "ephemeralcontainers", "token", "eviction")]
+        choices = [each for each in kind.subresources if each in ("status", "scale", "approval", "ephemeralcontainers", "resize", "token", "eviction")]
         if not choices:
             return self._list(kind, seed)
         chosen = self.random.choice(choices)
@@ -282,6 +283,8 @@ class Generator:
             body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
                     "spec": {"audiences": self.random.choice((["a"], [], None)), "expirationSeconds": self._early((3600, 600, 599, 0, -1, 2**32, 2**33))}}
             return [Request("POST", target, body)], None
+        if chosen == "resize":
+            return [Request("PUT", target, self.mutated(seed, kind.schema, ("spec",))[0])], None
         with_status = {**seed, "status": seed.get("status", {})}
         if self.random.random() < 0.5:
             return [self._patch_request(kind, with_status, target, ("status",))], None

@@ -10,8 +10,11 @@ from . import normal
 class Known:
     """Says whether a difference is known, and afterwards which entries matched nothing."""
 
-    def __init__(self, path):
+    def __init__(self, path, emulated=False):
         table = yaml.safe_load(path.read_text(encoding="utf-8"))
+        if emulated:
+            table["same"] = table["emulated"]["same"] + table["same"]
+            table["meant"] += table["emulated"]["meant"]
         self.pending = table["pending"] or {}
         self._entries = [(entry["at"], re.compile(".*".join(map(re.escape, entry["at"].split("*"))), re.DOTALL), entry.get("with"))
                          for entry in table["meant"] or []]
