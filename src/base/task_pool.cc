@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 
+#include <algorithm>
 #include <chrono>
 #include <system_error>
 #include <utility>
@@ -13,6 +14,10 @@ namespace trireme {
 namespace {
 
 constexpr std::chrono::seconds kIdle{10};
+constexpr size_t kMaxWaiting = 512;
+
+/// The pool whose thread this is; null for other threads, and inside a `Waiting`.
+thread_local TaskPool* own_pool = nullptr;
 
 /// Takes the first task and runs it. `lock`, which guards `tasks`, is released meanwhile.
 void run_first(std::deque<std::function<void()>>& tasks, std::unique_lock<std::mutex>& lock) {
@@ -46,22 +51,42 @@ void TaskPool::post(std::function<void()> task) {
   if (idle_ >= tasks_.size()) {
     lock.unlock();
     changed_.notify_one();
-  } else if (running_.size() < max_threads_) {
-    const auto thread = running_.emplace(running_.end());
-    try {
-      *thread = std::jthread([this, thread] { run(thread); });
-    } catch (const std::system_error& error) {
-      // The task waits for a running thread, or for the next post.
-      running_.erase(thread);
-      log::error("Cannot start a thread", {{"name", name_}, {"error", error.what()}});
-    }
+  } else {
+    add_thread();
   }
+}
+
+void TaskPool::add_thread() {
+  if (running_.size() - std::min(waiting_, kMaxWaiting) >= max_threads_) return;
+  const auto thread = running_.emplace(running_.end());
+  try {
+    *thread = std::jthread([this, thread] { run(thread); });
+  } catch (const std::system_error& error) {
+    // The task waits for a running thread, or for the next post.
+    running_.erase(thread);
+    log::error("Cannot start a thread", {{"name", name_}, {"error", error.what()}});
+  }
+}
+
+TaskPool::Waiting::Waiting() : pool_(std::exchange(own_pool, nullptr)) {
+  if (pool_ == nullptr) return;
+  const std::lock_guard lock(pool_->mutex_);
+  ++pool_->waiting_;
+  if (pool_->tasks_.size() > pool_->idle_ && !pool_->stopping_) pool_->add_thread();
+}
+
+TaskPool::Waiting::~Waiting() {
+  if (pool_ == nullptr) return;
+  own_pool = pool_;
+  const std::lock_guard lock(pool_->mutex_);
+  --pool_->waiting_;
 }
 
 void TaskPool::run(Threads::iterator self) {
   name_thread(name_);
+  own_pool = this;
   std::unique_lock lock(mutex_);
-  while (true) {
+  while (running_.size() - waiting_ <= max_threads_) {
     if (!tasks_.empty()) {
       run_first(tasks_, lock);
       continue;

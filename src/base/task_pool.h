@@ -30,8 +30,23 @@ class TaskPool {
   /// Drops later posts, runs what is queued and joins. May be called twice.
   void shut_down();
 
+  /// Marks the calling thread as waiting for another program. Meanwhile its pool, if it has one, may run one thread
+  /// more, so that a program that hangs does not hold up the other tasks.
+  class Waiting {
+   public:
+    Waiting();
+    ~Waiting();
+    Waiting(const Waiting&) = delete;
+    Waiting& operator=(const Waiting&) = delete;
+
+   private:
+    TaskPool* const pool_;
+  };
+
  private:
   using Threads = std::list<std::jthread>;
+  /// Called with `mutex_` locked.
+  void add_thread();
   void run(Threads::iterator self);
 
   const size_t max_threads_;
@@ -41,8 +56,9 @@ class TaskPool {
   std::condition_variable ended_;    ///< The last thread has ended, after `shut_down`.
   std::deque<std::function<void()>> tasks_;
   Threads running_;
-  Threads finished_;  ///< They have left `run`; the next post joins them.
-  size_t idle_ = 0;   ///< Of the running ones.
+  Threads finished_;    ///< They have left `run`; the next post joins them.
+  size_t idle_ = 0;     ///< Of the running ones.
+  size_t waiting_ = 0;  ///< Of the running ones: see Waiting.
   bool stopping_ = false;
 };
 

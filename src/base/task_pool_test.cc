@@ -86,5 +86,17 @@ TEST(TaskChainTest, AStopWaitsForTheRunningTaskAndDropsTheRest) {
   EXPECT_FALSE(second);
 }
 
+TEST(TaskPoolWaiting, ATaskThatWaitsForAnotherProgramLetsTheNextOneRun) {
+  std::promise<void> answered;
+  const std::shared_future<void> answer = answered.get_future();
+  TaskPool pool(1);
+  pool.post([&] {
+    const TaskPool::Waiting waiting;
+    answer.wait_for(std::chrono::seconds(20));
+  });
+  pool.post([&] { answered.set_value(); });
+  EXPECT_EQ(answer.wait_for(std::chrono::seconds(10)), std::future_status::ready);
+}
+
 }  // namespace
 }  // namespace trireme
