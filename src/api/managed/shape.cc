@@ -185,22 +185,25 @@ Value Shape::key_default(std::string_view key) const {
 Result<std::string> Shape::branch_of(const Value& element) const {
   if (merge(element) == Merge::kSet) return "v:" + to_json(element);
   Value keys = Value::object();
-  const auto add = [&](std::string_view key) -> Status {
+  std::string_view missing;  // Some keys may be, as a device's shareID is.
+  const auto add = [&](std::string_view key) {
     const Value* value = element.find(key);
     Value chosen = value != nullptr ? *value : key_default(key);
     if (chosen.is_null()) {
-      return Status::bad_request(fmt::format("an element of a list lacks its key \"{}\"", key));
+      missing = key;
+    } else {
+      keys[key] = std::move(chosen);
     }
-    keys[key] = std::move(chosen);
-    return {};
   };
   if (kind_ == Kind::kSchema) {
-    for (const std::string& key : schema_->rules().list_map_keys) TRY(add(key));
+    for (const std::string& key : schema_->rules().list_map_keys) add(key);
   } else if (field_->list_map_keys.empty()) {
-    TRY(add(field_->patch_merge_key));
+    add(field_->patch_merge_key);
   } else {
-    for (const std::string_view key : field_->list_map_keys) TRY(add(key));
+    for (const std::string_view key : field_->list_map_keys) add(key);
   }
+  if (keys.as_object().empty())
+    return Status::bad_request(fmt::format("an element of a list lacks its key \"{}\"", missing));
   return "k:" + to_json(keys);
 }
 

@@ -382,7 +382,7 @@ TEST(CheckSchema, ARulesPathLeadsToAField) {
 
 TEST(CheckSchema, TheRootIsAResource) {
   EXPECT_THAT(schema_faults(R"({"x-kubernetes-preserve-unknown-fields":true})"), testing::IsEmpty());
-  EXPECT_THAT(schema_faults("{}"), testing::ElementsAre("s.type: Required value at the root"));
+  EXPECT_THAT(schema_faults("{}"), testing::ElementsAre("s.type: Required value: must not be empty at the root"));
   EXPECT_THAT(schema_faults(R"({"type":"object","default":{},"required":["a"],"properties":{"a":{"type":"string"}}})"),
               testing::ElementsAre("s.default.apiVersion: Required value", "s.default.kind: Required value"));
   EXPECT_THAT(schema_faults(R"({"type":"object","additionalProperties":true})"),

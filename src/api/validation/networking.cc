@@ -319,7 +319,7 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
         errors.invalid_each(path, address, api::check_ip(address));
         continue;
       }
-      errors.invalid_each(path, address, type == "IPv4" ? check_ipv4(address) : check_ipv6(address));
+      errors.invalid_each(addresses, address, type == "IPv4" ? check_ipv4(address) : check_ipv6(address));
       check_non_special_ip(address, path, errors);
     } else if (type == "FQDN") {
       check_dns_subdomain(address, path, errors);

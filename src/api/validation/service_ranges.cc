@@ -13,6 +13,8 @@ namespace {
 using networkingv1::IPAddress;
 using networkingv1::ServiceCIDR;
 
+bool is_ipv6_range(std::string_view cidr) { return cidr.find(':') != std::string_view::npos; }
+
 void check_service_ranges(const networkingv1::ServiceCIDRSpec& spec, ErrorList& errors) {
   const Path at("spec.cidrs");
   const auto& cidrs = spec.cidrs;
@@ -20,7 +22,7 @@ void check_service_ranges(const networkingv1::ServiceCIDRSpec& spec, ErrorList& 
   if (cidrs.size() > 2) return errors.invalid(at, BadValue::raw(encode_json(spec)), "may only hold up to 2 values");
   const size_t before = errors.size();
   for (size_t i = 0; i < cidrs.size(); ++i) errors.invalid_each(at.index(i), cidrs[i], strict_cidr_problems(cidrs[i]));
-  if (cidrs.size() == 2 && errors.size() == before && is_ipv6(cidrs[0]) == is_ipv6(cidrs[1])) {
+  if (cidrs.size() == 2 && errors.size() == before && is_ipv6_range(cidrs[0]) == is_ipv6_range(cidrs[1])) {
     errors.invalid(at, BadValue::raw(encode_json(spec)),
                    "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
   }
@@ -39,7 +41,7 @@ void service_cidr_update(const ServiceCIDR& updated, const ServiceCIDR& old, Err
   const auto& before = old.spec.cidrs;
   if (now.size() < before.size() || now.size() > 2) return errors.invalid(at, now, kImmutable);
   for (size_t i = 0; i < before.size(); ++i) check_immutable(now[i], before[i], at.index(i), errors);
-  if (now.size() > before.size() && errors.empty()) check_service_ranges(updated.spec, errors);
+  if (now.size() > before.size()) check_service_ranges(updated.spec, errors);
 }
 
 void check_parent(const networkingv1::ParentReference& parent, const Path& at, ErrorList& errors) {
