@@ -43,6 +43,10 @@ LAYERS = {
     "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
 }
 ANYTHING = {"cmd"}
+# The folders of src/apiserver: each may include those before it, and the module's interface, api_server.h.
+APISERVER = ("watch encryption webhook authn authz strategy extensions printers admission audit http streaming aggregation "
+             "discovery registry server legacy").split()
+APISERVER_INCLUDE = re.compile(r'\s*#include "apiserver/([^"/]+)/')
 
 # Libraries whose headers cost seconds to compile: sources only.
 HEAVY = re.compile(r'#include [<"](boost/|grpc|simdjson|yaml-cpp|nghttp2|sqlite3|openssl|google/protobuf|date/)')
@@ -66,6 +70,9 @@ def check_includes(path, lines, complain):
     for number, line in enumerate(lines, 1):
         if path.suffix == ".h" and HEAVY.match(line):
             complain(path, number, "a heavy library's header belongs in a source file")
+        if module == "apiserver" and len(parts) > 3 and not is_test and (inner := APISERVER_INCLUDE.match(line)):
+            if parts[2] not in APISERVER or inner.group(1) not in APISERVER[: APISERVER.index(parts[2]) + 1]:
+                complain(path, number, f"apiserver/{parts[2]} may not include apiserver/{inner.group(1)}")
         found = INCLUDE.match(line)
         if not found or module in ANYTHING:
             continue

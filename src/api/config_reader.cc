@@ -3,7 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <sstream>
 
+#include "api/yaml.h"
 #include "base/duration.h"
 
 namespace trireme::api {
@@ -90,6 +95,28 @@ void ConfigReader::object(const std::string& name, const std::function<void(Conf
 
 void ConfigReader::wrong_type(const Path& path, const Value& value, std::string_view wanted) const {
   errors_.invalid(path, BadValue::raw(to_json(value)), fmt::format("must be {}", wanted));
+}
+
+void ConfigReader::objects(const std::string& name, const std::function<void(ConfigReader&)>& members) {
+  each(name, [&](const Value& item, const validation::Path& path) {
+    ConfigReader reader(item, path, errors_);
+    members(reader);
+  });
+}
+
+Status read_config_file(const std::string& file, const std::function<void(ConfigReader&)>& members) {
+  std::ifstream stream(file, std::ios::binary);
+  if (!stream) return Status::bad_request(fmt::format("cannot read {}: {}", file, std::strerror(errno)));
+  std::ostringstream text;
+  text << stream.rdbuf();
+  const auto value = parse_yaml(text.str());
+  if (!value.ok()) return value.status().with_context(file);
+  validation::ErrorList errors;
+  {
+    ConfigReader reader(*value, validation::Path(), errors);
+    members(reader);
+  }
+  return config_status(errors).with_context(file);
 }
 
 Status config_status(const ErrorList& errors) {

@@ -49,6 +49,8 @@ class ConfigReader {
     into = static_cast<T>(member->as_int());
   }
   void each(const std::string& name, const std::function<void(const Value&, const validation::Path&)>& item);
+  /// `each` of a list of objects.
+  void objects(const std::string& name, const std::function<void(ConfigReader&)>& members);
   void object(const std::string& name, const std::function<void(ConfigReader&)>& members);
 
   /// A part of the API's own types. False, with an error, when it is none.
@@ -73,6 +75,9 @@ class ConfigReader {
   validation::ErrorList& errors_;
   std::set<std::string, std::less<>> seen_;
 };
+
+/// Reads a file of YAML or JSON by `members`. A failure names the file.
+Status read_config_file(const std::string& file, const std::function<void(ConfigReader&)>& members);
 
 /// OK for an empty list; else BadRequest that lists everything: `PATH: PROBLEM`, several in brackets.
 Status config_status(const validation::ErrorList& errors);

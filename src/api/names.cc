@@ -332,4 +332,22 @@ std::string generate_name(std::string_view base, const RandomSource& random) {
   return std::string(base.substr(0, kDns1123LabelMaxLength - kSuffix)) + random_suffix(kSuffix, random);
 }
 
+std::string new_uuid(const RandomSource& random) {
+  uint32_t a = random();
+  uint32_t b = random();
+  uint32_t c = random();
+  uint32_t d = random();
+  std::string text = "00000000-0000-4000-0000-000000000000";
+  const auto put = [&](size_t at, size_t digits, uint32_t bits) {
+    for (; digits > 0; bits >>= 4) text[at + --digits] = "0123456789abcdef"[bits & 0xf];
+  };
+  put(0, 8, a);
+  put(9, 4, b >> 16);
+  put(15, 3, b);
+  put(19, 4, 0x8000 | (c >> 16 & 0x3fff));
+  put(24, 4, c);
+  put(28, 8, d);
+  return text;
+}
+
 }  // namespace trireme::api

@@ -60,4 +60,7 @@ std::string random_suffix(size_t length, const RandomSource& random = system_ran
 /// metadata.generateName plus five random characters, the base cut so that a DNS label results.
 std::string generate_name(std::string_view base, const RandomSource& random = system_random);
 
+/// A version 4 UUID: uids and audit ids.
+std::string new_uuid(const RandomSource& random);
+
 }  // namespace trireme::api

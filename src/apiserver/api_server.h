@@ -16,9 +16,14 @@
 #include "base/result.h"
 #include "net/http.h"
 #include "net/transport.h"
+#include "net/x509.h"
 #include "store/store.h"
 
 namespace trireme::apiserver {
+
+namespace audit {
+class Auditor;
+}
 
 struct Options {
   std::shared_ptr<store::Store> store;
@@ -30,6 +35,8 @@ struct Options {
   admission::Chain admission;
   std::shared_ptr<authn::TokenIssuer> token_issuer;  ///< Null: serviceaccounts/token is answered 501.
   bool anonymous = true;                             ///< Callers without credentials become system:anonymous, else 401.
+  std::vector<std::string> anonymous_paths;          ///< If there are any, only these are open to them.
+  std::shared_ptr<audit::Auditor> auditor;           ///< Null: there is no audit log.
 
   api::Level level;  ///< --emulated-version
   std::string service_cidr = "10.96.0.0/16";
@@ -45,6 +52,8 @@ struct Options {
   /// Opens a connection to a kubelet ("https://10.0.0.5:10250") with the server's client certificate, for logs.
   /// Null: such subresources are answered 501.
   std::function<Result<std::unique_ptr<net::Transport>>(const std::string& base_url)> kubelet_transport;
+  /// The certificate by which extension API servers believe whom this server names as the user. Null: none.
+  std::function<net::CertifiedKey()> front_proxy_identity;
 };
 
 /// A request that has been authenticated, on its way to a registered path.

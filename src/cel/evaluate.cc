@@ -68,6 +68,8 @@ class Evaluator {
     if (const auto* optional = target.as<Optional>()) {
       return optional->value ? lookup(*optional->value, name) : Result<Optional>(Optional());
     }
+    if (const auto* lazy = target.as<LazyMapPointer>()) return (*lazy)->find(name);
+    if (target.as<Null>() != nullptr) return Optional();
     if (!target.is_map()) return bad("no such overload");
     return target.member(name);
   }
@@ -146,6 +148,10 @@ class Evaluator {
       TRY_ASSIGN(Value argument, run(node.parts[i]));
       if (!budget_.spend(weight(argument))) return exhausted();
       arguments.push_back(std::move(argument));
+    }
+    if (const auto* object = node.method && !spaced ? arguments[0].as<LazyMapPointer>() : nullptr) {
+      TRY_ASSIGN(const Optional result, (*object)->call(node.name, std::span(arguments).subspan(1)));
+      if (result.value) return *result.value;
     }
     return call(spaced ? fmt::format("{}.{}", node.parts[0].name, node.name) : node.name, arguments);
   }

@@ -39,7 +39,9 @@ inline constexpr size_t kMaxExpressionLength = 10 * 1024;
 /// BadRequest, with upstream's words and the place, for a text that is no expression.
 Result<Expression> parse(std::string_view text);
 
-/// BadRequest when the expression uses a variable or function that does not exist.
-Status check_names(const Expression& expression, const std::vector<std::string_view>& variables);
+/// BadRequest when the expression uses a variable or function that does not exist. `methods`: those of the
+/// variables' own (LazyMap::call).
+Status check_names(const Expression& expression, const std::vector<std::string_view>& variables,
+                   std::span<const std::string_view> methods = {});
 
 }  // namespace trireme::cel

@@ -536,13 +536,15 @@ Result<Expression> parse(std::string_view text) {
   return Parser(text).run();
 }
 
-Status check_names(const Expression& expression, const std::vector<std::string_view>& variables) {
+Status check_names(const Expression& expression, const std::vector<std::string_view>& variables,
+                   std::span<const std::string_view> methods) {
   using Kind = Expression::Kind;
   if (expression.kind == Kind::kName && std::ranges::find(variables, expression.name) == variables.end() &&
       !is_type_name(expression.name)) {
     return undeclared(expression, expression.name);
   }
-  if (expression.kind == Kind::kCall && !is_function(expression.name, expression.method)) {
+  const bool own = expression.method && std::ranges::count(methods, expression.name) > 0;
+  if (expression.kind == Kind::kCall && !own && !is_function(expression.name, expression.method)) {
     return undeclared(expression, expression.name);
   }
   std::vector<std::string_view> inner = variables;
@@ -551,7 +553,7 @@ Status check_names(const Expression& expression, const std::vector<std::string_v
     // `format.dns1123Label()` and the like: a function with a name in front.
     const bool space = i == 0 && expression.method && expression.parts[0].kind == Kind::kName &&
                        is_namespace(expression.parts[0].name);
-    if (!space) TRY(check_names(expression.parts[i], i == 0 ? variables : inner));
+    if (!space) TRY(check_names(expression.parts[i], i == 0 ? variables : inner, methods));
   }
   return {};
 }

@@ -76,6 +76,8 @@ Result<Timestamp> Timestamp::parse(std::string_view text) {
   return Timestamp{seconds.wall() + std::chrono::nanoseconds(nanos)};
 }
 
+Result<Optional> LazyMap::call(std::string_view, std::span<const Value>) const { return Optional(); }
+
 Value Value::of(const api::Value& value, const Schema* schema) {
   if (value.is_null()) return Null();
   if (value.is_bool()) return value.as_bool();

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -54,13 +55,15 @@ struct Json {
   const api::structural::Schema* schema;  ///< Null: nothing is known of it.
 };
 
-/// A map whose entries the program computes when an expression asks for them.
+/// A map whose entries the program computes when an expression asks for them, or an object with functions.
 class LazyMap {
  public:
   virtual ~LazyMap() = default;
   /// May have an answer for more keys than `keys` lists.
   virtual Result<Optional> find(const Value& key) const = 0;
   virtual std::vector<Value> keys() const = 0;
+  /// `object.function(arguments)`; none for a function that is not the object's own.
+  virtual Result<Optional> call(std::string_view /*function*/, std::span<const Value> /*arguments*/) const;
 };
 using LazyMapPointer = std::shared_ptr<const LazyMap>;
 

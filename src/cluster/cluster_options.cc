@@ -131,7 +131,7 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
   flags.add("emulated-version", &options.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
   flags.add("token-auth-file", &options.token_auth_file, "file with static bearer tokens");
   flags.add("enable-admission-plugins", &options.enable_admission_plugins,
-            "admission plugins that must run; all that there are run by default");
+            "admission plugins that run besides the default ones");
   flags.add("disable-admission-plugins", &options.disable_admission_plugins, "admission plugins that do not run");
   flags.add("admission-control-config-file", &options.admission_control_config_file,
             "an AdmissionConfiguration: settings of admission plugins");
@@ -139,6 +139,7 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
             "when to back up the cluster's state by itself, as a CronJob's schedule; empty: never");
   flags.add("snapshot-retention", &options.snapshot_retention, "how many of these snapshots are kept");
   flags.add("snapshot-dir", &options.snapshot_dir, "folder of these snapshots (default: snapshots in the data folder)");
+  add_security_flags(flags, options.security);
   flags.section("Store");
   flags.add(
       "etcd", &options.etcd,

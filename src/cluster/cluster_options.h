@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/flags.h"
+#include "cluster/security_options.h"
 #include "controllers/runtime/options.h"
 
 namespace trireme::cluster {
@@ -48,6 +49,7 @@ struct ClusterOptions {
   std::vector<std::string> enable_admission_plugins;
   std::vector<std::string> disable_admission_plugins;
   std::string admission_control_config_file;
+  SecurityOptions security;
   std::string snapshot_schedule = "0 */12 * * *";  ///< Empty: no scheduled snapshots.
   int snapshot_retention = 5;
   std::string snapshot_dir;  ///< Empty: DATA-DIR/snapshots.

@@ -28,6 +28,8 @@ struct ServerFlags {
   int port = 6443;
   std::string cert_dir = "/var/run/kubernetes";
   std::string front_proxy_ca_file;
+  std::string front_proxy_certificate_file;
+  std::string front_proxy_key_file;
   std::vector<std::string> issuers = {"https://kubernetes.default.svc.cluster.local"};
   std::vector<std::string> service_account_key_files;
   std::string service_account_signing_key_file;
@@ -57,20 +59,25 @@ FlagSet server_flags(ServerFlags& given) {
   flags.add("client-ca-file", &settings.tls.client_ca_file, "authority of the clients' certificates");
   flags.add("requestheader-client-ca-file", &given.front_proxy_ca_file,
             "authority of front proxies, published for other API servers");
+  flags.add("proxy-client-cert-file", &given.front_proxy_certificate_file,
+            "certificate for connections to extension API servers");
+  flags.add("proxy-client-key-file", &given.front_proxy_key_file, "its key");
   flags.add("token-auth-file", &settings.token_auth_file, "file with static bearer tokens");
   flags.add("anonymous-auth", &settings.anonymous, "let requests without credentials in as system:anonymous");
   flags.add("enable-bootstrap-token-auth", &settings.bootstrap_tokens, "take the tokens by which machines join");
-  flags.add("authorization-mode", &settings.authorization, "Node, RBAC, AlwaysAllow, AlwaysDeny, in this order");
+  flags.add("authorization-mode", &settings.authorization,
+            "Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny, in this order");
   flags.add("service-account-issuer", &given.issuers, "issuer of service account tokens; further ones are accepted");
   flags.add("service-account-signing-key-file", &given.service_account_signing_key_file, "key that signs the tokens");
   flags.add("service-account-key-file", &given.service_account_key_files,
             "keys or certificates by which tokens are verified (default: the signing key)");
   flags.add("api-audiences", &settings.tokens.audiences, "audiences of this server (default: the issuer)");
   flags.add("enable-admission-plugins", &settings.admission.enable,
-            "admission plugins that must run; all that there are run by default");
+            "admission plugins that run besides the default ones");
   flags.add("disable-admission-plugins", &settings.admission.disable, "admission plugins that do not run");
   flags.add("admission-control-config-file", &settings.admission.config_file,
             "an AdmissionConfiguration: settings of admission plugins");
+  cluster::add_security_flags(flags, settings.security);
   flags.section("Cluster");
   flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
   flags.add("service-cluster-ip-range", &settings.service_cidr, "addresses of services; one range a family");
@@ -94,6 +101,8 @@ Result<controlplane::ApiCredentials> read_credentials(const ServerFlags& given) 
   controlplane::ApiCredentials credentials;
   TRY(read(given.settings.tls.client_ca_file, credentials.authorities.clients));
   TRY(read(given.front_proxy_ca_file, credentials.authorities.front_proxies));
+  TRY(read(given.front_proxy_certificate_file, credentials.front_proxy_client.certificate_pem));
+  TRY(read(given.front_proxy_key_file, credentials.front_proxy_client.key_pem));
   TRY(read(given.kubelet_ca_file, credentials.kubelet_authority_pem));
   TRY(read(given.kubelet_certificate_file, credentials.kubelet_client.certificate_pem));
   TRY(read(given.kubelet_key_file, credentials.kubelet_client.key_pem));
@@ -108,8 +117,9 @@ Result<controlplane::ApiCredentials> read_credentials(const ServerFlags& given) 
 std::vector<std::string> credential_folders(const ServerFlags& given) {
   std::vector<std::string> files = given.service_account_key_files;
   files.insert(files.end(),
-               {given.settings.tls.client_ca_file, given.front_proxy_ca_file, given.kubelet_ca_file,
-                given.kubelet_certificate_file, given.kubelet_key_file, given.service_account_signing_key_file});
+               {given.settings.tls.client_ca_file, given.front_proxy_ca_file, given.front_proxy_certificate_file,
+                given.front_proxy_key_file, given.kubelet_ca_file, given.kubelet_certificate_file,
+                given.kubelet_key_file, given.service_account_signing_key_file});
   std::set<std::string> folders;
   for (const std::string& file : files) {
     if (!file.empty()) folders.insert(std::filesystem::absolute(file).parent_path());

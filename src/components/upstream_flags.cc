@@ -37,42 +37,31 @@ constexpr Group kGroups[] = {
     {"*", true, "only the API server reads etcd; --kubeconfig tells where the API server is", "etcd-servers"},
     {"apiserver", true, "nodes register themselves", "machines"},
     {"apiserver", true, "the API is served by HTTPS alone: --bind-address and --https-port", "address port"},
-    {"kube-apiserver", true, "there is no audit log yet", "audit-log-path audit-policy-file audit-webhook-config-file"},
-    {"kube-apiserver", false, "there is no audit log yet",
+    {"kube-apiserver", false, "audit events are JSON, written at once and sent once a second",
      "audit-log-batch-buffer-size audit-log-batch-max-size audit-log-batch-max-wait "
      "audit-log-batch-throttle-burst audit-log-batch-throttle-enable? audit-log-batch-throttle-qps "
-     "audit-log-compress? audit-log-format audit-log-maxage audit-log-maxbackup audit-log-maxsize "
+     "audit-log-compress? audit-log-format "
      "audit-log-mode audit-log-truncate-enabled? audit-log-truncate-max-batch-size "
      "audit-log-truncate-max-event-size audit-log-version audit-webhook-batch-buffer-size "
      "audit-webhook-batch-max-size audit-webhook-batch-max-wait audit-webhook-batch-throttle-burst "
      "audit-webhook-batch-throttle-enable? audit-webhook-batch-throttle-qps audit-webhook-initial-backoff "
      "audit-webhook-mode audit-webhook-truncate-enabled? audit-webhook-truncate-max-batch-size "
      "audit-webhook-truncate-max-event-size audit-webhook-version"},
-    {"kube-apiserver", true, "secrets cannot be encrypted in the store yet", "encryption-provider-config"},
-    {"kube-apiserver", false, "there is no encryption in the store yet",
-     "encryption-provider-config-automatic-reload?"},
-    {"kube-apiserver", true, "OpenID Connect is not there yet", "oidc-issuer-url oidc-client-id"},
-    {"kube-apiserver", false, "OpenID Connect is not there yet",
-     "oidc-ca-file oidc-groups-claim oidc-groups-prefix oidc-required-claim oidc-signing-algs "
-     "oidc-username-claim oidc-username-prefix"},
-    {"kube-apiserver", true,
-     "users are authenticated by certificates, static tokens, bootstrap tokens and service accounts only",
-     "authentication-config authentication-token-webhook-config-file service-account-signing-endpoint"},
-    {"kube-apiserver", true, "rights are given by RBAC and the node authorizer only",
-     "authorization-config authorization-policy-file authorization-webhook-config-file"},
-    {"kube-apiserver", false, "no webhook authenticates or authorizes",
-     "authentication-token-webhook-cache-ttl authentication-token-webhook-version "
-     "authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl "
-     "authorization-webhook-version"},
+    {"kube-apiserver", false, "the file is read at the start", "encryption-provider-config-automatic-reload?"},
+    {"kube-apiserver", false, "RS256 and ES256 are accepted", "oidc-signing-algs"},
+    {"kube-apiserver", true, "tokens are signed by --service-account-signing-key-file",
+     "service-account-signing-endpoint"},
+    {"kube-apiserver", true, "there is no ABAC: use RBAC or a webhook", "authorization-policy-file"},
+    {"kube-apiserver", false, "extension API servers are reached at their endpoints, and may not redirect",
+     "aggregator-reject-forwarding-redirect? enable-aggregator-routing?"},
+    {"kube-apiserver", false, "requests are not forwarded to peers",
+     "peer-advertise-ip peer-advertise-port peer-ca-file"},
     {"kube-apiserver", true, "use --enable-admission-plugins and --disable-admission-plugins", "admission-control"},
     {"kube-apiserver", true, "all resources are stored in --etcd-servers", "etcd-servers-overrides"},
     {"kube-apiserver", true, "connections to nodes and webhooks are direct", "egress-selector-config-file"},
     {"kube-apiserver", true, "browsers of other origins are not answered", "cors-allowed-origins"},
     {"kube-apiserver", false, "privileged containers are allowed; pod security admission restricts them by namespace",
      "allow-privileged?"},
-    {"kube-apiserver", false, "requests are not forwarded to other API servers yet",
-     "aggregator-reject-forwarding-redirect? enable-aggregator-routing? proxy-client-cert-file "
-     "proxy-client-key-file peer-advertise-ip peer-advertise-port peer-ca-file"},
     {"kube-apiserver", false, "all served groups and versions are always served", "runtime-config"},
     {"kube-apiserver", false, "requests are not limited by number yet",
      "enable-priority-and-fairness? max-mutating-requests-inflight max-requests-inflight goaway-chance "

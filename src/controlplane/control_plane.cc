@@ -61,6 +61,8 @@ class InProcessControlPlane final : public ControlPlane {
     settings.token_auth_file = options_.token_auth_file;
     settings.admission = {options_.enable_admission_plugins, options_.disable_admission_plugins,
                           options_.admission_control_config_file};
+    settings.security = options_.security;
+    if (!options_.security.authorization_webhook_file.empty()) settings.authorization.emplace_back("Webhook");
     TRY_ASSIGN(settings.level, api::Level::parse(options_.emulated_version));
     settings.service_cidr = options_.service_cidr;
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
@@ -121,6 +123,11 @@ class InProcessControlPlane final : public ControlPlane {
     credentials.token_keys_pem = pki.accepted_account_keys();
     credentials.kubelet_authority_pem = pki.authority_pem();
     TRY_ASSIGN(credentials.kubelet_client, pki.ensure(cluster::kubelet_client_identity()));
+    const std::string proxy(apiserver::authn::kFrontProxyName);
+    const auto front_proxy = pki.ensure({.name = proxy, .common_name = proxy, .by_front_proxy_authority = true});
+    // A cluster whose authorities are kept elsewhere starts without it.
+    if (!front_proxy.ok() && !front_proxy.status().is(Reason::kForbidden)) return front_proxy.status();
+    if (front_proxy.ok()) credentials.front_proxy_client = *front_proxy;
     return credentials;
   }
 

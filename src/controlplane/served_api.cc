@@ -12,14 +12,17 @@
 #include "apiserver/admission/plugins.h"
 #include "apiserver/authn/bearer.h"
 #include "apiserver/authn/bootstrap_token.h"
+#include "apiserver/authn/oidc.h"
+#include "apiserver/authn/token_webhook.h"
 #include "apiserver/authz/bootstrap_policy.h"
 #include "apiserver/authz/node.h"
 #include "apiserver/authz/rbac.h"
-#include "apiserver/http/quick.h"
 #include "apiserver/legacy/handler.h"
+#include "apiserver/server/quick.h"
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "controlplane/security.h"
 #include "linux/file.h"
 #include "net/transport.h"
 
@@ -76,7 +79,11 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
   options.on_client_certificate = [seen = client_certificates_](const auto& address, const auto* certificate) {
     seen->note(address, certificate);
   };
-  options.is_quick = [caches = caches_](const net::Request& request) { return apiserver::is_quick(request, *caches); };
+  if (!asks_others_) {
+    options.is_quick = [caches = caches_](const net::Request& request) {
+      return apiserver::is_quick(request, *caches);
+    };
+  }
   TRY_ASSIGN(listener_, net::Server::start(std::move(options), *api_));
   background_ = named_thread("store-keeper", [this](const std::stop_token& stop) { run_background(stop); });
   return {};
@@ -158,7 +165,7 @@ Result<std::unique_ptr<net::Transport>> ServedApi::connect_to_kubelet(const std:
   return net::http_transport(std::move(options));
 }
 
-Result<std::shared_ptr<apiserver::authn::Authenticator>> ServedApi::authenticator() {
+Status ServedApi::set_authentication(apiserver::Options& options) {
   std::vector<std::shared_ptr<apiserver::authn::Authenticator>> all;
   all.push_back(std::make_shared<apiserver::authn::X509Authenticator>(
       apiserver::authn::X509Authenticator::Observation{client_certificates_, settings_.tokens.uses, clock_}));
@@ -172,27 +179,52 @@ Result<std::shared_ptr<apiserver::authn::Authenticator>> ServedApi::authenticato
   if (settings_.bootstrap_tokens) {
     all.push_back(std::make_shared<apiserver::authn::BootstrapTokenAuthenticator>(caches_, clock_));
   }
-  return apiserver::authn::any_of(std::move(all), settings_.tokens.own_audiences());
+  const size_t local = all.size();
+  const cluster::SecurityOptions& security = settings_.security;
+  TRY_ASSIGN(auto configuration, authentication_of(security));
+  for (auto& issuer : configuration.issuers)
+    all.push_back(apiserver::authn::oidc_authenticator(std::move(issuer), clock_));
+  if (!security.token_webhook_file.empty()) {
+    TRY_ASSIGN(auto remote,
+               apiserver::webhook::Remote::from_kubeconfig(security.token_webhook_file, std::chrono::seconds(30)));
+    all.push_back(apiserver::authn::token_webhook(std::move(remote), security.token_webhook_version,
+                                                  security.token_webhook_ttl, settings_.tokens.own_audiences(),
+                                                  clock_));
+  }
+  asks_others_ |= all.size() > local;
+  options.authenticator = apiserver::authn::any_of(std::move(all), settings_.tokens.own_audiences());
+  options.anonymous = settings_.anonymous && configuration.anonymous.value_or(true);
+  options.anonymous_paths = std::move(configuration.anonymous_paths);
+  return {};
 }
 
-Result<std::shared_ptr<apiserver::authz::Authorizer>> ServedApi::authorizer() const {
+Result<std::shared_ptr<apiserver::authz::Authorizer>> ServedApi::authorizer() {
   std::vector<std::shared_ptr<apiserver::authz::Authorizer>> all = {apiserver::authz::masters_authorizer()};
-  for (const std::string& mode : settings_.authorization) {
+  TRY_ASSIGN(auto modes, authorization_of(settings_.security, settings_.authorization));
+  for (auto& [mode, webhook] : modes) {
     if (mode == "Node") {
       all.push_back(std::make_shared<apiserver::authz::NodeAuthorizer>(caches_, settings_.level));
     } else if (mode == "RBAC") {
       all.push_back(std::make_shared<apiserver::authz::RbacAuthorizer>(caches_));
+    } else if (mode == "Webhook") {
+      TRY_ASSIGN(all.emplace_back(), apiserver::authz::webhook_authorizer(std::move(webhook), clock_));
+      asks_others_ = true;
     } else if (mode == "AlwaysAllow") {
       all.push_back(apiserver::authz::always_allow());
     } else if (mode != "AlwaysDeny") {  // which has no opinion of its own, so that nobody else is let in
       return Status::bad_request(
-          fmt::format("flag --authorization-mode: \"{}\" is not Node, RBAC, AlwaysAllow or AlwaysDeny", mode));
+          fmt::format("flag --authorization-mode: \"{}\" is not Node, RBAC, Webhook, AlwaysAllow or AlwaysDeny", mode));
     }
   }
   return apiserver::authz::union_of(std::move(all));
 }
 
 Status ServedApi::create_server(uint16_t port) {
+  if (!settings_.security.encryption_config.empty()) {
+    TRY_ASSIGN(auto scopes, apiserver::encryption::read_scopes(settings_.security.encryption_config));
+    settings_.store = encrypted_ =
+        std::make_shared<apiserver::encryption::EncryptedStore>(settings_.store, std::move(scopes));
+  }
   caches_ = std::make_shared<apiserver::Caches>(
       apiserver::CachesOptions{.store = settings_.store, .clock = clock_, .sole_writer = settings_.sole_writer});
   settings_.tokens.clock = clock_;
@@ -210,8 +242,8 @@ Status ServedApi::create_server(uint16_t port) {
   options.clock = clock_;
   options.caches = caches_;
   options.sole_writer = settings_.sole_writer;
-  options.anonymous = settings_.anonymous;
-  TRY_ASSIGN(options.authenticator, authenticator());
+  TRY(set_authentication(options));
+  TRY_ASSIGN(options.auditor, auditor_of(settings_.security, clock_));
   TRY_ASSIGN(options.authorizer, authorizer());
   TRY_ASSIGN(const auto admission, apiserver::admission::read_configuration(settings_.admission));
   options.admission = apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission);
@@ -224,6 +256,10 @@ Status ServedApi::create_server(uint16_t port) {
   options.advertise_address = settings_.advertise_address;
   options.advertise_port = port;
   options.kubelet_transport = [this](const std::string& base_url) { return connect_to_kubelet(base_url); };
+  options.front_proxy_identity = [this] {
+    const std::lock_guard lock(credentials_mutex_);
+    return settings_.credentials.front_proxy_client;
+  };
   TRY_ASSIGN(api_, apiserver::ApiServer::create(std::move(options)));
   const auto legacy = apiserver::legacy::make_handler(*api_);
   api_->add_path("/api/v1beta1", legacy, /*authorize=*/false);
@@ -274,6 +310,7 @@ void ServedApi::run_background(const std::stop_token& stop) {
   while (!write_defaults(stop) && clock_->sleep_for(std::chrono::seconds(1), stop)) continue;
   settle_roles();
   track_tokens();
+  if (encrypted_) rewrite_encrypted(stop);
   const bool compacts = settings_.compaction_interval > Duration::zero();
   const Duration interval = compacts ? settings_.compaction_interval : kUpkeepInterval;
   store::Revision previous = 0;
@@ -292,6 +329,16 @@ void ServedApi::run_background(const std::stop_token& stop) {
     // What the last interval's work has freed goes back to the system.
     if (previous != *revision) ::malloc_trim(0);
     previous = *revision;
+  }
+}
+
+void ServedApi::rewrite_encrypted(const std::stop_token& stop) {
+  const auto rewritten = encrypted_->rewrite_stale(stop);
+  if (!rewritten.ok()) {
+    log::error("Cannot rewrite objects with the first encryption key; keep the older keys",
+               {{"error", rewritten.status()}});
+  } else if (!stop.stop_requested()) {
+    log::info("All objects are stored with the first encryption key", {{"rewritten", *rewritten}});
   }
 }
 

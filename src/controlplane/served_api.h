@@ -16,8 +16,10 @@
 #include "apiserver/authn/issuer_discovery.h"
 #include "apiserver/authn/service_account.h"
 #include "apiserver/authn/x509.h"
+#include "apiserver/encryption/encrypted_store.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "cluster/security_options.h"
 #include "net/server.h"
 #include "net/tls.h"
 #include "net/x509.h"
@@ -33,6 +35,7 @@ struct ApiCredentials {
   std::vector<std::string> token_keys_pem;  ///< More keys whose tokens are accepted; a text may hold several.
   std::string kubelet_authority_pem;        ///< Of the kubelets' serving certificates.
   net::CertifiedKey kubelet_client;         ///< By which kubelets know this server.
+  net::CertifiedKey front_proxy_client;     ///< By which extension API servers know it.
 };
 
 /// How an API server is set up: `trireme up` fills this from its data folder, kube-apiserver from upstream's flags.
@@ -52,6 +55,7 @@ struct ApiSettings {
   bool bootstrap_tokens = true;
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
+  cluster::SecurityOptions security;
 
   api::Level level;
   std::string service_cidr = "10.96.0.0/16";
@@ -89,8 +93,9 @@ class ServedApi {
       : settings_(std::move(settings)), clock_(std::move(clock)) {}
   Status listen(const std::function<void(apiserver::ApiServer&)>& prepare);
   Status create_server(uint16_t port);
-  Result<std::shared_ptr<apiserver::authn::Authenticator>> authenticator();
-  Result<std::shared_ptr<apiserver::authz::Authorizer>> authorizer() const;
+  Status set_authentication(apiserver::Options& options);
+  Result<std::shared_ptr<apiserver::authz::Authorizer>> authorizer();
+  void rewrite_encrypted(const std::stop_token& stop);
   Result<std::unique_ptr<net::Transport>> connect_to_kubelet(const std::string& base_url);
   bool write_defaults(const std::stop_token& stop);
   void add_checks();
@@ -106,6 +111,8 @@ class ServedApi {
   std::mutex publishing_mutex_;
   const std::shared_ptr<apiserver::authn::ClientCertificates> client_certificates_ =
       std::make_shared<apiserver::authn::ClientCertificates>();
+  std::shared_ptr<apiserver::encryption::EncryptedStore> encrypted_;  ///< Null without encryption.
+  bool asks_others_ = false;  ///< Authentication or authorization may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;
   std::unique_ptr<apiserver::ApiServer> api_;
   std::shared_ptr<apiserver::authn::IssuerDiscovery> issuer_;

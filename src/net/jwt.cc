@@ -6,6 +6,8 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <openssl/param_build.h>
+#include <openssl/pem.h>
 #include <openssl/sha.h>
 #include <openssl/x509.h>
 #include <simdjson.h>
@@ -107,6 +109,22 @@ Result<Header> parse_header(const std::string& json) {
   std::string_view id;
   if (fields["kid"].get(id) == simdjson::SUCCESS) header.key_id = id;
   return header;
+}
+
+using ParameterBuilder = std::unique_ptr<OSSL_PARAM_BLD, Releaser<OSSL_PARAM_BLD_free>>;
+
+Result<std::string> public_key_of(const char* kind, const ParameterBuilder& builder) {
+  const std::unique_ptr<OSSL_PARAM, Releaser<OSSL_PARAM_free>> parameters(OSSL_PARAM_BLD_to_param(builder.get()));
+  const std::unique_ptr<EVP_PKEY_CTX, Releaser<EVP_PKEY_CTX_free>> context(
+      EVP_PKEY_CTX_new_from_name(nullptr, kind, nullptr));
+  EVP_PKEY* made = nullptr;
+  const bool built = parameters && context && EVP_PKEY_fromdata_init(context.get()) == 1 &&
+                     EVP_PKEY_fromdata(context.get(), &made, EVP_PKEY_PUBLIC_KEY, parameters.get()) == 1;
+  const KeyPtr key(made);
+  const BioPtr pem(BIO_new(BIO_s_mem()));
+  if (!built || PEM_write_bio_PUBKEY(pem.get(), key.get()) != 1)
+    return openssl_status(Reason::kBadRequest, "invalid JSON Web Key");
+  return bio_text(pem.get());
 }
 
 }  // namespace
@@ -216,6 +234,27 @@ Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> 
     }
   }
   return Status::unauthorized("token signature does not fit any key");
+}
+
+Result<std::string> rsa_public_key(std::string_view n, std::string_view e) {
+  TRY_ASSIGN(const std::string modulus_bytes, base64url_decode(n));
+  TRY_ASSIGN(const std::string exponent_bytes, base64url_decode(e));
+  const NumberPtr modulus(BN_bin2bn(bytes_of(modulus_bytes), static_cast<int>(modulus_bytes.size()), nullptr));
+  const NumberPtr exponent(BN_bin2bn(bytes_of(exponent_bytes), static_cast<int>(exponent_bytes.size()), nullptr));
+  const ParameterBuilder builder(OSSL_PARAM_BLD_new());
+  OSSL_PARAM_BLD_push_BN(builder.get(), OSSL_PKEY_PARAM_RSA_N, modulus.get());
+  OSSL_PARAM_BLD_push_BN(builder.get(), OSSL_PKEY_PARAM_RSA_E, exponent.get());
+  return public_key_of("RSA", builder);
+}
+
+Result<std::string> p256_public_key(std::string_view x, std::string_view y) {
+  TRY_ASSIGN(const std::string x_bytes, base64url_decode(x));
+  TRY_ASSIGN(const std::string y_bytes, base64url_decode(y));
+  const std::string point = '\x04' + x_bytes + y_bytes;  // uncompressed (SEC 1, 2.3.3)
+  const ParameterBuilder builder(OSSL_PARAM_BLD_new());
+  OSSL_PARAM_BLD_push_utf8_string(builder.get(), OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1", 0);
+  OSSL_PARAM_BLD_push_octet_string(builder.get(), OSSL_PKEY_PARAM_PUB_KEY, point.data(), point.size());
+  return public_key_of("EC", builder);
 }
 
 Result<std::string> public_key_jwk(std::string_view key_pem, std::string_view id) {

@@ -44,4 +44,8 @@ Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> 
 /// The public half as a JSON Web Key (RFC 7517), for the issuer's key set: {"use":"sig","kty":…,"kid":…,"alg":…,…}.
 Result<std::string> public_key_jwk(std::string_view key_pem, std::string_view id);
 
+/// The public keys of JSON Web Keys as PEM, from their members in base64url.
+Result<std::string> rsa_public_key(std::string_view n, std::string_view e);
+Result<std::string> p256_public_key(std::string_view x, std::string_view y);
+
 }  // namespace trireme::net

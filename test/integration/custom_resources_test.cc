@@ -346,15 +346,7 @@ constexpr std::string_view kConverted =
            "schema":{"openAPIV3Schema":{"type":"object",
              "properties":{"spec":{"type":"object","properties":{"a":{"type":"string"}}}}}}}]}})";
 
-TEST_F(CustomResources, DiscoveryShowsTheVersionThatNeedsNoWebhook) {
-  ASSERT_EQ(server_.post(std::string(kDefinitions), std::string(kConverted)).status, 201);
-  const Answer group = server_.get("/apis/x.example.com");
-  EXPECT_EQ(group.at({"preferredVersion", "version"}), "v1beta1") << group.body;
-  EXPECT_EQ(group.at({"versions", "1", "version"}), "");
-  EXPECT_EQ(server_.get("/openapi/v3").body.find("x.example.com/v1beta2"), std::string::npos);
-}
-
-TEST_F(CustomResources, WithoutAWebhookAVersionAnswersWhatNeedsNoConversion) {
+TEST_F(CustomResources, WhileItsWebhookIsAwayAVersionAnswersWhatNeedsNoConversion) {
   ASSERT_EQ(server_.post(std::string(kDefinitions), std::string(kConverted)).status, 201);
   const std::string stored = "/apis/x.example.com/v1beta1/namespaces/default/queues";
   const std::string other = "/apis/x.example.com/v1beta2/namespaces/default/queues";
@@ -368,13 +360,12 @@ TEST_F(CustomResources, WithoutAWebhookAVersionAnswersWhatNeedsNoConversion) {
   }
   const Answer refused = server_.get(other);
   EXPECT_EQ(refused.status, 500);
-  EXPECT_NE(refused.body.find("conversion by a webhook is not supported"), std::string::npos) << refused.body;
+  EXPECT_NE(refused.at({"message"}).find(R"(service "webhook" not found)"), std::string::npos) << refused.body;
   EXPECT_EQ(server_.get(other + "/a").status, 500);
   EXPECT_EQ(server_.patch(other + "/a", R"({"spec":{"b":"y"}})").status, 500);
   EXPECT_EQ(server_.get(other, "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1").names(),
             (std::vector<std::string>{"a", "b"}));
-  const Answer table = server_.get(other, "application/json;as=Table;g=meta.k8s.io;v=v1");
-  EXPECT_EQ(table.at({"rows", "0", "cells", "1"}), "x") << table.body;
+  EXPECT_EQ(server_.watch(other + "?watch=true").next().type, "ERROR");
   EXPECT_EQ(server_.remove(other + "/a").status, 200);
   EXPECT_EQ(server_.remove(other).status, 200);
   EXPECT_TRUE(server_.get(stored).names().empty());

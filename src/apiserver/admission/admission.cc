@@ -3,14 +3,26 @@
 #include "api/status_convert.h"
 
 namespace trireme::apiserver::admission {
+namespace {
+
+bool is_asked(const Plugin& plugin, const Attributes& attributes) {
+  return attributes.operation != Operation::kConnect || plugin.sees_connections();
+}
+
+}  // namespace
 
 Status Chain::admit(Attributes& attributes) const {
-  for (const auto& plugin : plugins_) TRY(plugin->admit(attributes));
-  return {};
+  for (const auto& plugin : plugins_) {
+    if (is_asked(*plugin, attributes)) TRY(plugin->admit(attributes));
+  }
+  if (!attributes.reinvocation.wanted || std::exchange(attributes.reinvocation.running, true)) return {};
+  return admit(attributes);
 }
 
 Status Chain::validate(const Attributes& attributes) const {
-  for (const auto& plugin : plugins_) TRY(plugin->validate(attributes));
+  for (const auto& plugin : plugins_) {
+    if (is_asked(*plugin, attributes)) TRY(plugin->validate(attributes));
+  }
   return {};
 }
 

@@ -1,19 +1,44 @@
 #pragma once
 
+#include <functional>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "api/object.h"
 #include "api/scheme.h"
+#include "api/value.h"
 #include "apiserver/authn/authn.h"
+
+namespace trireme::apiserver::extensions {
+struct CustomVersion;
+class Definitions;
+}  // namespace trireme::apiserver::extensions
 
 /// Checks and changes of objects on their way in, after decoding and defaulting, before validation and storage.
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/
 namespace trireme::apiserver::admission {
 
 enum class Operation { kCreate, kUpdate, kDelete, kConnect };
+
+/// A subresource whose clients see another kind than the stored one, as a Scale.
+struct View {
+  std::function<Result<api::Object>(const api::Object& stored)> show;
+  std::function<Status(const api::Object& shown, api::Object& stored)> apply;
+};
+
+/// The mutating plugins run a second time when a webhook has changed the object.
+struct Reinvocation {
+  bool wanted = false;
+  bool running = false;
+  using Webhooks = std::set<std::pair<std::string, std::string>>;  ///< By configuration and name.
+  Webhooks invoked;    ///< Webhooks that ask to be called again and have seen the object as it is.
+  Webhooks outdated;   ///< Those that have seen an earlier state.
+  api::Object output;  ///< Of the first run.
+};
 
 /// One write under way.
 struct Attributes {
@@ -27,8 +52,22 @@ struct Attributes {
   /// The object to be written, or a subresource's body; null for deletes. `admit` sees it as the client sent it, with
   /// defaults; `validate` as it will be stored.
   api::Object* object = nullptr;
-  const api::Object* old_object = nullptr;       ///< What is stored now; null for creates.
-  std::vector<std::string>* warnings = nullptr;  ///< Sent as Warning headers.
+  const api::Object* old_object = nullptr;                    ///< What is stored now; null for creates.
+  std::vector<std::string>* warnings = nullptr;               ///< Sent as Warning headers.
+  std::map<std::string, std::string>* annotations = nullptr;  ///< For the audit log.
+  std::function<api::Value()> options;                        ///< The request's CreateOptions and the like.
+  const View* view = nullptr;
+  const extensions::CustomVersion* custom = nullptr;  ///< Null for built-in kinds.
+  extensions::Definitions* definitions = nullptr;
+  Reinvocation reinvocation;
+
+  void warn(std::string warning) const {
+    if (warnings != nullptr) warnings->push_back(std::move(warning));
+  }
+  /// The first value of a key stays.
+  void annotate(std::string key, std::string value) const {
+    if (annotations != nullptr) annotations->emplace(std::move(key), std::move(value));
+  }
 };
 
 /// The object of a create of the main resource; null for anything else.
@@ -44,6 +83,8 @@ class Plugin {
   virtual ~Plugin() = default;
   /// Upstream's plugin name: "ServiceAccount".
   virtual std::string_view name() const = 0;
+  /// Whether it is asked about kConnect, too, whose object has no metadata.
+  virtual bool sees_connections() const { return false; }
   /// May change `*attributes.object`.
   virtual Status admit(Attributes& /*attributes*/) { return {}; }
   /// Must not change it. Runs after every plugin's `admit` and after validation.

@@ -31,7 +31,7 @@ struct Known {
 constexpr Known kKnown[] = {
     {"AlwaysAdmit", Support::kSwitched},
     {"AlwaysDeny", Support::kNone},
-    {"AlwaysPullImages", Support::kNone},
+    {"AlwaysPullImages", Support::kSwitched},
     {"CertificateApproval", Support::kSwitched},
     {"CertificateSigning", Support::kSwitched},
     {"CertificateSubjectRestriction", Support::kSwitched},
@@ -39,21 +39,21 @@ constexpr Known kKnown[] = {
     {"DefaultIngressClass", Support::kSwitched},
     {"DefaultStorageClass", Support::kSwitched},
     {"DefaultTolerationSeconds", Support::kSwitched},
-    {"DenyServiceExternalIPs", Support::kNone},
+    {"DenyServiceExternalIPs", Support::kSwitched},
     {"EventRateLimit", Support::kNone},
-    {"ExtendedResourceToleration", Support::kNone},
+    {"ExtendedResourceToleration", Support::kSwitched},
     {"ImagePolicyWebhook", Support::kNone},
-    {"LimitPodHardAntiAffinityTopology", Support::kNone},
+    {"LimitPodHardAntiAffinityTopology", Support::kSwitched},
     {"LimitRanger", Support::kSwitched},
     {"MutatingAdmissionPolicy", Support::kNone},
-    {"MutatingAdmissionWebhook", Support::kNone},
+    {"MutatingAdmissionWebhook", Support::kSwitched},
     {"NamespaceAutoProvision", Support::kNone},
     {"NamespaceExists", Support::kAlways},
     {"NamespaceLifecycle", Support::kAlways},
     {"NodeRestriction", Support::kSwitched},
-    {"OwnerReferencesPermissionEnforcement", Support::kNone},
+    {"OwnerReferencesPermissionEnforcement", Support::kSwitched},
     {"PersistentVolumeClaimResize", Support::kSwitched},
-    {"PodNodeSelector", Support::kNone},
+    {"PodNodeSelector", Support::kSwitched},
     {"PodSecurity", Support::kSwitched},
     {"PodTolerationRestriction", Support::kNone},
     {"PodTopologyLabels", Support::kSwitched},  // Does nothing, as upstream's while its feature gate is off.
@@ -63,8 +63,8 @@ constexpr Known kKnown[] = {
     {"ServiceAccount", Support::kSwitched},
     {"StorageObjectInUseProtection", Support::kSwitched},
     {"TaintNodesByCondition", Support::kSwitched},
-    {"ValidatingAdmissionPolicy", Support::kNone},
-    {"ValidatingAdmissionWebhook", Support::kNone},
+    {"ValidatingAdmissionPolicy", Support::kSwitched},
+    {"ValidatingAdmissionWebhook", Support::kSwitched},
 };
 
 const Known* find(std::string_view name) {
@@ -250,6 +250,7 @@ Status read_admission(const std::string& file, Configuration& into) {
 Result<Configuration> read_configuration(const Flags& flags) {
   Configuration configuration;
   TRY_ASSIGN(configuration.disabled, disabled_by(flags));
+  configuration.enabled.insert(flags.enable.begin(), flags.enable.end());
   if (!flags.config_file.empty()) {
     TRY(read_admission(flags.config_file, configuration).with_context("failed to read plugin config"));
   }

@@ -34,6 +34,7 @@ struct Flags {
 
 struct Configuration {
   std::set<std::string, std::less<>> disabled;  ///< Names of plugins.
+  std::set<std::string, std::less<>> enabled;
   std::vector<LimitedResource> limited_resources;
   pod_security::Settings pod_security;
 };

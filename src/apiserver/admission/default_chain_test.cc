@@ -1,5 +1,6 @@
 // The server as a cluster runs it: tokens and certificates, node and role authorizers, the default admission plugins.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "api/value.h"
@@ -419,6 +420,43 @@ TEST_F(DefaultChainTest, ALabelThatAggregatesARoleGrantsItsRules) {
   kept["metadata"]["finalizers"].push_back("example.com/keep");
   const net::Response finalized = send("ann", "PUT", role, api::to_json(kept));
   EXPECT_EQ(finalized.status, 200) << finalized.body;
+}
+
+const std::string kRegistration = "/apis/admissionregistration.k8s.io/v1/";
+const std::string kEverything = R"([{"apiGroups":["*"],"apiVersions":["*"],"operations":["*"],"resources":["*"]}])";
+constexpr const char* kConfigMaps = "/api/v1/namespaces/default/configmaps";
+
+TEST_F(DefaultChainTest, AWebhookThatRefusesEverythingCanBeDeleted) {
+  const std::string hooks = kRegistration + "mutatingwebhookconfigurations";
+  const std::string hook = R"({"metadata":{"name":"h"},"webhooks":[{"name":"a.example.com","sideEffects":"None",
+      "admissionReviewVersions":["v1"],"clientConfig":{"service":{"namespace":"default","name":"none"}},"rules":)";
+  ASSERT_EQ(admin("POST", hooks, hook + kEverything + "}]}").status, 201);
+  EXPECT_THAT(text(admin("POST", kConfigMaps, R"({"metadata":{"name":"a"}})"), {"message"}),
+              testing::EndsWith(R"(service "none" not found)"));
+  EXPECT_TRUE(server_->register_groups().ok()) << "the server's own writes are exempt";
+  EXPECT_EQ(admin("DELETE", hooks + "/h").status, 200);
+  EXPECT_EQ(admin("POST", kConfigMaps, R"({"metadata":{"name":"a"}})").status, 201);
+}
+
+TEST_F(DefaultChainTest, APolicyHasVariablesAndABudget) {
+  const std::string policy = R"json({"metadata":{"name":"p"},"spec":{
+      "variables":[{"name":"unused","expression":"object.missing"},{"name":"all","expression":"variables"},
+                   {"name":"letters","expression":"object.metadata.name.split('')"}],
+      "validations":[{"expression":"size(variables.letters) != 2","message":"two"},
+                     {"expression":"cel.bind(l, variables.letters, l.all(a, l.all(b, l.all(c, l.all(d, true)))))"}],
+      "matchConstraints":{"resourceRules":)json";
+  ASSERT_EQ(admin("POST", kRegistration + "validatingadmissionpolicies", policy + kEverything + "}}}").status, 201);
+  ASSERT_EQ(admin("POST", kRegistration + "validatingadmissionpolicybindings",
+                  R"({"metadata":{"name":"b"},"spec":{"policyName":"p","validationActions":["Deny"]}})")
+                .status,
+            201);
+  const auto refusal = [&](size_t length) {
+    return text(admin("POST", kConfigMaps, R"({"metadata":{"name":")" + std::string(length, 'a') + "\"}}"),
+                {"message"});
+  };
+  EXPECT_EQ(refusal(1), "");
+  EXPECT_THAT(refusal(2), testing::EndsWith("'p' with binding 'b' denied request: two"));
+  EXPECT_THAT(refusal(250), testing::EndsWith("actual cost limit exceeded"));
 }
 
 }  // namespace

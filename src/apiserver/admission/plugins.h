@@ -77,6 +77,23 @@ std::shared_ptr<Plugin> limit_ranger_plugin(std::shared_ptr<Caches> caches);
 std::shared_ptr<Plugin> resource_quota_plugin(std::shared_ptr<Caches> caches,
                                               std::vector<LimitedResource> limited = {});
 
+/// MutatingAdmissionWebhook and ValidatingAdmissionWebhook: the former one after the other, the latter all at once.
+/// Source: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
+std::shared_ptr<Plugin> mutating_webhook_plugin(std::shared_ptr<Caches> caches,
+                                                std::shared_ptr<authz::Authorizer> authorizer);
+std::shared_ptr<Plugin> validating_webhook_plugin(std::shared_ptr<Caches> caches,
+                                                  std::shared_ptr<authz::Authorizer> authorizer);
+
+/// ValidatingAdmissionPolicy: expressions in CEL that requests must meet.
+/// Source: https://kubernetes.io/docs/reference/access-authn-authz/validating-admission-policy/
+std::shared_ptr<Plugin> validating_policy_plugin(std::shared_ptr<Caches> caches,
+                                                 std::shared_ptr<authz::Authorizer> authorizer);
+
+/// Those that run only when --enable-admission-plugins names them: AlwaysPullImages, DenyServiceExternalIPs,
+/// ExtendedResourceToleration, LimitPodHardAntiAffinityTopology, OwnerReferencesPermissionEnforcement, PodNodeSelector.
+std::vector<std::shared_ptr<Plugin>> optional_plugins(std::shared_ptr<Caches> caches,
+                                                      std::shared_ptr<authz::Authorizer> authorizer);
+
 /// All of them in upstream's order, without those that the configuration disables. `authorizer` answers what a plugin
 /// must know of the caller's other rights; `random` names volumes.
 Chain default_chain(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer,

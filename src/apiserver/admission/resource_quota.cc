@@ -11,7 +11,7 @@
 #include "api/status_convert.h"
 #include "api/types/corev1.h"
 #include "apiserver/admission/plugins.h"
-#include "apiserver/registry/storage.h"
+#include "apiserver/watch/storage.h"
 
 namespace trireme::apiserver::admission {
 namespace {

@@ -9,7 +9,7 @@
 #include "api/codec.h"
 #include "api/custom_resource.h"
 #include "api/scheme.h"
-#include "apiserver/registry/subresources.h"
+#include "apiserver/discovery/subresources.h"
 #include "base/base64.h"
 
 namespace trireme::apiserver {
@@ -131,23 +131,56 @@ void Discovery::add(const api::ResourceInfo& info) {
   }
   plain.resources.resources.push_back(entry_of(info));
   for (const Subresource& sub : subresources) plain.resources.resources.push_back(entry_of(info, sub));
+  list_version(info.group, info.version).resources.push_back(aggregated_entry(info, subresources));
+}
 
-  auto& document = info.group.empty() ? aggregated_core_ : aggregated_groups_;
-  auto& aggregated = last_or_new(document.items, [&](const auto& each) { return each.metadata.name == info.group; });
-  aggregated.metadata.name = info.group;
-  auto& version = last_or_new(aggregated.versions, [&](const auto& each) { return each.version == info.version; });
-  version.version = info.version;
-  version.freshness = apidiscoveryv2::kDiscoveryFreshnessCurrent;
-  version.resources.push_back(aggregated_entry(info, subresources));
+apidiscoveryv2::APIVersionDiscovery& Discovery::list_version(const std::string& group, const std::string& version) {
+  if (!group.empty()) {
+    metav1::APIGroup& plain = last_or_new(groups_.groups, [&](const auto& each) { return each.name == group; });
+    plain.name = group;
+    auto& served = last_or_new(plain.versions, [&](const auto& each) { return each.version == version; });
+    served.group_version = api::GroupVersion{group, version}.to_string();
+    served.version = version;
+    plain.preferred_version = plain.versions.front();
+  }
+  auto& document = group.empty() ? aggregated_core_ : aggregated_groups_;
+  auto& aggregated = last_or_new(document.items, [&](const auto& each) { return each.metadata.name == group; });
+  aggregated.metadata.name = group;
+  auto& entry = last_or_new(aggregated.versions, [&](const auto& each) { return each.version == version; });
+  entry.version = version;
+  entry.freshness = apidiscoveryv2::kDiscoveryFreshnessCurrent;
+  return entry;
+}
 
-  if (info.group.empty()) return;
-  metav1::APIGroup& group = last_or_new(groups_.groups, [&](const auto& each) { return each.name == info.group; });
-  group.name = info.group;
-  metav1::GroupVersionForDiscovery& served =
-      last_or_new(group.versions, [&](const auto& each) { return each.version == info.version; });
-  served.group_version = info.api_version();
-  served.version = info.version;
-  group.preferred_version = group.versions.front();
+void Discovery::add_remote(const std::string& group, const std::string& version, const metav1::APIResourceList& list,
+                           bool current) {
+  apidiscoveryv2::APIVersionDiscovery& listed = list_version(group, version);
+  listed.resources.clear();
+  if (!current) listed.freshness = apidiscoveryv2::kDiscoveryFreshnessStale;
+  for (const metav1::APIResource& resource : list.resources) {
+    metav1::GroupVersionKind kind;
+    kind.group = resource.group.empty() ? group : resource.group;
+    kind.version = resource.version.empty() ? version : resource.version;
+    kind.kind = resource.kind;
+    const size_t slash = resource.name.find('/');
+    const std::string name = resource.name.substr(0, slash);
+    auto& entry = last_or_new(listed.resources, [&](const auto& each) { return each.resource == name; });
+    entry.resource = name;
+    entry.scope = resource.namespaced ? apidiscoveryv2::kScopeNamespace : apidiscoveryv2::kScopeCluster;
+    if (slash != std::string::npos) {
+      entry.response_kind.ensure();  // Older clients fail on none, and custom metrics have subresources only.
+      auto& subresource = entry.subresources.emplace_back();
+      subresource.subresource = resource.name.substr(slash + 1);
+      subresource.response_kind = kind;
+      subresource.verbs = resource.verbs;
+      continue;
+    }
+    entry.response_kind = kind;
+    entry.singular_resource = resource.singular_name;
+    entry.verbs = resource.verbs;
+    entry.short_names = resource.short_names;
+    entry.categories = resource.categories;
+  }
 }
 
 void Discovery::serve_aggregated(RequestContext& context, const apidiscoveryv2::APIGroupDiscoveryList& document,

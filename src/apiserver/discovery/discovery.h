@@ -23,6 +23,10 @@ class Discovery {
   explicit Discovery(std::string server_address, const std::vector<const api::ResourceInfo*>& custom = {},
                      api::Level level = {});
 
+  /// Lists a version that another server answers, in place of what this one has under that name. Before any `serve`.
+  void add_remote(const std::string& group, const std::string& version, const api::metav1::APIResourceList& list,
+                  bool current);
+
   /// Answers `/api`, `/apis`, `/api/v1`, `/apis/GROUP`, `/apis/GROUP/VERSION`; false when the path is none of them.
   bool serve(RequestContext& context) const;
   /// Every discovery path, for the list at `/`.
@@ -30,6 +34,8 @@ class Discovery {
 
  private:
   void add(const api::ResourceInfo& info);
+  /// Lists the version in its group, and returns its entry of the aggregated document.
+  api::apidiscoveryv2::APIVersionDiscovery& list_version(const std::string& group, const std::string& version);
 
   struct Version {
     std::string group;

@@ -1,16 +1,13 @@
 #include "apiserver/discovery/openapi.h"
 
-#include <zlib.h>
-
 #include <algorithm>
 #include <array>
 #include <map>
 #include <mutex>
-#include <new>
 
 #include "api/types/apiextensionsv1.h"
+#include "apiserver/http/compression.h"
 #include "apiserver/http/version.h"
-#include "base/text.h"
 #include "base/version.h"
 
 namespace trireme::apiserver {
@@ -20,42 +17,11 @@ namespace {
 constexpr std::string_view kSwaggerProto = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
 constexpr std::string_view kSwaggerProtoAnswer = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 
-constexpr int kGzipFormat = 15 + 16;  // the largest window, and gzip's header
-
-std::string gzip(std::string& text) {
-  z_stream stream{};
-  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, 8, Z_DEFAULT_STRATEGY) != Z_OK)
-    throw std::bad_alloc();
-  std::string packed(deflateBound(&stream, text.size()), '\0');
-  stream.next_in = reinterpret_cast<Bytef*>(text.data());
-  stream.avail_in = static_cast<uInt>(text.size());
-  stream.next_out = reinterpret_cast<Bytef*>(packed.data());
-  stream.avail_out = static_cast<uInt>(packed.size());
-  deflate(&stream, Z_FINISH);
-  packed.resize(stream.total_out);
-  deflateEnd(&stream);
-  packed.shrink_to_fit();
-  return packed;
-}
-
 /// One of a few megabytes, which is kept packed to a seventh of that.
 struct Document {
   std::shared_ptr<std::string> packed;
   size_t size = 0;
   std::string etag;
-
-  SharedBytes text() const {
-    z_stream stream{};
-    if (inflateInit2(&stream, kGzipFormat) != Z_OK) throw std::bad_alloc();
-    std::string text(size, '\0');
-    stream.next_in = reinterpret_cast<Bytef*>(packed->data());
-    stream.avail_in = static_cast<uInt>(packed->size());
-    stream.next_out = reinterpret_cast<Bytef*>(text.data());
-    stream.avail_out = static_cast<uInt>(size);
-    inflate(&stream, Z_FINISH);
-    inflateEnd(&stream);
-    return share(std::move(text));
-  }
 };
 
 /// `may_pack`: for clients that accept it; upstream does so for version 2 only.
@@ -66,11 +32,11 @@ void send(RequestContext& context, std::string_view type, const Document& docume
   if (context.request().headers.get("If-None-Match") == document.etag) {
     return context.respond(304, type, std::vector<SharedBytes>(), std::move(headers));
   }
-  if (may_pack && std::ranges::count(split_list(context.request().headers.get("Accept-Encoding")), "gzip") > 0) {
+  if (may_pack && accepts_gzip(context.request())) {
     headers.add("Content-Encoding", "gzip");
     return context.respond(200, type, {document.packed}, std::move(headers));
   }
-  context.respond(200, type, {document.text()}, std::move(headers));
+  context.respond(200, type, {share(gunzip(*document.packed, document.size))}, std::move(headers));
 }
 
 }  // namespace
@@ -86,7 +52,7 @@ class OpenApi::Documents {
       std::string text = make();
       document.size = text.size();
       document.etag = "\"" + api::openapi_hash(text) + "\"";
-      document.packed = std::make_shared<std::string>(gzip(text));
+      document.packed = std::make_shared<std::string>(gzip({share(std::move(text))}));
     }
     return document;
   }
@@ -99,7 +65,7 @@ class OpenApi::Documents {
 OpenApi::OpenApi(const extensions::Served& served, api::Level level) : level_(level) {
   for (const extensions::DefinitionPointer& definition : served.definitions) {
     for (const extensions::CustomVersion& version : definition->versions) {
-      if (!version.is_published()) continue;
+      if (!version.spec->served) continue;
       api::CustomSchema& custom = custom_.emplace_back();
       custom.resource = version.resource;
       for (const auto& [path, ignored] : version.selectable) custom.selectable_fields.push_back(path);
@@ -121,6 +87,19 @@ OpenApi::Documents& OpenApi::built_in() const {
 
 OpenApi::Documents& OpenApi::all() const { return documents_ ? *documents_ : built_in(); }
 
+void OpenApi::add_remote(const std::string& group, const std::string& version) {
+  remote_.push_back("apis/" + group + "/" + version);
+  if (!documents_) documents_ = std::make_unique<Documents>();
+}
+
+std::string OpenApi::index() const {
+  std::string own = api::openapi_v3_index(kVersion, custom_, level_);
+  if (remote_.empty()) return own;
+  api::Value index = api::parse_value(own).value_or(api::Value());
+  for (const std::string& path : remote_) index["paths"][path]["serverRelativeURL"] = "/openapi/v3/" + path;
+  return api::to_json(index);
+}
+
 void OpenApi::serve_v2(RequestContext& context) const {
   for (const AcceptClause& clause : parse_accept(context.request().headers.get("Accept"))) {
     if (clause.type == kSwaggerProto || clause.type == kSwaggerProtoAnswer) {
@@ -139,7 +118,7 @@ bool OpenApi::serve(RequestContext& context) const {
     return true;
   }
   if (path == "/openapi/v3") {
-    send(context, kJsonMedia, all().get("v3", [&] { return api::openapi_v3_index(kVersion, custom_, level_); }));
+    send(context, kJsonMedia, all().get("v3", [&] { return index(); }));
     return true;
   }
   constexpr std::string_view prefix = "/openapi/v3/";

@@ -16,6 +16,9 @@ class OpenApi {
   OpenApi(const extensions::Served& served, api::Level level);
   ~OpenApi();
 
+  /// Lists a document of another server in the index of version 3. Before any `serve`.
+  void add_remote(const std::string& group, const std::string& version);
+
   /// False when the path is none of its.
   bool serve(RequestContext& context) const;
 
@@ -24,10 +27,12 @@ class OpenApi {
   Documents& built_in() const;
   /// Where documents are kept that custom kinds appear in, if there are any.
   Documents& all() const;
+  std::string index() const;
   void serve_v2(RequestContext& context) const;
 
   const api::Level level_;
   std::vector<api::CustomSchema> custom_;
+  std::vector<std::string> remote_;  ///< "apis/GROUP/VERSION"
   std::unique_ptr<Documents> documents_;
 };
 

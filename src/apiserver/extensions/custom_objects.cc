@@ -152,7 +152,6 @@ api::validation::ErrorList check_content(const CustomVersion& version, const api
 }  // namespace
 
 Status refine(const CustomVersion& version, api::CustomResource& object, std::vector<std::string>* unknown) {
-  if (version.needs_conversion()) return {};  // the schema is another version's
   api::Value members = api::members_of(object);
   if (version.schema && !version.definition->definition->spec.preserve_unknown_fields) {
     api::structural::prune(members, *version.schema, true, unknown);

@@ -108,7 +108,8 @@ CustomVersion make_version(const Definition& owner, const CustomResourceDefiniti
   return version;
 }
 
-DefinitionPointer make_definition(const CachedPointer& object, const Definition* before) {
+DefinitionPointer make_definition(const CachedPointer& object, const Definition* before,
+                                  std::shared_ptr<webhook::Client> webhooks) {
   auto made = std::make_shared<Definition>();
   made->object = object;
   made->definition = object->object().as<CustomResourceDefinition>();
@@ -116,7 +117,7 @@ DefinitionPointer make_definition(const CachedPointer& object, const Definition*
   made->established = api::is_condition_true(definition.status.conditions, api::apiextensionsv1::kEstablished);
   made->terminating = definition.metadata.deletion_timestamp.has_value();
   const auto& conversion = definition.spec.conversion;
-  made->needs_webhook = conversion && conversion->strategy == api::apiextensionsv1::kWebhookConverter;
+  if (conversion && conversion->webhook && conversion->webhook->client_config) made->converter = std::move(webhooks);
   std::vector<const CustomResourceDefinitionVersion*> wanted;
   std::string storage;
   for (const auto& version : definition.spec.versions) {
@@ -169,18 +170,9 @@ bool version_before(std::string_view a, std::string_view b) {
   return a < b;
 }
 
-bool CustomVersion::needs_conversion() const { return definition->needs_webhook && this != definition->storage; }
-
-bool CustomVersion::is_published() const {
-  return spec->served && (!needs_conversion() || !definition->storage->spec->served);
-}
-
-const CustomVersion& CustomVersion::printed() const { return needs_conversion() ? *definition->storage : *this; }
-
-Status conversion_missing(const CustomVersion& version) {
-  return Status::internal(
-      fmt::format("objects of {} are stored as {}: their conversion by a webhook is not supported by this server yet",
-                  version.definition->definition->metadata.name, version.definition->storage->resource->version));
+const CustomVersion* Definition::version_of(const api::TypeInfo& type) const {
+  const auto found = std::ranges::find(versions, &type, [](const CustomVersion& each) { return each.resource->type; });
+  return found == versions.end() ? nullptr : &*found;
 }
 
 CustomVersionPointer Served::find(std::string_view group, std::string_view version, std::string_view resource) const {
@@ -188,6 +180,16 @@ CustomVersionPointer Served::find(std::string_view group, std::string_view versi
   if (!definition) return nullptr;
   for (const CustomVersion& candidate : definition->versions) {
     if (candidate.spec->served && candidate.spec->name == version) return {definition, &candidate};
+  }
+  return nullptr;
+}
+
+CustomVersionPointer Served::find_kind(std::string_view api_version, std::string_view kind) const {
+  for (const DefinitionPointer& definition : definitions) {
+    for (const CustomVersion& version : definition->versions) {
+      if (version.resource->kind == kind && version.resource->type->api_version == api_version)
+        return {definition, &version};
+    }
   }
   return nullptr;
 }
@@ -217,13 +219,16 @@ struct Definitions::State {
 };
 
 Definitions::Definitions(std::shared_ptr<Caches> caches)
-    : caches_(std::move(caches)), state_(std::make_shared<State>()) {
+    : caches_(std::move(caches)),
+      webhooks_(std::make_shared<webhook::Client>(caches_)),
+      state_(std::make_shared<State>()) {
   // Called while a cache is filled or follows the store: it must not wait for anything, and takes what is known.
   caches_->set_refine([state = state_](const api::ResourceInfo& resource, api::Object& object) {
     if (!api::is_custom(object.type())) return;
-    if (const DefinitionPointer definition = state->get()->find(resource.group, resource.resource)) {
-      fill_in_defaults(*definition->storage, *api::as_custom(object));
-    }
+    const DefinitionPointer definition = state->get()->find(resource.group, resource.resource);
+    if (!definition) return;
+    const CustomVersion* version = definition->converter ? definition->version_of(object.type()) : definition->storage;
+    if (version != nullptr) fill_in_defaults(*version, *api::as_custom(object));
   });
 }
 
@@ -251,7 +256,7 @@ Result<std::shared_ptr<const Served>> Definitions::served() {
     const bool known = before && before->definition->metadata.uid == object->metadata().uid &&
                        api::validation::semantic_equal(before->definition->spec,
                                                        object->object().as<CustomResourceDefinition>()->spec);
-    DefinitionPointer made = make_definition(object, known ? before.get() : nullptr);
+    DefinitionPointer made = make_definition(object, known ? before.get() : nullptr, webhooks_);
     if (!made->established || made->storage == nullptr) continue;
     if (before && !known) outdated.push_back(before->storage->resource);
     fresh->definitions.push_back(std::move(made));

@@ -13,6 +13,7 @@
 #include "api/structural/schema.h"
 #include "api/types/apiextensionsv1.h"
 #include "apiserver/watch/caches.h"
+#include "apiserver/webhook/client.h"
 
 /// Custom resources: what CustomResourceDefinitions define, served by the same registry as the built-in kinds.
 /// https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/
@@ -45,18 +46,7 @@ struct CustomVersion {
   std::vector<api::structural::JsonPath> columns;  ///< One for each of the spec's additional printer columns.
   std::map<std::string, api::structural::JsonPath, std::less<>> selectable;  ///< By the name in field selectors.
   std::string warning;                                                       ///< Sent with every answer; or empty.
-
-  /// Whether objects must be converted by a webhook to be had in this version. No webhook is called yet, so that only
-  /// what needs no conversion is answered: metadata, tables, deletions, lists without objects.
-  bool needs_conversion() const;
-  /// Whether discovery and OpenAPI show the version: one that is served and, where objects cannot be converted, the
-  /// stored one if that is served. Clients that choose a version by themselves then choose one that works.
-  bool is_published() const;
-  /// The version that tables are made of.
-  const CustomVersion& printed() const;
 };
-/// Why objects of `version` cannot be had.
-Status conversion_missing(const CustomVersion& version);
 /// Keeps its definition alive.
 using CustomVersionPointer = std::shared_ptr<const CustomVersion>;
 
@@ -67,8 +57,10 @@ struct Definition {
   const CustomVersion* storage = nullptr;
   bool established = false;
   bool terminating = false;
-  /// Objects of other versions than the stored one can only be had from a webhook, and there is none yet.
-  bool needs_webhook = false;
+  std::shared_ptr<webhook::Client> converter;  ///< Null when all versions have the same members.
+
+  /// Null when objects of that type are neither served nor stored now.
+  const CustomVersion* version_of(const api::TypeInfo& type) const;
 };
 using DefinitionPointer = std::shared_ptr<const Definition>;
 
@@ -79,6 +71,7 @@ struct Served {
 
   /// Null when there is none.
   CustomVersionPointer find(std::string_view group, std::string_view version, std::string_view resource) const;
+  CustomVersionPointer find_kind(std::string_view api_version, std::string_view kind) const;
   DefinitionPointer find(std::string_view group, std::string_view resource) const;
   /// By the definition's own name.
   DefinitionPointer find(std::string_view name) const;
@@ -99,6 +92,7 @@ class Definitions {
  private:
   struct State;
   std::shared_ptr<Caches> caches_;
+  std::shared_ptr<webhook::Client> webhooks_;
   std::mutex mutex_;  ///< Held while a new state is made.
   std::shared_ptr<State> state_;
 };

@@ -8,6 +8,8 @@
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
 #include "api/yaml.h"
+#include "apiserver/audit/auditor.h"
+#include "apiserver/http/compression.h"
 #include "apiserver/http/metrics.h"
 #include "base/log.h"
 
@@ -54,24 +56,6 @@ std::vector<std::string_view> limited(const std::vector<std::string>& warnings) 
 }
 
 }  // namespace
-
-std::string new_uuid(const api::RandomSource& random) {
-  uint32_t a = random();
-  uint32_t b = random();
-  uint32_t c = random();
-  uint32_t d = random();
-  std::string text = "00000000-0000-4000-0000-000000000000";
-  const auto put = [&](size_t at, size_t digits, uint32_t bits) {
-    for (; digits > 0; bits >>= 4) text[at + --digits] = "0123456789abcdef"[bits & 0xf];
-  };
-  put(0, 8, a);
-  put(9, 4, b >> 16);
-  put(15, 3, b);
-  put(19, 4, 0x8000 | (c >> 16 & 0x3fff));
-  put(24, 4, c);
-  put(28, 8, d);
-  return text;
-}
 
 std::string indent_json(std::string_view json) {
   std::string out;
@@ -129,7 +113,7 @@ RequestContext::RequestContext(std::shared_ptr<net::Exchange> exchange, std::sha
                                const Clock& clock, const api::RandomSource& random)
     : exchange_(std::move(exchange)), metrics_(std::move(metrics)), clock_(clock), started_(clock.monotonic()) {
   std::string_view given = request().headers.get("Audit-ID");
-  audit_id_ = !given.empty() && given.size() <= kMaxAuditId ? std::string(given) : new_uuid(random);
+  audit_id_ = !given.empty() && given.size() <= kMaxAuditId ? std::string(given) : api::new_uuid(random);
 }
 
 net::Headers RequestContext::common_headers(std::string_view content_type, net::Headers headers) {
@@ -155,6 +139,8 @@ void RequestContext::observe(int code) {
 void RequestContext::respond(int code, std::string_view content_type, std::vector<SharedBytes> body,
                              net::Headers headers) {
   observe(code);
+  if (audit) audit->complete(code, annotations, content_type, body);
+  compress_if_wanted(request(), headers, body);
   exchange_->respond(code, common_headers(content_type, std::move(headers)), std::move(body));
 }
 
@@ -165,6 +151,7 @@ void RequestContext::respond(int code, std::string_view content_type, std::strin
 void RequestContext::respond_local(int code, std::string_view content_type, std::vector<SharedBytes> body,
                                    std::vector<net::LocalPart> parts) {
   observe(code);
+  if (audit) audit->complete(code, annotations, {}, {});
   exchange_->respond_local(code, common_headers(content_type, {}), std::move(body), std::move(parts));
 }
 
@@ -209,11 +196,13 @@ void RequestContext::respond_object(int code, const api::TypeInfo& type, const v
 
 net::Headers RequestContext::begin(int code, net::Headers headers) {
   observe(code);
+  if (audit) audit->start(code, annotations);
   return common_headers("", std::move(headers));
 }
 
 void RequestContext::start_stream(int code, std::string_view content_type) {
   observe(code);
+  if (audit) audit->start(code, annotations);
   exchange_->start(code, common_headers(content_type, {}));
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,6 +19,9 @@
 namespace trireme::apiserver {
 
 class Metrics;
+namespace audit {
+class Record;
+}
 namespace extensions {
 struct CustomVersion;
 }
@@ -41,6 +45,10 @@ class RequestContext {
   Accepted accepted;
   /// Sent as Warning headers.
   std::vector<std::string> warnings;
+  /// Null when the request is not audited.
+  std::shared_ptr<audit::Record> audit;
+  /// For the audit log.
+  std::map<std::string, std::string> annotations;
 
   /// A whole answer. The common headers are added.
   void respond(int code, std::string_view content_type, std::vector<SharedBytes> body, net::Headers headers = {});
@@ -75,8 +83,6 @@ class RequestContext {
   std::string audit_id_;
 };
 
-/// A version 4 UUID: uids and audit ids.
-std::string new_uuid(const api::RandomSource& random);
 /// JSON text with two spaces of indentation, as `pretty=true` asks for.
 std::string indent_json(std::string_view json);
 

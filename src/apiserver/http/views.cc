@@ -4,6 +4,7 @@
 #include "api/custom_resource.h"
 #include "api/status_convert.h"
 #include "api/yaml.h"
+#include "apiserver/extensions/conversion.h"
 #include "apiserver/printers/custom.h"
 #include "apiserver/printers/printers.h"
 #include "apiserver/watch/encoding.h"
@@ -54,9 +55,9 @@ void respond_pieces(RequestContext& context, int code, std::vector<SharedBytes> 
   context.respond(code, content_type(media), std::move(pieces));
 }
 
-/// Fails when objects of `custom`'s version cannot be had. `custom` is null for built-in kinds.
-Status check_shown(const extensions::CustomVersion* custom) {
-  return custom != nullptr && custom->needs_conversion() ? extensions::conversion_missing(*custom) : Status();
+/// Whether the objects must go through a webhook before they are shown. Their metadata alone need not.
+bool needs_webhook(const extensions::CustomVersion* custom, const Accepted& accepted) {
+  return custom != nullptr && custom->definition->converter && accepted.view != View::kPartial;
 }
 
 void respond_view(RequestContext& context, int code, const PartialObjectMetadata& view) {
@@ -77,7 +78,6 @@ void respond_view(RequestContext& context, int code, const Table& view) {
 Result<api::metav1::TableRow> row_of(const CachedObject& cached, const api::ResourceInfo& resource, RowObject include,
                                      const Clock& clock, const extensions::CustomVersion* custom,
                                      const Accepted& accepted) {
-  if (include == RowObject::kObject) TRY(check_shown(custom));
   api::Object converted;
   // A column means the same in all versions of a built-in kind, and the stored version lacks nothing.
   const api::Object* object = &cached.object();
@@ -85,7 +85,7 @@ Result<api::metav1::TableRow> row_of(const CachedObject& cached, const api::Reso
     TRY_ASSIGN(object, cached.as_version(*resource.type, converted));
   }
   api::metav1::TableRow row =
-      custom != nullptr ? printers::row(custom->printed(), *object, clock.now()) : printers::row(*object, clock.now());
+      custom != nullptr ? printers::row(*custom, *object, clock.now()) : printers::row(*object, clock.now());
   if (include == RowObject::kMetadata) row.object.text = partial_json(partial_of(cached), accepted);
   if (include == RowObject::kObject) {
     TRY_ASSIGN(SharedBytes body, cached.body(*resource.type, Encoding::kJson));
@@ -96,7 +96,7 @@ Result<api::metav1::TableRow> row_of(const CachedObject& cached, const api::Reso
 
 std::vector<api::metav1::TableColumnDefinition> columns_of(const api::ResourceInfo& resource,
                                                            const extensions::CustomVersion* custom) {
-  return custom != nullptr ? printers::columns(custom->printed()) : printers::columns(*resource.type);
+  return custom != nullptr ? printers::columns(*custom) : printers::columns(*resource.type);
 }
 
 Status fill_table(Table& table, const std::vector<CachedPointer>& items, const api::ResourceInfo& resource,
@@ -227,11 +227,14 @@ void respond_fresh(RequestContext& context, int code, const api::Object& object,
   respond_view(context, code, table);
 }
 
-void respond_cached(RequestContext& context, int code, const api::ResourceInfo& resource, const CachedPointer& object,
+void respond_cached(RequestContext& context, int code, const api::ResourceInfo& resource, CachedPointer object,
                     const Clock& clock) {
+  if (needs_webhook(context.custom.get(), context.accepted)) {
+    if (Status status = extensions::convert_stored(*context.custom, {&object, 1}); !status.ok())
+      return context.fail(status);
+  }
   switch (context.accepted.view) {
     case View::kObject: {
-      if (Status shown = check_shown(context.custom.get()); !shown.ok()) return context.fail(shown);
       Encoding encoding = encoding_of(context.accepted.media);
       auto body = object->body(*resource.type, encoding);
       if (!body.ok()) return context.fail(body.status());
@@ -251,8 +254,11 @@ void respond_cached(RequestContext& context, int code, const api::ResourceInfo& 
   }
 }
 
-void respond_list(RequestContext& context, const api::ResourceInfo& resource, const ListPage& page,
-                  const Clock& clock) {
+void respond_list(RequestContext& context, const api::ResourceInfo& resource, ListPage page, const Clock& clock) {
+  if (needs_webhook(context.custom.get(), context.accepted)) {
+    if (Status status = extensions::convert_stored(*context.custom, page.items); !status.ok())
+      return context.fail(status);
+  }
   api::metav1::ListMeta metadata;
   metadata.resource_version = page.resource_version;
   metadata.continue_ = page.continue_token;
@@ -265,9 +271,6 @@ void respond_list(RequestContext& context, const api::ResourceInfo& resource, co
     Status status = fill_table(table, page.items, resource, *include, clock, context.custom.get(), context.accepted);
     if (!status.ok()) return context.fail(status);
     return respond_view(context, 200, table);
-  }
-  if (context.accepted.view == View::kObject && !context.accepted.local && !page.items.empty()) {
-    if (Status shown = check_shown(context.custom.get()); !shown.ok()) return context.fail(shown);
   }
   if (context.accepted.local) {
     // The list without its items as bytes, and the items as they are.
@@ -311,10 +314,12 @@ class Format : public WatchFormat {
 
   std::string_view identity() const override { return identity_; }
   bool first_differs() const override { return accepted_.view == View::kTable; }
+  bool blocks() const override { return needs_webhook(custom_.get(), accepted_); }
 
-  Result<Frame> frame(std::string_view event, const CachedPointer& object, bool first) const override {
+  Result<Frame> frame(std::string_view event, const CachedPointer& stored, bool first) const override {
+    CachedPointer object = stored;
+    if (blocks()) TRY(extensions::convert_stored(*custom_, {&object, 1}));
     if (accepted_.view == View::kObject) {
-      TRY(check_shown(custom_.get()));
       TRY_ASSIGN(SharedBytes body, object->body(*resource_.type, encoding_));
       return Frame{share(event_frame(event, encoding_, object_pieces(*resource_.type, encoding_, std::move(body)))),
                    {}};

@@ -21,7 +21,7 @@ enum class RowObject : uint8_t { kMetadata, kNone, kObject };
 Result<RowObject> row_object(const Query& query);
 
 /// Answers with one object in the accepted form; `resource` gives the version.
-void respond_cached(RequestContext& context, int code, const api::ResourceInfo& resource, const CachedPointer& object,
+void respond_cached(RequestContext& context, int code, const api::ResourceInfo& resource, CachedPointer object,
                     const Clock& clock);
 
 /// Answers with an object that is not stored, such as a scale, in the accepted form.
@@ -34,7 +34,7 @@ struct ListPage {
   std::string continue_token;
   int64_t remaining = 0;  ///< 0: unknown or none.
 };
-void respond_list(RequestContext& context, const api::ResourceInfo& resource, const ListPage& page, const Clock& clock);
+void respond_list(RequestContext& context, const api::ResourceInfo& resource, ListPage page, const Clock& clock);
 
 /// The frames of a watch in the accepted form.
 Result<std::shared_ptr<const WatchFormat>> watch_format(const RequestContext& context,

@@ -19,6 +19,7 @@ Status Registry::bootstrap() {
     if (definition->metadata.deletion_timestamp) clean_up_definition(definition->metadata.name);
   }
   lifecycle_->settle_others(*writer_);
+  TRY(remote_groups_.snapshot().status());
   if (options_.sole_writer) return {};
   return tasks_.start([this](const std::stop_token& stop) { cluster_objects_->keep_endpoints(stop); });
 }
@@ -37,6 +38,7 @@ void Registry::restore_cluster_objects() {
 }
 
 void Registry::follow_groups(const api::Object& object) {
+  if (object.as<api::apiregistrationv1::APIService>() != nullptr) (void)remote_groups_.snapshot();  // starts its checks
   if (!api_services_->outdated_by(object)) return;
   Status status = tasks_.start([this](std::stop_token) {
     if (Status refreshed = api_services_->refresh(); !refreshed.ok()) {

@@ -180,7 +180,7 @@ Status ClusterObjects::keep(T wanted, Apply apply) {
   if (found.is(Reason::kNotFound)) {
     if constexpr (std::is_same_v<T, corev1::Service>) return create(api::Object::of(std::move(wanted)));
     // Written past validation, which allows no loopback addresses: on one machine alone the server may have no other.
-    wanted.metadata.uid = new_uuid(random_);
+    wanted.metadata.uid = api::new_uuid(random_);
     wanted.metadata.creation_timestamp = api::Time(clock_->now());
     Status put = storage.put(resource, api::Object::of(std::move(wanted)), 0, false).status();
     return put.is(Reason::kConflict) ? Status() : put;  // somebody was quicker

@@ -3,16 +3,15 @@
 #include <unordered_set>
 
 #include "api/codec.h"
-#include "api/conversion.h"
 #include "api/names.h"
 #include "api/status_convert.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "api/validation/validation.h"
+#include "apiserver/admission/dynamic/expressions.h"
 #include "apiserver/extensions/custom_objects.h"
-#include "apiserver/extensions/lifecycle.h"
 #include "apiserver/extensions/rules.h"
-#include "apiserver/http/context.h"
+#include "apiserver/registry/definition_lifecycle.h"
 #include "apiserver/registry/device_checks.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/signing_requests.h"
@@ -68,13 +67,14 @@ void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, s
 }
 
 Writer::Writer(std::shared_ptr<Storage> storage, std::shared_ptr<Clock> clock, const admission::Chain& admission,
-               std::shared_ptr<ServiceAllocator> services, std::shared_ptr<extensions::Lifecycle> definitions,
-               api::RandomSource random, api::Level level)
+               std::shared_ptr<ServiceAllocator> services, std::shared_ptr<extensions::Definitions> definitions,
+               std::shared_ptr<extensions::Lifecycle> lifecycle, api::RandomSource random, api::Level level)
     : storage_(std::move(storage)),
       clock_(std::move(clock)),
       admission_(admission),
       services_(std::move(services)),
       definitions_(std::move(definitions)),
+      lifecycle_(std::move(lifecycle)),
       random_(std::move(random)),
       level_(level) {}
 
@@ -88,12 +88,25 @@ admission::Attributes Writer::attributes_of(const WriteRequest& request, admissi
   attributes.user = &request.user;
   attributes.dry_run = request.dry_run;
   attributes.warnings = request.warnings;
+  attributes.annotations = request.annotations;
+  attributes.options = request.options;
+  attributes.view = request.view;
+  attributes.custom = request.custom.get();
+  attributes.definitions = definitions_.get();
   return attributes;
 }
 
 Status Writer::admit_body(const WriteRequest& request, api::Object& body) {
+  if (body.metadata().namespace_.empty()) body.metadata().namespace_ = request.ns;
   admission::Attributes attributes = attributes_of(request, admission::Operation::kCreate);
   attributes.object = &body;
+  TRY(admission_.admit(attributes));
+  return admission_.validate(attributes);
+}
+
+Status Writer::admit_connection(const WriteRequest& request, api::Object options) {
+  admission::Attributes attributes = attributes_of(request, admission::Operation::kConnect);
+  attributes.object = &options;
   TRY(admission_.admit(attributes));
   return admission_.validate(attributes);
 }
@@ -112,6 +125,7 @@ Status Writer::validate(const WriteRequest& request, const api::Object& object, 
   check_certificate_texts(object, old, problems);
   check_device_requests(object, old, storage_->caches(), problems);
   extensions::check_rules(object, old, problems);
+  admission::check_expressions(object, old, problems);
   if (problems.empty()) return {};
   const std::string& name = old != nullptr ? request.name : object.metadata().name;
   return api::invalid(stored_group(request.resource), request.resource.kind, name, std::move(problems));
@@ -134,10 +148,7 @@ Status Writer::check_namespace(const WriteRequest& request, std::string_view nam
 Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object object) {
   clear_system_fields(object.metadata());  // nobody manages what nobody can set
   if (!request.applies) note_manager(request, nullptr, object, clock_->now());
-  const api::TypeInfo& stored_type = storage_type(request.resource);
-  if (&object.type() != &stored_type) {
-    TRY_ASSIGN(object, api::convert(object, stored_type));
-  }
+  TRY(to_working_version(request, object));
   api::metav1::ObjectMeta& metadata = object.metadata();
   TRY(settle_namespace(request.resource, request.ns, metadata));
   // What is no number is not looked at.
@@ -148,6 +159,8 @@ Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object ob
   attributes.object = &object;
   TRY(check_namespace(request, admission::shown_name(attributes)));
   TRY(admission_.admit(attributes));
+  TRY(settle_namespace(request.resource, request.ns, metadata));  // a webhook may have changed these
+  clear_system_fields(metadata);
   remove_duplicate_owners(metadata, /*admitted=*/true, request.warnings);
   if (request.warnings != nullptr) {
     for (std::string& warning : strategy::warnings_before_create(object)) {
@@ -155,7 +168,7 @@ Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object ob
     }
   }
 
-  metadata.uid = new_uuid(random_);
+  metadata.uid = api::new_uuid(random_);
   metadata.creation_timestamp = api::Time(clock_->now());
   if (metadata.generate_name.empty()) return create_once(request, attributes, object, has_version);
   const bool named = !metadata.name.empty();
@@ -186,8 +199,8 @@ Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission
   }
   std::unique_lock<std::mutex> names;
   if (auto* definition = object.as<api::apiextensionsv1::CustomResourceDefinition>()) {
-    names = definitions_->lock();
-    TRY(definitions_->settle(*definition));
+    names = lifecycle_->lock();
+    TRY(lifecycle_->settle(*definition));
   }
   TRY(validate(request, object, nullptr));
   TRY(claim.refusal());
@@ -201,6 +214,7 @@ Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission
     return Status::bad_request("resourceVersion should not be set on objects to be created");
   }
 
+  TRY(to_storage_version(request, object));
   auto stored = storage_->put(request.resource, std::move(object), 0, request.dry_run);
   if (!stored.ok()) {
     if (!stored.status().is(Reason::kConflict)) return stored.status();

@@ -6,7 +6,7 @@
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "api/validation/equal.h"
-#include "apiserver/extensions/lifecycle.h"
+#include "apiserver/registry/definition_lifecycle.h"
 #include "apiserver/registry/writer.h"
 #include "apiserver/strategy/strategy.h"
 
@@ -156,6 +156,7 @@ Result<Writer::Deleted> Writer::remove_once(const WriteRequest& request, const a
   if (options.preconditions) TRY(check_deletion(request.resource, stored->metadata(), *options.preconditions));
   admission::Attributes attributes = attributes_of(request, admission::Operation::kDelete);
   attributes.old_object = &stored->object();
+  attributes.options = [&options] { return api::to_value(api::Object::of(options)).value_or(api::Value()); };
   TRY(admission_.admit(attributes));
   TRY(admission_.validate(attributes));
 
@@ -163,7 +164,7 @@ Result<Writer::Deleted> Writer::remove_once(const WriteRequest& request, const a
   apply_propagation(request.resource, object, options);
   if (auto* definition = object.as<api::apiextensionsv1::CustomResourceDefinition>();
       definition != nullptr && !definition->metadata.deletion_timestamp) {
-    definitions_->begin_removal(*definition);
+    lifecycle_->begin_removal(*definition);
   }
   if (!mark_deleted(object, options, *clock_)) {
     TRY(finish_removal(request, *stored));

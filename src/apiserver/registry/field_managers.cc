@@ -17,6 +17,7 @@
 #include "api/types/batchv1.h"
 #include "api/value.h"
 #include "apiserver/authn/server_itself.h"
+#include "apiserver/extensions/conversion.h"
 
 namespace trireme::apiserver {
 namespace {
@@ -79,9 +80,25 @@ Shape shape_of(const WriteRequest& request, const api::TypeInfo& type) {
   return described ? Shape::of(*request.custom->schema) : Shape::of(type);
 }
 
+std::optional<OtherVersion> other_custom_version(const extensions::CustomVersion& own, const std::string& api_version) {
+  const auto& versions = own.definition->versions;
+  const auto other =
+      std::ranges::find(versions, api_version, [](const auto& each) { return each.resource->api_version(); });
+  if (other == versions.end()) return std::nullopt;
+  const auto between = [](const extensions::CustomVersion* from, const extensions::CustomVersion* to) {
+    return [from, to](const api::Value& value) -> Result<api::Value> {
+      TRY_ASSIGN(const api::Object object, api::from_value(*from->resource->type, value));
+      TRY_ASSIGN(const api::Object converted, extensions::convert(*to, object));
+      return api::to_value(converted);
+    };
+  };
+  const Shape shape = other->schema ? Shape::of(*other->schema) : Shape::of(*other->resource->type);
+  return OtherVersion{shape, between(&own, &*other), between(&*other, &own)};
+}
+
 /// The kind of the request in another version that is served.
 std::optional<OtherVersion> other_version(const WriteRequest& request, const std::string& api_version) {
-  if (request.custom) return std::nullopt;
+  if (request.custom) return other_custom_version(*request.custom, api_version);
   const size_t slash = api_version.find('/');
   const std::string group = slash == std::string::npos ? "" : api_version.substr(0, slash);
   const std::string version = api_version.substr(slash == std::string::npos ? 0 : slash + 1);

@@ -47,7 +47,7 @@ Result<std::vector<IpPrefix>> IpAddresses::ranges() {
 Result<bool> IpAddresses::allocate(const IpAddress& address, const Service& service, bool dry_run) {
   IPAddress object;
   object.metadata.name = address.to_string();
-  object.metadata.uid = new_uuid(random_);
+  object.metadata.uid = api::new_uuid(random_);
   object.metadata.creation_timestamp = api::Time(clock_->now());
   object.metadata.labels[api::networkingv1::kLabelIPAddressFamily] = address.is_ipv6() ? "IPv6" : "IPv4";
   object.metadata.labels[api::networkingv1::kLabelManagedBy] = kAllocatorName;

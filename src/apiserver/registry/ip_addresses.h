@@ -6,7 +6,7 @@
 
 #include "api/names.h"
 #include "api/types/corev1.h"
-#include "apiserver/registry/storage.h"
+#include "apiserver/watch/storage.h"
 #include "base/clock.h"
 #include "base/ip_address.h"
 #include "base/result.h"

@@ -11,6 +11,7 @@
 #include "api/strict_value.h"
 #include "api/value.h"
 #include "api/yaml.h"
+#include "apiserver/extensions/conversion.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/http/body.h"
 #include "apiserver/http/views.h"
@@ -203,9 +204,9 @@ void Registry::patch(const Context& context, const api::ResourceInfo& resource) 
 void Registry::scale(const Context& context, const api::ResourceInfo& resource) {
   const api::TypeInfo& scale_type = api::type_info<api::autoscalingv1::Scale>();
   const std::string& verb = context->info.verb;
-  auto scale_of = [&](const CachedObject& object) -> Result<api::Object> {
+  auto scale_of = [&](const api::Object& object) -> Result<api::Object> {
     if (!context->custom) return api::Object::of(read_scale(object));
-    TRY_ASSIGN(auto scale, extensions::read_scale(*context->custom, object.object()));
+    TRY_ASSIGN(auto scale, extensions::read_scale(*context->custom, object));
     return api::Object::of(std::move(scale));
   };
   auto run = [&]() -> Result<api::Object> {
@@ -214,9 +215,17 @@ void Registry::scale(const Context& context, const api::ResourceInfo& resource) 
       auto object = storage_->get(resource, request.ns, request.name);
       if (object.status().is(Reason::kNotFound)) return no_scale(resource, request.name);
       TRY(object.status());
-      if (context->custom) TRY(extensions::check_has_replicas(*context->custom, (*object)->object()));
-      return scale_of(**object);
+      if (context->custom) {
+        TRY(extensions::convert_stored(*context->custom, {&*object, 1}));
+        TRY(extensions::check_has_replicas(*context->custom, (*object)->object()));
+      }
+      return scale_of((*object)->object());
     }
+    const admission::View view{scale_of, [&](const api::Object& scale, api::Object& object) {
+                                 return write_scale(*scale.as<api::autoscalingv1::Scale>(), object,
+                                                    context->custom.get());
+                               }};
+    request.view = &view;
     std::string body = context->exchange()->take_body();
     std::string_view type = without_parameters(context->request().headers.get("Content-Type"));
     if (verb == "patch") TRY(check_patch_type(type, false));
@@ -235,17 +244,18 @@ void Registry::scale(const Context& context, const api::ResourceInfo& resource) 
                  if (stored == nullptr) return api::not_found(resource, request.name);
                  api::Object wanted = given ? given.clone() : api::Object();
                  if (!wanted) {
-                   TRY_ASSIGN(const api::Object current, scale_of(*stored));
+                   TRY_ASSIGN(const api::Object current, scale_of(stored->object()));
                    TRY_ASSIGN(wanted, apply_patch(*context, resource, scale_type, current, type, body));
                  } else {
                    TRY(check_preconditions(resource, stored->key(), stored->metadata(),
                                            {.uid = given.metadata().uid, .resource_version = {}}));
                  }
                  api::Object changed = stored->object().clone();
-                 TRY(write_scale(*wanted.as<api::autoscalingv1::Scale>(), changed, context->custom.get()));
+                 TRY(view.apply(wanted, changed));
                  return changed;
                }));
-    return scale_of(*updated.object);
+    if (context->custom) TRY(extensions::convert_stored(*context->custom, {&updated.object, 1}));
+    return scale_of(updated.object->object());
   };
   auto result = run();
   if (!result.ok()) return context->fail(result.status());

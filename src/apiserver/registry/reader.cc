@@ -237,7 +237,7 @@ void Reader::list(RequestContext& context, const api::ResourceInfo& resource) {
     TRY_ASSIGN(ListRequest request, ListRequest::parse(context));
     return this->page(resource, request, expired_continue);
   }();
-  if (page.ok()) return respond_list(context, resource, *page, *clock_);
+  if (page.ok()) return respond_list(context, resource, std::move(*page), *clock_);
   if (expired_continue.empty()) return context.fail(page.status());
   api::metav1::Status status = api::to_metav1(page.status());
   status.metadata.continue_ = expired_continue;
@@ -271,6 +271,7 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
     timeout_seconds = timeout.value_or(0) > 0 ? *timeout : 1800 + random_() % 1800;
     options.bookmarks = query.flag("allowWatchBookmarks");
     options.exchange = context->exchange();
+    options.pool = converting_;
     options.scope = selection.scope();
     bool one_object = !context->info.name.empty() && (!resource.namespaced || !context->info.ns.empty());
     if (one_object) {
@@ -310,7 +311,7 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
   }();
   if (!prepared.ok()) return context->fail(prepared);
 
-  options.on_end = [metrics = metrics_] { metrics->watch_ended(); };
+  options.on_end = [audited = context->audit, metrics = metrics_] { metrics->watch_ended(); };
   auto watcher = std::make_shared<Watcher>(std::move(options));
   context->start_stream(200,
                         context->accepted.local ? net::kLocalMediaType : content_type(context->accepted.media, true));

@@ -21,6 +21,7 @@ class Reader {
  public:
   Reader(std::shared_ptr<Caches> caches, std::shared_ptr<Clock> clock, std::shared_ptr<Metrics> metrics,
          api::RandomSource random);
+  ~Reader() { converting_->shut_down(); }
 
   void get(RequestContext& context, const api::ResourceInfo& resource);
   void list(RequestContext& context, const api::ResourceInfo& resource);
@@ -41,6 +42,8 @@ class Reader {
   std::shared_ptr<Clock> clock_;
   std::shared_ptr<Metrics> metrics_;
   const api::RandomSource random_;
+  /// Runs the watches whose objects a webhook converts.
+  const std::shared_ptr<TaskPool> converting_ = std::make_shared<TaskPool>(4, "conversion");
 };
 
 /// Parses a resourceVersion parameter; 0 for "" too. BadRequest (upstream: an error of the server).

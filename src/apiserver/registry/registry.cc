@@ -8,9 +8,10 @@
 #include "api/defaults/defaults.h"
 #include "api/status_convert.h"
 #include "api/types/apiextensionsv1.h"
+#include "apiserver/discovery/subresources.h"
+#include "apiserver/extensions/conversion.h"
 #include "apiserver/http/body.h"
 #include "apiserver/registry/field_managers.h"
-#include "apiserver/registry/subresources.h"
 #include "base/log.h"
 
 namespace trireme::apiserver {
@@ -104,6 +105,16 @@ Status check_write_options(const RequestContext& context) {
   return causes.empty() ? Status() : api::invalid("meta.k8s.io", kind, "", std::move(causes));
 }
 
+/// What admission webhooks are told of the query.
+api::Value write_options(const Query& query) {
+  api::Value options = api::Value::object();
+  if (query.has("dryRun")) options["dryRun"] = api::Value::Array{api::metav1::kDryRunAll};
+  for (const char* name : {"fieldManager", "fieldValidation"}) {
+    if (!query.get(name).empty()) options[name] = query.get(name);
+  }
+  return options;
+}
+
 Result<bool> dry_run_of(const api::metav1::DeleteOptions& options) {
   if (is_known_dry_run(options.dry_run)) return !options.dry_run.empty();
   return api::invalid("meta.k8s.io", "DeleteOptions", "", {dry_run_cause(options.dry_run)});
@@ -116,10 +127,7 @@ Status check_custom(RequestContext& context) {
   if (context.info.verb == "create" && version.definition->terminating) {
     return {Reason::kMethodNotAllowed, "create not allowed while custom resource definition is terminating"};
   }
-  if (!version.needs_conversion()) return {};
-  const std::string& verb = context.info.verb;
-  const bool writes = verb == "create" || verb == "update" || verb == "patch";
-  return writes || !context.info.subresource.empty() ? extensions::conversion_missing(version) : Status();
+  return {};
 }
 
 }  // namespace
@@ -140,7 +148,11 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
       reader_(options.caches, options.clock, std::move(metrics), options.random),
       usage_(options.caches, options.clock, options.kubelet_transport),
       components_(options.caches),
-      streaming_(options, streams_) {
+      streaming_(options, streams_),
+      remote_groups_({options.caches, options.clock, options.front_proxy_identity,
+                      [this](const auto& name, const auto& condition) {
+                        return api_services_->write_condition(name, condition);
+                      }}) {
   auto services = ServiceAllocator::create(options.caches, options.service_cidr, options.first_node_port,
                                            options.last_node_port, options.random);
   if (services.ok()) {
@@ -150,8 +162,8 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
   } else {
     services_status_ = services.status();
   }
-  writer_ = std::make_unique<Writer>(storage_, clock_, options.admission, services_, lifecycle_, options.random,
-                                     options.level);
+  writer_ = std::make_unique<Writer>(storage_, clock_, options.admission, services_, definitions_, lifecycle_,
+                                     options.random, options.level);
   cluster_objects_ = std::make_unique<ClusterObjects>(options, *writer_, services_);
   api_services_ = std::make_unique<extensions::ApiServices>(options.caches, definitions_, *writer_);
   writer_->on_removed([this](const WriteRequest& request, const api::Object& object) {
@@ -169,6 +181,7 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
 Registry::~Registry() { stop(); }
 
 void Registry::stop() {
+  remote_groups_.stop();
   streams_.stop();
   measurements_.stop();
   tasks_.stop();
@@ -251,7 +264,8 @@ Result<WriteRequest> Registry::write_request(const Context& context, const api::
   if (!services_status_.ok()) return services_status_;
   const std::string& verb = context->info.verb;
   // Deletions have options of their own.
-  if (verb == "create" || verb == "update" || verb == "patch") TRY(check_write_options(*context));
+  const bool writes = verb == "create" || verb == "update" || verb == "patch";
+  if (writes && !is_answered_elsewhere(context->info)) TRY(check_write_options(*context));
   return WriteRequest{.resource = resource,
                       .ns = resource.namespaced ? context->info.ns : std::string(),
                       .name = context->info.name,
@@ -260,7 +274,9 @@ Result<WriteRequest> Registry::write_request(const Context& context, const api::
                       .dry_run = context->query.has("dryRun"),
                       .warnings = &context->warnings,
                       .custom = context->custom,
-                      .manager = field_manager(*context)};
+                      .manager = field_manager(*context),
+                      .options = [&query = context->query] { return write_options(query); },
+                      .annotations = &context->annotations};
 }
 
 void Registry::create(const Context& context, const api::ResourceInfo& resource) {
@@ -329,8 +345,7 @@ void Registry::remove(const Context& context, const api::ResourceInfo& resource)
     clean_up_definition(context->info.name);
   }
   int code = later ? 202 : 200;
-  const bool can_be_shown = !context->custom || !context->custom->needs_conversion();
-  if (can_be_shown && (!deleted.gone || returns_deleted_object(resource))) {
+  if (!deleted.gone || returns_deleted_object(resource)) {
     return respond_cached(*context, code, resource, deleted.object, *clock_);
   }
   api::metav1::Status status;
@@ -397,8 +412,9 @@ void Registry::remove_collection(const Context& context, const api::ResourceInfo
   };
   auto page = run();
   if (!page.ok()) return context->fail(page.status());
-  if (context->custom && context->custom->needs_conversion()) page->items.clear();  // deleted, and cannot be shown
-  respond_list(*context, resource, *page, *clock_);
+  // The objects are deleted, so the answer is no error when their webhook cannot convert them.
+  if (context->custom && !extensions::convert_stored(*context->custom, page->items).ok()) page->items.clear();
+  respond_list(*context, resource, std::move(*page), *clock_);
 }
 
 }  // namespace trireme::apiserver

@@ -7,21 +7,22 @@
 #include <string>
 
 #include "api/scheme.h"
+#include "apiserver/aggregation/remote_groups.h"
 #include "apiserver/api_server.h"
-#include "apiserver/extensions/api_services.h"
 #include "apiserver/extensions/definitions.h"
-#include "apiserver/extensions/lifecycle.h"
 #include "apiserver/http/context.h"
 #include "apiserver/http/metrics.h"
+#include "apiserver/registry/api_services.h"
 #include "apiserver/registry/cluster_objects.h"
 #include "apiserver/registry/components.h"
+#include "apiserver/registry/definition_lifecycle.h"
 #include "apiserver/registry/metrics_api.h"
 #include "apiserver/registry/reader.h"
 #include "apiserver/registry/service_allocator.h"
-#include "apiserver/registry/storage.h"
 #include "apiserver/registry/writer.h"
 #include "apiserver/streaming/streaming.h"
 #include "apiserver/streaming/streams.h"
+#include "apiserver/watch/storage.h"
 
 namespace trireme::apiserver {
 
@@ -43,6 +44,7 @@ class Registry {
   /// Ends running streams and waits for them.
   void stop();
   extensions::Definitions& definitions() { return *definitions_; }
+  aggregation::RemoteGroups& remote_groups() { return remote_groups_; }
   Components& components() { return components_; }
 
  private:
@@ -108,6 +110,7 @@ class Registry {
   Streams measurements_;                  ///< Requests that wait for kubelets' usage.
   Streams tasks_;                         ///< The server's own.
   Streaming streaming_;
+  aggregation::RemoteGroups remote_groups_;
 };
 
 /// An update that creates needs the right to create, too.

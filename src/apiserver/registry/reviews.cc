@@ -6,6 +6,7 @@
 #include "api/types/authenticationv1.h"
 #include "api/types/authorizationv1.h"
 #include "api/types/corev1.h"
+#include "apiserver/authn/user_info.h"
 #include "apiserver/http/body.h"
 #include "apiserver/http/views.h"
 #include "apiserver/registry/access_review.h"
@@ -28,15 +29,6 @@ authn::UserInfo user_of(const std::string& name, const std::string& uid, const s
   user.groups = groups;
   for (const auto& [key, values] : extra) user.extra[key] = values;
   return user;
-}
-
-authenticationv1::UserInfo wire_user(const authn::UserInfo& user) {
-  authenticationv1::UserInfo wire;
-  wire.username = user.name;
-  wire.uid = user.uid;
-  wire.groups = user.groups;
-  for (const auto& [key, values] : user.extra) wire.extra[key] = values;
-  return wire;
 }
 
 /// Asks for `user` what the review's spec says.
@@ -104,7 +96,7 @@ void review_token(authenticationv1::TokenReview& review, authn::Authenticator* a
   review.status.authenticated = true;
   review.status.audiences = std::move(audiences);
   if (!(*user)->in_group(authn::kAuthenticatedGroup)) (*user)->groups.emplace_back(authn::kAuthenticatedGroup);
-  review.status.user = wire_user(**user);
+  review.status.user = authn::to_api(**user);
 }
 
 }  // namespace
@@ -129,7 +121,7 @@ void Registry::review(const Context& context, const api::ResourceInfo& resource)
     } else if (auto* who = body.as<authenticationv1::SelfSubjectReview>()) {
       who->metadata = {};  // The answer is a new object.
       who->metadata.creation_timestamp = api::Time(clock_->now());
-      who->status.user_info = wire_user(context->user);
+      who->status.user_info = authn::to_api(context->user);
     } else if (auto* token = body.as<authenticationv1::TokenReview>()) {
       if (token->spec.token.empty()) return Status::bad_request("token is required for TokenReview in authentication");
       review_token(*token, options_.authenticator.get());

@@ -38,15 +38,15 @@ bool with_scalable(Object& object, Use use) {
 
 }  // namespace
 
-Scale read_scale(const CachedObject& cached) {
+Scale read_scale(const api::Object& scalable) {
   Scale scale;
-  const api::metav1::ObjectMeta& metadata = cached.metadata();
+  const api::metav1::ObjectMeta& metadata = scalable.metadata();
   scale.metadata.name = metadata.name;
   scale.metadata.namespace_ = metadata.namespace_;
   scale.metadata.uid = metadata.uid;
   scale.metadata.resource_version = metadata.resource_version;
   scale.metadata.creation_timestamp = metadata.creation_timestamp;
-  with_scalable(cached.object(), [&](const auto& object) {
+  with_scalable(scalable, [&](const auto& object) {
     scale.spec.replicas = object.spec.replicas.value_or(1);
     scale.status.replicas = object.status.replicas;
     scale.status.selector = selector_text(object.spec.selector);

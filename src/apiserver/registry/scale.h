@@ -9,7 +9,7 @@
 namespace trireme::apiserver {
 
 /// The Scale of a ReplicationController, ReplicaSet, Deployment or StatefulSet.
-api::autoscalingv1::Scale read_scale(const CachedObject& object);
+api::autoscalingv1::Scale read_scale(const api::Object& scalable);
 /// Sets the replicas that `scale` wants, and its resourceVersion and uid as preconditions. Invalid when negative.
 Status write_scale(const api::autoscalingv1::Scale& scale, api::Object& object,
                    const extensions::CustomVersion* custom = nullptr);

@@ -7,9 +7,9 @@
 #include "api/types/authenticationv1.h"
 #include "api/types/corev1.h"
 #include "apiserver/authn/service_account.h"
+#include "apiserver/discovery/subresources.h"
 #include "apiserver/http/body.h"
 #include "apiserver/registry/registry.h"
-#include "apiserver/registry/subresources.h"
 
 namespace trireme::apiserver {
 
@@ -17,6 +17,41 @@ namespace {
 
 /// Every verb a subresource's path could be asked for, as discovery names them.
 std::string_view discovery_verb(std::string_view verb) { return verb == "deletecollection" ? "delete" : verb; }
+
+template <typename Options>
+Options stream_options(const Query& query) {
+  Options options;
+  options.stdin = query.flag("stdin");
+  options.stdout = query.flag("stdout");
+  options.stderr = query.flag("stderr");
+  options.tty = query.flag("tty");
+  options.container = query.get("container");
+  return options;
+}
+
+template <typename Options>
+api::Object proxy_options(const RequestInfo& info) {
+  Options options;
+  options.path = fmt::format("/{}", fmt::join(std::span(info.parts).subspan(3), "/"));
+  return api::Object::of(std::move(options));
+}
+
+/// What admission sees of a request that connects to a pod, a service or a node; null for other requests.
+api::Object connection_options(const RequestContext& context) {
+  namespace corev1 = api::corev1;
+  const RequestInfo& info = context.info;
+  if (info.subresource == "attach") return api::Object::of(stream_options<corev1::PodAttachOptions>(context.query));
+  if (info.subresource == "exec") {
+    auto options = stream_options<corev1::PodExecOptions>(context.query);
+    options.command = context.query.all("command");
+    return api::Object::of(std::move(options));
+  }
+  if (info.subresource == "portforward") return api::Object::of(corev1::PodPortForwardOptions());
+  if (info.subresource != "proxy") return {};
+  if (info.resource == "pods") return proxy_options<corev1::PodProxyOptions>(info);
+  return info.resource == "nodes" ? proxy_options<corev1::NodeProxyOptions>(info)
+                                  : proxy_options<corev1::ServiceProxyOptions>(info);
+}
 
 Status not_yet(const RequestInfo& info) {
   return Status(Reason::kMethodNotAllowed,
@@ -34,6 +69,11 @@ void Registry::serve_subresource(const Context& context, const api::ResourceInfo
   if (found == known.end()) return context->fail(no_such_resource());
   bool deep = info.parts.size() > 3;
   if (deep && name != "proxy") return context->fail(no_such_resource());
+  if (api::Object options = connection_options(*context)) {
+    const auto request = write_request(context, resource);
+    const Status admitted = request.ok() ? writer_->admit_connection(*request, std::move(options)) : request.status();
+    if (!admitted.ok()) return context->fail(admitted);
+  }
   if (name == "proxy") return streaming_.proxy(context, resource);  // takes every method there is
   std::string_view verb = discovery_verb(info.verb);
   if (std::find(found->verbs.begin(), found->verbs.end(), verb) == found->verbs.end()) {

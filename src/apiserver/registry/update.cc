@@ -6,8 +6,9 @@
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "api/validation/equal.h"
+#include "apiserver/extensions/conversion.h"
 #include "apiserver/extensions/custom_objects.h"
-#include "apiserver/extensions/lifecycle.h"
+#include "apiserver/registry/definition_lifecycle.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/reader.h"
 #include "apiserver/registry/writer.h"
@@ -30,6 +31,7 @@ bool same_bytes(const api::Object& a, const api::Object& b) {
 
 /// Whether nothing has changed but, perhaps, when managers have written last.
 bool is_unchanged(api::Object& object, const api::Object& before) {
+  if (&object.type() != &before.type()) return false;  // any write migrates an object to the storage version
   api::managed::Entries& noted = object.metadata().managed_fields;
   const api::managed::Entries& old = before.metadata().managed_fields;
   if (!api::managed::same_but_for_times(noted, old)) return false;
@@ -51,6 +53,19 @@ bool deletes(const api::Object& updated, const api::metav1::ObjectMeta& stored) 
 
 std::string_view stored_group(const api::ResourceInfo& resource) {
   return api::is_event(resource) ? std::string_view() : std::string_view(resource.group);
+}
+
+Status to_working_version(const WriteRequest& request, api::Object& object) {
+  const api::TypeInfo& type = request.custom ? *request.resource.type : storage_type(request.resource);
+  if (&object.type() == &type) return {};
+  TRY_ASSIGN(object, api::convert(object, type));
+  return {};
+}
+
+Status to_storage_version(const WriteRequest& request, api::Object& object) {
+  if (!request.custom || request.custom.get() == request.custom->definition->storage) return {};
+  TRY_ASSIGN(object, extensions::convert(*request.custom->definition->storage, object));
+  return {};
 }
 
 Status settle_namespace(const api::ResourceInfo& resource, std::string_view ns, api::metav1::ObjectMeta& metadata) {
@@ -119,12 +134,11 @@ Result<Writer::Updated> Writer::update(const WriteRequest& request, const Change
 
 Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const Change& change,
                                             const CachedPointer& stored, bool& may_retry) {
-  TRY_ASSIGN(api::Object object, change(stored.get()));
-  if (stored && !request.applies) note_manager(request, stored.get(), object, clock_->now());
-  const api::TypeInfo& stored_type = storage_type(request.resource);
-  if (&object.type() != &stored_type) {
-    TRY_ASSIGN(object, api::convert(object, stored_type));
-  }
+  CachedPointer current = stored;  // in the working version
+  if (stored && request.custom) TRY(extensions::convert_stored(*request.custom, {&current, 1}));
+  TRY_ASSIGN(api::Object object, change(current.get()));
+  if (stored && !request.applies) note_manager(request, current.get(), object, clock_->now());
+  TRY(to_working_version(request, object));
   if (!stored) {
     api::metav1::ObjectMeta nothing;
     nothing.name = request.name;
@@ -139,7 +153,7 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
     return created.status();
   }
 
-  const api::Object& before = stored->object();
+  const api::Object& before = current->object();
   const api::metav1::ObjectMeta& old = before.metadata();
   api::metav1::ObjectMeta& metadata = object.metadata();
   TRY(settle_namespace(request.resource, old.namespace_, metadata));
@@ -150,7 +164,7 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   remove_duplicate_owners(metadata, /*admitted=*/true, request.warnings);
   TRY_ASSIGN(const store::Revision version, expected_version(metadata));
   if (version == 0) {
-    if (!strategy::allow_unconditional_update(stored_type)) {
+    if (!strategy::allow_unconditional_update(object.type())) {
       return api::invalid(
           request.resource.group, request.resource.resource, request.name,
           {api::field_error::invalid_raw("metadata.resourceVersion", "0", "must be specified for an update")});
@@ -177,8 +191,8 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   std::unique_lock<std::mutex> names;
   if (auto* definition = object.as<api::apiextensionsv1::CustomResourceDefinition>();
       definition != nullptr && request.subresource.empty()) {
-    names = definitions_->lock();
-    TRY(definitions_->settle(*definition));
+    names = lifecycle_->lock();
+    TRY(lifecycle_->settle(*definition));
   }
   TRY(validate(request, object, &before));
   TRY(claim.refusal());
@@ -197,7 +211,8 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
     return Updated{std::make_shared<const CachedObject>(stored->key(), stored->revision(), std::move(object))};
   }
 
-  if (is_unchanged(object, before)) return Updated{stored};
+  TRY(to_storage_version(request, object));
+  if (is_unchanged(object, stored->object())) return Updated{stored};
   auto written = storage_->put(request.resource, std::move(object), stored->revision(), request.dry_run);
   // Who asked for a certain version finds out on the next round that it is no longer the stored one.
   may_retry = written.status().is(Reason::kConflict);

@@ -16,7 +16,7 @@
 #include "apiserver/authn/authn.h"
 #include "apiserver/extensions/definitions.h"
 #include "apiserver/registry/service_allocator.h"
-#include "apiserver/registry/storage.h"
+#include "apiserver/watch/storage.h"
 #include "base/clock.h"
 
 namespace trireme::apiserver {
@@ -37,6 +37,10 @@ struct WriteRequest {
   extensions::CustomVersionPointer custom = nullptr;  ///< Null for built-in kinds.
   std::string manager = {};                           ///< Who owns what is written; empty: nobody, as before.
   bool applies = false;                               ///< The change has noted its fields itself, and may create.
+  // See admission::Attributes.
+  std::function<api::Value()> options = nullptr;
+  std::map<std::string, std::string>* annotations = nullptr;
+  const admission::View* view = nullptr;
 };
 
 /// What must hold for the stored object; empty members hold always.
@@ -54,8 +58,8 @@ struct Preconditions {
 class Writer {
  public:
   Writer(std::shared_ptr<Storage> storage, std::shared_ptr<Clock> clock, const admission::Chain& admission,
-         std::shared_ptr<ServiceAllocator> services, std::shared_ptr<extensions::Lifecycle> definitions,
-         api::RandomSource random, api::Level level);
+         std::shared_ptr<ServiceAllocator> services, std::shared_ptr<extensions::Definitions> definitions,
+         std::shared_ptr<extensions::Lifecycle> lifecycle, api::RandomSource random, api::Level level);
   /// Called when an object has gone, with what it was, on the thread of who removed it. Set before the first write.
   using Removed = std::function<void(const WriteRequest& request, const api::Object& object)>;
   void on_removed(Removed call) { removed_ = std::move(call); }
@@ -84,6 +88,8 @@ class Writer {
 
   /// Admission of a body that is posted to a subresource and not stored itself (bindings, token requests).
   Status admit_body(const WriteRequest& request, api::Object& body);
+  /// Admission of exec, attach, port forwarding or a proxy, whose options are the object.
+  Status admit_connection(const WriteRequest& request, api::Object options);
 
   Storage& storage() { return *storage_; }
   api::Level level() const { return level_; }
@@ -108,7 +114,8 @@ class Writer {
   std::shared_ptr<Clock> clock_;
   const admission::Chain& admission_;
   std::shared_ptr<ServiceAllocator> services_;
-  std::shared_ptr<extensions::Lifecycle> definitions_;
+  std::shared_ptr<extensions::Definitions> definitions_;
+  std::shared_ptr<extensions::Lifecycle> lifecycle_;
   Removed removed_;
   const api::RandomSource random_;
   const api::Level level_;
@@ -116,6 +123,12 @@ class Writer {
 
 /// The group that refusals name: events of both APIs are of the core's kind.
 std::string_view stored_group(const api::ResourceInfo& resource);
+
+/// Makes `object` the version that admission, strategies and validation work on: the storage version of a built-in
+/// kind, the request's version of a custom one.
+Status to_working_version(const WriteRequest& request, api::Object& object);
+/// From there to the version that is stored.
+Status to_storage_version(const WriteRequest& request, api::Object& object);
 
 // What holds for the metadata of every object that is written, whatever its kind.
 

@@ -228,21 +228,20 @@ void update_signing_request_status(certificatesv1::CertificateSigningRequest& up
   }
 }
 
-/// Says whether the group is answered, for clients that wait for it: nothing else looks at an APIService.
+/// The condition of an APIService with a service is kept by aggregation::RemoteGroups.
 void set_availability(apiregistrationv1::APIService& service, WallTime now) {
-  const bool elsewhere = service.spec.service && service.spec.group != "metrics.k8s.io";
+  if (service.spec.service) return;
   apiregistrationv1::APIServiceCondition condition;
   condition.type = apiregistrationv1::kAvailable;
-  condition.status = elsewhere ? apiregistrationv1::kConditionFalse : apiregistrationv1::kConditionTrue;
-  condition.reason = elsewhere ? "NotForwarded" : "Local";
-  condition.message = elsewhere ? "This server does not forward requests to other API servers yet"
-                                : "Local APIServices are always available";
+  condition.status = apiregistrationv1::kConditionTrue;
+  condition.reason = "Local";
+  condition.message = "Local APIServices are always available";
   condition.last_transition_time = api::Time(now);
   auto& conditions = service.status.conditions;
   const auto old = std::ranges::find(conditions, condition.type, &apiregistrationv1::APIServiceCondition::type);
   if (old == conditions.end()) {
     conditions.push_back(std::move(condition));
-  } else if (old->status != condition.status) {
+  } else if (old->status != condition.status || old->reason != condition.reason) {
     *old = std::move(condition);
   }
 }

@@ -9,9 +9,6 @@
 
 #include "api/custom_resource.h"
 #include "api/structural/check_schema.h"
-#include "api/types/admissionregistrationv1.h"
-#include "api/types/apiextensionsv1.h"
-#include "api/types/apiregistrationv1.h"
 #include "api/types/appsv1.h"
 #include "api/types/batchv1.h"
 #include "api/types/corev1.h"
@@ -172,37 +169,6 @@ void warn_runtime_class(const nodev1::RuntimeClass& runtime_class, Warnings& out
 }
 
 /// What a definition asks for that this server does not do yet.
-void warn_definition(const apiextensionsv1::CustomResourceDefinition& definition, Warnings& out) {
-  if (definition.spec.conversion && definition.spec.conversion->strategy == apiextensionsv1::kWebhookConverter) {
-    warn(out, Path("spec.conversion.strategy"),
-         "conversion webhooks are not called by this server yet: objects can be reached in their storage version only");
-  }
-}
-
-void warn_api_service(const apiregistrationv1::APIService& service, Warnings& out) {
-  if (!service.spec.service) return;
-  if (service.spec.group == "metrics.k8s.io") {
-    warn(out, Path("spec.service"), "has no effect: this server answers metrics.k8s.io itself");
-    return;
-  }
-  warn(out, Path("spec.service"),
-       fmt::format("has no effect: this server does not forward requests for {}/{} to other API servers yet",
-                   service.spec.group, service.spec.version));
-}
-
-/// Kinds that are stored and whose whole purpose is still missing; empty for every other kind.
-std::string_view missing_purpose(const Object& object) {
-  if (object.as<admissionregistrationv1::ValidatingWebhookConfiguration>() != nullptr ||
-      object.as<admissionregistrationv1::MutatingWebhookConfiguration>() != nullptr) {
-    return "this server does not call admission webhooks yet";
-  }
-  if (object.as<admissionregistrationv1::ValidatingAdmissionPolicy>() != nullptr ||
-      object.as<admissionregistrationv1::ValidatingAdmissionPolicyBinding>() != nullptr) {
-    return "this server does not enforce admission policies yet";
-  }
-  return {};
-}
-
 /// What the object's name becomes a part of that a host name is made of; empty when nothing.
 std::string_view use_of_name(const Object& object) {
   if (object.as<corev1::Pod>() != nullptr) return "the Pod's hostname";
@@ -228,12 +194,6 @@ void warn_contents(const Object& object, Warnings& out) {
   const Path at("spec.template");
   if (const auto* pod = object.as<corev1::Pod>()) {
     warn_pod(pod->metadata, pod->spec, Path(), out);
-  } else if (const auto* definition = object.as<apiextensionsv1::CustomResourceDefinition>()) {
-    warn_definition(*definition, out);
-  } else if (const auto* service = object.as<apiregistrationv1::APIService>()) {
-    warn_api_service(*service, out);
-  } else if (const std::string_view missing = missing_purpose(object); !missing.empty()) {
-    out.push_back(fmt::format("{} has no effect: {}", object.type().kind, missing));
   } else if (const auto* pod_template = object.as<corev1::PodTemplate>()) {
     warn_template(pod_template->template_, Path("template"), out);
   } else if (const auto* controller = object.as<corev1::ReplicationController>()) {

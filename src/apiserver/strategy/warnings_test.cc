@@ -16,7 +16,6 @@ namespace trireme::apiserver::strategy {
 namespace {
 
 using testing::ElementsAre;
-using testing::HasSubstr;
 using testing::IsEmpty;
 
 template <typename T>
@@ -56,44 +55,6 @@ TEST(WarningsTest, FinalizersOfCustomObjectsShouldHaveAPath) {
   EXPECT_THAT(warnings_on_create(custom({"a.b", "a.b/c", "orphan"})), ElementsAre(advice));
   EXPECT_THAT(warnings_on_update(custom({"a.b"}), custom({})), ElementsAre(advice));
   EXPECT_THAT(warnings_on_update(custom({"a.b"}), custom({"a.b"})), IsEmpty());
-}
-
-/// The Warning headers of a POST that succeeds.
-std::vector<std::string> warned(test::TestApiServer& server, const std::string& where, const std::string& body) {
-  const test::Answer answer = server.post(where, body);
-  EXPECT_EQ(answer.status, 201) << answer.body;
-  std::vector<std::string> out;
-  for (const auto& each : answer.headers.all("Warning")) out.emplace_back(each);
-  return out;
-}
-
-TEST(WarningsTest, WhatIsStoredWithoutEffectSaysSo) {
-  test::TestApiServer server;
-  const std::string registration = "/apis/admissionregistration.k8s.io/v1/";
-  const std::string hook = R"({"metadata":{"name":"h"},"webhooks":[{"name":"a.example.com","sideEffects":"None",
-      "admissionReviewVersions":["v1"],"clientConfig":{"url":"https://x.example.com"}}]})";
-  for (const char* kind : {"validatingwebhookconfigurations", "mutatingwebhookconfigurations"}) {
-    EXPECT_THAT(warned(server, registration + kind, hook),
-                ElementsAre(HasSubstr("has no effect: this server does not call admission webhooks yet")));
-  }
-  EXPECT_THAT(warned(server, registration + "validatingadmissionpolicies", R"({"metadata":{"name":"p"},"spec":{
-                "matchConstraints":{"resourceRules":[{"apiGroups":["apps"],"apiVersions":["v1"],"operations":["CREATE"],
-                "resources":["deployments"]}]},"validations":[{"expression":"object.spec.replicas <= 5"}]}})"),
-              ElementsAre(HasSubstr("has no effect: this server does not enforce admission policies yet")));
-  EXPECT_THAT(warned(server, registration + "validatingadmissionpolicybindings", R"({"metadata":{"name":"b"},"spec":{
-                "policyName":"p","validationActions":["Deny"]}})"),
-              ElementsAre(HasSubstr("has no effect: this server does not enforce admission policies yet")));
-
-  const auto service = [](const std::string& group) {
-    return R"({"metadata":{"name":"v1beta1.)" + group + R"("},"spec":{"group":")" + group + R"(","version":"v1beta1",
-        "groupPriorityMinimum":100,"versionPriority":100,"insecureSkipTLSVerify":true,
-        "service":{"name":"s","namespace":"default"}}})";
-  };
-  const std::string services = "/apis/apiregistration.k8s.io/v1/apiservices";
-  EXPECT_THAT(warned(server, services, service("custom.metrics.k8s.io")),
-              ElementsAre(HasSubstr("does not forward requests for custom.metrics.k8s.io/v1beta1")));
-  EXPECT_THAT(warned(server, services, service("metrics.k8s.io")),
-              ElementsAre(HasSubstr("this server answers metrics.k8s.io itself")));
 }
 
 /// Does something once between what another request reads and what it writes.

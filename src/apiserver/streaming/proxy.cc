@@ -1,6 +1,6 @@
 #include <fmt/format.h>
 
-#include "apiserver/authn/bearer.h"
+#include "apiserver/streaming/forwarded_headers.h"
 #include "apiserver/streaming/kubelets.h"
 #include "apiserver/streaming/links.h"
 #include "apiserver/streaming/proxy_target.h"
@@ -22,26 +22,6 @@ std::pair<std::string_view, std::string_view> split_at_proxy(std::string_view pa
   size_t at = 0;
   for (int segments = namespaced ? 7 : 5; segments > 0; --segments) at = std::min(path.find('/', at + 1), path.size());
   return {path.substr(0, at), path.substr(at)};
-}
-
-/// What another server must not see: credentials for this one. An encoding that it would choose could not be read here.
-net::Headers forwarded_headers(const net::Request& request) {
-  net::Headers headers;
-  for (const auto& [name, value] : net::end_to_end(request.headers)) {
-    constexpr std::string_view kImpersonate = "Impersonate-";
-    const std::string_view start = std::string_view(name).substr(0, kImpersonate.size());
-    if (!same_ignoring_case(start, kImpersonate)) headers.add(name, value);
-  }
-  authn::remove_credentials(headers);
-  for (std::string_view name : {"Accept-Encoding", "Expect"}) headers.remove(name);
-  if (net::asks_for_upgrade(request)) {
-    for (const char* name : {"Connection", "Upgrade"}) headers.set(name, std::string(request.headers.get(name)));
-  }
-  const std::string& peer = request.peer.address;
-  if (!peer.empty()) headers.add("X-Forwarded-For", peer.substr(0, peer.rfind(':')));
-  headers.set("X-Forwarded-Host", std::string(request.headers.get("Host")));
-  headers.set("X-Forwarded-Uri", std::string(request.path()));
-  return headers;
 }
 
 /// An HTML page whose links are rewritten when it is whole.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <cassert>
 #include <mutex>
@@ -104,6 +105,18 @@ std::string encode_stored(api::Object& object) {
 
 namespace {
 
+/// Versions in which upstream's servers still store kinds that have reached v1, with the same messages.
+constexpr std::array<std::string_view, 3> kSameAsV1 = {"networking.k8s.io/v1beta1", "resource.k8s.io/v1beta2",
+                                                       "storage.k8s.io/v1beta1"};
+
+/// The version that a custom object was written in, which need not be the storage version of today.
+const api::TypeInfo& stored_custom_type(const api::TypeInfo& usual, std::string_view bytes) {
+  if (bytes.starts_with(*json_head(usual))) return usual;
+  const auto value = api::parse_value(bytes);
+  const api::Value* version = value.ok() ? value->find("apiVersion") : nullptr;
+  return version != nullptr && version->is_string() ? api::custom_type(version->as_string(), usual.kind) : usual;
+}
+
 /// Upstream's servers store some kinds as JSON, and any when they are told to.
 Result<api::Object> decode_stored_json(const api::TypeInfo& wanted, std::string_view bytes) {
   TRY_ASSIGN(api::Value value, api::parse_value(bytes));
@@ -129,13 +142,15 @@ Result<api::Object> decode_stored(const api::ResourceInfo& resource, std::string
   const api::TypeInfo& wanted = storage_type(resource);
   api::Object object;
   if (api::is_custom(wanted)) {
-    object = api::Object(wanted);
-    TRY(api::parse_json(wanted, bytes, object.data()));
+    object = api::Object(stored_custom_type(wanted, bytes));
+    TRY(api::parse_json(object.type(), bytes, object.data()));
     return object;
   }
   if (bytes.starts_with(std::string_view("k8s\0", 4))) {
     TRY_ASSIGN(api::UnwrappedProto unwrapped, api::unwrap_proto(bytes));
     const api::TypeInfo* type = api::find_type(unwrapped.api_version, unwrapped.kind);
+    if (type == nullptr && std::ranges::count(kSameAsV1, unwrapped.api_version) > 0 && unwrapped.kind == wanted.kind)
+      type = &wanted;
     if (type == nullptr) {
       return Status::internal(
           fmt::format("no kind \"{}\" is registered for version \"{}\"", unwrapped.kind, unwrapped.api_version));

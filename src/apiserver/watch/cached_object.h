@@ -68,11 +68,15 @@ class CachedObject {
 
 using CachedPointer = std::shared_ptr<const CachedObject>;
 
+/// What a value begins with that is encrypted in the store.
+inline constexpr std::string_view kEncryptedMarker = "k8s:enc:";
+
 /// What the store holds for `object`: its protobuf envelope (JSON for custom kinds), with resourceVersion empty as
 /// upstream keeps it.
 std::string encode_stored(api::Object& object);
 /// The reverse for `resource`, converted to `resource`'s storage version when another one was stored. JSON is read,
-/// too, and what upstream's servers have written; defaults are filled in as by these.
+/// too, and what upstream's servers have written; defaults are filled in as by these. A custom object stays in the
+/// version that it was written in.
 Result<api::Object> decode_stored(const api::ResourceInfo& resource, std::string_view bytes);
 
 /// The type of `resource`'s storage version.

@@ -149,6 +149,11 @@ Status ResourceCache::load() {
   std::string end = store::prefix_end(prefix_);
   TRY_ASSIGN(store::RangeResult range, options_.store->range(prefix_, end, {}));
   for (const store::KeyValue& entry : range.entries) {
+    // A list without it would make controllers act as if the object had been deleted.
+    if (entry.value->starts_with(kEncryptedMarker)) {
+      return Status::internal(entry.key +
+                              " is encrypted, and --encryption-provider-config has no key that decrypts it");
+    }
     if (CachedPointer object = decode(entry)) tree_ = tree_.with(std::move(object));
   }
   revision_ = changed_ = forgotten_ = range.revision;

@@ -5,7 +5,7 @@
 #include <chrono>
 
 #include "api/types/corev1.h"
-#include "apiserver/registry/storage.h"
+#include "apiserver/watch/storage.h"
 #include "apiserver/watch/watcher.h"
 #include "integration/support/test_api_server.h"
 #include "store/memory_store.h"

@@ -89,6 +89,12 @@ void Watcher::send_change(const Change& change, FrameCache& frames) {
 
 void Watcher::deliver(const ChangePointer& change, FrameCache& frames, ResourceCache& cache) {
   if (closed_ || change->revision <= position_) return;
+  if (options_.format->blocks()) {
+    if (!live) return;
+    position_ = change->revision - 1;
+    cache.pause_watcher(*this);
+    return pump(cache);
+  }
   send_change(*change, frames);
   if (!full_ || !change->last) return;
   position_ = change->revision;
@@ -131,6 +137,13 @@ void Watcher::close(const Status& status) {
 void Watcher::pump(ResourceCache& cache) {
   // Whoever comes while another thread pumps leaves its request to that one.
   if (pump_requests_.fetch_add(1) != 0) return;
+  if (!options_.format->blocks()) return pump_here(cache);
+  if (const auto pool = options_.pool.lock()) {
+    pool->post([self = shared_from_this(), kept = cache.shared_from_this()] { self->pump_here(*kept); });
+  }
+}
+
+void Watcher::pump_here(ResourceCache& cache) {
   int served = 1;
   for (;;) {
     pump_once(cache);

@@ -13,6 +13,7 @@
 #include "apiserver/watch/resource_cache.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/task_pool.h"
 #include "net/http.h"
 
 namespace trireme::apiserver {
@@ -36,6 +37,8 @@ class WatchFormat {
   virtual Frame error(const Status& status) const = 0;
   /// Whether the first frame differs from later ones.
   virtual bool first_differs() const { return false; }
+  /// Whether `frame` may wait for another program. It is then called on the watcher's `pool` only.
+  virtual bool blocks() const { return false; }
 };
 
 /// Frames of one change, encoded once for all watchers that want them.
@@ -64,6 +67,7 @@ struct WatcherOptions {
   store::Revision after = 0;
   bool bookmarks = false;
   bool bookmark_after_initial = false;
+  std::weak_ptr<TaskPool> pool;  ///< For a format that blocks.
   /// Called once, when the watch has ended.
   std::function<void()> on_end;
 };
@@ -96,6 +100,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
  private:
   void expire();
   void pump(ResourceCache& cache);
+  void pump_here(ResourceCache& cache);
   void pump_once(ResourceCache& cache);
   void send_change(const Change& change, FrameCache& frames);
   size_t send(Frame frame);
@@ -114,7 +119,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
 
   // Owned by whoever delivers: the pump while not live, the dispatcher while live.
   std::optional<ObjectTree::Cursor> initial_;
-  store::Revision position_ = 0;
+  std::atomic<store::Revision> position_ = 0;
   bool first_ = true;
 };
 

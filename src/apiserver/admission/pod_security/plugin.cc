@@ -89,6 +89,8 @@ class PodSecurityPlugin final : public Plugin {
     auto policy = policy_of(attributes.ns);
     if (!policy.ok()) return api::internal_error(fmt::format("failed to lookup namespace \"{}\"", attributes.ns));
     if (policy->privileged() || exempt(pod.spec)) return {};
+    attributes.annotate("pod-security.kubernetes.io/enforce-policy", policy->enforce.text());
+    audit(attributes, policy->audit, pod.metadata, pod.spec);
     const auto found = pod_security::violations(policy->enforce, pod.metadata, pod.spec);
     if (!found.empty()) {
       return forbidden(attributes, fmt::format("violates PodSecurity \"{}\": {}", policy->enforce.text(),
@@ -103,8 +105,18 @@ class PodSecurityPlugin final : public Plugin {
     // Nothing is refused here, so a namespace that cannot be read is no reason to refuse either.
     if (const auto policy = policy_of(attributes.ns); policy.ok()) {
       warn_of(attributes, policy->warn, *pods.metadata, *pods.spec);
+      audit(attributes, policy->audit, *pods.metadata, *pods.spec);
     }
     return {};
+  }
+
+  static void audit(const Attributes& attributes, const pod_security::Standard& standard,
+                    const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec) {
+    const auto found = pod_security::violations(standard, metadata, spec);
+    if (found.empty()) return;
+    attributes.annotate(
+        "pod-security.kubernetes.io/audit-violations",
+        fmt::format("would violate PodSecurity \"{}\": {}", standard.text(), pod_security::describe(found)));
   }
 
   Status validate_namespace(const Attributes& attributes, const Namespace& ns) {

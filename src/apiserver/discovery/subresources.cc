@@ -1,4 +1,4 @@
-#include "apiserver/registry/subresources.h"
+#include "apiserver/discovery/subresources.h"
 
 #include <array>
 

@@ -1,4 +1,4 @@
-#include "apiserver/extensions/api_services.h"
+#include "apiserver/registry/api_services.h"
 
 #include <algorithm>
 #include <map>
@@ -102,9 +102,21 @@ ApiServices::ApiServices(std::shared_ptr<Caches> caches, std::shared_ptr<Definit
     : caches_(std::move(caches)), definitions_(std::move(definitions)), writer_(writer) {}
 
 bool ApiServices::outdated_by(const api::Object& object) {
-  const bool kept = object.as<APIService>() != nullptr && object.metadata().labels.contains(kManaged);
-  if (!kept && object.as<api::apiextensionsv1::CustomResourceDefinition>() == nullptr) return false;
+  if (object.as<APIService>() == nullptr && object.as<api::apiextensionsv1::CustomResourceDefinition>() == nullptr)
+    return false;
   return started_ && !due_.exchange(true);
+}
+
+Status ApiServices::write_condition(const std::string& name,
+                                    const api::apiregistrationv1::APIServiceCondition& condition) {
+  const auto change = [&](api::Object& object) {
+    APIService& service = *object.as<APIService>();
+    if (!service.spec.service) return Status();  // It has become a local one meanwhile.
+    std::erase_if(service.status.conditions, [&](const auto& each) { return each.type == condition.type; });
+    service.status.conditions.push_back(condition);
+    return Status();
+  };
+  return writer_.edit(api::resource_of<APIService>(), "", name, /*dry_run=*/false, change).status();
 }
 
 Status ApiServices::refresh() {
@@ -116,7 +128,9 @@ Status ApiServices::refresh() {
   auto wanted = wanted_services(*served, writer_.level());
   const api::ResourceInfo& resource = api::resource_of<APIService>();
   for (const auto& service : existing) {
-    if (wanted.erase(service->metadata.name) != 0 || !service->metadata.labels.contains(kManaged)) continue;
+    if (wanted.erase(service->metadata.name) != 0 || !service->metadata.labels.contains(kManaged) ||
+        service->spec.service)
+      continue;
     // A newer server on the same store may serve built-in groups that this one does not know.
     if (service->metadata.labels.get(kManaged) != kCustom && !caches_->options().sole_writer) continue;
     const WriteRequest request{.resource = resource, .name = service->metadata.name, .user = authn::server_itself()};

@@ -1,4 +1,4 @@
-#include "apiserver/http/server.h"
+#include "apiserver/server/server.h"
 
 #include <fmt/format.h>
 
@@ -7,6 +7,7 @@
 #include "api/status_convert.h"
 #include "api/types/networkingv1.h"
 #include "api/value.h"
+#include "apiserver/audit/auditor.h"
 #include "apiserver/authn/notices.h"
 #include "apiserver/http/capture.h"
 #include "apiserver/http/version.h"
@@ -56,6 +57,7 @@ Server::Server(Options options)
   }
   if (!options_.authorizer) options_.authorizer = authz::always_allow();
   registry_ = std::make_unique<Registry>(options_, metrics_);
+  forwarder_ = std::make_unique<aggregation::Forwarder>(registry_->remote_groups());
   const auto store_answers = [store = options_.store] { return store->current_revision().status(); };
   health_.add("etcd", store_answers);
   health_.add("etcd-readiness", store_answers, Health::Scope::kReadiness);
@@ -70,6 +72,7 @@ Server::Server(Options options)
 }
 
 Server::~Server() {
+  forwarder_->stop();
   registry_->stop();
   options_.caches->stop();
 }
@@ -105,9 +108,15 @@ std::shared_ptr<RequestContext> Server::make_context(std::shared_ptr<net::Exchan
 void Server::handle(std::shared_ptr<net::Exchange> exchange) {
   auto context = make_context(std::move(exchange));
   if (!context) return;
-  Status status = authenticate(*context);
-  if (status.ok()) status = impersonate(*context);
-  if (!status.ok()) return context->fail(status);
+  const Status authenticated = authenticate(*context);
+  auto other = authenticated.ok() ? impersonated(*context) : authenticated;
+  if (other.ok() && *other) {
+    std::swap(context->user, **other);
+    begin_audit(*context, **other);
+  } else {
+    begin_audit(*context, context->user);
+  }
+  if (!other.ok()) return context->fail(other.status());
   route(context);
 }
 
@@ -115,6 +124,7 @@ void Server::dispatch(std::shared_ptr<net::Exchange> exchange, const authn::User
   auto context = make_context(std::move(exchange));
   if (!context) return;
   context->user = user;
+  begin_audit(*context, context->user);
   route(context);
 }
 
@@ -142,13 +152,15 @@ Status Server::authenticate(RequestContext& context) {
       return {};
     }
   }
-  if (!options_.anonymous) return api::unauthorized();
+  const std::vector<std::string>& open = options_.anonymous_paths;
+  if (!options_.anonymous || (!open.empty() && std::ranges::count(open, context.info.path) == 0))
+    return api::unauthorized();
   context.user.name = authn::kAnonymous;
   context.user.groups = {std::string(authn::kUnauthenticatedGroup)};
   return {};
 }
 
-Status Server::impersonate(RequestContext& context) {
+Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext& context) {
   const net::Headers& headers = context.request().headers;
   std::string_view name = headers.get(kImpersonateUser);
   authn::UserInfo target;
@@ -186,7 +198,7 @@ Status Server::impersonate(RequestContext& context) {
     need("authentication.k8s.io", "userextras", extra, "", value);
   }
   if (name.empty()) {
-    if (!others) return {};
+    if (!others) return std::optional<authn::UserInfo>();
     return Status::bad_request("requested groups, uid or extra without impersonating a user");
   }
   constexpr std::string_view kServiceAccount = "system:serviceaccount:";
@@ -207,8 +219,22 @@ Status Server::impersonate(RequestContext& context) {
   if (name == authn::kAnonymous && target.groups.empty()) {
     target.groups.emplace_back(authn::kUnauthenticatedGroup);
   }
-  context.user = std::move(target);
-  return {};
+  return std::optional(std::move(target));
+}
+
+void Server::begin_audit(RequestContext& context, const authn::UserInfo& caller) const {
+  if (!options_.auditor) return;
+  context.audit = options_.auditor->begin(context.request(), attributes_of(context.info, caller), context.audit_id(),
+                                          &caller != &context.user ? &context.user : nullptr);
+}
+
+Status Server::authorize_request(RequestContext& context, const authz::Attributes& attributes) {
+  const authz::Decision decision = options_.authorizer->authorize(attributes);
+  if (context.audit) {
+    context.annotations["authorization.k8s.io/decision"] = decision.allowed() ? "allow" : "forbid";
+    context.annotations["authorization.k8s.io/reason"] = decision.reason;
+  }
+  return decision.allowed() ? Status() : authz::forbidden(attributes, decision.reason);
 }
 
 Status Server::authorize(const authz::Attributes& attributes) {
@@ -238,26 +264,28 @@ void Server::route(const std::shared_ptr<RequestContext>& context) {
       authz::Attributes attributes = attributes_of(info, context->user);
       attributes.is_resource = false;
       attributes.verb = lowered(context->request().method);
-      if (Status status = authorize(attributes); !status.ok()) return context->fail(status);
+      if (Status status = authorize_request(*context, attributes); !status.ok()) return context->fail(status);
     }
     return entry->handler->handle({context->exchange(), context->user});
   }
-  if (Status status = authorize(attributes_of(info, context->user)); !status.ok()) {
+  if (Status status = authorize_request(*context, attributes_of(info, context->user)); !status.ok()) {
     if (auto accepted = negotiate(context->request().headers.get("Accept"), {.views = true}); accepted.ok()) {
       context->accepted.media = accepted->media;
     }
     return context->fail(status);
   }
+  if (forwarder_->forward(context)) return;
   if (info.is_resource) return registry_->serve(context);
   serve_path(*context);
 }
 
 Result<std::shared_ptr<const Published>> Server::published() {
   TRY_ASSIGN(auto served, registry_->definitions().served());
+  TRY_ASSIGN(auto remote, registry_->remote_groups().snapshot());
   const std::scoped_lock lock(published_mutex_);
-  if (!published_ || published_->served() != served) {
+  if (!published_ || published_->served() != served || published_->remote() != remote) {
     published_ = std::make_shared<const Published>(host_port(address_, options_.advertise_port), std::move(served),
-                                                   options_.level);
+                                                   std::move(remote), options_.level);
   }
   return published_;
 }

@@ -54,12 +54,19 @@ TEST_F(ApiServicesTest, CustomGroupsComeAndGoWithTheirDefinitions) {
   EXPECT_TRUE(becomes("v1.x.example.com", false));
 }
 
-TEST_F(ApiServicesTest, OfOtherServersAreNotAvailable) {
+TEST_F(ApiServicesTest, OfAMissingServiceAreUnavailableAndListedAsStale) {
   const test::Answer other = server_.post(
       kServices, R"({"metadata":{"name":"v1.other.example.com"},"spec":{"group":"other.example.com","version":"v1",
           "groupPriorityMinimum":100,"versionPriority":100,"service":{"name":"s","namespace":"default"}}})");
   ASSERT_EQ(other.status, 201) << other.body;
-  EXPECT_EQ(other.at({"status", "conditions", "0", "status"}), "False");
+  test::TestWatch watch =
+      server_.watch(std::string(kServices) + "?resourceVersion=" + other.at({"metadata", "resourceVersion"}));
+  EXPECT_NE(api::to_json(watch.next().object).find(R"("reason":"ServiceNotFound")"), std::string::npos);
+  EXPECT_EQ(server_.get("/apis/other.example.com/v1/things").status, 503);
+  const std::string groups =
+      server_.get("/apis", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList").body;
+  EXPECT_NE(groups.find(R"({"name":"other.example.com"},"versions":[{"version":"v1","freshness":"Stale"}])"),
+            std::string::npos);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "apiserver/aggregation/forwarder.h"
 #include "apiserver/api_server.h"
 #include "apiserver/discovery/published.h"
 #include "apiserver/http/context.h"
@@ -44,8 +45,13 @@ class Server : public ApiServer {
   };
   std::shared_ptr<RequestContext> make_context(std::shared_ptr<net::Exchange> exchange);
   Status authenticate(RequestContext& context);
-  Status impersonate(RequestContext& context);
+  /// The user that the request asks to act as, if any.
+  Result<std::optional<authn::UserInfo>> impersonated(const RequestContext& context);
   Status authorize(const authz::Attributes& attributes);
+  /// `caller`: who has authenticated, which differs from the context's user after an impersonation.
+  void begin_audit(RequestContext& context, const authn::UserInfo& caller) const;
+  /// Authorizes the request itself, and notes the decision for the audit log.
+  Status authorize_request(RequestContext& context, const authz::Attributes& attributes);
   void route(const std::shared_ptr<RequestContext>& context);
   void serve_path(RequestContext& context);
   const PathEntry* find_path(std::string_view path) const;
@@ -60,6 +66,7 @@ class Server : public ApiServer {
   std::string address_;  ///< By which clients reach this server.
   std::shared_ptr<const Published> published_;
   std::unique_ptr<Registry> registry_;
+  std::unique_ptr<aggregation::Forwarder> forwarder_;
   std::map<std::string, PathEntry, std::less<>> paths_;
 };
 

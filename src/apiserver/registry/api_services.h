@@ -5,6 +5,7 @@
 #include <mutex>
 
 #include "api/object.h"
+#include "api/types/apiregistrationv1.h"
 #include "apiserver/extensions/definitions.h"
 #include "apiserver/registry/writer.h"
 #include "base/result.h"
@@ -20,9 +21,11 @@ class ApiServices {
 
   /// Creates what is missing and deletes what is served no more. Blocks.
   Status refresh();
-  /// Whether the change of `object` (a definition, or an APIService that is kept here) makes a `refresh` due. Only the
+  /// Whether the change of `object` (a definition, or an APIService) makes a `refresh` due. Only the
   /// first such change after each `refresh` returns true; before the first `refresh` none does.
   bool outdated_by(const api::Object& object);
+  /// Replaces the condition of its type.
+  Status write_condition(const std::string& name, const api::apiregistrationv1::APIServiceCondition& condition);
 
  private:
   std::shared_ptr<Caches> caches_;

@@ -1,4 +1,4 @@
-#include "apiserver/extensions/lifecycle.h"
+#include "apiserver/registry/definition_lifecycle.h"
 
 #include <fmt/format.h>
 

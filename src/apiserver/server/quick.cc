@@ -1,4 +1,4 @@
-#include "apiserver/http/quick.h"
+#include "apiserver/server/quick.h"
 
 #include <array>
 #include <string_view>

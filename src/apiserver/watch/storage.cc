@@ -1,4 +1,4 @@
-#include "apiserver/registry/storage.h"
+#include "apiserver/watch/storage.h"
 
 #include <chrono>
 

@@ -1,0 +1,107 @@
+#include "apiserver/admission/dynamic/review.h"
+
+#include <array>
+
+#include "api/conversion.h"
+#include "api/defaults/defaults.h"
+#include "api/types/admissionv1.h"
+#include "apiserver/admission/dynamic/matcher.h"
+#include "apiserver/authn/user_info.h"
+#include "apiserver/extensions/conversion.h"
+#include "apiserver/extensions/custom_objects.h"
+
+namespace trireme::apiserver::admission {
+namespace {
+
+api::metav1::GroupVersionKind kind_of_type(const api::TypeInfo& type) {
+  api::metav1::GroupVersionKind kind;
+  const size_t slash = type.api_version.find('/');
+  if (slash != std::string_view::npos) kind.group = type.api_version.substr(0, slash);
+  kind.version = type.api_version.substr(slash + 1);
+  kind.kind = type.kind;
+  return kind;
+}
+
+api::metav1::GroupVersionResource resource_name(const api::ResourceInfo& resource) {
+  api::metav1::GroupVersionResource name;
+  name.group = resource.group;
+  name.version = resource.version;
+  name.resource = resource.resource;
+  return name;
+}
+
+/// `shown`: the type of the review's objects.
+Result<api::Value> request_value(const Attributes& attributes, const api::ResourceInfo& version,
+                                 const api::TypeInfo& shown) {
+  api::admissionv1::AdmissionRequest request;
+  request.kind = kind_of_type(shown);
+  request.request_kind = kind_of_type(&shown == version.type ? *attributes.resource->type : shown);
+  request.resource = resource_name(version);
+  request.request_resource = resource_name(*attributes.resource);
+  request.sub_resource = request.request_sub_resource = attributes.subresource;
+  request.name = attributes.name;
+  request.namespace_ = is_about_namespace(attributes) ? attributes.name : attributes.ns;
+  request.operation = operation_name(attributes.operation);
+  request.user_info = authn::to_api(*attributes.user);
+  request.dry_run = attributes.dry_run;
+  TRY_ASSIGN(api::Value value, api::to_value(api::Object::of(std::move(request))));
+  if (attributes.operation == Operation::kConnect) return value;
+  constexpr std::array kOptions = {"CreateOptions", "UpdateOptions", "DeleteOptions"};
+  api::Value& options = value["options"] = attributes.options ? attributes.options() : api::Value();
+  options["apiVersion"] = "meta.k8s.io/v1";
+  options["kind"] = kOptions.at(static_cast<size_t>(attributes.operation));
+  return value;
+}
+
+}  // namespace
+
+Result<api::Object> Reviews::convert(const api::Object& object, const api::TypeInfo& type) const {
+  const auto* custom = attributes_.custom != nullptr ? attributes_.custom->definition->version_of(type) : nullptr;
+  return custom != nullptr ? extensions::convert(*custom, object) : api::convert(object, type);
+}
+
+Result<api::Object> Reviews::show(const api::Object& object, const api::ResourceInfo& version) const {
+  if (attributes_.view != nullptr) return attributes_.view->show(object);
+  return object.type().kind == version.kind ? convert(object, *version.type) : object.clone();
+}
+
+Result<const Review*> Reviews::in(const api::ResourceInfo& version) {
+  if (const auto made = made_.find(&version); made != made_.end()) return &made->second;
+  Review review;
+  const api::TypeInfo* type = version.type;
+  using Part = std::pair<const api::Object*, api::Value*>;
+  for (const auto& [object, value] :
+       {Part(attributes_.object, &review.object), Part(attributes_.old_object, &review.old_object)}) {
+    if (object == nullptr) continue;
+    TRY_ASSIGN(const api::Object shown, show(*object, version));
+    TRY_ASSIGN(*value, api::to_value(shown));
+    type = &shown.type();
+  }
+  TRY_ASSIGN(review.request, request_value(attributes_, version, *type));
+  return &(made_[&version] = std::move(review));
+}
+
+Status Reviews::replace_object(const api::ResourceInfo& version, const api::Value& object) {
+  api::Object& current = *attributes_.object;
+  api::Object changed;
+  if (attributes_.view != nullptr) {
+    TRY_ASSIGN(const api::Object shown, attributes_.view->show(current));
+    TRY_ASSIGN(changed, api::from_value(shown.type(), object));
+    made_.clear();
+    return attributes_.view->apply(changed, current);
+  }
+  TRY_ASSIGN(changed, api::from_value(current.type().kind == version.kind ? *version.type : current.type(), object));
+  if (api::CustomResource* custom = api::as_custom(changed)) {
+    TRY(extensions::refine(*attributes_.custom->definition->version_of(changed.type()), *custom, nullptr));
+  }
+  api::apply_defaults(changed);
+  if (&changed.type() != &current.type()) {
+    TRY_ASSIGN(changed, convert(changed, current.type()));
+  }
+  // In place: the writer holds references into the object.
+  current.type().copy(current.data(), changed.data());
+  made_.clear();
+  return {};
+}
+
+}  // namespace trireme::apiserver::admission

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <map>
+
+#include "api/value.h"
+#include "apiserver/admission/admission.h"
+
+namespace trireme::apiserver::admission {
+
+/// A request as webhooks and expressions see it, in one version of its resource.
+struct Review {
+  api::Value request;  ///< An AdmissionRequest without its uid and its objects.
+  api::Value object;
+  api::Value old_object;
+};
+
+/// Makes the reviews of one request, each version once. Used by one thread.
+class Reviews {
+ public:
+  explicit Reviews(const Attributes& attributes) : attributes_(attributes) {}
+
+  /// Valid until `replace_object`.
+  Result<const Review*> in(const api::ResourceInfo& version);
+
+  /// Makes `object`, which is a changed `Review::object` of that version, the request's object. Unknown fields are
+  /// dropped and defaults are set.
+  Status replace_object(const api::ResourceInfo& version, const api::Value& object);
+
+ private:
+  Result<api::Object> show(const api::Object& object, const api::ResourceInfo& version) const;
+  Result<api::Object> convert(const api::Object& object, const api::TypeInfo& type) const;
+
+  const Attributes& attributes_;
+  std::map<const api::ResourceInfo*, Review> made_;
+};
+
+}  // namespace trireme::apiserver::admission

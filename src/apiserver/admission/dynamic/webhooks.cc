@@ -1,0 +1,275 @@
+#include <fmt/format.h>
+
+#include <vector>
+
+#include "api/codec.h"
+#include "api/patch/patch.h"
+#include "api/status_convert.h"
+#include "api/types/admissionv1.h"
+#include "api/validation/equal.h"
+#include "apiserver/admission/dynamic/expressions.h"
+#include "apiserver/admission/plugins.h"
+#include "apiserver/watch/derived.h"
+#include "apiserver/webhook/client.h"
+#include "base/log.h"
+#include "base/task_pool.h"
+
+namespace trireme::apiserver::admission {
+namespace {
+
+using api::admissionv1::AdmissionResponse;
+
+struct Hook {
+  template <typename Webhook>
+  Hook(const std::string& configuration_name, const Webhook& webhook)
+      : configuration(configuration_name),
+        name(webhook.name),
+        target(webhook::Target::of(webhook.client_config)),
+        matcher(Matcher::of_webhook(webhook)),
+        conditions(compile_conditions(webhook.match_conditions)),
+        review_version("admission.k8s.io/" + webhook::review_version(webhook.admission_review_versions)),
+        timeout(webhook.timeout_seconds.value_or(10)),
+        fails_open(webhook.failure_policy.value_or("") == registration::kIgnore),
+        has_side_effects(!webhook.side_effects.value_or("").starts_with(registration::kSideEffectClassNone)) {
+    if constexpr (std::same_as<Webhook, registration::MutatingWebhook>) {
+      mutates = true;
+      reinvoked = webhook.reinvocation_policy.value_or("") == registration::kIfNeededReinvocationPolicy;
+    }
+  }
+
+  std::string configuration;
+  std::string name;
+  webhook::Target target;
+  Matcher matcher;
+  std::vector<Program> conditions;
+  std::string review_version;
+  std::chrono::seconds timeout;
+  bool fails_open;
+  bool has_side_effects;
+  bool mutates = false;
+  bool reinvoked = false;
+};
+
+/// In the order of the configurations' names.
+template <typename Configuration>
+Result<std::vector<Hook>> list_hooks(Caches& caches) {
+  TRY_ASSIGN(const auto configurations, caches.list<Configuration>());
+  std::vector<Hook> hooks;
+  for (const auto& configuration : configurations) {
+    for (const auto& webhook : configuration->webhooks) hooks.emplace_back(configuration->metadata.name, webhook);
+  }
+  return hooks;
+}
+
+Result<AdmissionResponse> read_response(const Hook& hook, const std::string& uid, const api::Value& answer) {
+  TRY_ASSIGN(auto review, api::decode_json<api::admissionv1::AdmissionReview>(api::to_json(answer)));
+  if (!review.response) return Status::internal("webhook response was absent");
+  AdmissionResponse& response = *review.response;
+  if (hook.review_version.ends_with("beta1")) return std::move(response);  // That version demands no more.
+  if (response.uid != uid) {
+    return Status::internal(fmt::format("expected response.uid=\"{}\", got {}", uid, api::go_quote(response.uid)));
+  }
+  const std::string version = webhook::text_at(answer, {"apiVersion"});
+  if (const std::string kind = webhook::text_at(answer, {"kind"});
+      version != hook.review_version || kind != "AdmissionReview") {
+    return Status::internal(fmt::format("expected webhook response of {}, Kind=AdmissionReview, got {}, Kind={}",
+                                        hook.review_version, version.empty() ? "/" : version, kind));
+  }
+  const bool patches = !response.patch.empty();
+  if (!hook.mutates && (patches || response.patch_type)) {
+    return Status::internal(fmt::format("validating webhook may not return response.patch{}", patches ? "" : "Type"));
+  }
+  if (patches && !response.patch_type)
+    return Status::internal("webhook returned response.patch but not response.patchType");
+  if (!patches && response.patch_type)
+    return Status::internal("webhook returned response.patchType but not response.patch");
+  if (patches && *response.patch_type != api::admissionv1::kPatchTypeJSONPatch) {
+    return Status::internal(fmt::format("unsupported patch type {}", api::go_quote(*response.patch_type)));
+  }
+  return std::move(response);
+}
+
+Status denial(const Hook& hook, const AdmissionResponse& response) {
+  api::metav1::Status status = response.status ? *response.status : api::metav1::Status();
+  status.status = api::metav1::kStatusFailure;
+  if (status.code < 400 || status.code > 599) status.code = 400;
+  const std::string& why = status.message.empty() ? status.reason : status.message;
+  status.message = fmt::format("admission webhook \"{}\" denied the request{}", hook.name,
+                               why.empty() ? " without explanation" : ": " + why);
+  return api::from_metav1(status);
+}
+
+/// What both plugins share: finding the webhooks of a request, calling one, and judging its answer.
+template <typename Configuration>
+class WebhookPlugin : public Plugin {
+ public:
+  WebhookPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer)
+      : hooks_(caches, {&api::resource_of<Configuration>()}, list_hooks<Configuration>),
+        caches_(caches),
+        authorizer_(std::move(authorizer)),
+        client_(std::move(caches)) {}
+
+  bool sees_connections() const override { return true; }
+
+ protected:
+  struct Call {
+    const Hook* hook = nullptr;  ///< Null: the webhook is not for this request.
+    const api::ResourceInfo* version = nullptr;
+    const Review* review = nullptr;
+  };
+
+  Result<Call> prepare(const Hook& hook, const Attributes& attributes, Reviews& reviews) {
+    TRY_ASSIGN(const api::ResourceInfo* version, hook.matcher.match(attributes, *caches_));
+    if (version == nullptr) return Call();
+    TRY_ASSIGN(const Review* review, reviews.in(*version));
+    if (!hook.conditions.empty()) {
+      const auto met = Evaluation(attributes, *review, *authorizer_).meets(hook.conditions);
+      if (!met.ok() && !hook.fails_open) return forbidden(attributes, met.status().message());
+      if (!met.ok() || !*met) return Call();
+    }
+    if (attributes.dry_run && hook.has_side_effects) {
+      return Status::bad_request(fmt::format("admission webhook \"{}\" does not support dry run", hook.name));
+    }
+    return Call{&hook, version, review};
+  }
+
+  /// Thread-safe.
+  Result<AdmissionResponse> send(const Call& call) {
+    const std::string uid = api::new_uuid(api::system_random);
+    api::Value review;
+    review["apiVersion"] = call.hook->review_version;
+    review["kind"] = "AdmissionReview";
+    api::Value& request = review["request"] = call.review->request;
+    request["uid"] = uid;
+    request["object"] = call.review->object;
+    request["oldObject"] = call.review->old_object;
+    const auto answer = client_.post(call.hook->target, review, call.hook->timeout);
+    if (!answer.ok()) return answer.status().with_context("failed to call webhook");
+    auto response = read_response(*call.hook, uid, *answer);
+    return response.ok() ? std::move(response) : response.status().with_context("received invalid webhook response");
+  }
+
+  /// OK when the request may go on.
+  static Status judge(const Hook& hook, const Result<AdmissionResponse>& response, const Attributes& attributes) {
+    if (!response.ok()) {
+      if (!hook.fails_open) {
+        return api::internal_error(
+            fmt::format("failed calling webhook \"{}\": {}", hook.name, response.status().message()));
+      }
+      log::warning("Ignoring an admission webhook that failed", {{"webhook", hook.name}, {"error", response.status()}});
+      return {};
+    }
+    for (const std::string& warning : response->warnings) attributes.warn(warning);
+    for (const auto& [key, value] : response->audit_annotations)
+      attributes.annotate(fmt::format("{}/{}", hook.name, key), value);
+    return response->allowed ? Status() : denial(hook, *response);
+  }
+
+  Derived<std::vector<Hook>> hooks_;
+
+ private:
+  const std::shared_ptr<Caches> caches_;
+  const std::shared_ptr<authz::Authorizer> authorizer_;
+  webhook::Client client_;
+};
+
+class MutatingWebhooks final : public WebhookPlugin<registration::MutatingWebhookConfiguration> {
+ public:
+  using WebhookPlugin::WebhookPlugin;
+  std::string_view name() const override { return "MutatingAdmissionWebhook"; }
+
+  Status admit(Attributes& attributes) override {
+    if (is_exempt(attributes)) return {};
+    TRY_ASSIGN(const auto hooks, hooks_.get());
+    Reinvocation& again = attributes.reinvocation;
+    if (again.running && !is_same(again.output, *attributes.object)) again.outdated.merge(again.invoked);
+    Reviews reviews(attributes);
+    for (const Hook& hook : *hooks) {
+      if (again.running && !again.outdated.contains({hook.configuration, hook.name})) continue;
+      TRY_ASSIGN(const Call call, prepare(hook, attributes, reviews));
+      if (call.hook == nullptr) continue;
+      const auto response = send(call);
+      TRY(judge(hook, response, attributes));
+      if (response.ok() && !response->patch.empty()) {
+        const auto changed = patch(call, response->patch, attributes, reviews);
+        if (!changed.ok()) return api::internal_error(changed.status().message());
+        again.wanted |= *changed;
+        if (*changed) again.outdated.merge(again.invoked);
+      }
+      if (hook.reinvoked) again.invoked.emplace(hook.configuration, hook.name);
+    }
+    if (again.wanted && !again.running) again.output = attributes.object->clone();
+    return {};
+  }
+
+ private:
+  static bool is_same(const api::Object& a, const api::Object& b) {
+    return api::validation::semantic_equal(a.type(), a.data(), b.data());
+  }
+
+  /// Whether the object has changed.
+  static Result<bool> patch(const Call& call, const std::string& text, const Attributes& attributes, Reviews& reviews) {
+    TRY_ASSIGN(const api::Value operations, api::parse_value(text));
+    if (operations.is_null() || operations == api::Value::array()) return false;
+    if (attributes.object == nullptr) {
+      return Status::internal(fmt::format(
+          "admission webhook \"{}\" attempted to modify the object, which is not supported for this operation",
+          call.hook->name));
+    }
+    TRY_ASSIGN(const api::Value patched, api::apply_json_patch(call.review->object, operations));
+    const api::Object before = attributes.object->clone();
+    TRY(reviews.replace_object(*call.version, patched));
+    if (is_same(before, *attributes.object)) return false;
+    if (attributes.operation != Operation::kConnect) return true;
+    return Status::internal(
+        fmt::format("admission webhook \"{}\" may not change the options of a connection", call.hook->name));
+  }
+};
+
+class ValidatingWebhooks final : public WebhookPlugin<registration::ValidatingWebhookConfiguration> {
+ public:
+  using WebhookPlugin::WebhookPlugin;
+  std::string_view name() const override { return "ValidatingAdmissionWebhook"; }
+
+  Status validate(const Attributes& attributes) override {
+    if (is_exempt(attributes)) return {};
+    TRY_ASSIGN(const auto hooks, hooks_.get());
+    Reviews reviews(attributes);
+    std::vector<Call> calls;
+    for (const Hook& hook : *hooks) {
+      TRY_ASSIGN(const Call call, prepare(hook, attributes, reviews));
+      if (call.hook != nullptr) calls.push_back(call);
+    }
+    if (calls.empty()) return {};
+    std::vector<Result<AdmissionResponse>> responses(calls.size(), AdmissionResponse());
+    {
+      const TaskPool::Waiting waiting;
+      TaskGroup others(pool_);
+      for (size_t i = 1; i < calls.size(); ++i) others.post([&, i] { responses[i] = send(calls[i]); });
+      responses[0] = send(calls[0]);
+    }
+    Status first;
+    for (size_t i = 0; i < calls.size(); ++i) {
+      const Status verdict = judge(*calls[i].hook, responses[i], attributes);
+      if (first.ok()) first = verdict;
+    }
+    return first;
+  }
+
+ private:
+  TaskPool pool_{8, "webhook"};
+};
+
+}  // namespace
+
+std::shared_ptr<Plugin> mutating_webhook_plugin(std::shared_ptr<Caches> caches,
+                                                std::shared_ptr<authz::Authorizer> authorizer) {
+  return std::make_shared<MutatingWebhooks>(std::move(caches), std::move(authorizer));
+}
+
+std::shared_ptr<Plugin> validating_webhook_plugin(std::shared_ptr<Caches> caches,
+                                                  std::shared_ptr<authz::Authorizer> authorizer) {
+  return std::make_shared<ValidatingWebhooks>(std::move(caches), std::move(authorizer));
+}
+
+}  // namespace trireme::apiserver::admission

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <memory>
+#include <stop_token>
+
+#include "apiserver/encryption/providers.h"
+#include "store/store.h"
+
+namespace trireme::apiserver::encryption {
+
+/// Encrypts values on their way into another store. A value that no key decrypts is passed on as it is stored.
+class EncryptedStore final : public store::Store {
+ public:
+  EncryptedStore(std::shared_ptr<store::Store> inner, std::vector<Scope> scopes)
+      : inner_(std::move(inner)), scopes_(std::make_shared<const std::vector<Scope>>(std::move(scopes))) {}
+
+  /// Writes the values again that are not under their first key, and returns how many.
+  Result<int64_t> rewrite_stale(const std::stop_token& stop);
+
+  Result<store::RangeResult> range(std::string_view start, std::string_view end,
+                                   const store::RangeOptions& options) override;
+  Result<store::Revision> put(std::string_view key, SharedBytes value, store::Revision expected,
+                              store::LeaseId lease) override;
+  Result<std::unique_ptr<store::Watch>> watch(std::string_view start, std::string_view end, store::Revision after,
+                                              std::shared_ptr<store::WatchSink> sink) override;
+
+  Result<store::Revision> remove(std::string_view key, store::Revision expected) override {
+    return inner_->remove(key, expected);
+  }
+  Result<store::Revision> current_revision() override { return inner_->current_revision(); }
+  Status compact(store::Revision revision) override { return inner_->compact(revision); }
+  Result<store::LeaseId> grant_lease(int64_t ttl_seconds) override { return inner_->grant_lease(ttl_seconds); }
+  Status keep_alive(store::LeaseId lease) override { return inner_->keep_alive(lease); }
+  Status revoke_lease(store::LeaseId lease) override { return inner_->revoke_lease(lease); }
+  Result<int64_t> size_bytes() override { return inner_->size_bytes(); }
+
+ private:
+  const std::shared_ptr<store::Store> inner_;
+  const std::shared_ptr<const std::vector<Scope>> scopes_;
+};
+
+}  // namespace trireme::apiserver::encryption

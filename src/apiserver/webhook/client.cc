@@ -1,0 +1,153 @@
+#include "apiserver/webhook/client.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "api/names.h"
+#include "api/status_convert.h"
+#include "api/types/corev1.h"
+#include "api/types/discoveryv1.h"
+#include "base/host_port.h"
+#include "base/task_pool.h"
+
+namespace trireme::apiserver::webhook {
+namespace {
+
+constexpr size_t kMaxTransports = 256;
+/// Of one target. Each call holds a thread, so a webhook that hangs must not get them all.
+constexpr int kMaxCallsUnderWay = 128;
+/// A batch of converted objects is the largest answer.
+constexpr size_t kMaxAnswerBytes = size_t{64} << 20;
+constexpr size_t kMaxQuotedAnswer = 256;
+
+}  // namespace
+
+std::string Target::shown() const {
+  return url.empty() ? fmt::format("https://{}.{}.svc:{}{}", service, ns, port, path.empty() ? "/" : path) : url;
+}
+
+Result<std::string> Client::locate(const Target& target) {
+  const auto service = caches_->get<api::corev1::Service>(target.ns, target.service);
+  if (service.status().is(Reason::kNotFound)) {
+    return Status::not_found(fmt::format("service \"{}\" not found", target.service));
+  }
+  TRY(service.status());
+  const api::corev1::ServiceSpec& spec = (*service)->spec;
+  if (spec.type == api::corev1::kServiceTypeExternalName) {
+    return fmt::format("https://{}:{}", spec.external_name, target.port);
+  }
+  const auto port = std::ranges::find(spec.ports, target.port, &api::corev1::ServicePort::port);
+  if (port == spec.ports.end()) {
+    return Status::bad_request(fmt::format("no service port {} found for service \"{}\"", target.port, target.service));
+  }
+  TRY_ASSIGN(const auto slices, caches_->list<api::discoveryv1::EndpointSlice>(target.ns));
+  std::vector<std::string> ready;
+  for (const auto& slice : slices) {
+    if (slice->metadata.labels.get(api::discoveryv1::kLabelServiceName) != target.service) continue;
+    // Only the addresses of these types have been validated: they are neither loopback nor link-local.
+    if (slice->address_type == api::discoveryv1::kAddressTypeFQDN) continue;
+    if (!spec.ip_families.empty() && slice->address_type != spec.ip_families.front()) continue;
+    for (const auto& each : slice->ports) {
+      if (each.name.value_or("") != port->name || !each.port) continue;
+      for (const auto& endpoint : slice->endpoints) {
+        if (!endpoint.conditions.ready.value_or(true) || endpoint.addresses.empty()) continue;
+        ready.push_back(host_port(endpoint.addresses.front(), static_cast<uint16_t>(*each.port)));
+      }
+    }
+  }
+  if (ready.empty())
+    return Status::unavailable(fmt::format("no endpoints available for service \"{}\"", target.service));
+  return "https://" + ready[api::system_random() % ready.size()];
+}
+
+Result<std::shared_ptr<net::Transport>> Client::connect(const Target& target, Duration timeout,
+                                                        const net::CertifiedKey& identity) {
+  net::HttpTransportOptions options;
+  if (target.url.empty()) {
+    TRY_ASSIGN(options.base_url, locate(target));
+    options.tls.server_name = fmt::format("{}.{}.svc", target.service, target.ns);
+  } else {
+    options.base_url = split_url(target.url).first;
+  }
+  Key key(options.base_url, options.tls.server_name, target.ca_bundle, identity.certificate_pem, target.insecure,
+          timeout);
+  const std::lock_guard lock(mutex_);
+  if (const auto known = transports_.find(key); known != transports_.end()) return known->second;
+  options.tls.ca_pem = target.ca_bundle;
+  options.tls.insecure_skip_verify = target.insecure;
+  options.tls.certificate_pem = identity.certificate_pem;
+  options.tls.key_pem = identity.key_pem;
+  options.timeout = timeout;
+  if (timeout > Duration::zero()) options.connect_timeout = std::min(options.connect_timeout, timeout);
+  options.max_response_bytes = kMaxAnswerBytes;
+  TRY_ASSIGN(std::shared_ptr<net::Transport> transport, net::http_transport(std::move(options)));
+  if (transports_.size() >= kMaxTransports) transports_.clear();
+  transports_.emplace(std::move(key), transport);
+  return transport;
+}
+
+Result<api::Value> Client::post(const Target& target, const api::Value& review, std::chrono::seconds timeout) {
+  const std::string url = target.shown();
+  const std::string query = fmt::format("?timeout={}s", timeout.count());
+  const auto failed = [&](const Status& status) {
+    return status.with_context(fmt::format("Post \"{}{}\"", url, query));
+  };
+  const auto transport = connect(target, timeout);
+  if (!transport.ok()) return failed(transport.status());
+  {
+    const std::lock_guard lock(mutex_);
+    int& calls = under_way_[url];
+    if (calls == kMaxCallsUnderWay) {
+      return failed(Status::unavailable(fmt::format("{} earlier calls have not been answered", calls)));
+    }
+    ++calls;
+  }
+  net::Request request;
+  request.target = split_url(url).second + query;
+  auto answer = post_json(**transport, std::move(request), review);
+  const std::lock_guard lock(mutex_);
+  if (--under_way_[url] == 0) under_way_.erase(url);
+  if (answer.status().is(Reason::kTimeout)) return failed(Status::timeout("context deadline exceeded"));
+  return answer.status().is(Reason::kServiceUnavailable) ? failed(answer.status()) : answer;
+}
+
+std::pair<std::string, std::string> split_url(std::string_view url) {
+  const size_t slash = url.find('/', url.find("//") + 2);
+  return {std::string(url.substr(0, slash)), std::string(slash == std::string_view::npos ? "/" : url.substr(slash))};
+}
+
+Result<std::string> send_json(net::Transport& transport, net::Request request, const api::Value& body) {
+  request.method = "POST";
+  request.headers.set("Content-Type", "application/json");
+  request.headers.set("Accept", "application/json, */*");
+  request.headers.set("User-Agent", "kube-apiserver-admission");
+  request.body = api::to_json(body);
+  const TaskPool::Waiting waiting;
+  TRY_ASSIGN(net::Response response, transport.round_trip(request));
+  if (response.status < 200 || response.status > 206) {
+    return Status::internal(fmt::format("an error on the server ({}) has prevented the request from succeeding",
+                                        api::go_quote(response.body.substr(0, kMaxQuotedAnswer))));
+  }
+  return std::move(response.body);
+}
+
+Result<api::Value> post_json(net::Transport& transport, net::Request request, const api::Value& body) {
+  TRY_ASSIGN(const std::string text, send_json(transport, std::move(request), body));
+  auto answer = api::parse_value(text);
+  if (answer.ok() && answer->is_object()) return answer;
+  return Status::internal("couldn't get version/kind; json parse error: the answer is no JSON object");
+}
+
+std::string review_version(const std::vector<std::string>& accepted) {
+  const auto known = std::ranges::find_if(accepted, [](const auto& each) { return each == "v1" || each == "v1beta1"; });
+  return known != accepted.end() ? *known : "v1";
+}
+
+std::string text_at(const api::Value& answer, std::initializer_list<std::string_view> path) {
+  const api::Value* found = answer.at_path(path);
+  return found != nullptr ? std::string(found->string_or_empty()) : std::string();
+}
+
+}  // namespace trireme::apiserver::webhook

@@ -1,0 +1,88 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "api/value.h"
+#include "apiserver/watch/caches.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "net/transport.h"
+#include "net/x509.h"
+
+/// Calls from the API server to servers that extend it.
+namespace trireme::apiserver::webhook {
+
+/// A server that an object names: by `url`, or else by a service.
+struct Target {
+  std::string url;
+  std::string ns;
+  std::string service;
+  int32_t port = 443;
+  std::string path;
+  std::string ca_bundle;  ///< Empty: the system's authorities.
+  bool insecure = false;
+
+  /// Of a WebhookClientConfig of any group.
+  template <typename Config>
+  static Target of(const Config& config) {
+    Target target{.url = config.url.value_or(""), .ca_bundle = config.ca_bundle};
+    if (const auto& service = config.service) {
+      target.ns = service->namespace_;
+      target.service = service->name;
+      target.port = service->port.value_or(target.port);
+      target.path = service->path.value_or("");
+    }
+    return target;
+  }
+
+  /// The URL that messages show.
+  std::string shown() const;
+};
+
+/// Calls targets over kept connections. A service is reached at one of its ready endpoints, so that the server's
+/// machine needs no service proxy. Thread-safe.
+class Client {
+ public:
+  explicit Client(std::shared_ptr<Caches> caches) : caches_(std::move(caches)) {}
+
+  /// Sends a review and returns the answer, which is a JSON object. Failures are in upstream's words.
+  Result<api::Value> post(const Target& target, const api::Value& review, std::chrono::seconds timeout);
+
+  /// A transport to the target's host. A `timeout` of zero is none. `identity`: the client certificate, if any.
+  Result<std::shared_ptr<net::Transport>> connect(const Target& target, Duration timeout,
+                                                  const net::CertifiedKey& identity = {});
+
+  /// "https://HOST:PORT" of a ready endpoint of the target's service. NotFound without the service, BadRequest without
+  /// the port, ServiceUnavailable without an endpoint.
+  Result<std::string> locate(const Target& target);
+
+ private:
+  /// Base URL, server name, authorities, client certificate, insecure, timeout.
+  using Key = std::tuple<std::string, std::string, std::string, std::string, bool, Duration>;
+
+  const std::shared_ptr<Caches> caches_;
+  std::mutex mutex_;
+  std::map<Key, std::shared_ptr<net::Transport>> transports_;
+  std::map<std::string, int> under_way_;  ///< Calls, by the target's URL.
+};
+
+/// "https://host/path" as "https://host" and "/path". The path is at least "/".
+std::pair<std::string, std::string> split_url(std::string_view url);
+
+/// Posts JSON and returns the body of a successful answer. `request` has the target and any credentials.
+Result<std::string> send_json(net::Transport& transport, net::Request request, const api::Value& body);
+/// The same for an answer that must be a JSON object.
+Result<api::Value> post_json(net::Transport& transport, net::Request request, const api::Value& body);
+
+/// The first of a webhook's versions of reviews that this server speaks. Both have the same members.
+std::string review_version(const std::vector<std::string>& accepted);
+
+/// The text at a path below an answer; empty where there is none.
+std::string text_at(const api::Value& answer, std::initializer_list<std::string_view> path);
+
+}  // namespace trireme::apiserver::webhook

@@ -1,0 +1,45 @@
+#include "cluster/security_options.h"
+
+namespace trireme::cluster {
+
+void add_security_flags(FlagSet& flags, SecurityOptions& options) {
+  flags.section("Identity providers, audit and encryption");
+  flags.add("authentication-config", &options.authentication_config,
+            "an AuthenticationConfiguration: OIDC providers and anonymous paths");
+  flags.add("oidc-issuer-url", &options.oidc_issuer_url, "URL of an OpenID Connect provider whose tokens are accepted");
+  flags.add("oidc-client-id", &options.oidc_client_id, "audience that its tokens must name");
+  flags.add("oidc-ca-file", &options.oidc_ca_file, "authority of the provider's certificate (default: the system's)");
+  flags.add("oidc-username-claim", &options.oidc_username_claim, "claim with the user name");
+  flags.add("oidc-username-prefix", &options.oidc_username_prefix,
+            "put before user names; - for none (default: the issuer and #, except for the claim email)");
+  flags.add("oidc-groups-claim", &options.oidc_groups_claim, "claim with the groups");
+  flags.add("oidc-groups-prefix", &options.oidc_groups_prefix, "put before group names");
+  flags.add("oidc-required-claim", &options.oidc_required_claims, "CLAIM=VALUE that a token must have");
+  flags.add("authentication-token-webhook-config-file", &options.token_webhook_file,
+            "kubeconfig of a webhook that reviews bearer tokens");
+  flags.add("authentication-token-webhook-version", &options.token_webhook_version,
+            "of its TokenReviews: v1 or v1beta1");
+  flags.add("authentication-token-webhook-cache-ttl", &options.token_webhook_ttl,
+            "time for which its answers are kept");
+  flags.add("authorization-config", &options.authorization_config,
+            "an AuthorizationConfiguration: the chain of authorizers");
+  flags.add("authorization-webhook-config-file", &options.authorization_webhook_file,
+            "kubeconfig of a webhook that authorizes requests");
+  flags.add("authorization-webhook-version", &options.authorization_webhook_version,
+            "of its SubjectAccessReviews: v1 or v1beta1");
+  flags.add("authorization-webhook-cache-authorized-ttl", &options.authorized_ttl,
+            "time for which its permissions are kept");
+  flags.add("authorization-webhook-cache-unauthorized-ttl", &options.unauthorized_ttl,
+            "time for which its refusals are kept");
+  flags.add("audit-policy-file", &options.audit_policy_file, "an audit Policy: which requests are recorded");
+  flags.add("audit-log-path", &options.audit_log_path, "file of the audit log; - for standard output");
+  flags.add("audit-log-maxsize", &options.audit_log_max_megabytes, "megabytes at which the audit log is rotated");
+  flags.add("audit-log-maxbackup", &options.audit_log_max_backups, "rotated audit logs that are kept; 0: all");
+  flags.add("audit-log-maxage", &options.audit_log_max_age_days, "days for which they are kept; 0: any");
+  flags.add("audit-webhook-config-file", &options.audit_webhook_file,
+            "kubeconfig of a webhook that takes audit events");
+  flags.add("encryption-provider-config", &options.encryption_config,
+            "an EncryptionConfiguration: resources that are encrypted in the store, and their keys");
+}
+
+}  // namespace trireme::cluster
