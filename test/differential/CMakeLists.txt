@@ -1,5 +1,5 @@
 # The same requests to upstream's control plane and to ours; skipped where upstream's programs cannot be had.
-foreach(mode cases swapped kubelet handover kubeadm)
+foreach(mode cases security swapped kubelet handover kubeadm)
   add_test(NAME differential.${mode} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --trireme $<TARGET_FILE:trireme> ${mode})
   set_tests_properties(differential.${mode} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
 endforeach()

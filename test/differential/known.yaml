@@ -5,9 +5,15 @@ same:
 - text: '((?:Invalid|Unsupported) value: )(?:null|"")(?=: (?!must be a valid IP))'
   is: '\1{…}'
   why: Upstream prints a missing list, map or byte string as null.
-- text: 'the provided IP \(<service address>\) is not in the valid range\..*'
+- text: 'the provided IP \([^)]*\) is not in the valid range\..*'
   is: 'the provided network does not match the current range'
   why: Upstream has both messages, for dry runs and for real ones.
+- text: '(can.t (?:delete|set finalizers on)): .*, <nil>'
+  is: '\1'
+  why: Upstream appends the authorizer's reason and a missing error.
+- text: '(not found\.) (?:not found|preemption: .*Preemption is not helpful for scheduling\.)'
+  is: '\1'
+  why: Upstream's plugin for devices replaces what preemption has to say by an internal error.
 - text: 'no new claims to deallocate, '
   is: ''
   why: The scheduler's message names only what has prevented the placement.
@@ -62,6 +68,10 @@ meant:
   why: The same.
 - at: '<8 Pi or more>: must be an integer'
   why: The same.
+- at: 'Invalid value: 10Pi: must be an integer'
+  why: The same.
+- at: 'Invalid value: 100E: must be an integer'
+  why: The same.
 - at: 'patch*: Invalid value: {…}: number out of range'
   why: Upstream's decoder of strategic patches cuts off what does not fit into an int32.
 - at: 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
@@ -99,7 +109,7 @@ meant:
 - at: 'causes: patch: *illegal base64 data at input byte* / *illegal base64 data at input byte'
   why: Of several members of a map upstream decodes any first.
 - at: 'expressionWarnings*invalid JSONPath'
-  why: Admission policies have no effect, so what is written of their expressions is stored as it is.
+  why: The type checker's warnings are stored as they are written.
 - at: 'apiservices body.status.conditions*: * / Local'
   why: The condition of an APIService is set with the change, upstream's a little later.
 - at: 'apiservices body.status.conditions[0].status: False / True'
@@ -205,18 +215,8 @@ meant:
   why: The key's own type is shown, where upstream shows that of the item.
 - at: 'Internal error: invalid PodCIDRs'
   why: What is wrong with the ranges is reported once.
-- at: '(NotForwarded)'
-  why: See below.
-- at: 'has no effect: this server does not'
-  why: What is not there yet says so.
-- at: 'This server does not forward requests to other API servers'
-  why: The same, and the condition of an APIService with a service is set at once.
-- at: 'apiservices body*: (nothing) / [{*NotForwarded'
-  why: The same.
-- at: 'ServiceNotFound / NotForwarded'
-  why: The same.
 - at: 'compilation failed: ERROR: <input>'
-  why: Admission policies and webhooks have no effect, so their expressions in CEL are stored without being compiled.
+  why: Expressions in CEL are parsed and their names are checked, but not their types; the message does not quote the line.
 - at: ': must evaluate to '
   why: The same.
 - at: 'prioritylevelconfigurations body.items[0]*: catch-all / '
@@ -243,6 +243,11 @@ meant:
   why: What is wrong with a document is described in the parser's own words.
 - at: 'no kind is registered for the type v1.Scale in scheme'
   why: What is wrong with the scale of a custom resource is reported; upstream fails over its own types.
+- at: 'fields are allowed at the root of the schema*"] / []'
+  with: ': []'
+  why: An empty list is none.
+- at: 'unknown field *attributes.$patch* / *.$patch'
+  why: The path of an unknown field has the key of its map.
 - at: 'dependencies is not supported'
   why: Empty `dependencies` demand nothing, so they are taken for none.
 - at: 'Required value: must specify at least one Policy'
@@ -257,8 +262,6 @@ meant:
   why: Upstream's API server is started without a front proxy, whose settings are in extension-apiserver-authentication.
 - at: 'continue key is not valid: invalid character'
   why: What is wrong with a token of a list is described in few words.
-- at: 'conversion webhooks are not called by this server yet'
-  why: What is not there yet says so.
 - at: 'explain-custom-resource.case*APIVersion defines'
   why: Members that all kinds have are described in words of our own.
 - at: 'causes: (nothing) / [{*"field": "patch"'
@@ -283,8 +286,8 @@ meant:
 - at: 'resourceclaim'
   with: /distinctAttribute
   why: The same.
-- at: 'resourceclaimtemplates'
-  with: '"managedFields": []'
+- at: 'resourceclaimtemplates*cannot be set'
+  with: ': []'
   why: An empty list is none.
 - at: '{"f:requests": {}}} / (nothing)'
   why: An empty list is none, so nobody manages it.
@@ -292,10 +295,18 @@ meant:
   why: A slice without devices has no such member, as from Kubernetes 1.35 on.
 - at: 'deviceclasses body.metadata.generation: 2 / 1'
   why: Upstream compares opaque parameters by their spaces.
+- at: 'resourceclaims status: 422*: spec: Invalid value: {…}: field is immutable / 200'
+  with: PATCH
+  why: The same.
+- at: 'resourceclaims causes: spec: [*field is immutable"] / []'
+  with: PATCH
+  why: The same.
+- at: 'resourceslices body.metadata.generation: 2 / 1'
+  why: Upstream counts a change of a field that it then drops.
 - at: 'servicecidrs body.metadata.managedFields'
   with: '"status"'
   why: Nobody manages a status that a write leaves as it is.
-- at: 'servicecidrs body.metadata.managedFields[0].fieldsV1.[f:status]'
+- at: 'servicecidrs body*managedFields[0].fieldsV1.[f:status]'
   why: The same of the seed.
 - at: 'pods body.metadata.managedFields*"resize"'
   why: Managers of a resize are noted by its whole body, not by what it changes.
@@ -305,19 +316,44 @@ meant:
 - at: 'pods causes: spec: *only cpu and memory resources are mutable"] / []'
   with: /resize
   why: A resize takes resources and resize policies from its body, and ignores the rest.
-- at: 'resources.claims[0]: [*must be one of the names in pod.spec.resourceClaims* / []'
+- at: 'spec.resources.claims[*: [* / []'
   why: Claims of a pod as a whole are forbidden; that is said once.
-- at: 'ipaddresses body.rows*.cells[…]'
-  why: Upstream's rows have an age, for which its table has no column.
+- at: 'ipaddresses body.items*'
+  with: GET
+  why: Addresses are drawn at random, and the list is in their order.
+- at: 'ipaddresses body.rows*'
+  why: The same; and upstream's rows have an age, for which its table has no column.
+- at: 'ipaddresses body.protobuf*'
+  with: GET
+  why: The same.
 - at: "Trireme's kubelet does not support this yet"
   why: What is not there yet says so.
 
-# With --emulate. Upstream's own server of 1.34 has these differences from 1.32 when it emulates that release.
+# With --emulate 1.32.3. Upstream's own server of 1.34 differs from that release in these ways when it emulates it.
 emulated:
-  same: []
-  meant: []
+  same:
+  - {text: '(Invalid value: )0x0', is: '\g<1>0', why: Go's notation of values has given way to JSON.}
+  - {text: '(Invalid value: )"null"', is: '\1null', why: The same.}
+  - {text: '(Required value): (?:schemas are required|(?:service )?(?:name|namespace|kind) is required|must not be empty|must be set)$', is: '\1', why: Shorter messages.}
+  - {text: ': (?:name|kind|uid|message|fieldPath) (?=must not )', is: ': ', why: The same.}
+  - {text: 'name is not a valid CEL', is: 'must be a valid CEL', why: The same.}
+  - {text: 'must be a valid (IPv.) address', is: 'must be an \1 address', why: The same.}
+  - {text: "'revisionHistoryLimit', ", is: '', why: A StatefulSet's revisionHistoryLimit may change.}
+  meant:
+  - {at: 'creationTimestamp: null / (nothing)', why: A missing time is left out of JSON.}
+  - {at: '[f:creationTimestamp]: {} / (nothing)', why: The same in managed fields.}
+  - {at: 'body.protobuf*: (nothing) / [0]', why: Numbers of newer fields are encoded also when they are zero.}
+  - {at: 'statefulsets *updates to statefulset spec', with: statefulsets, why: A StatefulSet's revisionHistoryLimit may change.}
+  - {at: 'endpointslices causes: *must be a valid IP address', why: An address that is none is reported once.}
+  - {at: 'nodes causes: spec.podCIDRs[1]: ["FieldValueDuplicate', why: So is a range that is there twice.}
+  - {at: 'persistentvolumeclaims causes: status.allocatedResourceStatus', why: The path has the field's right name.}
+  - {at: 'csinodes causes: *field is immutable', why: The error has the field's path.}
+  - {at: 'resourcequotas body.columnDefinitions', why: The age is a quota's last column.}
+  - {at: 'resourcequotas body.rows', why: The same.}
+  - {at: 'serviceaccounts body.metadata.uid: (nothing) / <uid>', why: A token request names its account's uid.}
+  - {at: 'headers.warning: *address was accepted, but', why: Warnings about addresses have other words.}
+  - {at: 'headers.warning: *overlapping paths', why: Equal sources of a projected volume get no warning.}
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:
-  admission-policy: admission policies
-  policy-expressions: admission policies
+  policy-expressions: a type checker for CEL

@@ -3,6 +3,7 @@
 
     run.py --trireme PATH cases [NAME...]      the cases, or some of them
     run.py --trireme PATH swapped [NAME...]    upstream's controllers on our API server, and ours on upstream's
+    run.py --trireme PATH security [NAME...]   both API servers with identity providers, webhooks and an audit log
     run.py --trireme PATH kubelet              upstream's kubelet as a node of our API server
     run.py --trireme PATH handover             upstream's API server and ours take turns over one etcd
     run.py --trireme PATH kubeadm              our control plane by kubeadm's certificates and command lines
@@ -95,7 +96,7 @@ def run_kubelet(options, programs):
 
 def run_mode(options, mode, programs, kubectl, folder, known):
     """Starts the clusters that a mode needs; whether all is as expected."""
-    from differential import clusters, handover, hollow, kubeadm
+    from differential import clusters, extension, handover, hollow, kubeadm
 
     if mode == "kubelet":
         return run_kubelet(options, programs)
@@ -108,13 +109,15 @@ def run_mode(options, mode, programs, kubectl, folder, known):
         return handover.run(options.trireme, programs, folder, HERE / "seeds.yaml")
     if options.pair:
         started = clusters.running(options.pair.split(","), folder)
+    elif mode == "security":
+        started = clusters.secured(options.trireme, programs, folder, HERE / mode)
     elif mode == "swapped":
         started = clusters.swapped(options.trireme, programs, folder)
     else:
-        flags = [f"--emulated-version={options.emulate.rsplit('.', 1)[0]}"] if options.emulate else []
+        flags = [f"--emulated-version={'.'.join(options.emulate.split('.')[:2])}"] if options.emulate else []
         controllers = not options.without_controllers and mode != "generate"
         started = clusters.both(None if options.control else options.trireme, programs, folder, controllers, flags)
-    with started as pair, contextlib.ExitStack() as nodes:
+    with extension.running(folder / "extension"), started as pair, contextlib.ExitStack() as nodes:
         if mode == "serve":
             return serve(pair)
         if mode == "generate":
@@ -122,7 +125,11 @@ def run_mode(options, mode, programs, kubectl, folder, known):
         if mode == "swapped":
             for cluster in pair:
                 nodes.enter_context(hollow.HollowNode(cluster))
-        return run_cases(options, mode, pair, kubectl, folder / "cases", known)
+        fine = run_cases(options, mode, pair, kubectl, folder / "cases", known)
+        if mode == "swapped" and (missed := pair[0].unanswered()):
+            print("upstream's components ask our API server in vain:", *missed, sep="\n")
+            return False
+        return fine
 
 
 def main():
@@ -136,7 +143,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=60, help="generate: for how long")
     parser.add_argument("--situations", type=int, help="generate: how many at most")
     parser.add_argument("--seed", type=int, default=1, help="generate: what decides the requests")
-    parser.add_argument("mode", choices=["cases", "swapped", "kubelet", "handover", "kubeadm", "generate", "all", "serve"])
+    parser.add_argument("mode", choices=["cases", "security", "swapped", "kubelet", "handover", "kubeadm", "generate", "all", "serve"])
     parser.add_argument("names", nargs="*")
     options = parser.parse_intermixed_args()
     try:
@@ -158,7 +165,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the folder is removed
     memory = pathlib.Path("/dev/shm")  # etcd's writes need not survive the test
     folder = pathlib.Path(tempfile.mkdtemp(prefix="differential-", dir=memory if memory.is_dir() else None))
-    modes = ["cases", "swapped", "kubelet", "handover", "kubeadm", "generate"] if options.mode == "all" else [options.mode]
+    modes = ["cases", "security", "swapped", "kubelet", "handover", "kubeadm", "generate"] if options.mode == "all" else [options.mode]
     try:
         fine = [run_mode(options, mode, programs, kubectl, folder / mode, known) for mode in modes]
     finally:

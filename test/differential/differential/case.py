@@ -113,7 +113,8 @@ class Difference:
 
 
 def expand(text, namespace):
-    return text.replace("$NS", namespace)
+    """With $NS and the variables of extension.py."""
+    return re.sub(r"\$HOOK\w*", lambda found: os.environ[found[0][1:]], text.replace("$NS", namespace))
 
 
 def headers_of(answer):

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import socket
 import ssl
@@ -167,8 +168,9 @@ class Cluster:
 class Upstream(Cluster):
     """kube-apiserver with Debian's etcd, the controller manager and the scheduler."""
 
-    def __init__(self, folder, programs):
+    def __init__(self, folder, programs, flags=()):
         super().__init__(folder)
+        self.flags = flags
         self.programs = programs
         self.etcd = None
 
@@ -179,6 +181,11 @@ class Upstream(Cluster):
 
     def authority(self):
         return self.folder / "ca.crt"
+
+    def unanswered(self):
+        """Lines in which the controller manager or the scheduler cannot list, watch or discover a resource."""
+        lines = [line for name in SERVER_PROGRAMS[1:] for line in (self.folder / f"{name}.log").read_text(errors="replace").splitlines()]
+        return [line[:300] for line in lines if re.search("Failed to watch|failed to list|could not find the requested resource", line)]
 
     def _make_keys(self):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-out", "ca.crt",
@@ -208,7 +215,7 @@ class Upstream(Cluster):
             "--service-account-key-file=ca.pub", "--service-account-signing-key-file=ca.key",
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local", f"--service-cluster-ip-range={SERVICE_RANGE}",
             "--enable-admission-plugins=NodeRestriction", "--allow-privileged=true", "--enable-bootstrap-token-auth=true",
-            "--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false")
+            "--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false", *self.flags)
         self._await(name, server, self.ready)
 
     def start_controllers(self, kubeconfig, authority):
@@ -280,6 +287,22 @@ def swapped(trireme, programs, folder):
             cluster.start(controllers=False)
         for cluster, other in (pair, pair[::-1]):
             cluster.start_controllers(other.write_kubeconfig(cluster.folder / "other.kubeconfig"), other.authority())
+        await_controllers(pair)
+        yield pair
+
+
+@contextlib.contextmanager
+def secured(trireme, programs, folder, settings):
+    """Both API servers by upstream's flags, with those in the folder `settings`, whose files may name $HOOK."""
+    flags = (settings / "flags").read_text().split()
+    with stopped_afterwards((Upstream(folder / "upstream", programs, flags), Upstream(folder / "trireme", programs, flags))) as pair:
+        for cluster, command in zip(pair, ([programs / "kube-apiserver"], [pathlib.Path(trireme).resolve(), "kube-apiserver"])):
+            for file in settings.glob("*.yaml"):
+                text = file.read_text().replace("$HOOK_PEM", json.dumps(pathlib.Path(os.environ["HOOK_CA_FILE"]).read_text()))
+                (cluster.folder / file.name).write_text(os.path.expandvars(text))
+            cluster.start_etcd()
+            cluster.serve("kube-apiserver", *command)
+            cluster.start_controllers(cluster.write_kubeconfig(cluster.folder / "admin.kubeconfig"), cluster.authority())
         await_controllers(pair)
         yield pair
 

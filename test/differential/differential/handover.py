@@ -10,9 +10,11 @@ from . import generator, schema
 from .case import PATCHES
 from .clusters import Upstream
 
+ENCRYPTION = pathlib.Path(__file__).resolve().parent.parent / "encryption.yaml"
 # What upstream's server complains of whenever it takes over an etcd from any server, itself included.
 USUAL = re.compile(r"Found stale data, removed previous endpoints|Failed to ensure lease exists|"
-                   r"unable to fetch openapi|OpenAPI AggregationController|error building openapi")
+                   r"unable to fetch openapi|OpenAPI AggregationController|error building openapi|"
+                   r"is not allocated; repairing")  # when its informer of services is ahead of that of addresses
 
 
 def paths(cluster, seeds):
@@ -86,7 +88,7 @@ class Turn:
 
 def renamed(seed):
     """The same object by another name."""
-    metadata = {**seed["metadata"], "name": seed["metadata"]["name"].replace("seed", "fresh")}
+    metadata = {**seed["metadata"], "name": seed["metadata"]["name"].replace("seed", "fresh").replace("10.201.0.1", "10.201.0.2")}
     return {**seed, "metadata": metadata}
 
 
@@ -127,8 +129,8 @@ def errors(log):
 
 def run(trireme, programs, folder, seeds_file):
     """Whether nothing was lost."""
-    cluster = Upstream(folder / "turns", programs)
-    guest = Upstream(folder / "guest", programs)
+    cluster = Upstream(folder / "turns", programs, [f"--encryption-provider-config={ENCRYPTION}"])
+    guest = Upstream(folder / "guest", programs, [f"--encryption-provider-config={ENCRYPTION}"])
     problems = []
     try:
         seeds = schema.load_seeds(seeds_file)

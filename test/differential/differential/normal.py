@@ -40,6 +40,7 @@ TEXT = [(re.compile(pattern, re.MULTILINE), kind) for pattern, kind in (
     (r"\beyJ2IjoibWV0YS5rOHMuaW8v[\w-]+", "<continue>"),
     (r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", "<certificate>"),
 )]
+SERVERS_OWN = ("kube-apiserver", "kubernetes-service-cidr-controller")  # managers of fields
 SAME = []  # texts that say the same, from known.yaml
 USED = set()  # those of them that were met
 AGE = re.compile(r"(?<![\w.])(<invalid>|(\d+[ywdhms]){1,2})(?= |$)")
@@ -107,7 +108,7 @@ def value(found):
     for key, member in found.items():
         if key == "managedFields":
             # Entries of the same second have no order of their own. What the servers write themselves differs.
-            entries = [value(entry) for entry in member or [] if entry.get("manager") != "kube-apiserver"]
+            entries = [value(entry) for entry in member or [] if entry.get("manager") not in SERVERS_OWN]
             if entries:
                 normal[key] = sorted(entries, key=lambda entry: json.dumps(entry, sort_keys=True))
             continue
