@@ -105,6 +105,7 @@ void TaskPool::run(Threads::iterator self) {
     }
     break;
   }
+  if (!tasks_.empty()) changed_.notify_one();  // This thread is one too many, and may have been woken for the task.
   finished_.splice(finished_.end(), running_, self);
   if (stopping_ && running_.empty()) ended_.notify_all();
 }

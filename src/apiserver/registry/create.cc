@@ -107,6 +107,7 @@ Status Writer::admit_body(const WriteRequest& request, api::Object& body) {
 Status Writer::admit_connection(const WriteRequest& request, api::Object options) {
   admission::Attributes attributes = attributes_of(request, admission::Operation::kConnect);
   attributes.object = &options;
+  attributes.dry_run = false;  // whatever the query says
   TRY(admission_.admit(attributes));
   return admission_.validate(attributes);
 }

@@ -161,6 +161,10 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   attributes.object = &object;
   attributes.old_object = &before;
   TRY(admission_.admit(attributes));
+  if (attributes.reinvocation.wanted) {  // A webhook has changed the object.
+    TRY(check_name(old.name, metadata));
+    TRY(settle_namespace(request.resource, old.namespace_, metadata));
+  }
   remove_duplicate_owners(metadata, /*admitted=*/true, request.warnings);
   TRY_ASSIGN(const store::Revision version, expected_version(metadata));
   if (version == 0) {
