@@ -21,8 +21,11 @@
 #include <utility>
 #include <vector>
 
+#include "api/value.h"
+#include "base/base64.h"
 #include "bench/api_server.h"
 #include "linux/process.h"
+#include "net/server.h"
 #include "net/x509.h"
 
 namespace trireme::bench {
@@ -56,7 +59,9 @@ struct Figures {
   double cached_list_ms = 0;
   double cached_selective_list_ms = 0;
   double patch_ms = 0;
+  double apply_ms = 0;
   double delete_ms = 0;
+  double admitted_ms = 0;
 };
 
 Server start_trireme(const Settings& settings, const std::string& dir) {
@@ -107,6 +112,57 @@ std::string version_of(net::Transport& transport) {
   return std::string(body.substr(start, body.find('"', start) - start));
 }
 
+/// An admission webhook that allows everything.
+class Webhook final : public net::Handler {
+ public:
+  explicit Webhook(const std::string& dir) {
+    const WallTime now = real_clock()->now();
+    const WallTime later = now + std::chrono::hours(1);
+    authority_ = *net::create_authority("bench", now, later);
+    const auto own = *net::issue_certificate(
+        authority_, {.common_name = "webhook", .ip_addresses = {"127.0.0.1"}, .not_before = now, .not_after = later});
+    write(dir + "/webhook.crt", own.certificate_pem);
+    write(dir + "/webhook.key", own.key_pem);
+    server_ = *net::Server::start({.tls = net::TlsServerOptions{dir + "/webhook.crt", dir + "/webhook.key"}}, *this);
+  }
+
+  void handle(std::shared_ptr<net::Exchange> exchange) override {
+    api::Value review = *api::parse_value(exchange->take_body());
+    review["response"] = api::Value::Map{{"uid", review["request"]["uid"]}, {"allowed", true}};
+    review.erase("request");
+    exchange->respond(200, {{"Content-Type", "application/json"}}, api::to_json(review));
+  }
+
+  std::string client_config() const {
+    return fmt::format(R"({{"url":"https://127.0.0.1:{}/","caBundle":"{}"}})", server_->port(),
+                       base64_encode(authority_.certificate_pem));
+  }
+
+ private:
+  net::CertifiedKey authority_;
+  std::unique_ptr<net::Server> server_;
+};
+
+/// Has one policy and one validating webhook look at each new pod.
+void guard_pods(net::Transport& transport, const Webhook& webhook) {
+  constexpr std::string_view kRules =
+      R"([{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}])";
+  const auto create = [&](std::string_view resource, const std::string& members) {
+    const auto answer =
+        transport.round_trip(request("POST", fmt::format("/apis/admissionregistration.k8s.io/v1/{}", resource),
+                                     fmt::format(R"({{"metadata":{{"name":"a"}},{}}})", members)));
+    if (!answer.ok() || answer->status != 201) fail(answer.ok() ? answer->body : answer.status().message());
+  };
+  create("validatingadmissionpolicies", fmt::format(R"cel("spec":{{"matchConstraints":{{"resourceRules":{}}},
+      "validations":[{{"expression":"object.spec.containers.all(c, !c.image.endsWith(':latest'))"}}]}})cel",
+                                                    kRules));
+  create("validatingadmissionpolicybindings", R"("spec":{"policyName":"a","validationActions":["Deny"]})");
+  create("validatingwebhookconfigurations", fmt::format(R"("webhooks":[{{"name":"a.example.com","sideEffects":"None",
+      "admissionReviewVersions":["v1"],"rules":{},"clientConfig":{}}}])",
+                                                        kRules, webhook.client_config()));
+  std::this_thread::sleep_for(std::chrono::seconds(2));  // Upstream compiles policies once a second.
+}
+
 Figures measure(const Settings& settings, const std::string& dir, int port,
                 Server (*start)(const Settings& settings, const std::string& dir)) {
   std::filesystem::remove_all(dir);
@@ -149,9 +205,23 @@ Figures measure(const Settings& settings, const std::string& dir, int port,
                        patch.headers.set("Content-Type", "application/strategic-merge-patch+json");
                        return patch;
                      }).cpu_ms;
+  figures.apply_ms =
+      load(server.ids, transport, 8, kPods, 200, [&](int i) {
+        net::Request apply = request(
+            "PATCH", fmt::format("{}/load-{}?fieldManager=bench", pods, i),
+            fmt::format(
+                R"({{"apiVersion":"v1","kind":"Pod","metadata":{{"name":"load-{}","labels":{{"applied":"yes"}}}}}})",
+                i));
+        apply.headers.set("Content-Type", "application/apply-patch+yaml");
+        return apply;
+      }).cpu_ms;
   figures.delete_ms = load(server.ids, transport, 8, kPods, 200, [&](int i) {
                         return request("DELETE", fmt::format("{}/load-{}", pods, i), R"({"gracePeriodSeconds":0})");
                       }).cpu_ms;
+  const Webhook webhook(dir);
+  guard_pods(transport, webhook);
+  figures.admitted_ms =
+      load(server.ids, transport, 8, kPods, 201, [&](int i) { return request("POST", pods, pod_json(i)); }).cpu_ms;
   server.stop();
   std::filesystem::remove_all(dir);
   return figures;
@@ -231,6 +301,8 @@ int run(int argc, char** argv) {
   print(fmt::format("resident after {} pods and these reads", kPods), "MB", 0, &Figures::loaded_mb);
   print("CPU to create a pod of 1.3 KB, 8 clients, durable", "ms", 3, &Figures::create_ms);
   print("CPU to patch a label of a pod, 8 clients, durable", "ms", 3, &Figures::patch_ms);
+  print("CPU to apply a label, server-side", "ms", 3, &Figures::apply_ms);
+  print("CPU to create a pod with a policy and a webhook", "ms", 3, &Figures::admitted_ms);
   print("CPU to delete a pod, 8 clients, durable", "ms", 3, &Figures::delete_ms);
   print("CPU to get a pod, 16 connections", "ms", 3, &Figures::get_ms);
   print(fmt::format("CPU to list {} pods", kPods), "ms", 2, &Figures::list_ms);
