@@ -84,14 +84,14 @@ void RemoteGroups::stop() {
 }
 
 Result<Snapshot> RemoteGroups::snapshot() {
-  TRY_ASSIGN(auto services, services_.get());
+  TRY_ASSIGN(const auto services, services_.get());
   const std::lock_guard lock(mutex_);
   if (!services->empty() && !stopped_ && !std::exchange(running_, true)) {
     checker_ = named_thread("aggregation", [this](const std::stop_token& stop) { run(stop); });
   }
   // Changes of local APIServices, of which there is one for each definition, make no new snapshot.
   static const auto kNone = std::make_shared<const std::vector<ServicePointer>>();
-  return Snapshot{services->empty() ? kNone : std::move(services), descriptions_};
+  return Snapshot{services->empty() ? kNone : services, descriptions_};
 }
 
 Result<std::shared_ptr<net::Transport>> RemoteGroups::connect(const APIService& service, Duration timeout) {

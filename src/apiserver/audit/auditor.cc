@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "api/object.h"
 #include "api/scheme.h"
 #include "api/yaml.h"
 #include "apiserver/authn/user_info.h"
