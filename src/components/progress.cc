@@ -8,6 +8,7 @@
 
 #include "components/stop_signals.h"
 #include "linux/file.h"
+#include "linux/loader_pages.h"
 #include "linux/service_manager.h"
 
 namespace trireme::components {
@@ -24,6 +25,7 @@ Status step(std::string_view what, const std::function<Status()>& work) {
 Status run_command_until_signal(StopListener& signal, const std::string& ready_file,
                                 const std::function<Status()>& start, const std::function<void()>& stop) {
   Status ready = start();
+  linux::release_loader_pages();
   if (ready.ok() && !ready_file.empty()) ready = linux::write_file(ready_file, "", 0644);
   if (!signal.token().stop_requested()) TRY(ready);
   linux::notify_service_manager("READY=1");
