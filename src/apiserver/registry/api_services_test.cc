@@ -59,8 +59,8 @@ TEST_F(ApiServicesTest, OfAMissingServiceAreUnavailableAndListedAsStale) {
       kServices, R"({"metadata":{"name":"v1.other.example.com"},"spec":{"group":"other.example.com","version":"v1",
           "groupPriorityMinimum":100,"versionPriority":100,"service":{"name":"s","namespace":"default"}}})");
   ASSERT_EQ(other.status, 201) << other.body;
-  test::TestWatch watch =
-      server_.watch(std::string(kServices) + "?resourceVersion=" + other.at({"metadata", "resourceVersion"}));
+  test::TestWatch watch = server_.watch(std::string(kServices) +
+                                        "?watch=true&resourceVersion=" + other.at({"metadata", "resourceVersion"}));
   EXPECT_NE(api::to_json(watch.next().object).find(R"("reason":"ServiceNotFound")"), std::string::npos);
   EXPECT_EQ(server_.get("/apis/other.example.com/v1/things").status, 503);
   const std::string groups =
