@@ -10,8 +10,6 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")
   add_test(NAME memory.control_plane COMMAND ${cluster} "${budget}" 30 --threads 15)
   add_test(NAME memory.load COMMAND ${cluster} "${budget}" 70 --load)
   set_tests_properties(memory.control_plane memory.load PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS memory)
-  # The kernel maps half a megabyte more or less of the libraries from run to run, so ./check may repeat this test.
-  set_property(TEST memory.control_plane APPEND PROPERTY LABELS scripts)
   add_test(NAME memory.node
     COMMAND ${cluster} --node --images "${CMAKE_SOURCE_DIR}/build/images" "${budget}" 45 --threads 42 --pods 10)
   set_tests_properties(memory.node PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS "memory;node" RESOURCE_LOCK node)
