@@ -77,9 +77,7 @@ bool matches_required_node_affinity(const corev1::PodSpec& pod, const Node& node
   }
   if (!pod.affinity || !pod.affinity->node_affinity) return true;
   const auto& required = pod.affinity->node_affinity->required_during_scheduling_ignored_during_execution;
-  if (!required) return true;
-  return std::ranges::any_of(required->node_selector_terms,
-                             [&](const NodeSelectorTerm& term) { return matches_term(term, node); });
+  return !required || matches_selector(*required, node);
 }
 
 }  // namespace trireme::api

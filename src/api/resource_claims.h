@@ -11,7 +11,7 @@
 /// https://kubernetes.io/docs/concepts/scheduling-eviction/dynamic-resource-allocation/
 namespace trireme::api {
 
-/// The name of the ResourceClaim that an entry of `spec.resourceClaims` stands for: empty when the pod needs none for
+/// The name of the ResourceClaim that an entry of `spec.resourceClaims` refers to: empty when the pod needs none for
 /// it, nothing while the claim of a template has not been created yet.
 std::optional<std::string> resource_claim_name(const corev1::Pod& pod, const corev1::PodResourceClaim& entry);
 bool uses_resource_claim(const corev1::Pod& pod, std::string_view name);

@@ -230,6 +230,11 @@ const Value* Value::at_path(std::initializer_list<std::string_view> path) const 
   return at;
 }
 
+std::string_view Value::text_at(std::initializer_list<std::string_view> path) const {
+  const Value* found = at_path(path);
+  return found != nullptr ? found->string_or_empty() : std::string_view();
+}
+
 Value& Value::operator[](std::string_view key) {
   if (is_null()) *this = object();
   Map& members = as_object();

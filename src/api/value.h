@@ -76,6 +76,8 @@ class Value {
   Value* find(std::string_view key) { return const_cast<Value*>(std::as_const(*this).find(key)); }
   /// Follows members by name and elements by decimal index: `at_path({"spec", "containers", "0", "image"})`.
   const Value* at_path(std::initializer_list<std::string_view> path) const;
+  /// The string at `path`; empty where there is none.
+  std::string_view text_at(std::initializer_list<std::string_view> path) const;
   /// The member `key`, created as null when missing. A null value becomes an object first; otherwise it must be one.
   Value& operator[](std::string_view key);
   /// Whether the member `key` was there.

@@ -15,11 +15,6 @@ namespace {
 
 using api::Value;
 
-std::string_view text_at(const Value& value, std::initializer_list<std::string_view> path) {
-  const Value* found = value.at_path(path);
-  return found == nullptr ? std::string_view() : found->string_or_empty();
-}
-
 /// The members of `value` that are objects, null on the way when one is missing.
 Value* member(Value& value, std::initializer_list<std::string_view> path) {
   Value* found = &value;
@@ -47,11 +42,11 @@ std::string manager_of_change(const Value& after, const Value& before) {
         std::ranges::find(known->as_array(), entry) != known->as_array().end()) {
       continue;
     }
-    const std::string_view time = text_at(entry, {"time"});
+    const std::string_view time = entry.text_at({"time"});
     if (!manager.empty() && time < newest) continue;
     newest = time;
-    manager = text_at(entry, {"manager"});
-    if (const std::string_view part = text_at(entry, {"subresource"}); !part.empty()) {
+    manager = entry.text_at({"manager"});
+    if (const std::string_view part = entry.text_at({"subresource"}); !part.empty()) {
       manager.append(" (").append(part).append(")");
     }
   }
@@ -60,7 +55,7 @@ std::string manager_of_change(const Value& after, const Value& before) {
 
 /// Whether a version is the first of its object. Times are in whole seconds, and the store writes a moment later.
 bool is_first(const store::PastVersion& version, const Value& object) {
-  const auto created = api::Time::parse(text_at(object, {"metadata", "creationTimestamp"}));
+  const auto created = api::Time::parse(object.text_at({"metadata", "creationTimestamp"}));
   return created.ok() && version.written != 0 && std::abs(version.written - created->unix_seconds()) <= 1;
 }
 
@@ -123,7 +118,7 @@ Value as_new_object(Value object, const std::map<std::string, std::string, std::
   Value owners = Value::array();
   if (const Value* old = metadata->find("ownerReferences"); old != nullptr && old->is_array()) {
     for (Value owner : old->as_array()) {
-      const auto uid = new_uids.find(text_at(owner, {"uid"}));
+      const auto uid = new_uids.find(owner.text_at({"uid"}));
       if (uid == new_uids.end()) continue;
       owner["uid"] = uid->second;
       owners.push_back(std::move(owner));
@@ -132,7 +127,7 @@ Value as_new_object(Value object, const std::map<std::string, std::string, std::
   metadata->erase("ownerReferences");
   if (!owners.as_array().empty()) (*metadata)["ownerReferences"] = std::move(owners);
 
-  const std::string_view kind = text_at(object, {"kind"});
+  const std::string_view kind = object.text_at({"kind"});
   Value* annotations = member(object, {"metadata", "annotations"});
   Value* spec = member(object, {"spec"});
   if (kind == "Pod") erase_members(spec, {"nodeName"});
@@ -143,7 +138,7 @@ Value as_new_object(Value object, const std::map<std::string, std::string, std::
                                 "volume.kubernetes.io/selected-node"});
   }
   if (kind == "PersistentVolume") erase_members(member(object, {"spec", "claimRef"}), {"uid", "resourceVersion"});
-  if (kind == "Secret" && text_at(object, {"type"}) == "kubernetes.io/service-account-token") {
+  if (kind == "Secret" && object.text_at({"type"}) == "kubernetes.io/service-account-token") {
     erase_members(annotations, {"kubernetes.io/service-account.uid"});
     object.erase("data");
   }
@@ -162,7 +157,7 @@ Value as_new_object(Value object, const std::map<std::string, std::string, std::
 void forget_allocations(Value& service) {
   Value* spec = member(service, {"spec"});
   if (spec == nullptr) return;
-  if (text_at(*spec, {"clusterIP"}) != "None") erase_members(spec, {"clusterIP", "clusterIPs"});
+  if (spec->text_at({"clusterIP"}) != "None") erase_members(spec, {"clusterIP", "clusterIPs"});
   erase_members(spec, {"healthCheckNodePort"});
   Value* ports = spec->find("ports");
   if (ports == nullptr || !ports->is_array()) return;
@@ -170,8 +165,8 @@ void forget_allocations(Value& service) {
 }
 
 bool returns_by_itself(const Value& object) {
-  const std::string_view kind = text_at(object, {"kind"});
-  const std::string_view name = text_at(object, {"metadata", "name"});
+  const std::string_view kind = object.text_at({"kind"});
+  const std::string_view name = object.text_at({"metadata", "name"});
   constexpr std::array<std::string_view, 5> kMade = {"Endpoints", "EndpointSlice", "Event", "Lease",
                                                      "ControllerRevision"};
   if (std::ranges::find(kMade, kind) != kMade.end()) return true;
@@ -183,7 +178,7 @@ bool returns_by_itself(const Value& object) {
   return std::ranges::any_of(owners->as_array(), [](const Value& owner) {
     const Value* controller = owner.find("controller");
     return controller != nullptr && controller->is_bool() && controller->as_bool() &&
-           api::find_kind(text_at(owner, {"apiVersion"}), text_at(owner, {"kind"})) != nullptr;
+           api::find_kind(owner.text_at({"apiVersion"}), owner.text_at({"kind"})) != nullptr;
   });
 }
 

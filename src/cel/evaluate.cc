@@ -25,7 +25,7 @@ class Evaluator {
   Evaluator(Variables variables, Budget& budget) : variables_(std::move(variables)), budget_(budget) {}
 
   Outcome run(const Expression& node) {
-    if (!budget_.spend(1)) return exhausted();
+    if (!budget_.spend(1)) return Budget::exceeded();
     switch (node.kind) {
       case Kind::kLiteral:
         return node.literal;
@@ -53,8 +53,6 @@ class Evaluator {
   }
 
  private:
-  static Status exhausted() { return Status(Reason::kForbidden, "operation cancelled: actual cost limit exceeded"); }
-
   Outcome variable(const std::string& name) const {
     // The innermost first.
     for (auto each = variables_.rbegin(); each != variables_.rend(); ++each) {
@@ -146,7 +144,7 @@ class Evaluator {
     std::vector<Value> arguments;
     for (size_t i = spaced ? 1 : 0; i < node.parts.size(); ++i) {
       TRY_ASSIGN(Value argument, run(node.parts[i]));
-      if (!budget_.spend(weight(argument))) return exhausted();
+      if (!budget_.spend(weight(argument))) return Budget::exceeded();
       arguments.push_back(std::move(argument));
     }
     if (const auto* object = node.method && !spaced ? arguments[0].as<LazyMapPointer>() : nullptr) {
@@ -208,7 +206,7 @@ class Evaluator {
     if (!range.is_list() && !range.is_map()) return bad("no such overload");
     const std::vector<Value> items = range.is_map() ? range.keys() : range.elements();
     for (size_t i = 0; i < items.size(); ++i) {
-      if (!budget_.spend(1)) return exhausted();
+      if (!budget_.spend(1)) return Budget::exceeded();
       Result<bool> further = true;
       if (node.variables.size() == 1) {
         const Scope scope(variables_, node.variables[0], items[i]);

@@ -21,6 +21,8 @@ class Budget {
     return left_ > 0;
   }
   bool exhausted() const { return left_ == 0; }
+  /// The error of an evaluation that has spent its budget.
+  static Status exceeded() { return {Reason::kForbidden, "operation cancelled: actual cost limit exceeded"}; }
 
  private:
   uint64_t left_;

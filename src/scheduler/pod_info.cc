@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "api/containers.h"
 #include "api/pod_resources.h"
 #include "api/types/metav1.h"
 
@@ -32,10 +33,6 @@ void raise_all(api::Map<int64_t>& into, const api::Map<int64_t>& from) {
   }
 }
 
-bool is_sidecar(const Container& container) {
-  return container.restart_policy == api::corev1::kContainerRestartPolicyAlways;
-}
-
 Resources container_requests(const Pod& pod, const Container& container, bool fill_missing) {
   Resources out = resources_of(pod.spec.node_name.empty() ? container.resources.requests
                                                           : api::reserved_for(pod, container).requests);
@@ -53,7 +50,7 @@ Resources requests_of(const Pod& pod, bool fill_missing) {
   Resources starting;
   for (const Container& container : pod.spec.init_containers) {
     Resources needed = container_requests(pod, container, fill_missing);
-    if (is_sidecar(container)) {
+    if (api::is_sidecar(container)) {
       total.add(needed);
       sidecars.add(needed);
       starting.raise_to(sidecars);
@@ -240,7 +237,7 @@ PodInfoPointer PodInfo::make(PodPointer pod) {
   info->priority = pod->spec.priority.value_or(0);
   for (const Container& container : pod->spec.containers) collect_host_ports(container, info->host_ports);
   for (const Container& container : pod->spec.init_containers) {
-    if (is_sidecar(container)) collect_host_ports(container, info->host_ports);
+    if (api::is_sidecar(container)) collect_host_ports(container, info->host_ports);
   }
   if (AffinityTerms terms = terms_of(*pod); !terms.empty()) info->affinity = std::move(terms);
   info->placement = placement_of(*pod);

@@ -136,7 +136,7 @@ meant:
   why: Upstream records no manager when a status that it drops anyway does not fit the schema.
 - at: 'managedFields*: {} / (nothing)'
   with: ': []'
-  why: An empty list is none, so nobody manages it.
+  why: An empty list counts as absent, so it has no field manager.
 - at: 'managedFields*: {} / (nothing)'
   with: ': {}'
   why: The same of an empty map.
@@ -150,7 +150,7 @@ meant:
   why: The same.
 - at: 'body.metadata.managedFields: [* / (nothing)'
   with: ': []'
-  why: An empty list is none, so nobody manages it.
+  why: An empty list counts as absent, so it has no field manager.
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"managedFields": []'
   why: An empty list is none; [{}] asks to forget the managers.
@@ -158,7 +158,7 @@ meant:
   with: '/managedFields", "value": []'
   why: The same in a JSON patch.
 - at: '{"f:currentMetrics": {}}}, "subresource": "status"}] / (nothing)'
-  why: An empty list is none, so nobody manages it.
+  why: An empty list counts as absent, so it has no field manager.
 - at: 'managedFields*[f:endpoints]: {} / (nothing)'
   why: The same of a list that is left out, where Go's type always has one.
 - at: '{"f:drivers": {}}}}] / (nothing)'
@@ -290,7 +290,7 @@ meant:
   with: ': []'
   why: An empty list is none.
 - at: '{"f:requests": {}}} / (nothing)'
-  why: An empty list is none, so nobody manages it.
+  why: An empty list counts as absent, so it has no field manager.
 - at: 'resourceslices body*devices*: * / (nothing)'
   why: A slice without devices has no such member, as from Kubernetes 1.35 on.
 - at: 'deviceclasses body.metadata.generation: 2 / 1'
@@ -305,7 +305,7 @@ meant:
   why: Upstream counts a change of a field that it then drops.
 - at: 'servicecidrs body.metadata.managedFields'
   with: '"status"'
-  why: Nobody manages a status that a write leaves as it is.
+  why: A write that leaves the status unchanged does not become its field manager.
 - at: 'servicecidrs body*managedFields[0].fieldsV1.[f:status]'
   why: The same of the seed.
 - at: 'pods body.metadata.managedFields*"resize"'

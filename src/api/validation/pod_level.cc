@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/containers.h"
 #include "api/pod_resources.h"
 #include "api/validation/equal.h"
 #include "api/validation/pod_parts.h"
@@ -22,10 +23,6 @@ void check_covers(const ResourceList& of_pod, const ResourceList& of_containers,
     errors.invalid(at.child(what).key(name), own->second.to_string(),
                    fmt::format("must be greater than or equal to aggregate container {} of {}", what, sum.to_string()));
   }
-}
-
-bool is_sidecar(const Container& container) {
-  return container.restart_policy == corev1::kContainerRestartPolicyAlways;
 }
 
 /// A kubelet that resizes reports the resources of each running container.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/containers.h"
 #include "api/selectors.h"
 #include "api/status_convert.h"
 #include "api/validation/equal.h"
@@ -18,13 +19,6 @@ namespace core = api::corev1;
 template <typename T>
 T* written(const Attributes& attributes) {
   return attributes.object != nullptr && attributes.subresource.empty() ? attributes.object->as<T>() : nullptr;
-}
-
-template <typename Pod, typename Visit>
-void each_pod_container(Pod& pod, const Visit& visit) {
-  for (auto& container : pod.spec.init_containers) visit(container);
-  for (auto& container : pod.spec.containers) visit(container);
-  for (auto& container : pod.spec.ephemeral_containers) visit(container.ephemeral_container_common);
 }
 
 class AlwaysPullImages final : public Plugin {
@@ -54,9 +48,10 @@ class AlwaysPullImages final : public Plugin {
     if (pod == nullptr || attributes.subresource == "status") return;
     std::set<std::string> known;
     if (attributes.old_object != nullptr) {
-      each_pod_container(*attributes.old_object->as<core::Pod>(), [&](const auto& each) { known.insert(each.image); });
+      api::each_container(attributes.old_object->as<core::Pod>()->spec,
+                          [&](const auto& each) { known.insert(each.image); });
     }
-    each_pod_container(*pod, [&](auto& each) {
+    api::each_container(pod->spec, [&](auto& each) {
       if (!known.contains(each.image)) visit(each);
     });
   }
@@ -86,7 +81,7 @@ class ExtendedResourceToleration final : public Plugin {
     auto* pod = written<core::Pod>(attributes);
     if (pod == nullptr) return {};
     std::set<std::string> extended;
-    each_pod_container(*pod, [&](const auto& container) {
+    api::each_container(pod->spec, [&](const auto& container) {
       for (const auto& [resource, amount] : container.resources.requests) {
         if (api::validation::is_extended_resource(resource)) extended.insert(resource);
       }

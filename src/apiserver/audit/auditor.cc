@@ -1,13 +1,11 @@
 #include "apiserver/audit/auditor.h"
 
-#include <fmt/chrono.h>
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "api/codec.h"
 #include "api/object.h"
 #include "api/scheme.h"
+#include "api/time.h"
 #include "api/yaml.h"
 #include "apiserver/authn/user_info.h"
 #include "base/text.h"
@@ -17,12 +15,6 @@ namespace {
 
 /// Larger objects, which are lists, are left out of events.
 constexpr size_t kMaxRecordedBody = size_t{4} << 20;
-
-std::string with_microseconds(WallTime time) {
-  const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:06}Z", fmt::gmtime(static_cast<std::time_t>(micros / 1'000'000)),
-                     micros % 1'000'000);
-}
 
 api::Value user_value(const authn::UserInfo& user) {
   return api::to_value(api::Object::of(authn::to_api(user))).value_or(api::Value());
@@ -79,14 +71,13 @@ std::shared_ptr<Record> Auditor::begin(const net::Request& request, const authz:
                                      {"verb", attributes.verb},
                                      {"user", user_value(attributes.user)},
                                      {"sourceIPs", source_addresses(request)},
-                                     {"userAgent", request.headers.get("User-Agent")},
-                                     {"requestReceivedTimestamp", with_microseconds(clock_->now())}};
-  if (request.headers.get("User-Agent").empty()) event.erase("userAgent");
+                                     {"requestReceivedTimestamp", api::MicroTime(clock_->now()).to_string()}};
+  if (const std::string_view agent = request.headers.get("User-Agent"); !agent.empty()) event["userAgent"] = agent;
   if (impersonated != nullptr) event["impersonatedUser"] = user_value(*impersonated);
   if (attributes.is_resource) event["objectRef"] = object_reference(attributes);
   const auto record = std::make_shared<Record>(shared_from_this(), *rule, std::move(event));
   record->write("RequestReceived");
-  // The name of a new object is only in the body. That of a caller who is refused as unknown is not read.
+  // The name of a new object is only in the body. The body of an unauthenticated request is not decoded.
   const bool unnamed = attributes.verb == "create" && attributes.name.empty();
   if (!attributes.is_resource || attributes.user.name.empty() || request.body.empty() ||
       (rule->level < Level::kRequest && !unnamed))
@@ -138,7 +129,7 @@ void Record::note_answer(int code, const Annotations& annotations) {
 void Record::write(std::string_view stage) {
   if (std::ranges::count(rule_.omitted_stages, stage) > 0) return;
   event_["stage"] = stage;
-  event_["stageTimestamp"] = with_microseconds(auditor_->clock_->now());
+  event_["stageTimestamp"] = api::MicroTime(auditor_->clock_->now()).to_string();
   for (const auto& sink : auditor_->sinks_) sink->write(event_);
 }
 

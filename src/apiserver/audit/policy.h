@@ -7,7 +7,7 @@
 
 #include "apiserver/authz/authz.h"
 
-/// Who did what. https://kubernetes.io/docs/tasks/debug/debug-cluster/audit/
+/// The audit log of API requests. https://kubernetes.io/docs/tasks/debug/debug-cluster/audit/
 namespace trireme::apiserver::audit {
 
 enum class Level : uint8_t { kNone, kMetadata, kRequest, kRequestResponse };

@@ -15,11 +15,10 @@
 namespace trireme::apiserver::authn {
 namespace {
 
-using webhook::text_at;
 using ProviderKeys = std::vector<net::VerificationKey>;
 
 constexpr Duration kKeysLifetime = std::chrono::hours(1);
-/// Anybody can send tokens that fit no key; they must not make this server flood the provider.
+/// Unauthenticated clients can send tokens that fit no key, which must not make this server flood the provider.
 constexpr Duration kFetchPause = std::chrono::seconds(10);
 constexpr double kNotBeforeLeewaySeconds = 300;
 
@@ -84,7 +83,7 @@ class OidcAuthenticator final : public Authenticator {
   Result<std::optional<UserInfo>> authenticate(const net::Request& request) override {
     const std::string token = bearer_token(request).value_or("");
     const api::Value claims = unverified_claims(token);
-    if (text_at(claims, {"iss"}) != issuer_.url) return std::optional<UserInfo>();
+    if (claims.text_at({"iss"}) != issuer_.url) return std::optional<UserInfo>();
     const Status verified = verify(token, claims);
     auto user = verified.ok() ? user_of(claims) : verified;
     if (!user.ok()) return Status::unauthorized("oidc: " + user.status().message());
@@ -123,8 +122,8 @@ class OidcAuthenticator final : public Authenticator {
       TRY_ASSIGN(auto values, mapped_texts(mapping, claims));
       if (!values.empty()) user.extra[key] = std::move(values);
     }
-    if (const std::string id = text_at(claims, {"jti"}); !id.empty())
-      user.extra["authentication.kubernetes.io/credential-id"] = {"JTI=" + id};
+    if (const std::string_view id = claims.text_at({"jti"}); !id.empty())
+      user.extra["authentication.kubernetes.io/credential-id"] = {fmt::format("JTI={}", id)};
     TRY(check_token_rules(issuer_.user_rules, user_variable(user)));
     return user;
   }
@@ -160,15 +159,15 @@ class OidcAuthenticator final : public Authenticator {
     const std::string well_known =
         issuer_.url + (issuer_.url.ends_with('/') ? "" : "/") + ".well-known/openid-configuration";
     TRY_ASSIGN(const api::Value provider, fetch(issuer_.discovery_url.empty() ? well_known : issuer_.discovery_url));
-    if (const std::string named = text_at(provider, {"issuer"}); named != issuer_.url) {
+    if (const std::string_view named = provider.text_at({"issuer"}); named != issuer_.url) {
       return Status::bad_request(fmt::format("the provider calls itself \"{}\"", named));
     }
-    TRY_ASSIGN(const api::Value set, fetch(text_at(provider, {"jwks_uri"})));
+    TRY_ASSIGN(const api::Value set, fetch(std::string(provider.text_at({"jwks_uri"}))));
     const api::Value* listed = set.find("keys");
     if (listed == nullptr || !listed->is_array()) return Status::bad_request("the provider lists no keys");
     ProviderKeys found;
     for (const api::Value& key : listed->as_array()) {
-      const auto member = [&](std::string_view name) { return text_at(key, {name}); };
+      const auto member = [&](std::string_view name) { return std::string(key.text_at({name})); };
       const auto pem = member("kty") == "RSA" ? net::rsa_public_key(member("n"), member("e"))
                                               : net::p256_public_key(member("x"), member("y"));
       if (pem.ok() && member("use") != "enc") found.push_back({member("kid"), *pem});

@@ -28,11 +28,6 @@ int64_t unix_seconds(WallTime time) {
   return std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count();
 }
 
-std::string_view text_at(const Value& claims, std::initializer_list<std::string_view> path) {
-  const Value* found = claims.at_path(path);
-  return found != nullptr ? found->string_or_empty() : std::string_view();
-}
-
 /// A numeric date (RFC 7519); `missing` when the claim is absent.
 int64_t date(const Value& claims, std::string_view name, int64_t missing) {
   const Value* found = claims.find(name);
@@ -51,14 +46,6 @@ std::vector<std::string> audiences_of(const Value& claims) {
 
 Status invalid_token(std::string_view why) {
   return Status::unauthorized(fmt::format("invalid bearer token: {}", why));
-}
-
-UserInfo account_user(std::string_view ns, std::string_view name, std::string_view uid) {
-  UserInfo user;
-  user.name = fmt::format("{}{}:{}", kServiceAccountPrefix, ns, name);
-  user.uid = uid;
-  user.groups = {std::string(kServiceAccountsGroup), fmt::format("{}:{}", kServiceAccountsGroup, ns)};
-  return user;
 }
 
 /// 128 random bits in the form of a UUID, naming a token in audits.
@@ -119,6 +106,14 @@ class Issuer final : public TokenIssuer {
 
 }  // namespace
 
+UserInfo account_user(std::string_view ns, std::string_view name, std::string_view uid) {
+  UserInfo user;
+  user.name = fmt::format("{}{}:{}", kServiceAccountPrefix, ns, name);
+  user.uid = uid;
+  user.groups = {std::string(kServiceAccountsGroup), fmt::format("{}:{}", kServiceAccountsGroup, ns)};
+  return user;
+}
+
 std::vector<std::string> ServiceAccountOptions::own_audiences() const {
   if (!audiences.empty()) return audiences;
   std::vector<std::string> issuers = {issuer};
@@ -163,7 +158,7 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
   TRY_ASSIGN(const auto verified, verify(token));
   const Value& claims = verified->claims;
   const auto wrong_audience = [] { return invalid_token("token is not meant for this audience"); };
-  if (text_at(claims, {"iss"}) == kLegacyIssuer) {
+  if (claims.text_at({"iss"}) == kLegacyIssuer) {
     // It names no audience: it is for the server alone.
     matched = common_audiences(wanted, options_.audiences);
     if (matched.empty()) return wrong_audience();
@@ -171,7 +166,7 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
     if (user.ok() && user->has_value()) note_signer(verified->key_id, **user, {});
     return user;
   }
-  const std::string_view issuer = text_at(claims, {"iss"});
+  const std::string_view issuer = claims.text_at({"iss"});
   if (issuer != options_.issuer &&
       std::ranges::find(options_.accepted_issuers, issuer) == options_.accepted_issuers.end()) {
     return std::optional<UserInfo>();
@@ -183,33 +178,33 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
   matched = common_audiences(wanted, audiences_of(claims));
   if (matched.empty()) return wrong_audience();
 
-  std::string_view ns = text_at(claims, {"kubernetes.io", "namespace"});
-  std::string_view name = text_at(claims, {"kubernetes.io", "serviceaccount", "name"});
-  std::string_view uid = text_at(claims, {"kubernetes.io", "serviceaccount", "uid"});
+  std::string_view ns = claims.text_at({"kubernetes.io", "namespace"});
+  std::string_view name = claims.text_at({"kubernetes.io", "serviceaccount", "name"});
+  std::string_view uid = claims.text_at({"kubernetes.io", "serviceaccount", "uid"});
   auto account = caches_->get<api::corev1::ServiceAccount>(ns, name);
   if (!account.ok()) return invalid_token("service account not found");
   if ((*account)->metadata.uid != uid) return invalid_token("service account UID does not match");
 
   UserInfo user = account_user(ns, name, uid);
-  if (auto id = text_at(claims, {"jti"}); !id.empty()) {
+  if (auto id = claims.text_at({"jti"}); !id.empty()) {
     user.extra["authentication.kubernetes.io/credential-id"] = {fmt::format("JTI={}", id)};
   }
-  if (std::string_view pod_name = text_at(claims, {"kubernetes.io", "pod", "name"}); !pod_name.empty()) {
-    std::string_view pod_uid = text_at(claims, {"kubernetes.io", "pod", "uid"});
+  if (std::string_view pod_name = claims.text_at({"kubernetes.io", "pod", "name"}); !pod_name.empty()) {
+    std::string_view pod_uid = claims.text_at({"kubernetes.io", "pod", "uid"});
     auto pod = caches_->get<api::corev1::Pod>(ns, pod_name);
     if (!pod.ok() || (*pod)->metadata.uid != pod_uid) return invalid_token("the pod of the token is gone");
     user.extra["authentication.kubernetes.io/pod-name"] = {std::string(pod_name)};
     user.extra["authentication.kubernetes.io/pod-uid"] = {std::string(pod_uid)};
   }
-  if (std::string_view secret_name = text_at(claims, {"kubernetes.io", "secret", "name"}); !secret_name.empty()) {
+  if (std::string_view secret_name = claims.text_at({"kubernetes.io", "secret", "name"}); !secret_name.empty()) {
     auto secret = caches_->get<api::corev1::Secret>(ns, secret_name);
-    if (!secret.ok() || (*secret)->metadata.uid != text_at(claims, {"kubernetes.io", "secret", "uid"})) {
+    if (!secret.ok() || (*secret)->metadata.uid != claims.text_at({"kubernetes.io", "secret", "uid"})) {
       return invalid_token("the secret of the token is gone");
     }
   }
-  if (std::string_view node_name = text_at(claims, {"kubernetes.io", "node", "name"}); !node_name.empty()) {
+  if (std::string_view node_name = claims.text_at({"kubernetes.io", "node", "name"}); !node_name.empty()) {
     user.extra["authentication.kubernetes.io/node-name"] = {std::string(node_name)};
-    auto node_uid = text_at(claims, {"kubernetes.io", "node", "uid"});
+    auto node_uid = claims.text_at({"kubernetes.io", "node", "uid"});
     // A pod's token tells its node for information only; the pod decides how long that token is good.
     if (claims.at_path({"kubernetes.io", "pod"}) == nullptr) {
       auto node = caches_->get<api::corev1::Node>("", node_name);
@@ -219,7 +214,7 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
       user.extra["authentication.kubernetes.io/node-uid"] = {std::string(node_uid)};
     }
   }
-  note_signer(verified->key_id, user, text_at(claims, {"kubernetes.io", "pod", "name"}));
+  note_signer(verified->key_id, user, claims.text_at({"kubernetes.io", "pod", "name"}));
   return std::optional(std::move(user));
 }
 
@@ -245,7 +240,7 @@ Result<std::shared_ptr<const ServiceAccountAuthenticator::Verified>> ServiceAcco
 Result<std::optional<UserInfo>> ServiceAccountAuthenticator::secret_token(const std::string& token,
                                                                           const Value& claims) {
   const auto claim = [&](std::string_view name) {
-    return text_at(claims, {"kubernetes.io/serviceaccount/" + std::string(name)});
+    return claims.text_at({"kubernetes.io/serviceaccount/" + std::string(name)});
   };
   const std::string_view ns = claim("namespace");
   const std::string_view name = claim("service-account.name");

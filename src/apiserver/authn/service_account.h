@@ -22,6 +22,9 @@ namespace trireme::apiserver::authn {
 inline constexpr std::string_view kServiceAccountPrefix = "system:serviceaccount:";
 inline constexpr std::string_view kServiceAccountsGroup = "system:serviceaccounts";
 
+/// A service account as a user, with its groups.
+UserInfo account_user(std::string_view ns, std::string_view name, std::string_view uid);
+
 /// What the tokens are asked for that every pod gets: an hour, and seven seconds by which they are told apart.
 inline constexpr int64_t kPodTokenSeconds = 3607;
 

@@ -1,7 +1,5 @@
 #include "apiserver/authz/references.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 namespace trireme::apiserver::authz {
@@ -96,7 +94,7 @@ bool any_claim(const Pod& pod, Test test) {
   for (const auto& volume : pod.spec.volumes) {
     const auto& source = volume.volume_source;
     if (source.persistent_volume_claim && test(source.persistent_volume_claim->claim_name)) return true;
-    if (source.ephemeral && test(fmt::format("{}-{}", pod.metadata.name, volume.name))) return true;
+    if (source.ephemeral && test(pod.metadata.name + "-" + volume.name)) return true;
   }
   return false;
 }

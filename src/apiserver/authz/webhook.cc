@@ -71,7 +71,7 @@ class WebhookAuthorizer final : public Authorizer {
       const api::Value* flag = answer.at_path({"status", name});
       return flag != nullptr && *flag == api::Value(true);
     };
-    Decision decision = Decision::no_opinion(webhook::text_at(answer, {"status", "reason"}));
+    Decision decision = Decision::no_opinion(std::string(answer.text_at({"status", "reason"})));
     if (says("allowed")) decision.verdict = Decision::Verdict::kAllow;
     if (says("denied")) decision.verdict = Decision::Verdict::kDeny;
     const Duration ttl = decision.allowed() ? settings_.authorized_ttl : settings_.unauthorized_ttl;

@@ -79,7 +79,7 @@ Result<int64_t> EncryptedStore::rewrite_stale(const std::stop_token& stop) {
         if (scope_of(*scopes_, entry.key)->keys.front().has_written(*entry.value)) continue;
         decrypt_entry(*scopes_, entry);
         if (entry.value->starts_with(kEncryptedMarker)) return Status::internal("no key decrypts " + entry.key);
-        // Whoever wrote in between has used the first key.
+        // A concurrent write has already used the first key.
         const Status written = put(entry.key, entry.value, entry.mod_revision, entry.lease).status();
         if (!written.ok() && !written.is(Reason::kConflict) && !written.is(Reason::kNotFound)) return written;
         ++rewritten;

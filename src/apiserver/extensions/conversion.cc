@@ -21,15 +21,15 @@ Result<api::Object> accept_converted(const CustomVersion& target, const api::Obj
                                      const api::Value& value) {
   const api::TypeInfo& type = *target.resource->type;
   const api::metav1::ObjectMeta& before = original.metadata();
-  if (const std::string given = webhook::text_at(value, {"apiVersion"}); given != type.api_version) {
+  if (const std::string_view given = value.text_at({"apiVersion"}); given != type.api_version) {
     return Status::internal(fmt::format("invalid groupVersion (expected {}, received {})", type.api_version, given));
   }
-  if (const std::string given = webhook::text_at(value, {"kind"}); given != type.kind) {
+  if (const std::string_view given = value.text_at({"kind"}); given != type.kind) {
     return Status::internal(fmt::format("invalid kind (expected {}, received {})", type.kind, given));
   }
   for (const auto& [field, kept] :
        {std::pair("name", &before.name), {"namespace", &before.namespace_}, {"uid", &before.uid}}) {
-    if (const std::string given = webhook::text_at(value, {"metadata", field}); given != *kept) {
+    if (const std::string_view given = value.text_at({"metadata", field}); given != *kept) {
       return Status::internal(fmt::format("must have the same {}: {} != {}", field, *kept, given));
     }
   }
@@ -63,11 +63,11 @@ Result<std::vector<api::Object>> call_converter(const CustomVersion& target,
   TRY_ASSIGN(const api::Value answer, target.definition->converter->post(webhook::Target::of(*config.client_config),
                                                                          review, kConversionTimeout));
   if (answer.find("response") == nullptr) return Status::internal("no response provided");
-  if (const std::string given = webhook::text_at(answer, {"response", "uid"}); given != uid) {
+  if (const std::string_view given = answer.text_at({"response", "uid"}); given != uid) {
     return Status::internal(fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, given));
   }
-  if (const std::string result = webhook::text_at(answer, {"response", "result", "status"}); result != "Success") {
-    const std::string message = webhook::text_at(answer, {"response", "result", "message"});
+  if (const std::string_view result = answer.text_at({"response", "result", "status"}); result != "Success") {
+    const std::string message(answer.text_at({"response", "result", "message"}));
     return Status::internal(message.empty() ? fmt::format("response.result.status was '{}', not 'Success'", result)
                                             : message);
   }

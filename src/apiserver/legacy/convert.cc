@@ -28,15 +28,10 @@ constexpr std::array<Kind, 8> kKinds{{
 
 bool is(const Kind& kind, std::string_view name) { return kind.kind == name; }
 
-std::string_view text_at(const Value& value, std::initializer_list<std::string_view> path) {
-  const Value* found = value.at_path(path);
-  return found != nullptr ? found->string_or_empty() : std::string_view();
-}
-
 /// Old labels stood beside the other members, today's stand in the metadata.
 Value metadata_of(const Value& legacy) {
   Value metadata = Value::object();
-  std::string_view id = text_at(legacy, {"id"});
+  std::string_view id = legacy.text_at({"id"});
   if (!id.empty()) {
     std::string name = name_of_id(id);
     metadata["name"] = name;
@@ -61,7 +56,7 @@ Result<Value> pod_spec(const Value& state, const std::string& path) {
   const Value* manifest = state.find("manifest");
   if (manifest == nullptr || !manifest->is_object()) return Status::bad_request(path + ".manifest: Required value");
   TRY_ASSIGN(Value spec, spec_of_manifest(*manifest, path + ".manifest"));
-  std::string_view host = text_at(state, {"host"});
+  std::string_view host = state.text_at({"host"});
   if (!host.empty()) spec["nodeName"] = name_of_id(host);
   return spec;
 }
@@ -134,7 +129,7 @@ Result<Value> service_to_v1(const Value& legacy) {
   }
   spec["ports"] = std::move(ports);
   move_member(legacy, "selector", spec, "selector");
-  if (!text_at(legacy, {"portalIP"}).empty()) move_member(legacy, "portalIP", spec, "clusterIP");
+  if (!legacy.text_at({"portalIP"}).empty()) move_member(legacy, "portalIP", spec, "clusterIP");
   move_member(legacy, "publicIPs", spec, "externalIPs");
   move_member(legacy, "sessionAffinity", spec, "sessionAffinity");
   const Value* balancer = legacy.find("createExternalLoadBalancer");
@@ -188,7 +183,7 @@ Result<Value> minion_to_v1(const Value& legacy) {
   move_member(legacy, "unschedulable", node["spec"], "unschedulable");
   move_member(legacy, "externalID", node["spec"], "providerID");
   node["status"] = Value::object();
-  if (std::string_view address = text_at(legacy, {"hostIP"}); !address.empty()) {
+  if (std::string_view address = legacy.text_at({"hostIP"}); !address.empty()) {
     Value entry = Value::object();
     entry["type"] = "InternalIP";
     entry["address"] = address;
@@ -217,10 +212,10 @@ Result<Value> event_to_v1(const Value& legacy) {
 
 Result<Value> binding_to_v1(const Value& legacy) {
   Value binding = Value::object();
-  binding["metadata"]["name"] = name_of_id(text_at(legacy, {"podID"}));
+  binding["metadata"]["name"] = name_of_id(legacy.text_at({"podID"}));
   binding["target"]["apiVersion"] = "v1";
   binding["target"]["kind"] = "Node";
-  binding["target"]["name"] = name_of_id(text_at(legacy, {"host"}));
+  binding["target"]["name"] = name_of_id(legacy.text_at({"host"}));
   return binding;
 }
 
@@ -231,8 +226,8 @@ Value metadata_from_v1(const Kind& kind, Version version, const Value& object) {
   legacy["kind"] = kind.kind;
   legacy["apiVersion"] = to_string(version);
   const Value& metadata = member_or_empty(object, "metadata");
-  std::string_view name = text_at(metadata, {"name"});
-  std::string_view id = text_at(metadata, {"annotations", kIdAnnotation});
+  std::string_view name = metadata.text_at({"name"});
+  std::string_view id = metadata.text_at({"annotations", kIdAnnotation});
   // The annotation may have been copied to another object: it speaks only where it fits the name.
   legacy["id"] = !id.empty() && name_of_id(id) == name ? id : name;
   for (std::string_view member :
@@ -245,14 +240,14 @@ Value metadata_from_v1(const Kind& kind, Version version, const Value& object) {
     kept.erase(kIdAnnotation);
     if (!kept.as_object().empty()) legacy["annotations"] = std::move(kept);
   }
-  std::string_view revision = text_at(metadata, {"resourceVersion"});
+  std::string_view revision = metadata.text_at({"resourceVersion"});
   int64_t number = 0;
   std::from_chars(revision.data(), revision.data() + revision.size(), number);
   legacy["resourceVersion"] = number;
   legacy["selfLink"] = fmt::format("/api/{}/{}/{}", to_string(version), kind.resource, legacy["id"].as_string());
   if (kind.namespaced) {
     legacy["selfLink"] =
-        fmt::format("{}?namespace={}", legacy["selfLink"].as_string(), text_at(metadata, {"namespace"}));
+        fmt::format("{}?namespace={}", legacy["selfLink"].as_string(), metadata.text_at({"namespace"}));
   }
   return legacy;
 }
@@ -271,7 +266,7 @@ Value container_info(const Value& statuses) {
       move_member(state, "terminated", entry[member], "termination");
       if (entry[member].is_null()) entry[member] = Value::object();
     }
-    info[text_at(each, {"name"})] = std::move(entry);
+    info[each.text_at({"name"})] = std::move(entry);
   }
   return info;
 }
@@ -294,7 +289,7 @@ void pod_from_v1(const Value& object, Version version, Value& legacy) {
   current["manifest"]["volumes"] = nullptr;
   current["manifest"]["containers"] = nullptr;
   current["manifest"]["restartPolicy"] = Value::object();
-  current["status"] = status_of_phase(text_at(status, {"phase"}));
+  current["status"] = status_of_phase(status.text_at({"phase"}));
   for (std::string_view member : {"message", "hostIP", "podIP"}) move_member(status, member, current, member);
   move_member(spec, "nodeName", current, "host");
   const Value* statuses = status.find("containerStatuses");
@@ -305,7 +300,7 @@ void pod_from_v1(const Value& object, Version version, Value& legacy) {
     for (const Value& each : conditions->as_array()) {
       Value condition = Value::object();
       move_member(each, "type", condition, "kind");
-      condition["status"] = legacy_condition_status(text_at(each, {"status"}));
+      condition["status"] = legacy_condition_status(each.text_at({"status"}));
       list.push_back(std::move(condition));
     }
     current["Condition"] = std::move(list);
@@ -354,7 +349,7 @@ void service_from_v1(const Value& object, Value& legacy) {
   move_member(spec, "clusterIP", legacy, "portalIP");
   move_member(spec, "externalIPs", legacy, "publicIPs");
   move_member(spec, "sessionAffinity", legacy, "sessionAffinity");
-  if (text_at(spec, {"type"}) == "LoadBalancer") legacy["createExternalLoadBalancer"] = true;
+  if (spec.text_at({"type"}) == "LoadBalancer") legacy["createExternalLoadBalancer"] = true;
 }
 
 void endpoints_from_v1(const Value& object, Value& legacy) {
@@ -369,7 +364,7 @@ void endpoints_from_v1(const Value& object, Value& legacy) {
         const Value* number = port.find("port");
         if (number == nullptr || !number->is_int()) continue;
         for (const Value& address : addresses->as_array()) {
-          list.push_back(fmt::format("{}:{}", text_at(address, {"ip"}), number->as_int()));
+          list.push_back(fmt::format("{}:{}", address.text_at({"ip"}), number->as_int()));
         }
       }
     }
@@ -384,7 +379,7 @@ void minion_from_v1(const Value& object, Value& legacy) {
   const Value* addresses = status.find("addresses");
   if (addresses != nullptr && addresses->is_array()) {
     for (const Value& each : addresses->as_array()) {
-      if (text_at(each, {"type"}) == "InternalIP") legacy["hostIP"] = text_at(each, {"address"});
+      if (each.text_at({"type"}) == "InternalIP") legacy["hostIP"] = each.text_at({"address"});
     }
   }
   legacy["resources"]["capacity"] = Value::object();
@@ -399,7 +394,7 @@ void minion_from_v1(const Value& object, Value& legacy) {
       Value condition = each;
       condition.erase("type");
       move_member(each, "type", condition, "kind");
-      condition["status"] = legacy_condition_status(text_at(each, {"status"}));
+      condition["status"] = legacy_condition_status(each.text_at({"status"}));
       conditions.push_back(std::move(condition));
     }
   }
@@ -411,18 +406,18 @@ void event_from_v1(const Value& object, Value& legacy) {
     move_member(object, member, legacy, member);
   }
   move_member(object, "firstTimestamp", legacy, "timestamp");
-  legacy["source"] = text_at(object, {"source", "component"});
-  legacy["host"] = text_at(object, {"source", "host"});
+  legacy["source"] = object.text_at({"source", "component"});
+  legacy["host"] = object.text_at({"source", "host"});
   // Events that came by events.k8s.io, or in its form, say the same in other words.
-  const std::string_view time = text_at(object, {"eventTime"});
+  const std::string_view time = object.text_at({"eventTime"});
   if (time.empty()) return;
-  const std::string_view last = text_at(object, {"series", "lastObservedTime"});
+  const std::string_view last = object.text_at({"series", "lastObservedTime"});
   const Value* count = object.at_path({"series", "count"});
   legacy["timestamp"] = time;
   legacy["firstTimestamp"] = time;
   legacy["lastTimestamp"] = last.empty() ? time : last;
   legacy["count"] = count != nullptr ? *count : Value(int64_t{1});
-  legacy["source"] = text_at(object, {"reportingComponent"});
+  legacy["source"] = object.text_at({"reportingComponent"});
 }
 
 /// Replaces the member `name` of `stored` by that of `wanted`; an absent one is removed.
@@ -460,7 +455,7 @@ std::string name_of_id(std::string_view id) {
 
 Result<Value> to_v1(const Kind& kind, const Value& legacy) {
   if (!legacy.is_object()) return Status::bad_request("the body must be an object");
-  if (std::string_view given = text_at(legacy, {"kind"});
+  if (std::string_view given = legacy.text_at({"kind"});
       !given.empty() && given != kind.kind && !(is(kind, "Minion") && given == "Node")) {
     return Status::bad_request(fmt::format("the body's kind is {}, but {} were addressed", given, kind.resource));
   }
@@ -475,7 +470,7 @@ Result<Value> to_v1(const Kind& kind, const Value& legacy) {
   TRY_ASSIGN(Value object, std::move(converted));
   if (!is(kind, "Binding")) object["metadata"] = metadata_of(legacy);
   // Pods and events may come without an id: a unique one is made.
-  bool unnamed = text_at(object, {"metadata", "name"}).empty() && text_at(object, {"metadata", "generateName"}).empty();
+  bool unnamed = object.text_at({"metadata", "name"}).empty() && object.text_at({"metadata", "generateName"}).empty();
   if (unnamed && (is(kind, "Pod") || is(kind, "Event"))) {
     object["metadata"]["name"] = api::random_suffix(8) + "-" + api::random_suffix(12);
   } else if (unnamed) {
@@ -503,7 +498,7 @@ Value list_from_v1(const Kind& kind, Version version, const Value& list) {
   legacy["apiVersion"] = to_string(version);
   legacy["creationTimestamp"] = nullptr;
   legacy["selfLink"] = fmt::format("/api/{}/{}", to_string(version), kind.resource);
-  std::string_view revision = text_at(list, {"metadata", "resourceVersion"});
+  std::string_view revision = list.text_at({"metadata", "resourceVersion"});
   int64_t number = 0;
   std::from_chars(revision.data(), revision.data() + revision.size(), number);
   legacy["resourceVersion"] = number;
@@ -546,7 +541,7 @@ Result<Value> overlay(const Kind& kind, Value stored, const Value& legacy) {
     for (const Value& each : wanted["spec"]["containers"].as_array()) {
       if (containers == nullptr || !containers->is_array()) break;
       for (Value& container : containers->as_array()) {
-        if (text_at(container, {"name"}) == text_at(each, {"name"})) move_member(each, "image", container, "image");
+        if (container.text_at({"name"}) == each.text_at({"name"})) move_member(each, "image", container, "image");
       }
     }
   } else if (is(kind, "ReplicationController")) {

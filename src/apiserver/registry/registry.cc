@@ -105,7 +105,7 @@ Status check_write_options(const RequestContext& context) {
   return causes.empty() ? Status() : api::invalid("meta.k8s.io", kind, "", std::move(causes));
 }
 
-/// What admission webhooks are told of the query.
+/// The request's options, as admission webhooks receive them.
 api::Value write_options(const Query& query) {
   api::Value options = api::Value::object();
   if (query.has("dryRun")) options["dryRun"] = api::Value::Array{api::metav1::kDryRunAll};

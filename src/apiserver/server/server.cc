@@ -110,13 +110,9 @@ void Server::handle(std::shared_ptr<net::Exchange> exchange) {
   if (!context) return;
   const Status authenticated = authenticate(*context);
   auto other = authenticated.ok() ? impersonated(*context) : authenticated;
-  if (other.ok() && *other) {
-    std::swap(context->user, **other);
-    begin_audit(*context, **other);
-  } else {
-    begin_audit(*context, context->user);
-  }
+  begin_audit(*context, other.ok() && *other ? &**other : nullptr);
   if (!other.ok()) return context->fail(other.status());
+  if (*other) context->user = std::move(**other);
   route(context);
 }
 
@@ -124,7 +120,7 @@ void Server::dispatch(std::shared_ptr<net::Exchange> exchange, const authn::User
   auto context = make_context(std::move(exchange));
   if (!context) return;
   context->user = user;
-  begin_audit(*context, context->user);
+  begin_audit(*context, nullptr);
   route(context);
 }
 
@@ -222,10 +218,10 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
   return std::optional(std::move(target));
 }
 
-void Server::begin_audit(RequestContext& context, const authn::UserInfo& caller) const {
+void Server::begin_audit(RequestContext& context, const authn::UserInfo* impersonated) const {
   if (!options_.auditor) return;
-  context.audit = options_.auditor->begin(context.request(), attributes_of(context.info, caller), context.audit_id(),
-                                          &caller != &context.user ? &context.user : nullptr);
+  context.audit = options_.auditor->begin(context.request(), attributes_of(context.info, context.user),
+                                          context.audit_id(), impersonated);
 }
 
 Status Server::authorize_request(RequestContext& context, const authz::Attributes& attributes) {

@@ -48,8 +48,8 @@ class Server : public ApiServer {
   /// The user that the request asks to act as, if any.
   Result<std::optional<authn::UserInfo>> impersonated(const RequestContext& context);
   Status authorize(const authz::Attributes& attributes);
-  /// `caller`: who has authenticated, which differs from the context's user after an impersonation.
-  void begin_audit(RequestContext& context, const authn::UserInfo& caller) const;
+  /// The context's user is still the authenticated one. `impersonated` is null for a request without impersonation.
+  void begin_audit(RequestContext& context, const authn::UserInfo* impersonated) const;
   /// Authorizes the request itself, and notes the decision for the audit log.
   Status authorize_request(RequestContext& context, const authz::Attributes& attributes);
   void route(const std::shared_ptr<RequestContext>& context);

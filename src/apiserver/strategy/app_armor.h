@@ -12,7 +12,7 @@ namespace trireme::apiserver::strategy {
 /// The annotation of a container.
 std::string app_armor_annotation(std::string_view container);
 
-/// Makes fields of annotations and annotations of fields, where a new pod has only one of them.
+/// Fills in the fields of a new pod from its annotations, where it has only these.
 /// `annotate`: also writes annotations for fields, as releases before 1.34 do.
 void sync_app_armor(api::corev1::Pod& pod, bool annotate);
 

@@ -4,6 +4,7 @@
 #include <set>
 #include <type_traits>
 
+#include "api/containers.h"
 #include "api/types/appsv1.h"
 #include "api/types/autoscalingv2.h"
 #include "api/types/batchv1.h"
@@ -44,13 +45,6 @@ template <typename Spec, typename Fields>
 void drop(Spec& spec, const Spec* old, const Fields& feature) {
   if (old != nullptr && uses(*old, feature)) return;
   feature(spec, [](auto& field) { field = std::remove_reference_t<decltype(field)>(); });
-}
-
-template <typename Spec, typename Visit>
-void each_container(Spec& spec, const Visit& visit) {
-  for (auto& container : spec.init_containers) visit(container);
-  for (auto& container : spec.containers) visit(container);
-  for (auto& container : spec.ephemeral_containers) visit(container.ephemeral_container_common);
 }
 
 // Pods

@@ -145,9 +145,4 @@ std::string review_version(const std::vector<std::string>& accepted) {
   return known != accepted.end() ? *known : "v1";
 }
 
-std::string text_at(const api::Value& answer, std::initializer_list<std::string_view> path) {
-  const api::Value* found = answer.at_path(path);
-  return found != nullptr ? std::string(found->string_or_empty()) : std::string();
-}
-
 }  // namespace trireme::apiserver::webhook

@@ -82,7 +82,4 @@ Result<api::Value> post_json(net::Transport& transport, net::Request request, co
 /// The first of a webhook's versions of reviews that this server speaks. Both have the same members.
 std::string review_version(const std::vector<std::string>& accepted);
 
-/// The text at a path below an answer; empty where there is none.
-std::string text_at(const api::Value& answer, std::initializer_list<std::string_view> path);
-
 }  // namespace trireme::apiserver::webhook

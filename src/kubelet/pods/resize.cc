@@ -40,8 +40,6 @@ void add_resize_condition(const Pod& pod, std::string_view type, const PodFailur
   condition.last_transition_time = before != nullptr ? before->last_transition_time : api::Time(now);
 }
 
-}  // namespace
-
 bool same_resources(const Pod& a, const Pod& b) {
   const auto same = [](const Container& x, const Container& y) {
     return api::validation::semantic_equal(x.resources, y.resources);
@@ -49,6 +47,8 @@ bool same_resources(const Pod& a, const Pod& b) {
   return std::ranges::equal(a.spec.containers, b.spec.containers, same) &&
          std::ranges::equal(a.spec.init_containers, b.spec.init_containers, same);
 }
+
+}  // namespace
 
 std::shared_ptr<const Pod> with_resources_of(const std::shared_ptr<const Pod>& pod, const Pod& allocated) {
   if (same_resources(*pod, allocated)) return pod;

@@ -15,8 +15,6 @@
 /// https://kubernetes.io/docs/tasks/configure-pod-container/resize-container-resources/
 namespace trireme::kubelet {
 
-/// Whether the two versions of a pod ask for the same resources.
-bool same_resources(const api::corev1::Pod& a, const api::corev1::Pod& b);
 /// `pod` with the containers' resources of `allocated`, an earlier version of it.
 std::shared_ptr<const api::corev1::Pod> with_resources_of(const std::shared_ptr<const api::corev1::Pod>& pod,
                                                           const api::corev1::Pod& allocated);

@@ -25,7 +25,7 @@ def patched(operations):
 def admit(action, request):
     """The response of the admission webhook /admit/ACTION."""
     word, _, argument = action.partition("/")
-    if word == "append":  # to the annotation `calls`, which so shows who was called in which order
+    if word == "append":  # to the annotation `calls`, which then lists the webhooks in the order of their calls
         calls = request["object"]["metadata"].get("annotations", {}).get("calls", "")
         return patched([{"op": "add", "path": "/metadata/annotations", "value": {"calls": calls + argument}}])
     if word == "sidecar":

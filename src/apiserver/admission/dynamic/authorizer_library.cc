@@ -1,8 +1,8 @@
 #include "apiserver/admission/dynamic/authorizer_library.h"
 
-#include <fmt/format.h>
-
 #include <map>
+
+#include "apiserver/authn/service_account.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -72,14 +72,12 @@ class Question final : public Opaque {
       next->asked_.*member->second = *first;
       next->asked_.is_resource |= function == "group";
     } else if (const auto* name = arguments.back().as<std::string>(); function == "serviceAccount" && name != nullptr) {
-      next->asked_.user = {.name = fmt::format("system:serviceaccount:{}:{}", *first, *name),
-                           .groups = {"system:serviceaccounts", "system:serviceaccounts:" + *first}};
+      next->asked_.user = authn::account_user(*first, *name, /*uid=*/"");
     } else if (function != "labelSelector") {  // which none of the built-in authorizers looks at
       return cel::Optional();
     }
     if (function != "check") return some(cel::LazyMapPointer(next));
-    if (!budget_.spend(kCostOfCheck))
-      return Status(Reason::kForbidden, "operation cancelled: actual cost limit exceeded");
+    if (!budget_.spend(kCostOfCheck)) return cel::Budget::exceeded();
     return some(cel::LazyMapPointer(std::make_shared<Verdict>(authorizer_.authorize(next->asked_))));
   }
 

@@ -111,11 +111,11 @@ Evaluation::~Evaluation() {
 }
 
 void Evaluation::compose(const std::vector<std::pair<std::string, Program>>& variables) {
-  const auto composed = composed_ = std::make_shared<Composed>();
-  variables_.emplace_back("variables", cel::LazyMapPointer(composed));
+  composed_ = std::make_shared<Composed>();
+  variables_.emplace_back("variables", cel::LazyMapPointer(composed_));
   for (const auto& [name, program] : variables) {
     const auto& expression = program.expression;
-    composed->values.emplace(
+    composed_->values.emplace(
         name, expression.ok() ? cel::evaluate(*expression, variables_, budget_) : cel::Outcome(expression.status()));
   }
 }

@@ -69,8 +69,8 @@ Result<AdmissionResponse> read_response(const Hook& hook, const std::string& uid
   if (response.uid != uid) {
     return Status::internal(fmt::format("expected response.uid=\"{}\", got {}", uid, api::go_quote(response.uid)));
   }
-  const std::string version = webhook::text_at(answer, {"apiVersion"});
-  if (const std::string kind = webhook::text_at(answer, {"kind"});
+  const std::string_view version = answer.text_at({"apiVersion"});
+  if (const std::string_view kind = answer.text_at({"kind"});
       version != hook.review_version || kind != "AdmissionReview") {
     return Status::internal(fmt::format("expected webhook response of {}, Kind=AdmissionReview, got {}, Kind={}",
                                         hook.review_version, version.empty() ? "/" : version, kind));
@@ -149,7 +149,7 @@ class WebhookPlugin : public Plugin {
     return response.ok() ? std::move(response) : response.status().with_context("received invalid webhook response");
   }
 
-  /// OK when the request may go on.
+  /// OK when the request is admitted.
   static Status judge(const Hook& hook, const Result<AdmissionResponse>& response, const Attributes& attributes) {
     if (!response.ok()) {
       if (!hook.fails_open) {

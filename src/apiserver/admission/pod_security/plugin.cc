@@ -110,13 +110,15 @@ class PodSecurityPlugin final : public Plugin {
     return {};
   }
 
+  static std::string would_violate(const Standard& standard, const std::vector<pod_security::Violation>& found) {
+    return fmt::format("would violate PodSecurity \"{}\": {}", standard.text(), pod_security::describe(found));
+  }
+
   static void audit(const Attributes& attributes, const pod_security::Standard& standard,
                     const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec) {
     const auto found = pod_security::violations(standard, metadata, spec);
     if (found.empty()) return;
-    attributes.annotate(
-        "pod-security.kubernetes.io/audit-violations",
-        fmt::format("would violate PodSecurity \"{}\": {}", standard.text(), pod_security::describe(found)));
+    attributes.annotate("pod-security.kubernetes.io/audit-violations", would_violate(standard, found));
   }
 
   Status validate_namespace(const Attributes& attributes, const Namespace& ns) {
@@ -164,17 +166,12 @@ class PodSecurityPlugin final : public Plugin {
     return pod_security::policy_of(found->metadata.labels, settings_.defaults, ignored);
   }
 
-  static void warn(const Attributes& attributes, std::string text) {
-    if (attributes.warnings != nullptr) attributes.warnings->push_back(std::move(text));
-  }
-
   static void warn_of(const Attributes& attributes, const Standard& standard, const ObjectMeta& metadata,
                       const PodSpec& spec) {
     if (attributes.warnings == nullptr) return;
     const auto found = pod_security::violations(standard, metadata, spec);
     if (found.empty()) return;
-    warn(attributes,
-         fmt::format("would violate PodSecurity \"{}\": {}", standard.text(), pod_security::describe(found)));
+    attributes.warn(would_violate(standard, found));
   }
 
   void warn_of_exemption(const Attributes& attributes, const Namespace& ns, const Policy& policy) const {
@@ -191,8 +188,8 @@ class PodSecurityPlugin final : public Plugin {
     add("enforce", policy.enforce);
     add("audit", policy.audit);
     add("warn", policy.warn);
-    warn(attributes, fmt::format("namespace \"{}\" is exempt from Pod Security, and the policy ({}) will be ignored",
-                                 ns.metadata.name, fmt::join(ignored, ", ")));
+    attributes.warn(fmt::format("namespace \"{}\" is exempt from Pod Security, and the policy ({}) will be ignored",
+                                ns.metadata.name, fmt::join(ignored, ", ")));
   }
 
   /// Says which pods of the namespace would be refused now; those of one owner are taken to be alike, so that every
@@ -221,13 +218,12 @@ class PodSecurityPlugin final : public Plugin {
       if (group.count++ == 0 || name < group.first) group.first = name;
     }
     if (checked < pods.size()) {
-      warn(attributes,
-           fmt::format("new PodSecurity enforce level only checked against the first {} of {} existing pods", checked,
-                       pods.size()));
+      attributes.warn(fmt::format("new PodSecurity enforce level only checked against the first {} of {} existing pods",
+                                  checked, pods.size()));
     }
     if (groups.empty()) return {};
-    warn(attributes, fmt::format("existing pods in namespace \"{}\" violate the new PodSecurity enforce level \"{}\"",
-                                 ns, enforce.text()));
+    attributes.warn(fmt::format("existing pods in namespace \"{}\" violate the new PodSecurity enforce level \"{}\"",
+                                ns, enforce.text()));
     std::vector<std::string> lines;
     for (const auto& [reasons, group] : groups) {
       const std::string more = group.count == 1   ? ""
@@ -236,7 +232,7 @@ class PodSecurityPlugin final : public Plugin {
       lines.push_back(fmt::format("{}{}: {}", group.first, more, reasons));
     }
     std::ranges::sort(lines);
-    for (std::string& line : lines) warn(attributes, std::move(line));
+    for (std::string& line : lines) attributes.warn(std::move(line));
     return {};
   }
 
