@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "api/custom_resource.h"
 #include "api/status_convert.h"
 #include "client/watch_frames.h"
 
@@ -153,6 +154,18 @@ net::Request RawClient::make_request(std::string method, std::string target, std
   return request;
 }
 
+// An aggregated API server that is offered protobuf chooses it, and then fails for a kind that has no such encoding.
+bool RawClient::protobuf_for(const api::ResourceInfo& resource) const {
+  return protobuf_ && (resource.type == nullptr || !api::is_custom(*resource.type));
+}
+
+net::Request RawClient::make_request(const api::ResourceInfo& resource, std::string method, std::string target,
+                                     std::string body, std::string_view content_type) const {
+  net::Request request = make_request(std::move(method), std::move(target), std::move(body), content_type);
+  if (!protobuf_for(resource)) request.headers.set("Accept", std::string(kJson));
+  return request;
+}
+
 Result<std::string> RawClient::send(net::Request request, std::stop_token stop) {
   TRY_ASSIGN(net::Response response, transport_->round_trip(request, stop));
   if (response.status >= 200 && response.status < 300) return std::move(response.body);
@@ -161,13 +174,13 @@ Result<std::string> RawClient::send(net::Request request, std::stop_token stop) 
 
 Result<std::string> RawClient::get(const api::ResourceInfo& resource, std::string_view ns, std::string_view name,
                                    std::stop_token stop) {
-  return send(make_request("GET", path_of(resource, ns, name), {}, {}), stop);
+  return send(make_request(resource, "GET", path_of(resource, ns, name), {}, {}), stop);
 }
 
 Result<api::metav1::PartialObjectMetadata> RawClient::get_metadata(const api::ResourceInfo& resource,
                                                                    std::string_view ns, std::string_view name,
                                                                    std::stop_token stop) {
-  net::Request request = make_request("GET", path_of(resource, ns, name), {}, {});
+  net::Request request = make_request(resource, "GET", path_of(resource, ns, name), {}, {});
   request.headers.set("Accept", accept_metadata(protobuf_, "PartialObjectMetadata"));
   TRY_ASSIGN(const std::string body, send(std::move(request), stop));
   using Metadata = api::metav1::PartialObjectMetadata;
@@ -185,7 +198,7 @@ Result<std::string> RawClient::list(const api::ResourceInfo& resource, std::stri
                                     std::stop_token stop) {
   std::string target = path_of(resource, ns);
   add_list_options(target, options);
-  net::Request request = make_request("GET", std::move(target), {}, {});
+  net::Request request = make_request(resource, "GET", std::move(target), {}, {});
   if (options.metadata_only) request.headers.set("Accept", accept_metadata(protobuf_, "PartialObjectMetadataList"));
   return send(std::move(request), stop);
 }
@@ -194,7 +207,7 @@ Result<LocalList> RawClient::list_local(const api::ResourceInfo& resource, std::
                                         const ListOptions& options, std::stop_token stop) {
   std::string target = path_of(resource, ns);
   add_list_options(target, options);
-  net::Request request = make_request("GET", std::move(target), {}, {});
+  net::Request request = make_request(resource, "GET", std::move(target), {}, {});
   prefer_objects(request);
   TRY_ASSIGN(net::Response response, transport_->round_trip(request, std::move(stop)));
   if (response.status < 200 || response.status >= 300) return error_of(response.status, response.body);
@@ -203,12 +216,12 @@ Result<LocalList> RawClient::list_local(const api::ResourceInfo& resource, std::
 
 Result<std::string> RawClient::create(const api::ResourceInfo& resource, std::string_view ns, std::string body,
                                       std::string_view name, std::string_view subresource) {
-  return send(make_request("POST", path_of(resource, ns, name, subresource), std::move(body), {}));
+  return send(make_request(resource, "POST", path_of(resource, ns, name, subresource), std::move(body), {}));
 }
 
 Result<std::string> RawClient::update(const api::ResourceInfo& resource, std::string_view ns, std::string_view name,
                                       std::string body, std::string_view subresource) {
-  return send(make_request("PUT", path_of(resource, ns, name, subresource), std::move(body), {}));
+  return send(make_request(resource, "PUT", path_of(resource, ns, name, subresource), std::move(body), {}));
 }
 
 Result<std::string> RawClient::patch(const api::ResourceInfo& resource, std::string_view ns, std::string_view name,
@@ -217,12 +230,13 @@ Result<std::string> RawClient::patch(const api::ResourceInfo& resource, std::str
   std::string target = path_of(resource, ns, name, subresource);
   add_query(target, "fieldManager", options.field_manager);
   if (options.force) add_query(target, "force", "true");
-  return send(make_request("PATCH", std::move(target), std::move(body), content_type_of(type)));
+  return send(make_request(resource, "PATCH", std::move(target), std::move(body), content_type_of(type)));
 }
 
 Status RawClient::remove(const api::ResourceInfo& resource, std::string_view ns, std::string_view name,
                          const DeleteOptions& options) {
-  auto result = send(make_request("DELETE", path_of(resource, ns, name), encode_delete_options(options), kJson));
+  auto result =
+      send(make_request(resource, "DELETE", path_of(resource, ns, name), encode_delete_options(options), kJson));
   return result.ok() ? Status() : result.status();
 }
 
@@ -230,7 +244,7 @@ Status RawClient::remove_collection(const api::ResourceInfo& resource, std::stri
                                     const DeleteOptions& options, const ListOptions& selection) {
   std::string target = path_of(resource, ns);
   add_list_options(target, selection);
-  auto result = send(make_request("DELETE", std::move(target), encode_delete_options(options), kJson));
+  auto result = send(make_request(resource, "DELETE", std::move(target), encode_delete_options(options), kJson));
   return result.ok() ? Status() : result.status();
 }
 
@@ -287,10 +301,10 @@ Result<std::unique_ptr<WatchStream>> RawClient::open_watch(const api::ResourceIn
   add_query(target, "watch", "true");
   if (options.allow_watch_bookmarks) add_query(target, "allowWatchBookmarks", "true");
   add_list_options(target, options);
-  net::Request request = make_request("GET", std::move(target), {}, {});
+  net::Request request = make_request(resource, "GET", std::move(target), {}, {});
   if (options.metadata_only) {
     request.headers.set("Accept", accept_metadata(protobuf_, "PartialObjectMetadata"));
-  } else if (protobuf_) {
+  } else if (protobuf_for(resource)) {
     request.headers.set("Accept", fmt::format("{};stream=watch,{};stream=watch", kProtobuf, kJson));
   }
   if (options.objects && local()) prefer_objects(request);

@@ -138,6 +138,9 @@ class RawClient {
   Result<std::string> send(net::Request request, std::stop_token stop = {});
   net::Request make_request(std::string method, std::string target, std::string body,
                             std::string_view content_type) const;
+  net::Request make_request(const api::ResourceInfo& resource, std::string method, std::string target, std::string body,
+                            std::string_view content_type) const;
+  bool protobuf_for(const api::ResourceInfo& resource) const;
 
   std::shared_ptr<net::Transport> transport_;
   std::string user_agent_;

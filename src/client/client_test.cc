@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "api/types/corev1.h"
+#include "client/discovery.h"
 #include "client/testing/scripted_transport.h"
 #include "client/watch_frames.h"
 
@@ -51,6 +52,17 @@ TEST_F(ClientTest, TargetsFollowTheResource) {
     EXPECT_EQ(wire_->last().method, each.method);
     EXPECT_EQ(wire_->last().target, each.target);
   }
+}
+
+TEST_F(ClientTest, KindsOfOtherServersAreNotAskedForInProtobuf) {
+  const auto& flunders =
+      custom_resource({.group = "wardle.example.com", .version = "v1", .resource = "flunders", .kind = "Flunder"});
+  wire_->answer({200, {}, "{}"});
+  (void)proto_.list(flunders, "", {});
+  EXPECT_EQ(wire_->last().headers.get("Accept"), "application/json");
+  wire_->answer({200, {}, "{}"});
+  (void)proto_.remove_collection(flunders, "x", {}, {});
+  EXPECT_EQ(wire_->last().headers.get("Accept"), "application/json");
 }
 
 TEST_F(ClientTest, PatchesNameTheirKind) {
