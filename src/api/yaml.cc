@@ -322,6 +322,11 @@ Result<Value> parse_yaml(std::string_view yaml, std::vector<std::string>* repeat
   if (looks_like_json(yaml)) {
     if (auto json = parse_value(yaml); json.ok()) return json;
   }
+  // The library keeps all tokens of a flow collection, at 250 bytes each, before it reports the first.
+  constexpr int64_t kMaxFlowMarks = 200'000;
+  if (std::ranges::count_if(yaml, [](char c) { return c == '[' || c == '{' || c == ','; }) > kMaxFlowMarks) {
+    return conversion_error(0, "the document has more than 200000 brackets and commas: send it as JSON");
+  }
   try {
     ViewBuffer buffer(yaml);
     std::istream stream(&buffer);
