@@ -27,9 +27,9 @@ bool is_known_format(std::string_view format);
 /// Whether `text` has `format`; everything has one that is not known.
 bool has_format(std::string_view format, std::string_view text);
 
-/// How errors show a value: as Go prints it (`1e+06`, `map[string]interface {}{"a":1}`).
+/// How errors show a value: a number as Go prints it (`1e+06`), anything else as JSON.
 validation::BadValue shown(const Value& value);
-/// The same without types and quotes: `map[a:1 b:[x <nil>]]`.
+/// A value as Go prints it with %v: `map[a:1 b:[x <nil>]]`.
 std::string plain_text(const Value& value);
 
 }  // namespace trireme::api::structural
