@@ -4,7 +4,10 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <map>
+#include <mutex>
 
+#include "api/codec.h"
 #include "api/structural/validate.h"
 
 namespace trireme::api::structural {
@@ -44,6 +47,7 @@ void note_child(Schema& schema, const Schema& child) {
 }
 
 Status compile_children(const JSONSchemaProps& props, Schema& schema) {
+  schema.properties.reserve(props.properties.size());
   for (const auto& [name, each] : props.properties) {
     TRY_ASSIGN(Schema property, compile_level(each));
     note_child(schema, property);
@@ -115,7 +119,7 @@ bool has_rules_of_its_own(const JSONSchemaProps& props) {
          !props.all_of.empty() || !props.any_of.empty() || !props.one_of.empty() || props.not_;
 }
 
-Result<std::unique_ptr<const Rules>> compile_rules(const JSONSchemaProps& props) {
+Result<std::shared_ptr<const Rules>> compile_rules(const JSONSchemaProps& props) {
   auto rules = std::make_unique<Rules>();
   if (std::ranges::find(kTypeNames, props.type) == std::end(kTypeNames)) rules->no_type = props.type;
   if (is_known_format(props.format)) rules->format = props.format;
@@ -148,7 +152,47 @@ Result<std::unique_ptr<const Rules>> compile_rules(const JSONSchemaProps& props)
   if (props.not_) {
     TRY_ASSIGN(rules->negated, compile_child(*props.not_));
   }
-  return std::unique_ptr<const Rules>(std::move(rules));
+  return std::shared_ptr<const Rules>(std::move(rules));
+}
+
+/// Equal for levels with equal rules: the encoding of the level without its description and children.
+std::string key_of_rules(const JSONSchemaProps& props) {
+  static const std::vector<FieldInfo> kFields = [] {
+    constexpr std::string_view kLeftOut[] = {"description",          "properties", "items",
+                                             "additionalProperties", "default",    "x-kubernetes-validations"};
+    const auto all = type_info<JSONSchemaProps>().fields;
+    std::vector<FieldInfo> fields(all.begin(), all.end());
+    std::erase_if(fields, [&](const FieldInfo& field) { return std::ranges::count(kLeftOut, field.json_name) > 0; });
+    return fields;
+  }();
+  TypeInfo part = type_info<JSONSchemaProps>();
+  part.fields = kFields;
+  std::string key;
+  append_json(part, &props, key);
+  return key;
+}
+
+/// Most rules and patterns occur many times, within a definition and among definitions.
+Result<std::shared_ptr<const Rules>> shared_rules(const JSONSchemaProps& props) {
+  static std::mutex mutex;
+  static std::map<std::string, std::weak_ptr<const Rules>> known;
+  static size_t size_after_sweep = 0;
+  std::string key = key_of_rules(props);
+  {
+    const std::scoped_lock lock(mutex);
+    const auto found = known.find(key);
+    if (auto rules = found != known.end() ? found->second.lock() : nullptr) return rules;
+  }
+  TRY_ASSIGN(std::shared_ptr<const Rules> rules, compile_rules(props));
+  constexpr size_t kLongestKey = 1024;
+  if (key.size() > kLongestKey) return rules;
+  const std::scoped_lock lock(mutex);
+  known.insert_or_assign(std::move(key), rules);
+  if (known.size() > 2 * size_after_sweep) {
+    std::erase_if(known, [](const auto& entry) { return entry.second.expired(); });
+    size_after_sweep = known.size();
+  }
+  return rules;
 }
 
 Result<Schema> compile_level(const JSONSchemaProps& props) {
@@ -168,7 +212,7 @@ Result<Schema> compile_level(const JSONSchemaProps& props) {
   const auto& list_type = props.x_kubernetes_list_type;
   if (list_type && (*list_type == "set" || *list_type == "map")) schema.has_unique_lists = true;
   if (has_rules_of_its_own(props)) {
-    TRY_ASSIGN(schema.own_rules, compile_rules(props));
+    TRY_ASSIGN(schema.own_rules, shared_rules(props));
   }
   return schema;
 }

@@ -64,7 +64,7 @@ struct Schema {
   Map<Schema> properties;
   std::unique_ptr<const Schema> additional_properties;
   std::unique_ptr<const Schema> items;
-  std::unique_ptr<const Rules> own_rules;
+  std::shared_ptr<const Rules> own_rules;  ///< Shared by levels with equal rules.
 
   Schema();  // elsewhere: whether a level can be made must not depend on whether a map of levels can
 

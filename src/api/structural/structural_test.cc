@@ -64,6 +64,12 @@ std::vector<std::string> schema_faults(std::string_view json, bool has_status = 
   return all;
 }
 
+TEST(CompiledSchema, LevelsShareEqualRulesOnly) {
+  const auto first = schema(R"({"type":"string","pattern":"a","description":"one"})");
+  EXPECT_EQ(&first->rules(), &schema(R"({"type":"string","pattern":"a","description":"two"})")->rules());
+  EXPECT_NE(&first->rules(), &schema(R"({"type":"string","pattern":"a","minLength":0})")->rules());
+}
+
 TEST(Prune, KeepsWhatIsSpecified) {
   std::vector<std::string> removed;
   EXPECT_EQ(
@@ -132,9 +138,8 @@ TEST(Embedded, IllTypedMetadataIsRefusedInRequestsAndDroppedFromTheStore) {
   constexpr std::string_view kOdd = R"({"t":{"kind":1,"metadata":{"name":"a","labels":"x"}}})";
   EXPECT_EQ(cleaned(kOdd, IllTyped::kRefuse), "t.kind: Invalid value: 1: must be a string");
   EXPECT_EQ(cleaned(kOdd, IllTyped::kDrop), R"({"t":{"metadata":{"name":"a"}}})");
-  EXPECT_THAT(
-      cleaned(R"({"t":{"metadata":{"labels":"x"}}})", IllTyped::kRefuse),
-      testing::StartsWith(R"(t.metadata: Invalid value: map[string]interface {}{"labels":"x"}: json: cannot )"));
+  EXPECT_THAT(cleaned(R"({"t":{"metadata":{"labels":"x"}}})", IllTyped::kRefuse),
+              testing::StartsWith(R"(t.metadata: Invalid value: {"labels":"x"}: json: cannot )"));
 }
 
 TEST(Embedded, NamesKindsAndLabelsAreChecked) {
@@ -222,8 +227,7 @@ TEST(Validate, NumbersAsGoReadsAndPrintsThem) {
   EXPECT_THAT(faults("0.3", R"({"type":"number","multipleOf":0.1})"), testing::IsEmpty());
   EXPECT_THAT(faults("5.0", R"({"type":"integer"})"), testing::IsEmpty());
   EXPECT_THAT(faults(R"({"a":[1,null]})", R"({"type":"object","enum":["x"]})"),
-              testing::ElementsAre(R"(spec: Unsupported value: map[string]interface {}{"a":[]interface {}{1, )"
-                                   R"(interface {}(nil)}}: supported values: "x")"));
+              testing::ElementsAre(R"(spec: Unsupported value: {"a":[1,null]}: supported values: "x")"));
 }
 
 TEST(Validate, AFormatIsATypeOfItsOwn) {
