@@ -72,10 +72,9 @@ std::string readable(std::string_view branch);
 template <typename Use>
 void each_path(const FieldSet& set, const std::string& prefix, Use use) {
   for (const FieldNode& node : set.nodes()) {
-    const std::string path = prefix + readable(node.branch);
-    if (node.member) use(path);
-    each_path(node.below, path, use);
+    if (node.member) use(prefix + readable(node.branch));
   }
+  for (const FieldNode& node : set.nodes()) each_path(node.below, prefix + readable(node.branch), use);
 }
 
 }  // namespace trireme::api::managed

@@ -246,10 +246,12 @@ std::string printed(const ManagerId& id, const std::string& api_version) {
 Status conflict_status(const Conflicts& conflicts) {
   StatusDetails details;
   std::string listed;
-  for (const auto& [id, fields] : conflicts) {
-    const std::string who = printed(id, id.api_version);
+  std::map<std::string, const FieldSet*> by_name;
+  for (const auto& [id, fields] : conflicts) by_name.emplace(printed(id, id.api_version), &fields);
+  for (const auto& entry : by_name) {
+    const std::string& who = entry.first;
     listed += fmt::format("{}conflicts with {}:", listed.empty() ? "" : "\n", who);
-    each_path(fields, "", [&](const std::string& path) {
+    each_path(*entry.second, "", [&](const std::string& path) {
       details.causes.push_back({"FieldManagerConflict", fmt::format("conflict with {}", who), path});
       listed += fmt::format("\n- {}", path);
     });
@@ -295,7 +297,7 @@ Result<Applied> merge_applied(Managers managers, const Value& live, const Value&
   out.changed = !change.own().same();
   if (const auto own = managers.find(writer); own != managers.end()) {
     own->second.fields = without(std::move(own->second.fields), never_managed());
-    if (out.changed || !(own->second.fields == last.fields)) own->second.time = Time(write.now);
+    if (out.changed) own->second.time = Time(write.now);
   }
   drop_empty(managers);
   if (!out.changed) object = live;
@@ -318,7 +320,7 @@ Result<Applied> apply(const Entries& entries, const Value& live, const Value& ap
   TRY(check_applied(applied, write.shape));
   TRY_ASSIGN(Managers managers, read(entries));
   // Somebody has set what is there, before anybody asked who.
-  if (managers.empty()) note_update(managers, Value::object(), live, kBeforeFirstApply, write);
+  if (managers.empty()) note_update(managers, write.blank, live, kBeforeFirstApply, write);
   Conflicts conflicts;
   TRY_ASSIGN(Applied out, merge_applied(managers, live, applied, write, force ? nullptr : &conflicts));
   if (!conflicts.empty() && write.manager == kKubectl) {

@@ -34,6 +34,7 @@ struct Write {
   FieldSet reset;  ///< What this endpoint does not write, so that nobody owns it by a request to it.
   /// Empty when the version is not served any more: then its managers are forgotten.
   std::function<std::optional<OtherVersion>(const std::string& api_version)> other_version;
+  Value blank = Value::object();  ///< For applies: an object of the kind without any values.
 };
 
 /// What managedFields say after an update that made `after` of `before`. The writer owns what it has changed, and

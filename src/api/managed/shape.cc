@@ -178,8 +178,12 @@ Value Shape::key_default(std::string_view key) const {
     return known ? *found->second.default_value : Value();
   }
   const FieldInfo* field = field_->type != nullptr ? field_of(*field_->type, key) : nullptr;
-  if (field == nullptr || field->default_json.empty()) return {};
-  return parse_value(field->default_json).value_or(Value());
+  if (field == nullptr) return {};
+  if (!field->default_json.empty()) return parse_value(field->default_json).value_or(Value());
+  // As in OpenAPI, a field that is always written has its zero value as the default.
+  if (field->shape != FieldShape::kPlain || field->omit_empty) return {};
+  if (field->kind == FieldKind::kString) return {std::string()};
+  return field->kind == FieldKind::kInt32 ? Value(int64_t{0}) : Value();
 }
 
 Result<std::string> Shape::branch_of(const Value& element) const {

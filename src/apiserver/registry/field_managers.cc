@@ -289,8 +289,12 @@ Result<api::managed::Applied> apply_configuration(const WriteRequest& request, c
   if (api::Value* metadata = live.find("metadata"); metadata != nullptr && metadata->is_object()) {
     metadata->erase("managedFields");
   }
+  api::managed::Write write = write_of(request, type, now);
+  if (stored != nullptr && stored->metadata().managed_fields.empty()) {
+    TRY_ASSIGN(write.blank, live_value(nullptr, type));
+  }
   auto applied = api::managed::apply(stored != nullptr ? stored->metadata().managed_fields : Entries(), live,
-                                     configuration, force, write_of(request, type, now));
+                                     configuration, force, write);
   if (applied.ok() || !applied.status().is(Reason::kBadRequest)) return applied;
   // Upstream answers 500, without a reason.
   const api::Value* ns = configuration.at_path({"metadata", "namespace"});

@@ -316,6 +316,35 @@ class Generator:
         return requests, path
 
 
+class ManagersGenerator(Generator):
+    """Sequences of applies and patches by three managers, about one stored object each."""
+
+    def situation(self):
+        seed = self.random.choice([each for each in self.chosen if self.kind(each).stored and each["kind"] not in DRY_ONLY])
+        kind = self.kind(seed)
+        whole = self.fresh(seed)
+        path = f"{kind.collection(seed)}/{whole['metadata']['name']}"
+        first = Request("PATCH", f"{path}?fieldManager=a", whole, "apply")
+        if self.random.random() < 0.3:
+            first = Request("POST", f"{kind.collection(seed)}?fieldManager=a", whole)
+        return [first, *(self._step(kind, whole, path) for _ in range(self.random.randint(2, 6)))], path
+
+    def _step(self, kind, whole, path):
+        pick = self.random
+        roots = ("metadata", "spec")
+        if "status" in kind.subresources and pick.random() < 0.15:
+            path, roots, whole = path + "/status", ("status",), {**whole, "status": whole.get("status", {})}
+        path += f"?fieldManager={pick.choice('abc')}"
+        if pick.random() < 0.2:
+            return self._patch_request(kind, whole, path, roots)
+        body = self.mutated(whole, kind.schema, roots)[0] if pick.random() < 0.5 else whole
+        # What a manager leaves out, it gives up.
+        for _ in range(pick.choice((0, 1, 2, 4))):
+            optional = [each for each in places(body) if each[0] not in ("apiVersion", "kind") and each not in (("metadata",), ("metadata", "name"))]
+            body = changed(body, pick.choice(optional), DROPPED) if optional else body
+        return Request("PATCH", path + pick.choice(("", "&force=true", "&force=true")), body, "apply")
+
+
 def comparable(kind, found):
     """The body of an update, without what is empty where that makes a difference to upstream."""
     if kind.name not in COUNTS_EMPTY:
