@@ -20,7 +20,6 @@ std::string run(std::string_view text) {
   const auto schema = api::structural::compile(*api::decode_json<api::apiextensionsv1::JSONSchemaProps>(kSchema));
   const auto expression = parse(text);
   if (!expression.ok()) return expression.status().message();
-  if (Status known = check_names(*expression, {"self"}); !known.ok()) return known.message();
   Budget budget(100'000);
   const auto value = evaluate(*expression, Variables{{"self", Value::of(*object, schema->get())}}, budget);
   if (!value.ok()) return value.status().message();
@@ -105,18 +104,20 @@ constexpr Case kFunctions[] = {
     {"cidr('10.0.0.0/8').containsIP('10.1.2.3') && ip('::1').isLoopback() && ip('10.0.0.1').family() == 4", "true"},
     {"format.dns1123Label().validate('Not_valid').hasValue() && !format.dns1123Label().validate('ok').hasValue()",
      "true"},
-    {"int('12') + int(3.9) + int('x')", "strconv.ParseInt: parsing \"x\": invalid syntax"},
+    {"int('12') + int(3.9) + int('x')", "type conversion error from 'string' to 'int'"},
+    {"['a:b'].all(ip, ip.contains(':'))", "true"},
+    {"'%s has %d at %.1f'.format([self.list, 3, 0.25 * 2.0])", R"("[\"a\", \"b\", \"c\"] has 3 at 0.5")"},
+    {"self.at.getHours('-08:00') + self.at.getHours('Europe/Zurich')", "23"},
+    {"optional.of(1).orValue(1 / 0)", "1"},
     {"string(1) + string(true)", "\"1true\""},
 };
 INSTANTIATE_TEST_SUITE_P(Functions, Expressions, testing::ValuesIn(kFunctions));
 
 constexpr Case kErrors[] = {
-    {"self.", "ERROR: <input>:1:6: Syntax error: unexpected end of the expression"},
-    {"1 +* 2", "ERROR: <input>:1:4: Syntax error: unexpected '*'"},
-    {"'abc", "ERROR: <input>:1:1: Syntax error: a text has no end"},
-    {"selv.name", "ERROR: <input>:1:1: undeclared reference to 'selv' (in container '')"},
-    {"nothing(1)", "ERROR: <input>:1:1: undeclared reference to 'nothing' (in container '')"},
-    {"has(self)", "ERROR: <input>:1:1: invalid argument to has() macro"},
+    {"self.", "ERROR: <input>:1:6: Syntax error: unexpected end of the expression\n | self.\n | .....^"},
+    {"1 +\n* 2", "ERROR: <input>:2:1: Syntax error: unexpected '*'\n | * 2\n | ^"},
+    {"'abc", "ERROR: <input>:1:1: Syntax error: a text has no end\n | 'abc\n | ^"},
+    {"has(self)", "ERROR: <input>:1:5: invalid argument to has() macro\n | has(self)\n | ....^"},
 };
 INSTANTIATE_TEST_SUITE_P(Errors, Expressions, testing::ValuesIn(kErrors));
 
@@ -126,7 +127,25 @@ TEST(Limits, HoldForEveryExpression) {
             "operation cancelled: actual cost limit exceeded");
   EXPECT_NE(run(std::string(1000, '(') + "1").find("recursion limit"), std::string::npos);
   EXPECT_NE(run(std::string(1000, '!') + "true").find("recursion limit"), std::string::npos);
-  EXPECT_NE(run(std::string(20'000, ' ')).find("exceeds limit"), std::string::npos);
+  EXPECT_NE(run(std::string(200'000, ' ')).find("exceeds limit"), std::string::npos);
+}
+
+std::string repeated(std::string_view text, int count) {
+  std::string all;
+  for (int i = 0; i < count; ++i) all += text;
+  return all;
+}
+
+TEST(Limits, StopValuesThatDoubleInEachStep) {
+  constexpr std::string_view kExceeded = "operation cancelled: actual cost limit exceeded";
+  EXPECT_EQ(run("[1]" + repeated(".map(a, [a, a])", 60) + ".size()"), kExceeded);
+  EXPECT_EQ(run("['ab']" + repeated(".map(a, a + a)", 60) + ".size()"), kExceeded);
+  EXPECT_EQ(run("['aaaa']" + repeated(".map(a, a.replace('a', a))", 10) + ".size()"), kExceeded);
+}
+
+TEST(Limits, AllowLongChainsOfConditionsButNotOfSums) {
+  EXPECT_EQ(run("true" + repeated(" && true", 5000)), "true");
+  EXPECT_NE(run("1" + repeated(" + 1", 5000)).find("recursion limit"), std::string::npos);
 }
 
 }  // namespace

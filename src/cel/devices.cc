@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "cel/checker.h"
 #include "cel/evaluate.h"
 
 namespace trireme::cel {
@@ -50,11 +51,20 @@ Value attribute_value(const DeviceAttribute& attribute) {
 
 Result<DeviceSelector> DeviceSelector::compile(std::string_view text) {
   auto expression = parse(text);
-  const Status compiled = expression.ok() ? check_names(*expression, {"device"}) : expression.status();
-  if (!compiled.ok()) return compiled.with_context("compilation failed");
+  if (!expression.ok()) return expression.status().with_context("compilation failed");
   DeviceSelector selector;
   selector.expression_ = std::make_shared<const Expression>(std::move(*expression));
   return selector;
+}
+
+Status DeviceSelector::check(std::string_view text) {
+  const Type device = Type::parse(
+      "kubernetes.DRADevice{driver: string, attributes: map(string, map(string, dyn)), "
+      "capacity: map(string, map(string, kubernetes.Quantity))}");
+  const auto type = check_text(text, {{"device", device}});
+  if (!type.ok()) return type.status().with_context("compilation failed");
+  if (type->is("bool") || type->is("dyn")) return {};
+  return Status::bad_request("must evaluate to bool or the unknown type, not " + type->to_string());
 }
 
 Result<bool> DeviceSelector::matches(std::string_view driver, const api::resourcev1::Device& device) const {

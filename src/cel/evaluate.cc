@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "cel/format.h"
 #include "cel/functions.h"
+#include "cel/signatures.h"
 
 namespace trireme::cel {
 namespace {
@@ -13,19 +15,12 @@ using Kind = Expression::Kind;
 
 Status bad(std::string why) { return Status::bad_request(std::move(why)); }
 
-/// How much a value costs to look at as a whole.
-uint64_t weight(const Value& value) {
-  constexpr uint64_t kBytesPerStep = 10;
-  if (const auto* text = value.as<std::string>()) return 1 + text->size() / kBytesPerStep;
-  return 1 + (value.is_list() || value.is_map() ? value.size() : 0);
-}
-
 class Evaluator {
  public:
   Evaluator(Variables variables, Budget& budget) : variables_(std::move(variables)), budget_(budget) {}
 
   Outcome run(const Expression& node) {
-    if (!budget_.spend(1)) return Budget::exceeded();
+    if (node.kind != Kind::kLiteral && node.kind != Kind::kCall) TRY(spend(1));
     switch (node.kind) {
       case Kind::kLiteral:
         return node.literal;
@@ -53,6 +48,8 @@ class Evaluator {
   }
 
  private:
+  Status spend(uint64_t steps) { return own_.spend(steps) && budget_.spend(steps) ? Status() : Budget::exceeded(); }
+
   Outcome variable(const std::string& name) const {
     // The innermost first.
     for (auto each = variables_.rbegin(); each != variables_.rend(); ++each) {
@@ -92,7 +89,7 @@ class Evaluator {
     std::string problem;
     if (target.is_map()) {
       found = target.member(key);
-      if (!found.value) problem = "no such key";
+      if (!found.value) problem = "no such key: " + format_value(key, /*nested=*/false).value_or("");
     } else if (target.is_list()) {
       const auto* whole = key.as<int64_t>();
       const auto* real = key.as<double>();
@@ -118,6 +115,7 @@ class Evaluator {
       const bool* held = value.ok() ? value->as<bool>() : nullptr;
       if (held != nullptr && *held == decides) return decides;
       if (value.status().is(Reason::kForbidden)) return value;
+      if (value.ok()) TRY(spend(1));
       if (held == nullptr && failure.ok()) failure = value.ok() ? bad("no such overload") : value.status();
     }
     return failure.ok() ? Outcome(!decides) : Outcome(failure);
@@ -140,24 +138,34 @@ class Evaluator {
       TRY_ASSIGN(const bool held, condition(node.parts[0]));
       return run(node.parts[held ? 1 : 2]);
     }
-    const bool spaced = node.method && node.parts[0].kind == Kind::kName && is_namespace(node.parts[0].name);
     std::vector<Value> arguments;
-    for (size_t i = spaced ? 1 : 0; i < node.parts.size(); ++i) {
-      TRY_ASSIGN(Value argument, run(node.parts[i]));
-      if (!budget_.spend(weight(argument))) return Budget::exceeded();
-      arguments.push_back(std::move(argument));
+    for (const Expression& part : node.parts) {
+      TRY_ASSIGN(arguments.emplace_back(), run(part));
+      const auto* optional = arguments[0].as<Optional>();
+      const bool is_fallback = node.name == "or" || node.name == "orValue";
+      if (is_fallback && optional != nullptr && optional->value)
+        return node.name == "or" ? arguments[0] : *optional->value;
     }
-    if (const auto* object = node.method && !spaced ? arguments[0].as<LazyMapPointer>() : nullptr) {
+    TRY(spend(cost_of_call(node.name, arguments)));
+    if (const auto* object = node.method ? arguments[0].as<LazyMapPointer>() : nullptr) {
       TRY_ASSIGN(const Optional result, (*object)->call(node.name, std::span(arguments).subspan(1)));
       if (result.value) return *result.value;
     }
-    return call(spaced ? fmt::format("{}.{}", node.parts[0].name, node.name) : node.name, arguments);
+    return call(node.name, arguments);
+  }
+
+  /// A value that becomes part of a list or a map. It is paid for as a whole, which bounds what an expression can
+  /// build.
+  Outcome entry(const Expression& node) {
+    TRY_ASSIGN(Value value, run(node));
+    TRY(spend(1 + (value.as<Json>() != nullptr ? 0 : weight_of(value))));
+    return value;
   }
 
   Outcome list(const Expression& node) {
     std::vector<Value> out;
     for (size_t i = 0; i < node.parts.size(); ++i) {
-      TRY_ASSIGN(Value element, run(node.parts[i]));
+      TRY_ASSIGN(Value element, entry(node.parts[i]));
       if (!node.optional_parts[i]) {
         out.push_back(std::move(element));
       } else if (const auto* optional = element.as<Optional>(); optional == nullptr) {
@@ -172,8 +180,8 @@ class Evaluator {
   Outcome map(const Expression& node) {
     std::vector<std::pair<Value, Value>> out;
     for (size_t i = 0; i < node.parts.size(); i += 2) {
-      TRY_ASSIGN(Value key, run(node.parts[i]));
-      TRY_ASSIGN(Value value, run(node.parts[i + 1]));
+      TRY_ASSIGN(Value key, entry(node.parts[i]));
+      TRY_ASSIGN(Value value, entry(node.parts[i + 1]));
       if (node.optional_parts[i / 2]) {
         const auto* optional = value.as<Optional>();
         if (optional == nullptr) return bad("cannot initialize optional entry from non-optional value");
@@ -204,17 +212,19 @@ class Evaluator {
   template <typename Use>
   Status each(const Expression& node, const Value& range, Use use) {
     if (!range.is_list() && !range.is_map()) return bad("no such overload");
-    const std::vector<Value> items = range.is_map() ? range.keys() : range.elements();
-    for (size_t i = 0; i < items.size(); ++i) {
-      if (!budget_.spend(1)) return Budget::exceeded();
+    const std::vector<Value> keys = range.is_map() ? range.keys() : std::vector<Value>();
+    TRY(spend(keys.size() / 10));
+    for (size_t i = 0, count = range.size(); i < count; ++i) {
+      TRY(spend(1));
+      const Value item = range.is_map() ? keys[i] : range.element(i);
       Result<bool> further = true;
       if (node.variables.size() == 1) {
-        const Scope scope(variables_, node.variables[0], items[i]);
-        further = use(items[i]);
+        const Scope scope(variables_, node.variables[0], item);
+        further = use(item);
       } else {
-        const Value first = range.is_map() ? items[i] : Value(static_cast<int64_t>(i));
+        const Value first = range.is_map() ? item : Value(static_cast<int64_t>(i));
         const Scope outer(variables_, node.variables[0], first);
-        const Scope inner(variables_, node.variables[1], range.is_map() ? *range.member(items[i]).value : items[i]);
+        const Scope inner(variables_, node.variables[1], range.is_map() ? *range.member(item).value : item);
         further = use(first);
       }
       TRY(further.status());
@@ -266,10 +276,23 @@ class Evaluator {
     return failure.ok() ? Outcome(!decides) : Outcome(failure);
   }
 
-  /// filter, map, transformList and transformMap.
+  Status add_entries(const Value& added, std::vector<std::pair<Value, Value>>& map) {
+    if (!added.is_map()) return bad("no such overload");
+    for (const Value& key : added.keys()) {
+      TRY(spend(map.size() / 10));
+      if (std::ranges::count(map, key, &std::pair<Value, Value>::first) > 0) {
+        return bad(
+            fmt::format("insert failed: key {} already exists", format_value(key, /*nested=*/false).value_or("")));
+      }
+      map.emplace_back(key, *added.member(key).value);
+    }
+    return {};
+  }
+
+  /// filter, map, transformList, transformMap and transformMapEntry.
   Outcome transformed(const Expression& node, const Value& range) {
     const bool filters = node.name == "filter";
-    const bool maps = node.name == "transformMap";
+    const bool maps = node.name.starts_with("transformMap");
     const Expression* chosen = filters || node.parts.size() == 3 ? &node.parts[1] : nullptr;
     const Expression* result = filters ? nullptr : &node.parts.back();
     std::vector<Value> list;
@@ -281,9 +304,11 @@ class Evaluator {
       }
       Value value = item;
       if (result != nullptr) {
-        TRY_ASSIGN(value, run(*result));
+        TRY_ASSIGN(value, entry(*result));
       }
-      if (maps) {
+      if (node.name == "transformMapEntry") {
+        TRY(add_entries(value, map));
+      } else if (maps) {
         map.emplace_back(item, std::move(value));
       } else {
         list.push_back(std::move(value));
@@ -295,6 +320,7 @@ class Evaluator {
 
   Variables variables_;
   Budget& budget_;
+  Budget own_{kMaxExpressionCost};
 };
 
 }  // namespace

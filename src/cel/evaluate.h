@@ -28,10 +28,14 @@ class Budget {
   uint64_t left_;
 };
 
+/// The most steps of one expression, and of all expressions of one request, as upstream's limits.
+inline constexpr uint64_t kMaxExpressionCost = 1'000'000;
+inline constexpr uint64_t kMaxRequestCost = 10'000'000;
+
 using Variables = std::vector<std::pair<std::string_view, Value>>;
 
 /// The value of an expression. BadRequest says what went wrong, as upstream does ("no such key: a"); Forbidden when the
-/// budget is used up.
+/// budget is used up, or when the expression alone costs more than kMaxExpressionCost.
 Outcome evaluate(const Expression& expression, const Variables& variables, Budget& budget);
 
 }  // namespace trireme::cel

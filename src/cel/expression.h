@@ -32,16 +32,18 @@ struct Expression {
   std::vector<Expression> parts;
   std::vector<bool> optional_parts;  ///< Of lists and maps: `[?x]`.
   size_t position = 0;               ///< In the text, in bytes.
+  size_t height = 0;                 ///< Of the tree; 0 until the parser has needed it.
 };
 
-inline constexpr size_t kMaxExpressionLength = 10 * 1024;
+inline constexpr size_t kMaxExpressionLength = 100'000;
 
 /// BadRequest, with upstream's words and the place, for a text that is no expression.
 Result<Expression> parse(std::string_view text);
 
-/// BadRequest when the expression uses a variable or function that does not exist. `methods`: those of the
-/// variables' own (LazyMap::call).
-Status check_names(const Expression& expression, const std::vector<std::string_view>& variables,
-                   std::span<const std::string_view> methods = {});
+/// Whether an expression uses a variable of this name.
+bool mentions(const Expression& expression, std::string_view variable);
+
+/// An error at a byte of an expression's text, as upstream shows it: line and column, then the line with a mark.
+std::string located_error(std::string_view text, size_t position, std::string_view problem);
 
 }  // namespace trireme::cel

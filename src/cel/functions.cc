@@ -5,17 +5,19 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <limits>
 #include <map>
 #include <utility>
 
 #include "api/names.h"
+#include "api/status_convert.h"
 #include "api/time.h"
 #include "base/base64.h"
-#include "base/duration.h"
 #include "base/text.h"
+#include "cel/calendar.h"
+#include "cel/conversions.h"
+#include "cel/format.h"
 
 namespace trireme::cel {
 namespace {
@@ -24,7 +26,6 @@ using Arguments = std::vector<Value>;
 using Function = Outcome (*)(const Arguments& a);
 
 Status failure(std::string_view why) { return Status::bad_request(std::string(why)); }
-Status no_overload() { return failure("no such overload"); }
 
 const std::string* text(const Value& value) { return value.as<std::string>(); }
 
@@ -38,6 +39,11 @@ Outcome with_texts(const Arguments& a, Use use) {
     if (texts[i] == nullptr) return no_overload();
   }
   return std::apply([&](const auto*... each) -> Outcome { return use(*each...); }, texts);
+}
+
+template <Outcome (*Convert)(const Value&)>
+Outcome unary(const Arguments& a) {
+  return Convert(a[0]);
 }
 
 // Arithmetic
@@ -58,22 +64,31 @@ Outcome arithmetic(const Arguments& a, IntOp checked, DoubleOp real) {
   return no_overload();
 }
 
+Outcome moved(Duration start, Duration by, bool backwards) {
+  int64_t nanos = 0;
+  const bool overflows = backwards ? __builtin_sub_overflow(start.count(), by.count(), &nanos)
+                                   : __builtin_add_overflow(start.count(), by.count(), &nanos);
+  return overflows ? Outcome(failure("integer overflow")) : Outcome(Duration(nanos));
+}
+
+Outcome moved(const Timestamp& start, Duration by, bool backwards) {
+  const Outcome since = moved(start.at.time_since_epoch(), by, backwards);
+  return since.ok() ? Outcome(Timestamp{WallTime(*since->as<Duration>())}) : Outcome(failure("timestamp overflow"));
+}
+
 Outcome add(const Arguments& a) {
   if (const auto* x = text(a[0]), *y = text(a[1]); x != nullptr && y != nullptr) return *x + *y;
   if (const auto* x = a[0].as<Bytes>(), *y = a[1].as<Bytes>(); x != nullptr && y != nullptr) {
     return Bytes{x->data + y->data};
   }
-  if (a[0].is_list() && a[1].is_list()) {
-    std::vector<Value> all = a[0].elements();
-    for (Value& each : a[1].elements()) all.push_back(std::move(each));
-    return Value::list(std::move(all));
-  }
-  if (const auto* x = a[0].as<Duration>(), *y = a[1].as<Duration>(); x != nullptr && y != nullptr) return *x + *y;
+  if (a[0].is_list() && a[1].is_list()) return concatenated(a[0], a[1]);
+  if (const auto* x = a[0].as<Duration>(), *y = a[1].as<Duration>(); x != nullptr && y != nullptr)
+    return moved(*x, *y, false);
   if (const auto* x = a[0].as<Timestamp>(); x != nullptr && a[1].as<Duration>() != nullptr) {
-    return Timestamp{x->at + *a[1].as<Duration>()};
+    return moved(*x, *a[1].as<Duration>(), false);
   }
   if (const auto* y = a[1].as<Timestamp>(); y != nullptr && a[0].as<Duration>() != nullptr) {
-    return Timestamp{y->at + *a[0].as<Duration>()};
+    return moved(*y, *a[0].as<Duration>(), false);
   }
   return arithmetic(
       a, [](auto x, auto y, auto* out) { return __builtin_add_overflow(x, y, out); },
@@ -82,10 +97,11 @@ Outcome add(const Arguments& a) {
 
 Outcome subtract(const Arguments& a) {
   if (const auto* x = a[0].as<Timestamp>()) {
-    if (const auto* y = a[1].as<Timestamp>()) return std::chrono::duration_cast<Duration>(x->at - y->at);
-    if (const auto* y = a[1].as<Duration>()) return Timestamp{x->at - *y};
+    if (const auto* y = a[1].as<Timestamp>()) return moved(x->at.time_since_epoch(), y->at.time_since_epoch(), true);
+    if (const auto* y = a[1].as<Duration>()) return moved(*x, *y, true);
   }
-  if (const auto* x = a[0].as<Duration>(), *y = a[1].as<Duration>(); x != nullptr && y != nullptr) return *x - *y;
+  if (const auto* x = a[0].as<Duration>(), *y = a[1].as<Duration>(); x != nullptr && y != nullptr)
+    return moved(*x, *y, true);
   return arithmetic(
       a, [](auto x, auto y, auto* out) { return __builtin_sub_overflow(x, y, out); },
       [](double x, double y) { return x - y; });
@@ -157,109 +173,6 @@ Outcome is_in(const Arguments& a) {
   return false;
 }
 
-// Conversions
-
-Outcome to_int(const Arguments& a) {
-  if (const auto* x = a[0].as<int64_t>()) return *x;
-  if (const auto* x = a[0].as<uint64_t>()) {
-    if (*x > static_cast<uint64_t>(std::numeric_limits<int64_t>::max())) return failure("integer overflow");
-    return static_cast<int64_t>(*x);
-  }
-  if (const auto* x = a[0].as<double>()) {
-    constexpr double kLimit = 9223372036854775807.0;
-    if (!(*x > -kLimit && *x < kLimit)) return failure("integer overflow");
-    return static_cast<int64_t>(*x);
-  }
-  if (const auto* x = a[0].as<Timestamp>()) {
-    return std::chrono::duration_cast<std::chrono::seconds>(x->at.time_since_epoch()).count();
-  }
-  if (const auto* x = a[0].as<Duration>()) {
-    return static_cast<int64_t>(std::chrono::duration_cast<std::chrono::nanoseconds>(*x).count());
-  }
-  if (const std::string* x = text(a[0])) {
-    int64_t out = 0;
-    const auto [end, error] = std::from_chars(x->data(), x->data() + x->size(), out);
-    if (error != std::errc() || end != x->data() + x->size() || x->empty()) {
-      return failure(fmt::format("strconv.ParseInt: parsing \"{}\": invalid syntax", *x));
-    }
-    return out;
-  }
-  return no_overload();
-}
-
-Outcome to_uint(const Arguments& a) {
-  if (const auto* x = a[0].as<uint64_t>()) return *x;
-  TRY_ASSIGN(const Value number, to_int(a));
-  if (*number.as<int64_t>() < 0) return failure("unsigned integer overflow");
-  return static_cast<uint64_t>(*number.as<int64_t>());
-}
-
-Outcome to_double(const Arguments& a) {
-  if (const auto* x = a[0].as<double>()) return *x;
-  if (const auto* x = a[0].as<int64_t>()) return static_cast<double>(*x);
-  if (const auto* x = a[0].as<uint64_t>()) return static_cast<double>(*x);
-  if (const std::string* x = text(a[0])) {
-    double out = 0;
-    const auto [end, error] = std::from_chars(x->data(), x->data() + x->size(), out);
-    if (error != std::errc() || end != x->data() + x->size() || x->empty()) {
-      return failure(fmt::format("strconv.ParseFloat: parsing \"{}\": invalid syntax", *x));
-    }
-    return out;
-  }
-  return no_overload();
-}
-
-std::string printed(Duration duration) {
-  const double seconds = std::chrono::duration<double>(duration).count();
-  return fmt::format("{}s", seconds);
-}
-
-Outcome to_text(const Arguments& a) {
-  const Value& value = a[0];
-  if (const std::string* x = text(value)) return *x;
-  if (const auto* x = value.as<bool>()) return std::string(*x ? "true" : "false");
-  if (const auto* x = value.as<int64_t>()) return fmt::to_string(*x);
-  if (const auto* x = value.as<uint64_t>()) return fmt::to_string(*x);
-  if (const auto* x = value.as<double>()) return fmt::format("{}", *x);
-  if (const auto* x = value.as<Bytes>()) return x->data;
-  if (const auto* x = value.as<Timestamp>()) return api::Time(x->at).to_string();
-  if (const auto* x = value.as<Duration>()) return printed(*x);
-  if (const auto* x = value.as<IpAddress>()) return x->to_string();
-  if (const auto* x = value.as<IpPrefix>()) return x->to_string();
-  return no_overload();
-}
-
-Outcome to_bool(const Arguments& a) {
-  if (const auto* x = a[0].as<bool>()) return *x;
-  const std::string* x = text(a[0]);
-  if (x == nullptr) return no_overload();
-  for (const char* yes : {"true", "True", "TRUE", "t", "1"}) {
-    if (*x == yes) return true;
-  }
-  for (const char* no : {"false", "False", "FALSE", "f", "0"}) {
-    if (*x == no) return false;
-  }
-  return failure(fmt::format("strconv.ParseBool: parsing \"{}\": invalid syntax", *x));
-}
-
-Outcome to_timestamp(const Arguments& a) {
-  if (a[0].as<Timestamp>() != nullptr) return a[0];
-  if (const auto* seconds = a[0].as<int64_t>()) return Timestamp{WallTime(std::chrono::seconds(*seconds))};
-  return with_texts<1>(a, [](const std::string& given) -> Outcome {
-    const auto time = Timestamp::parse(given);
-    if (!time.ok()) return failure(fmt::format("parsing time \"{}\": not RFC 3339", given));
-    return *time;
-  });
-}
-
-Outcome to_duration(const Arguments& a) {
-  if (a[0].as<Duration>() != nullptr) return a[0];
-  return with_texts<1>(a, [](const std::string& given) -> Outcome {
-    TRY_ASSIGN(const Duration duration, parse_duration(given));
-    return duration;
-  });
-}
-
 // Texts. Places are counted in characters.
 
 std::vector<std::string> characters(std::string_view given) {
@@ -328,26 +241,36 @@ Outcome replace(const Arguments& a) {
   std::string out;
   std::string_view rest = *text(a[0]);
   const std::string& old = *text(a[1]);
-  while (left != 0 && !old.empty()) {
+  if (old.empty()) {  // It is found before each character, and at the end.
+    for (const std::string& each : characters(rest)) {
+      if (left != 0) out += *text(a[2]);
+      left -= left > 0 ? 1 : 0;
+      out += each;
+    }
+    return left != 0 ? out + *text(a[2]) : out;
+  }
+  while (left != 0) {
     const size_t found = rest.find(old);
     if (found == std::string_view::npos) break;
     out += rest.substr(0, found);
     out += *text(a[2]);
     rest.remove_prefix(found + old.size());
-    --left;
+    left -= left > 0 ? 1 : 0;
   }
   return out + std::string(rest);
 }
 
 Outcome split_text(const Arguments& a) {
   if (text(a[0]) == nullptr || text(a[1]) == nullptr) return no_overload();
-  int64_t limit = a.size() == 3 && a[2].as<int64_t>() != nullptr ? *a[2].as<int64_t>() : -1;
+  int64_t limit = a.size() == 3 && a[2].as<int64_t>() != nullptr ? std::max<int64_t>(*a[2].as<int64_t>(), -1) : -1;
   std::vector<Value> out;
   if (limit == 0) return Value::list({});
   std::string_view rest = *text(a[0]);
   const std::string& separator = *text(a[1]);
   if (separator.empty()) {
-    for (std::string& each : characters(rest)) out.emplace_back(std::move(each));
+    const std::vector<std::string> all = characters(rest);
+    const size_t parts = limit < 0 ? all.size() : std::min(all.size(), static_cast<size_t>(limit));
+    for (size_t i = 0; i < parts; ++i) out.emplace_back(joined(all, i, i + 1 < parts ? i + 1 : all.size()));
     return Value::list(std::move(out));
   }
   for (size_t found = 0; limit != 1 && (found = rest.find(separator)) != std::string_view::npos; --limit) {
@@ -356,6 +279,13 @@ Outcome split_text(const Arguments& a) {
   }
   out.emplace_back(std::string(rest));
   return Value::list(std::move(out));
+}
+
+/// Of Unicode, at both ends.
+std::string without_spaces(const std::string& given) {
+  static const RE2 kInner(R"((?s)[\s\v\x{85}\p{Z}]*(.*?)[\s\v\x{85}\p{Z}]*)");
+  std::string inner;
+  return RE2::FullMatch(given, kInner, &inner) ? inner : given;
 }
 
 Outcome join(const Arguments& a) {
@@ -450,34 +380,12 @@ Outcome set_intersects(const Arguments& a) {
 
 // Times
 
-struct Calendar {
-  int year, month, day, weekday, day_of_year, hours, minutes, seconds, milliseconds;
-};
-
-Calendar calendar_of(WallTime at) {
-  using std::chrono::days;
-  const auto day = std::chrono::floor<days>(at);
-  const std::chrono::year_month_day date(day);
-  const auto first =
-      std::chrono::sys_days(std::chrono::year_month_day(date.year(), std::chrono::January, std::chrono::day(1)));
-  const auto rest = std::chrono::duration_cast<std::chrono::milliseconds>(at - day).count();
-  return {static_cast<int>(date.year()),
-          static_cast<int>(static_cast<unsigned>(date.month())) - 1,
-          static_cast<int>(static_cast<unsigned>(date.day())),
-          static_cast<int>(std::chrono::weekday(day).c_encoding()),
-          static_cast<int>((day - first).count()),
-          static_cast<int>(rest / 3'600'000),
-          static_cast<int>(rest / 60'000 % 60),
-          static_cast<int>(rest / 1000 % 60),
-          static_cast<int>(rest % 1000)};
-}
-
 template <int Calendar::*Part, int Plus = 0>
 Outcome part_of_time(const Arguments& a) {
-  if (a.size() != 1) return failure("time zones other than UTC are not known");
   const auto* time = a[0].as<Timestamp>();
-  if (time == nullptr) return no_overload();
-  return int64_t{calendar_of(time->at).*Part + Plus};
+  if (time == nullptr || (a.size() == 2 && text(a[1]) == nullptr)) return no_overload();
+  TRY_ASSIGN(const Calendar calendar, calendar_in(time->at, a.size() == 2 ? *text(a[1]) : "UTC"));
+  return int64_t{calendar.*Part + Plus};
 }
 
 /// Of a timestamp the part, of a duration the whole in that unit.
@@ -521,9 +429,18 @@ Outcome compared(const Arguments& a, Use use) {
   return of_quantities(a, of);
 }
 
+/// Without a leading "v" and leading zeros, and with all three numbers.
+std::string normalized_version(const std::string& given) {
+  static const RE2 kVersion(R"(v?0*(\d+)(?:\.0*(\d+)(?:\.0*(\d+)(.*))?)?)");
+  std::array<std::string, 4> parts;
+  if (!RE2::FullMatch(given, kVersion, parts.data(), &parts[1], &parts[2], &parts[3])) return given;
+  return fmt::format("{}.{:0>1}.{:0>1}{}", parts[0], parts[1], parts[2], parts[3]);
+}
+
 Outcome semver(const Arguments& a) {
-  return with_texts<1>(a, [](const std::string& given) -> Outcome {
-    if (auto version = Semver::parse(given)) return std::move(*version);
+  const bool lenient = a.size() == 2 && a[1] == Value(true);
+  return with_texts<1>({a[0]}, [&](const std::string& given) -> Outcome {
+    if (auto version = Semver::parse(lenient ? normalized_version(given) : given)) return std::move(*version);
     return failure(fmt::format("\"{}\" is not a semantic version", given));
   });
 }
@@ -539,36 +456,6 @@ Outcome as_integer(const Arguments& a) {
   if (given == nullptr) return no_overload();
   if (!(Quantity::of(given->value()) == *given)) return failure("cannot convert value to integer");
   return given->value();
-}
-
-Result<Url> parse_url(const std::string& given) {
-  static const RE2 kUrl(
-      R"((?:([A-Za-z][A-Za-z0-9+.-]*)://((?:\[[^\]]*\]|[^/?#:\[\]]*)(?::\d*)?))?([^?#]*)(?:\?([^#]*))?(?:#.*)?)");
-  Url url;
-  std::string query;
-  const bool absolute = given.find("://") != std::string::npos || given.starts_with('/');
-  const bool printable = std::ranges::none_of(given, [](char c) { return static_cast<unsigned char>(c) <= ' '; });
-  if (!absolute || !printable || !RE2::FullMatch(given, kUrl, &url.scheme, &url.host, &url.path, &query)) {
-    return Status::bad_request(
-        fmt::format("URL parse error during conversion from string: parse \"{}\": invalid URI", given));
-  }
-  url.text = given;
-  const size_t colon = url.host.ends_with(']') ? std::string::npos : url.host.rfind(':');
-  url.port = colon == std::string::npos ? "" : url.host.substr(colon + 1);
-  url.hostname = url.host.substr(0, colon);
-  if (url.hostname.starts_with('[')) url.hostname = url.hostname.substr(1, url.hostname.size() - 2);
-  for (const std::string_view pair : split_list(query, '&')) {
-    const size_t equals = pair.find('=');
-    std::string name(pair.substr(0, equals));
-    std::string value(equals == std::string_view::npos ? "" : pair.substr(equals + 1));
-    const auto found = std::ranges::find(url.query, name, &std::pair<std::string, std::vector<std::string>>::first);
-    if (found != url.query.end()) {
-      found->second.push_back(std::move(value));
-    } else {
-      url.query.emplace_back(std::move(name), std::vector{std::move(value)});
-    }
-  }
-  return url;
 }
 
 template <std::string Url::*Part>
@@ -592,6 +479,9 @@ Outcome to_ip(const Arguments& a) {
   return with_texts<1>(a, [](const std::string& given) -> Outcome {
     const auto address = IpAddress::parse(given);
     if (!address) return failure(fmt::format("IP Address \"{}\" parse error during conversion from string", given));
+    if (given.find(':') != std::string::npos && (!address->is_ipv6() || address->to_string().starts_with("::ffff:"))) {
+      return failure(fmt::format("IPv4-mapped IPv6 address \"{}\" is not allowed", given));
+    }
     return *address;
   });
 }
@@ -664,7 +554,7 @@ const std::map<std::string_view, Check>& formats() {
       {"labelValue", api::check_label_value},
       {"uri",
        [](std::string_view given) {
-         return parse_url(std::string(given)).ok() ? api::NameErrors() : api::NameErrors{"invalid URI"};
+         return Url::parse(std::string(given)).ok() ? api::NameErrors() : api::NameErrors{"invalid URI"};
        }},
       {"uuid",
        [](std::string_view given) {
@@ -704,6 +594,39 @@ Outcome or_value(const Arguments& a) {
   return given->value ? *given->value : a[1];
 }
 
+Outcome of_non_zero(const Arguments& a) {
+  const Value& value = a[0];
+  const bool sized = value.is_list() || value.is_map() || text(value) != nullptr || value.as<Bytes>() != nullptr;
+  const bool zero =
+      sized ? value.size() == 0
+            : value == Value() || value == Value(false) || value == Value(0.0) || value == Value(Duration());
+  return zero ? Optional() : Optional{std::make_shared<const Value>(value)};
+}
+
+Outcome unwrap(const Arguments& a) {
+  if (!a[0].is_list()) return no_overload();
+  std::vector<Value> present;
+  for (const Value& each : a[0].elements()) {
+    const auto* optional = each.as<Optional>();
+    if (optional == nullptr) return no_overload();
+    if (optional->value) present.push_back(*optional->value);
+  }
+  return Value::list(std::move(present));
+}
+
+template <bool kLast>
+Outcome end_of_list(const Arguments& a) {
+  if (!a[0].is_list()) return no_overload();
+  return a[0].size() == 0 ? Optional()
+                          : Optional{std::make_shared<const Value>(a[0].element(kLast ? a[0].size() - 1 : 0))};
+}
+
+Outcome formatted(const Arguments& a) {
+  if (text(a[0]) == nullptr || !a[1].is_list()) return no_overload();
+  TRY_ASSIGN(std::string result, format_text(*text(a[0]), a[1]));
+  return result;
+}
+
 struct Entry {
   std::string_view name;
   size_t least, most;  ///< Arguments, the target of a method among them.
@@ -731,11 +654,11 @@ constexpr Entry kFunctions[] = {
        const bool sized = a[0].is_list() || a[0].is_map() || text(a[0]) != nullptr || a[0].as<Bytes>() != nullptr;
        return sized ? Outcome(static_cast<int64_t>(a[0].size())) : Outcome(no_overload());
      }},
-    {"int", 1, 1, to_int},
-    {"uint", 1, 1, to_uint},
-    {"double", 1, 1, to_double},
-    {"string", 1, 1, to_text},
-    {"bool", 1, 1, to_bool},
+    {"int", 1, 1, unary<to_int>},
+    {"uint", 1, 1, unary<to_uint>},
+    {"double", 1, 1, unary<to_double>},
+    {"string", 1, 1, unary<to_text>},
+    {"bool", 1, 1, unary<to_bool>},
     {"bytes", 1, 1,
      [](const Arguments& a) -> Outcome {
        if (a[0].as<Bytes>() != nullptr) return a[0];
@@ -743,8 +666,8 @@ constexpr Entry kFunctions[] = {
      }},
     {"dyn", 1, 1, [](const Arguments& a) -> Outcome { return a[0]; }},
     {"type", 1, 1, [](const Arguments& a) -> Outcome { return TypeName{std::string(a[0].type_name())}; }},
-    {"timestamp", 1, 1, to_timestamp},
-    {"duration", 1, 1, to_duration},
+    {"timestamp", 1, 1, unary<to_timestamp>},
+    {"duration", 1, 1, unary<to_duration>},
     {"contains", 2, 2,
      [](const Arguments& a) {
        return with_texts<2>(
@@ -799,7 +722,7 @@ constexpr Entry kFunctions[] = {
      }},
     {"trim", 1, 1,
      [](const Arguments& a) {
-       return with_texts<1>(a, [](const std::string& x) -> Outcome { return std::string(trimmed(x)); });
+       return with_texts<1>(a, [](const std::string& x) -> Outcome { return without_spaces(x); });
      }},
     {"sum", 1, 1, sum},
     {"min", 1, 1, [](const Arguments& a) { return extreme(a, -1); }},
@@ -851,21 +774,21 @@ constexpr Entry kFunctions[] = {
     {"isGreaterThan", 2, 2, [](const Arguments& a) { return compared(a, [](int order) { return order > 0; }); }},
     {"isLessThan", 2, 2, [](const Arguments& a) { return compared(a, [](int order) { return order < 0; }); }},
     {"compareTo", 2, 2, [](const Arguments& a) { return compared(a, [](int order) { return int64_t{order}; }); }},
-    {"semver", 1, 1, semver},
-    {"isSemver", 1, 1, converts<semver>},
+    {"semver", 1, 2, semver},
+    {"isSemver", 1, 2, converts<semver>},
     {"major", 1, 1, part_of_version<&Semver::major>},
     {"minor", 1, 1, part_of_version<&Semver::minor>},
     {"patch", 1, 1, part_of_version<&Semver::patch>},
     {"url", 1, 1,
      [](const Arguments& a) {
        return with_texts<1>(a, [](const std::string& x) -> Outcome {
-         TRY_ASSIGN(Url url, parse_url(x));
+         TRY_ASSIGN(Url url, Url::parse(x));
          return url;
        });
      }},
     {"isURL", 1, 1,
      [](const Arguments& a) {
-       return with_texts<1>(a, [](const std::string& x) -> Outcome { return parse_url(x).ok(); });
+       return with_texts<1>(a, [](const std::string& x) -> Outcome { return Url::parse(x).ok(); });
      }},
     {"getScheme", 1, 1, part_of_url<&Url::scheme>},
     {"getHost", 1, 1, part_of_url<&Url::host>},
@@ -878,7 +801,7 @@ constexpr Entry kFunctions[] = {
     {"ip.isCanonical", 1, 1,
      [](const Arguments& a) -> Outcome {
        TRY_ASSIGN(const Value address, to_ip(a));
-       return address.as<IpAddress>()->to_string() == *text(a[0]);
+       return text(a[0]) != nullptr && address.as<IpAddress>()->to_string() == *text(a[0]);
      }},
     {"family", 1, 1,
      [](const Arguments& a) { return of_address(a, [](const IpAddress& x) { return int64_t{x.is_ipv6() ? 6 : 4}; }); }},
@@ -936,6 +859,16 @@ constexpr Entry kFunctions[] = {
        return x->value ? Outcome(*x->value) : Outcome(failure("optional.none() dereference"));
      }},
     {"orValue", 2, 2, or_value},
+    {"optional.ofNonZeroValue", 1, 1, of_non_zero},
+    {"optional.unwrap", 1, 1, unwrap},
+    {"unwrapOpt", 1, 1, unwrap},
+    {"first", 1, 1, end_of_list<false>},
+    {"last", 1, 1, end_of_list<true>},
+    {"format", 2, 2, formatted},
+    {"strings.quote", 1, 1,
+     [](const Arguments& a) {
+       return with_texts<1>(a, [](const std::string& x) -> Outcome { return api::go_quote(x); });
+     }},
     {"or", 2, 2,
      [](const Arguments& a) -> Outcome {
        const auto* x = a[0].as<Optional>();
@@ -966,28 +899,23 @@ Outcome call(std::string_view function, const std::vector<Value>& arguments) {
   return entry->run(arguments);
 }
 
-bool is_function(std::string_view name, bool method) {
-  // Evaluated apart, because not all of their arguments always are.
-  for (const std::string_view own : {"_&&_", "_||_", "!_", "_?_:_"}) {
-    if (name == own) return true;
-  }
-  if (find_entry(name) != nullptr) return true;
-  // Behind a name such as `sets.`
-  const auto is_spaced = [&](std::string_view space) {
-    return find_entry(fmt::format("{}.{}", space, name)) != nullptr;
+uint64_t cost_of_call(std::string_view function, const std::vector<Value>& arguments) {
+  const auto is_one_of = [&](std::initializer_list<std::string_view> names) {
+    return std::ranges::count(names, function) > 0;
   };
-  return method && (formats().contains(name) || is_spaced("sets") || is_spaced("optional") || is_spaced("format") ||
-                    is_spaced("ip"));
-}
-
-bool is_type_name(std::string_view name) {
-  constexpr std::array<std::string_view, 10> kTypes = {"bool",  "int",  "uint", "double",    "string",
-                                                       "bytes", "list", "map",  "null_type", "type"};
-  return std::ranges::find(kTypes, name) != kTypes.end();
-}
-
-bool is_namespace(std::string_view name) {
-  return name == "sets" || name == "optional" || name == "format" || name == "ip";
+  if (arguments.empty() || function.starts_with("optional.of") ||
+      is_one_of({"size", "type", "dyn", "orValue", "first", "last"}))
+    return 1;
+  const uint64_t first = weight_of(arguments[0]);
+  const uint64_t second = arguments.size() > 1 ? weight_of(arguments[1]) : 0;
+  if (is_one_of({"_==_", "_!=_", "startsWith", "endsWith"})) return 1 + std::min(first, second);
+  if (function == "@in" && arguments[1].is_map()) return 1;
+  if (is_one_of({"matches", "find", "findAll"})) return (first + 1) * (2 * second + 1);
+  if (function.starts_with("sets.") || function == "contains") return 1 + first + first * second;
+  if (function == "join") return 1 + first * (second + 1);
+  if (function == "replace" && arguments.size() > 2)
+    return 1 + first + 10 * (first + 1) * weight_of(arguments[2]) / (10 * second + 1);
+  return 1 + first + second;
 }
 
 }  // namespace trireme::cel

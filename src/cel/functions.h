@@ -12,10 +12,7 @@ namespace trireme::cel {
 /// for arguments that it does not take.
 Outcome call(std::string_view function, const std::vector<Value>& arguments);
 
-bool is_function(std::string_view name, bool method);
-/// "int", "string", …: names that stand for types.
-bool is_type_name(std::string_view name);
-/// What stands before the name of a function without being a value: "format", "sets", "optional", …
-bool is_namespace(std::string_view name);
+/// What `call` costs, in the steps of a Budget: at least 1, and about 1 for ten bytes or one element that it handles.
+uint64_t cost_of_call(std::string_view function, const std::vector<Value>& arguments);
 
 }  // namespace trireme::cel

@@ -8,12 +8,28 @@
 
 #include "base/text.h"
 #include "cel/expression.h"
-#include "cel/functions.h"
+#include "cel/signatures.h"
 
 namespace trireme::cel {
 namespace {
 
 constexpr int kMaxDepth = 60;
+/// Bounds the recursion of all that walks a tree.
+constexpr size_t kMaxHeight = 250;
+
+size_t height_of(Expression& node) {
+  if (node.height > 0) return node.height;
+  for (Expression& part : node.parts) node.height = std::max(node.height, height_of(part));
+  return ++node.height;
+}
+
+/// "a.b.c" for such an expression; empty for others.
+std::string dotted_name(const Expression& node) {
+  if (node.kind == Expression::Kind::kName) return node.name;
+  if (node.kind != Expression::Kind::kSelect || node.optional) return "";
+  const std::string prefix = dotted_name(node.parts[0]);
+  return prefix.empty() ? "" : prefix + "." + node.name;
+}
 
 bool starts_name(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; }
 bool continues_name(char c) { return starts_name(c) || is_digit(c); }
@@ -109,15 +125,15 @@ class Parser {
     return true;
   }
   Status error(size_t at, std::string_view problem) const {
-    const size_t line = 1 + static_cast<size_t>(std::ranges::count(text_.substr(0, at), '\n'));
-    const size_t begin = at == 0 ? std::string_view::npos : text_.rfind('\n', at - 1);
-    const size_t column = 1 + at - (begin == std::string_view::npos ? 0 : begin + 1);
-    return Status::bad_request(fmt::format("ERROR: <input>:{}:{}: {}", line, column, problem));
+    return Status::bad_request(located_error(text_, at, problem));
   }
   Status unexpected() {
     skip_space();
     if (at_ >= text_.size()) return error(at_, "Syntax error: unexpected end of the expression");
     return error(at_, fmt::format("Syntax error: unexpected '{}'", text_.substr(at_, 1)));
+  }
+  Status limit_height(Expression& node) const {
+    return height_of(node) > kMaxHeight ? error(node.position, "expression recursion limit exceeded") : Status();
   }
   Status expect(std::string_view symbol) { return take(symbol) ? Status() : unexpected(); }
 
@@ -150,6 +166,7 @@ class Parser {
   Result<Expression> ternary() {
     if (++depth_ > kMaxDepth) return error(at_, "expression recursion limit exceeded");
     TRY_ASSIGN(Expression condition, binary(0));
+    skip_space();
     const size_t position = at_;
     if (take("?", ".")) {
       TRY_ASSIGN(Expression then, binary(0));
@@ -197,7 +214,13 @@ class Parser {
       const Operator* found = operator_at(level);
       if (found == nullptr) return left;
       TRY_ASSIGN(Expression right, binary(level + 1));
-      left = call(std::string(found->function), position, both(std::move(left), std::move(right)));
+      if (level < 2 && left.name == found->function) {  // a chain of && or || is one node
+        left.height = std::max(height_of(left), height_of(right) + 1);
+        left.parts.push_back(std::move(right));
+      } else {
+        left = call(std::string(found->function), position, both(std::move(left), std::move(right)));
+      }
+      TRY(limit_height(left));
     }
   }
 
@@ -234,6 +257,7 @@ class Parser {
   /// `.name`, `.name(…)` and `[…]` behind an expression.
   Result<Expression> members(Expression target) {
     for (;;) {
+      TRY(limit_height(target));
       skip_space();
       const size_t position = at_;
       if (take(".")) {
@@ -242,7 +266,7 @@ class Parser {
         if (member.empty()) member = name();
         if (member.empty()) return unexpected();
         if (!optional && peek() == '(') {
-          TRY_ASSIGN(target, method(std::move(target), std::move(member), position));
+          TRY_ASSIGN(target, method(std::move(target), std::move(member), at_));
           continue;
         }
         Expression select;
@@ -252,6 +276,9 @@ class Parser {
         select.position = position;
         select.parts.push_back(std::move(target));
         target = std::move(select);
+        if (std::string dotted = dotted_name(target); is_type_name(dotted)) {
+          target = {.kind = Expression::Kind::kName, .name = std::move(dotted), .position = position};
+        }
       } else if (take("[")) {
         Expression index;
         index.kind = Expression::Kind::kIndex;
@@ -297,6 +324,9 @@ class Parser {
       given.erase(given.begin() + 1);
       function = "cel.bind";
     }
+    if (target.kind == Expression::Kind::kName && !signatures_of(target.name + "." + function).empty()) {
+      return call(target.name + "." + function, position, std::move(given));
+    }
     const int variables = macro_variables(function, given.size());
     Expression out;
     out.kind = variables > 0 ? Expression::Kind::kMacro : Expression::Kind::kCall;
@@ -323,10 +353,25 @@ class Parser {
       int variables;
     };
     constexpr Macro kMacros[] = {
-        {"all", 2, 1},           {"exists", 2, 1},       {"exists_one", 2, 1},   {"filter", 2, 1},
-        {"map", 2, 1},           {"map", 3, 1},          {"optMap", 2, 1},       {"optFlatMap", 2, 1},
-        {"all", 3, 2},           {"exists", 3, 2},       {"existsOne", 3, 2},    {"transformList", 3, 2},
-        {"transformList", 4, 2}, {"transformMap", 3, 2}, {"transformMap", 4, 2}, {"cel.bind", 2, 1},
+        {"all", 2, 1},
+        {"exists", 2, 1},
+        {"exists_one", 2, 1},
+        {"filter", 2, 1},
+        {"map", 2, 1},
+        {"map", 3, 1},
+        {"optMap", 2, 1},
+        {"optFlatMap", 2, 1},
+        {"all", 3, 2},
+        {"exists", 3, 2},
+        {"existsOne", 3, 2},
+        {"transformList", 3, 2},
+        {"transformList", 4, 2},
+        {"transformMap", 3, 2},
+        {"transformMap", 4, 2},
+        {"cel.bind", 2, 1},
+        {"exists_one", 3, 2},
+        {"transformMapEntry", 3, 2},
+        {"transformMapEntry", 4, 2},
     };
     for (const Macro& each : kMacros) {
       if (each.name == function && each.arguments == arguments) return each.variables;
@@ -369,15 +414,17 @@ class Parser {
       out.name = word;
       return out;
     }
+    const size_t parenthesis = at_;
     TRY_ASSIGN(std::vector<Expression> given, arguments());
     if (word == "has") {
       if (given.size() != 1 || given[0].kind != Expression::Kind::kSelect || given[0].optional) {
-        return error(position, "invalid argument to has() macro");
+        return error(given.size() == 1 ? given[0].position : parenthesis, "invalid argument to has() macro");
       }
       given[0].kind = Expression::Kind::kHas;
+      given[0].position = parenthesis;
       return std::move(given[0]);
     }
-    return call(word, position, std::move(given));
+    return call(word, parenthesis, std::move(given));
   }
 
   Result<Expression> list(size_t position) {
@@ -422,7 +469,7 @@ class Parser {
       const char c = text_[end];
       const bool exponent = !hex && (c == 'e' || c == 'E');
       const bool sign = real && (c == '+' || c == '-') && (text_[end - 1] == 'e' || text_[end - 1] == 'E');
-      const bool point = !hex && c == '.' && end + 1 < text_.size() && is_digit(text_[end + 1]);
+      const bool point = !hex && !real && c == '.' && end + 1 < text_.size() && is_digit(text_[end + 1]);
       const bool digit = is_digit(c) || (hex && ((c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F')));
       if (!digit && !exponent && !sign && !point) break;
       real |= exponent || point;
@@ -521,11 +568,6 @@ class Parser {
   int depth_ = 0;
 };
 
-Status undeclared(const Expression& expression, std::string_view name) {
-  return Status::bad_request(fmt::format("ERROR: <input>:1:{}: undeclared reference to '{}' (in container '')",
-                                         expression.position + 1, name));
-}
-
 }  // namespace
 
 Result<Expression> parse(std::string_view text) {
@@ -536,26 +578,21 @@ Result<Expression> parse(std::string_view text) {
   return Parser(text).run();
 }
 
-Status check_names(const Expression& expression, const std::vector<std::string_view>& variables,
-                   std::span<const std::string_view> methods) {
-  using Kind = Expression::Kind;
-  if (expression.kind == Kind::kName && std::ranges::find(variables, expression.name) == variables.end() &&
-      !is_type_name(expression.name)) {
-    return undeclared(expression, expression.name);
-  }
-  const bool own = expression.method && std::ranges::count(methods, expression.name) > 0;
-  if (expression.kind == Kind::kCall && !own && !is_function(expression.name, expression.method)) {
-    return undeclared(expression, expression.name);
-  }
-  std::vector<std::string_view> inner = variables;
-  inner.insert(inner.end(), expression.variables.begin(), expression.variables.end());
-  for (size_t i = 0; i < expression.parts.size(); ++i) {
-    // `format.dns1123Label()` and the like: a function with a name in front.
-    const bool space = i == 0 && expression.method && expression.parts[0].kind == Kind::kName &&
-                       is_namespace(expression.parts[0].name);
-    if (!space) TRY(check_names(expression.parts[i], i == 0 ? variables : inner, methods));
-  }
-  return {};
+bool mentions(const Expression& expression, std::string_view variable) {
+  if (expression.kind == Expression::Kind::kName && expression.name == variable) return true;
+  return std::ranges::any_of(expression.parts, [&](const Expression& part) { return mentions(part, variable); });
+}
+
+std::string located_error(std::string_view text, size_t position, std::string_view problem) {
+  constexpr size_t kLongestLine = 16'384;
+  const std::string_view before = text.substr(0, position);
+  const size_t begin = before.rfind('\n') + 1;  // 0 in the first line
+  std::string line(text.substr(begin, text.find('\n', before.size()) - begin));
+  std::ranges::replace(line, '\t', ' ');
+  const size_t column = Value(std::string(before.substr(begin))).size();
+  const std::string head =
+      fmt::format("ERROR: <input>:{}:{}: {}", std::ranges::count(before, '\n') + 1, column + 1, problem);
+  return line.size() > kLongestLine ? head : fmt::format("{}\n | {}\n | {}^", head, line, std::string(column, '.'));
 }
 
 }  // namespace trireme::cel

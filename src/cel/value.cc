@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <cmath>
 #include <compare>
+#include <map>
 
 #include "api/time.h"
 #include "base/base64.h"
 #include "base/duration.h"
+#include "cel/format.h"
 
 namespace trireme::cel {
 namespace {
@@ -21,6 +23,8 @@ Value typed_text(const std::string& text, const Schema* schema) {
   const std::string_view format = schema != nullptr ? std::string_view(schema->rules().format) : std::string_view();
   if (format == "date-time") {
     if (const auto time = Timestamp::parse(text); time.ok()) return *time;
+  } else if (format == "date") {
+    if (const auto time = Timestamp::parse(text + "T00:00:00Z"); time.ok()) return *time;
   } else if (format == "duration") {
     if (const auto duration = parse_duration(text); duration.ok()) return *duration;
   } else if (format == "byte") {
@@ -33,6 +37,11 @@ const Schema* schema_of_member(const Schema* schema, std::string_view name) {
   if (schema == nullptr) return nullptr;
   const auto found = schema->properties.find(name);
   return found != schema->properties.end() ? &found->second : schema->additional_properties.get();
+}
+
+/// A field of a schema that is null counts as not set.
+bool is_absent(const Json& object, std::string_view name, const api::Value& member) {
+  return member.is_null() && object.schema != nullptr && object.schema->properties.contains(name);
 }
 
 size_t count_characters(std::string_view text) {
@@ -62,10 +71,39 @@ std::optional<std::partial_ordering> compare_numbers(const Value& a, const Value
   return *x <=> *y;
 }
 
+/// Lists of type set and map are equal in any order.
+bool is_unordered(const Value& list) {
+  const Json* json = list.as<Json>();
+  if (json == nullptr || json->schema == nullptr) return false;
+  return json->schema->rules().list_type == "set" || json->schema->rules().list_type == "map";
+}
+
+/// A text that equal values share.
+std::string canonical(const Value& value) {
+  if (!value.is_list() && !value.is_map()) return format_value(value, /*nested=*/true).value_or("");
+  std::vector<std::string> parts;
+  for (const Value& each : value.is_map() ? value.keys() : value.elements()) {
+    parts.push_back(value.is_map() ? canonical(each) + ":" + canonical(*value.member(each).value) : canonical(each));
+  }
+  if (value.is_map() || is_unordered(value)) std::ranges::sort(parts);
+  return fmt::format("[{}]", fmt::join(parts, ","));
+}
+
+std::vector<std::string> sorted_elements(const Value& list) {
+  std::vector<std::string> elements;
+  for (const Value& each : list.elements()) elements.push_back(canonical(each));
+  std::ranges::sort(elements);
+  return elements;
+}
+
 }  // namespace
 
 Result<Timestamp> Timestamp::parse(std::string_view text) {
   TRY_ASSIGN(const api::Time seconds, api::Time::parse(text));
+  // Nanoseconds since 1970 reach from 1678 to 2262.
+  if (text < "1678" || text >= "2262")
+    return Timestamp{text < "1678" ? WallTime::min() + std::chrono::hours(48)
+                                   : WallTime::max() - std::chrono::hours(48)};
   int64_t nanos = 0;
   if (const size_t point = text.find('.'); point != std::string_view::npos) {
     size_t at = point + 1;
@@ -109,7 +147,9 @@ size_t Value::size() const {
   if (const auto* text = as<std::string>()) return count_characters(*text);
   if (const auto* bytes = as<Bytes>()) return bytes->data.size();
   if (const Json* json = as<Json>()) {
-    return json->value->is_array() ? json->value->as_array().size() : json->value->as_object().size();
+    if (json->value->is_array()) return json->value->as_array().size();
+    return json->schema != nullptr && !json->schema->properties.empty() ? keys().size()
+                                                                        : json->value->as_object().size();
   }
   return 0;
 }
@@ -132,7 +172,7 @@ Optional Value::member(const Value& key) const {
   const auto* name = key.as<std::string>();
   if (json == nullptr || name == nullptr) return {};
   const api::Value* found = json->value->find(*name);
-  if (found == nullptr) return {};
+  if (found == nullptr || is_absent(*json, *name, *found)) return {};
   return {std::make_shared<const Value>(of(*found, schema_of_member(json->schema, *name)))};
 }
 
@@ -142,7 +182,9 @@ std::vector<Value> Value::keys() const {
   if (const auto* map = as<Map>()) {
     for (const auto& entry : **map) out.push_back(entry.first);
   } else if (const Json* json = as<Json>()) {
-    for (const auto& member : json->value->as_object()) out.emplace_back(member.first);
+    for (const auto& member : json->value->as_object()) {
+      if (!is_absent(*json, member.first, member.second)) out.emplace_back(member.first);
+    }
   }
   return out;
 }
@@ -186,6 +228,7 @@ bool operator==(const Value& a, const Value& b) {
   if (const auto order = compare_numbers(a, b)) return *order == std::partial_ordering::equivalent;
   if (a.is_list() && b.is_list()) {
     if (a.size() != b.size()) return false;
+    if (is_unordered(a)) return sorted_elements(a) == sorted_elements(b);
     for (size_t i = 0; i < a.size(); ++i) {
       if (!(a.element(i) == b.element(i))) return false;
     }
@@ -218,6 +261,38 @@ bool operator==(const Value& a, const Value& b) {
   return true;  // null
 }
 
+Value concatenated(const Value& a, const Value& b) {
+  std::vector<Value> all = a.elements();
+  std::map<std::string, size_t> places;  // by identity
+  const auto identity = [&](const Value& element) {
+    const std::vector<std::string>& keys = a.as<Json>()->schema->rules().list_map_keys;
+    std::string text = keys.empty() ? canonical(element) : "";
+    for (const std::string& key : keys)
+      text += (element.member(key).value ? canonical(*element.member(key).value) : "") + ",";
+    return text;
+  };
+  for (size_t i = 0; is_unordered(a) && i < all.size(); ++i) places.emplace(identity(all[i]), i);
+  for (Value& each : b.elements()) {
+    const size_t place = is_unordered(a) ? places.emplace(identity(each), all.size()).first->second : all.size();
+    (place < all.size() ? all[place] : all.emplace_back()) = std::move(each);
+  }
+  return Value::list(std::move(all));
+}
+
+uint64_t weight_of(const Value& value) {
+  constexpr uint64_t kBytesPerStep = 10;
+  if (const auto* text = value.as<std::string>()) return text->size() / kBytesPerStep;
+  if (const auto* bytes = value.as<Bytes>()) return bytes->data.size() / kBytesPerStep;
+  if (const auto* optional = value.as<Optional>()) return optional->value ? 1 + weight_of(*optional->value) : 0;
+  uint64_t weight = value.size();
+  if (const auto* list = value.as<Value::List>()) {
+    for (const Value& element : **list) weight += weight_of(element);
+  } else if (const auto* map = value.as<Value::Map>()) {
+    for (const auto& [key, member] : **map) weight += weight_of(key) + weight_of(member);
+  }
+  return weight;
+}
+
 Result<int> compare(const Value& a, const Value& b) {
   const auto sign = [](auto order) { return order < 0 ? -1 : order > 0 ? 1 : 0; };
   if (const auto order = compare_numbers(a, b)) {
@@ -231,7 +306,7 @@ Result<int> compare(const Value& a, const Value& b) {
     if (const auto* x = a.as<Timestamp>()) return sign(x->at <=> b.as<Timestamp>()->at);
     if (const auto* x = a.as<Duration>()) return sign(*x <=> *b.as<Duration>());
   }
-  return Status::bad_request(fmt::format("no such overload: {} and {} have no order", a.type_name(), b.type_name()));
+  return Status::bad_request("no such overload");
 }
 
 Result<api::Value> to_json_value(const Value& value) {

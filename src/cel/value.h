@@ -44,6 +44,9 @@ struct Url {
   std::string scheme, host, hostname, port, path;
   std::vector<std::pair<std::string, std::vector<std::string>>> query;
   std::string text;
+
+  /// An absolute URL or path.
+  static Result<Url> parse(const std::string& given);
 };
 /// A format by name, which validates texts: format.dns1123Label().
 struct NamedFormat {
@@ -122,6 +125,12 @@ class Outcome : public Result<Value> {
   template <typename T>
   requires std::constructible_from<Value::Data, T> Outcome(T value) : Result(Value(std::move(value))) {}  // NOLINT
 };
+
+/// `a + b` of lists. For a list of type set or map, an element of `b` takes the place of the one with its identity.
+Value concatenated(const Value& a, const Value& b);
+
+/// The steps of a Budget that it takes to go through a value once. The inside of a part of an object does not count.
+uint64_t weight_of(const Value& value);
 
 /// Less than zero, zero or more. BadRequest for values that have no order.
 Result<int> compare(const Value& a, const Value& b);

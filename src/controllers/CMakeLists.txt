@@ -1,4 +1,4 @@
-trireme_module(controllers DEPS trireme_client)
+trireme_module(controllers DEPS trireme_client PRIVATE_DEPS trireme_cel)
 if(TARGET controllers_test)
   # The suite runs on the real API server, in the test's own process.
   target_link_libraries(controllers_test PRIVATE trireme_apiserver trireme_store trireme_test_support)

@@ -1,6 +1,7 @@
 #include "controllers/all.h"
 
 #include "api/types/appsv1.h"
+#include "controllers/admissionpolicy/policy_status_controller.h"
 #include "controllers/attachdetach/attach_detach_controller.h"
 #include "controllers/bootstrap/bootstrap_controllers.h"
 #include "controllers/certificates/certificate_controllers.h"
@@ -99,6 +100,7 @@ std::span<const ControllerDescriptor> all_controllers() {
       {"resourceclaim-controller", "resource-claim-controller", make<ResourceClaimController>},
       {"local-path-provisioner-controller", "", make<LocalPathProvisioner>},
       {"clusterrole-aggregation-controller", "clusterrole-aggregation", make<ClusterRoleAggregationController>},
+      {"validatingadmissionpolicy-status-controller", "", make<PolicyStatusController>},
       {"disruption-controller", "disruption", make<DisruptionController>},
       {"horizontal-pod-autoscaler-controller", "horizontalpodautoscaling", make<HorizontalController>},
       // These two follow objects of every kind: last, so that they share what the others read whole.

@@ -3,16 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "api/validation/definitions.h"
 #include "base/text.h"
 
 namespace trireme::apiserver::extensions {
 
 using api::Value;
-using api::apiextensionsv1::CustomResourceDefinition;
 using api::apiextensionsv1::JSONSchemaProps;
 using api::apiextensionsv1::ValidationRule;
 using api::structural::Schema;
@@ -21,20 +18,8 @@ using api::validation::Path;
 
 namespace {
 
-constexpr std::string_view kSelf = "self";
-constexpr std::string_view kOldSelf = "oldSelf";
-/// For all rules of one request: tens of milliseconds.
-constexpr uint64_t kSteps = 1'000'000;
-
-bool mentions(const cel::Expression& expression, std::string_view name) {
-  if (expression.kind == cel::Expression::Kind::kName && expression.name == name) return true;
-  return std::ranges::any_of(expression.parts, [&](const auto& part) { return mentions(part, name); });
-}
-
-Result<cel::Expression> compile_text(const std::string& text) {
-  TRY_ASSIGN(cel::Expression expression, cel::parse(text));
-  TRY(cel::check_names(expression, {kSelf, kOldSelf}));
-  return expression;
+std::string_view rule_text(const ValidationRule& rule) {
+  return trimmed(rule.message.empty() ? rule.rule : rule.message);
 }
 
 std::string message_of(const ValidationRule& rule) {
@@ -57,40 +42,6 @@ const Value* counterpart(const Value* list, const Value& element, const Schema& 
   return found == list->as_array().end() ? nullptr : &*found;
 }
 
-/// Calls `use` with each rule of a schema and its place.
-template <typename Use>
-void each_rule(const JSONSchemaProps& props, const Path& at, Use use) {
-  for (size_t i = 0; i < props.x_kubernetes_validations.size(); ++i) {
-    use(props.x_kubernetes_validations[i], at.child("x-kubernetes-validations").index(i));
-  }
-  for (const auto& [name, property] : props.properties) each_rule(property, at.child("properties").key(name), use);
-  if (props.items && props.items->schema) each_rule(*props.items->schema, at.child("items"), use);
-  if (props.additional_properties && props.additional_properties->schema) {
-    each_rule(*props.additional_properties->schema, at.child("additionalProperties"), use);
-  }
-}
-
-ErrorList faulty_rules(const CustomResourceDefinition& definition) {
-  ErrorList errors;
-  for (const auto& [schema, place] : api::validation::schemas_of(definition.spec)) {
-    each_rule(*schema, place, [&](const ValidationRule& rule, const Path& at) {
-      const auto check = [&](const std::string& text, const char* field) {
-        if (const auto compiled = compile_text(text); !compiled.ok()) {
-          errors.invalid(at.child(field), text, fmt::format("compilation failed: {}", compiled.status().message()));
-        }
-      };
-      if (!trimmed(rule.rule).empty()) check(rule.rule, "rule");
-      if (!trimmed(rule.message_expression).empty()) check(rule.message_expression, "messageExpression");
-      if (!rule.optional_old_self) return;
-      if (const auto compiled = compile_text(rule.rule); !compiled.ok() || !mentions(*compiled, kOldSelf)) {
-        errors.invalid(at.child("optionalOldSelf"), *rule.optional_old_self,
-                       "may not be set if oldSelf is not used in rule");
-      }
-    });
-  }
-  return errors;
-}
-
 /// As upstream names the object itself.
 Path shown(const Path& place) { return place.str().empty() ? Path("<nil>") : place; }
 
@@ -98,7 +49,7 @@ Path shown(const Path& place) { return place.str().empty() ? Path("<nil>") : pla
 
 struct Rules::Run {
   ErrorList& errors;
-  cel::Budget budget{kSteps};
+  cel::Budget budget{cel::kMaxRequestCost};
 };
 
 std::shared_ptr<const Rules> Rules::compile(const JSONSchemaProps& props, std::shared_ptr<const Schema> schema) {
@@ -114,9 +65,9 @@ Rules::Level Rules::compile_level(const JSONSchemaProps& props, const Schema& sc
   level.type = props.type;
   level.schema = &schema;
   for (const ValidationRule& given : props.x_kubernetes_validations) {
-    Rule rule{given, compile_text(given.rule), std::nullopt, false};
-    if (rule.expression.ok()) rule.compares = mentions(*rule.expression, kOldSelf);
-    if (auto message = compile_text(given.message_expression); !given.message_expression.empty() && message.ok()) {
+    Rule rule{given, cel::parse(given.rule), std::nullopt, false};
+    if (rule.expression.ok()) rule.compares = cel::mentions(*rule.expression, kOldSelf);
+    if (auto message = cel::parse(given.message_expression); !given.message_expression.empty() && message.ok()) {
       rule.message = std::move(*message);
     }
     level.rules.push_back(std::move(rule));
@@ -190,11 +141,23 @@ void Rules::check_rules(const Level& level, const Value& value, const Value* old
     }
     const auto result = cel::evaluate(*rule.expression, variables, run.budget);
     if (result.status().is(Reason::kForbidden)) {
-      refuse("validation failed due to running out of cost budget, no further validation rules will be run");
+      refuse(
+          run.budget.exhausted()
+              ? "validation failed due to running out of cost budget, no further validation rules will be run"
+              : fmt::format("'{}': no further validation rules will be run due to call cost exceeds limit for rule: {}",
+                            result.status().message(), rule_text(rule.given)));
+      run.budget.spend(cel::kMaxRequestCost);
       return;
     }
+    if (result.status().message() == "no such overload") {
+      refuse(
+          fmt::format("'no such overload': call arguments did not match a supported operator, function or macro "
+                      "signature for rule: {}",
+                      rule_text(rule.given)));
+      continue;
+    }
     if (!result.ok()) {
-      refuse(fmt::format("{} evaluating rule: {}", result.status().message(), message_of(rule.given)));
+      refuse(fmt::format("{} evaluating rule: {}", result.status().message(), rule_text(rule.given)));
       continue;
     }
     if (const bool* held = result->as<bool>(); held != nullptr && *held) continue;
@@ -220,18 +183,6 @@ void Rules::check_rules(const Level& level, const Value& value, const Value* old
       run.errors.invalid(place, level.type, message);
     }
   }
-}
-
-void check_rules(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems) {
-  const auto* definition = object.as<CustomResourceDefinition>();
-  if (definition == nullptr) return;
-  // Like upstream, the server compiles rules only for schemas that are otherwise valid.
-  const auto in_schema = [](const StatusCause& each) {
-    return each.field.find("openAPIV3Schema") != std::string::npos;
-  };
-  if (std::ranges::any_of(problems, in_schema)) return;
-  if (old != nullptr && !faulty_rules(*old->as<CustomResourceDefinition>()).empty()) return;
-  for (StatusCause& each : faulty_rules(*definition).take()) problems.push_back(std::move(each));
 }
 
 }  // namespace trireme::apiserver::extensions

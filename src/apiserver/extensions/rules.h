@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "api/object.h"
 #include "api/structural/schema.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/validation/field.h"
@@ -15,6 +14,9 @@
 #include "cel/evaluate.h"
 
 namespace trireme::apiserver::extensions {
+
+inline constexpr std::string_view kSelf = "self";
+inline constexpr std::string_view kOldSelf = "oldSelf";
 
 /// The rules of a schema in the Common Expression Language (x-kubernetes-validations), ready for use. Immutable;
 /// thread-safe.
@@ -56,9 +58,5 @@ class Rules {
   std::shared_ptr<const api::structural::Schema> schema_;
   Level root_;
 };
-
-/// Adds a problem for each rule of a definition that cannot be compiled, unless the stored definition `old` has such
-/// rules, too. Does nothing for other objects.
-void check_rules(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems);
 
 }  // namespace trireme::apiserver::extensions

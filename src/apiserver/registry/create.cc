@@ -3,14 +3,16 @@
 #include <unordered_set>
 
 #include "api/codec.h"
+#include "api/defaults/defaults.h"
 #include "api/names.h"
 #include "api/status_convert.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "api/validation/validation.h"
-#include "apiserver/admission/dynamic/expressions.h"
+#include "apiserver/admission/dynamic/expression_checks.h"
+#include "apiserver/authn/server_itself.h"
 #include "apiserver/extensions/custom_objects.h"
-#include "apiserver/extensions/rules.h"
+#include "apiserver/extensions/rule_checks.h"
 #include "apiserver/registry/definition_lifecycle.h"
 #include "apiserver/registry/device_checks.h"
 #include "apiserver/registry/field_managers.h"
@@ -135,6 +137,17 @@ Status Writer::validate(const WriteRequest& request, const api::Object& object, 
 Status Writer::check_namespace(const WriteRequest& request, std::string_view name) {
   if (!request.resource.namespaced) return {};
   auto ns = storage_->caches().get<api::corev1::Namespace>("", request.ns);
+  if (ns.status().is(Reason::kNotFound) && admission_.provisions_namespaces) {
+    api::corev1::Namespace missing;
+    missing.metadata.name = request.ns;
+    api::Object object = api::Object::of(std::move(missing));
+    api::apply_defaults(object);
+    const WriteRequest provision{.resource = api::resource_of<api::corev1::Namespace>(),
+                                 .user = authn::server_itself(),
+                                 .dry_run = request.dry_run};
+    const Status created = create(provision, std::move(object)).status();
+    return created.is(Reason::kAlreadyExists) ? Status() : created;
+  }
   if (!ns.ok()) return ns.status();
   if ((*ns)->status.phase != api::corev1::kNamespaceTerminating && !(*ns)->metadata.deletion_timestamp) return {};
   Status refused = api::forbidden(

@@ -20,12 +20,8 @@ void compile_selectors(const std::vector<dra::DeviceSelector>& selectors, const 
   for (size_t i = 0; i < selectors.size(); ++i) {
     if (!selectors[i].cel || selectors[i].cel->expression.size() > kLongest) continue;
     const std::string& text = selectors[i].cel->expression;
-    const Status compiled = cel::DeviceSelector::compile(text).status();
-    const Path path = at.child("selectors").index(i).child("cel", "expression");
-    if (compiled.is(Reason::kForbidden)) {
-      errors.forbidden(path, compiled.message());
-    } else if (!compiled.ok()) {
-      errors.invalid(path, text, compiled.message());
+    if (const Status checked = cel::DeviceSelector::check(text); !checked.ok()) {
+      errors.invalid(at.child("selectors").index(i).child("cel", "expression"), text, checked.message());
     }
   }
 }

@@ -1,0 +1,98 @@
+#include "apiserver/admission/dynamic/expression_checks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/status_convert.h"
+#include "base/text.h"
+#include "cel/admission.h"
+
+namespace trireme::apiserver::admission {
+namespace {
+
+namespace registration = api::admissionregistrationv1;
+
+struct Fault {
+  std::string path;
+  std::string_view text;
+  std::string problem;
+};
+
+/// The expressions of one object that do not compile, or whose value has a wrong type.
+class Faults {
+ public:
+  explicit Faults(const api::Object& object) {
+    add_webhooks(object.as<registration::MutatingWebhookConfiguration>());
+    add_webhooks(object.as<registration::ValidatingWebhookConfiguration>());
+    if (const auto* policy = object.as<registration::ValidatingAdmissionPolicy>()) add_policy(policy->spec);
+  }
+
+  std::vector<Fault> all;
+
+ private:
+  void add(std::string path, std::string_view text, const Status& status) {
+    if (!status.ok() && !trimmed(text).empty())
+      all.push_back({std::move(path), text, status.with_context("compilation failed").message()});
+  }
+
+  void check(std::string path, std::string_view text, const cel::Declarations& variables, std::string_view wanted,
+             bool nullable = false) {
+    const auto type = cel::check_text(text, variables);
+    if (!type.ok()) return add(std::move(path), text, type.status());
+    if (type->is(wanted) || (nullable && type->is("null"))) return;
+    all.push_back({std::move(path), text,
+                   fmt::format("must evaluate to {} but got {}",
+                               nullable ? fmt::format("one of [{} null_type]", wanted) : std::string(wanted),
+                               type->to_string())});
+  }
+
+  void add_conditions(const std::vector<registration::MatchCondition>& conditions, std::string_view at,
+                      const cel::AdmissionTypes& types) {
+    for (size_t i = 0; i < conditions.size(); ++i) {
+      check(fmt::format("{}.matchConditions[{}].expression", at, i), trimmed(conditions[i].expression),
+            cel::admission_variables(types), "bool");
+    }
+  }
+
+  template <typename Configuration>
+  void add_webhooks(const Configuration* configuration) {
+    for (size_t i = 0; configuration != nullptr && i < configuration->webhooks.size(); ++i) {
+      add_conditions(configuration->webhooks[i].match_conditions, fmt::format("webhooks[{}]", i), {});
+    }
+  }
+
+  void add_policy(const registration::ValidatingAdmissionPolicySpec& spec) {
+    const cel::AdmissionTypes types{.params = spec.param_kind ? std::optional(cel::Type()) : std::nullopt};
+    add_conditions(spec.match_conditions, "spec", types);
+    cel::Declarations variables = cel::admission_variables(types);
+    const std::vector<Status> composed = cel::declare_policy_variables(spec.variables, variables);
+    for (size_t i = 0; i < composed.size(); ++i)
+      add(fmt::format("spec.variables[{}].expression", i), spec.variables[i].expression, composed[i]);
+    cel::Declarations of_messages = variables;
+    std::erase_if(of_messages, [](const auto& each) { return each.first == "authorizer"; });
+    for (size_t i = 0; i < spec.validations.size(); ++i) {
+      check(fmt::format("spec.validations[{}].expression", i), spec.validations[i].expression, variables, "bool");
+      check(fmt::format("spec.validations[{}].messageExpression", i), spec.validations[i].message_expression,
+            of_messages, "string");
+    }
+    for (size_t i = 0; i < spec.audit_annotations.size(); ++i) {
+      check(fmt::format("spec.auditAnnotations[{}].valueExpression", i),
+            trimmed(spec.audit_annotations[i].value_expression), variables, "string", /*nullable=*/true);
+    }
+  }
+};
+
+}  // namespace
+
+void check_expressions(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems) {
+  const Faults faults(object);
+  if (faults.all.empty()) return;
+  const std::vector<Fault> stored = old != nullptr ? Faults(*old).all : std::vector<Fault>();
+  for (const Fault& each : faults.all) {
+    if (std::ranges::count(stored, each.text, &Fault::text) == 0)
+      problems.push_back(api::field_error::invalid(each.path, each.text, each.problem));
+  }
+}
+
+}  // namespace trireme::apiserver::admission

@@ -1,0 +1,106 @@
+#include "cel/format.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/status_convert.h"
+#include "base/text.h"
+#include "cel/conversions.h"
+
+namespace trireme::cel {
+namespace {
+
+/// Patterns can repeat large parts of an object, whose inside costs nothing.
+constexpr size_t kMaxFormatted = 4 * 1024 * 1024;
+
+Status unfit(char clause, const Value& value) {
+  return Status::bad_request(
+      fmt::format("error during formatting: clause %{} cannot be used on {}", clause, value.type_name()));
+}
+
+Result<std::string> format_collection(const Value& value) {
+  std::vector<std::string> parts;
+  size_t size = 0;
+  for (const Value& each : value.is_map() ? value.keys() : value.elements()) {
+    TRY_ASSIGN(std::string part, format_value(each, /*nested=*/true));
+    if (value.is_map()) {
+      TRY_ASSIGN(const std::string member, format_value(*value.member(each).value, /*nested=*/true));
+      part += ":" + member;
+    }
+    if ((size += part.size()) > kMaxFormatted) return Status::bad_request("the formatted text is too long");
+    parts.push_back(std::move(part));
+  }
+  if (value.is_list()) return fmt::format("[{}]", fmt::join(parts, ", "));
+  std::ranges::sort(parts);
+  return fmt::format("{{{}}}", fmt::join(parts, ", "));
+}
+
+/// With commas between the thousands, as upstream's locale has them.
+std::string fixed_point(double number, int precision) {
+  std::string text = fmt::format("{:.{}f}", number, precision);
+  const size_t first = text.starts_with('-') ? 1 : 0;
+  for (size_t end = std::min(text.find('.'), text.size()); end > first + 3; end -= 3) text.insert(end - 3, ",");
+  return text;
+}
+
+Result<std::string> format_clause(char clause, int precision, const Value& value) {
+  if (clause == 's') return format_value(value, /*nested=*/false);
+  if (const auto* real = value.as<double>()) {
+    if (clause == 'f') return fixed_point(*real, precision);
+    if (clause == 'e') return fmt::format("{:.{}e}", *real, precision);
+  }
+  if (const auto* truth = value.as<bool>(); truth != nullptr && clause == 'b') return std::string(*truth ? "1" : "0");
+  if (std::string_view("dboxX").find(clause) == std::string_view::npos) return unfit(clause, value);
+  const std::string form = fmt::format("{{:{}}}", clause);
+  if (const auto* whole = value.as<int64_t>()) return fmt::format(fmt::runtime(form), *whole);
+  if (const auto* whole = value.as<uint64_t>()) return fmt::format(fmt::runtime(form), *whole);
+  const std::string* bytes = value.as<Bytes>() != nullptr ? &value.as<Bytes>()->data : value.as<std::string>();
+  if (bytes == nullptr || (clause != 'x' && clause != 'X')) return unfit(clause, value);
+  std::string digits;
+  for (const char byte : *bytes)
+    digits += fmt::format(fmt::runtime(clause == 'x' ? "{:02x}" : "{:02X}"), static_cast<unsigned char>(byte));
+  return digits;
+}
+
+}  // namespace
+
+Result<std::string> format_value(const Value& value, bool nested) {
+  if (value.is_list() || value.is_map()) return format_collection(value);
+  if (value.as<Null>() != nullptr) return std::string("null");
+  if (const auto* type = value.as<TypeName>()) return type->name;
+  if (const auto* real = value.as<double>(); real != nullptr && nested) return fmt::format("{:f}", *real);
+  const Outcome converted = to_text(value);
+  if (!converted.ok()) return unfit('s', value);
+  const std::string& text = *converted->as<std::string>();
+  if (!nested) return text;
+  if (value.as<Timestamp>() != nullptr) return fmt::format("timestamp(\"{}\")", text);
+  if (value.as<Duration>() != nullptr) return fmt::format("duration(\"{}\")", text);
+  if (value.as<Bytes>() != nullptr) return "b" + api::go_quote(text);
+  return value.as<std::string>() != nullptr ? api::go_quote(text) : text;
+}
+
+Result<std::string> format_text(std::string_view pattern, const Value& arguments) {
+  constexpr int kMaxPrecision = 100;
+  std::string text;
+  size_t used = 0;
+  for (size_t i = 0; i < pattern.size(); ++i) {
+    if (pattern[i] != '%' || (++i < pattern.size() && pattern[i] == '%')) {
+      text += pattern[i];
+      continue;
+    }
+    int precision = 6;
+    if (pattern.substr(i).starts_with('.')) {
+      for (precision = 0; ++i < pattern.size() && is_digit(pattern[i]);)
+        precision = std::min(kMaxPrecision, precision * 10 + pattern[i] - '0');
+    }
+    if (i >= pattern.size()) return Status::bad_request("unexpected end of string");
+    if (used == arguments.size()) return Status::bad_request(fmt::format("index {} out of range", used));
+    TRY_ASSIGN(const std::string part, format_clause(pattern[i], precision, arguments.element(used++)));
+    text += part;
+    if (text.size() > kMaxFormatted) return Status::bad_request("the formatted text is too long");
+  }
+  return text;
+}
+
+}  // namespace trireme::cel
