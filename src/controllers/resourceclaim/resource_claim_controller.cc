@@ -90,7 +90,8 @@ Status ResourceClaimController::sync_pod(const Pod& pod) {
     if (name && name->empty()) continue;
     const auto claim = name ? claims_.get(pod.metadata.namespace_, *name) : nullptr;
     // The scheduler reserves claims; a pod that was created with a node name has not passed it.
-    if (claim && claim->status.allocation && !pod.spec.node_name.empty() && !api::is_reserved_for(*claim, pod)) {
+    const bool usable = claim && (!entry.resource_claim_template_name || api::is_generated_for(*claim, pod));
+    if (usable && claim->status.allocation && !pod.spec.node_name.empty() && !api::is_reserved_for(*claim, pod)) {
       Claim reserved = *claim;
       api::reserve_for(reserved, pod);
       TRY(client().update_status(reserved).status());
