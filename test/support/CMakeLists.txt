@@ -3,3 +3,7 @@
 add_library(trireme_test_support INTERFACE)
 target_include_directories(trireme_test_support INTERFACE "${CMAKE_SOURCE_DIR}/test")
 target_link_libraries(trireme_test_support INTERFACE trireme_base)
+
+add_executable(kms_plugin kms_plugin.cc)
+target_link_libraries(kms_plugin PRIVATE trireme_kms_proto)
+target_compile_options(kms_plugin PRIVATE -O0)

@@ -8,12 +8,15 @@
 
 namespace trireme::apiserver::encryption {
 
-/// Encrypts values on their way into another store. A value that no key decrypts is passed on as it is stored.
+/// Encrypts values on their way into another store. A value that no key decrypts is passed on as it is stored;
+/// a read fails while a KMS plugin that it needs is down.
 class EncryptedStore final : public store::Store {
  public:
   EncryptedStore(std::shared_ptr<store::Store> inner, std::vector<Scope> scopes)
       : inner_(std::move(inner)), scopes_(std::make_shared<const std::vector<Scope>>(std::move(scopes))) {}
 
+  /// Fails while a KMS plugin is not healthy.
+  Status check() const;
   /// Writes the values again that are not under their first key, and returns how many.
   Result<int64_t> rewrite_stale(const std::stop_token& stop);
 

@@ -1,8 +1,6 @@
 #include "apiserver/encryption/providers.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
-#include <openssl/rand.h>
 
 #include <memory>
 
@@ -12,36 +10,6 @@
 
 namespace trireme::apiserver::encryption {
 namespace {
-
-constexpr size_t kGcmNonceBytes = 12;
-constexpr size_t kGcmTagBytes = 16;
-constexpr size_t kAesBlockBytes = 16;
-
-unsigned char* raw(std::string_view text) { return reinterpret_cast<unsigned char*>(const_cast<char*>(text.data())); }
-
-/// `tag`: GCM's, filled when encrypting and checked when decrypting; empty for CBC.
-Result<std::string> run_cipher(const Key& key, bool encrypting, std::string_view iv, std::string_view input,
-                               std::string_view place, std::string& tag) {
-  const bool gcm = key.cipher == Key::Cipher::kAesGcm;
-  const EVP_CIPHER* cipher =
-      EVP_get_cipherbyname(fmt::format("aes-{}-{}", key.secret.size() * 8, gcm ? "gcm" : "cbc").c_str());
-  const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> owner(EVP_CIPHER_CTX_new(),
-                                                                              EVP_CIPHER_CTX_free);
-  EVP_CIPHER_CTX* context = owner.get();
-  std::string output(input.size() + kAesBlockBytes, '\0');
-  int size = 0;
-  int rest = 0;
-  const bool done =
-      EVP_CipherInit_ex(context, cipher, nullptr, raw(key.secret), raw(iv), encrypting ? 1 : 0) == 1 &&
-      (!gcm || EVP_CipherUpdate(context, nullptr, &size, raw(place), static_cast<int>(place.size())) == 1) &&
-      EVP_CipherUpdate(context, raw(output), &size, raw(input), static_cast<int>(input.size())) == 1 &&
-      (!gcm || encrypting || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, kGcmTagBytes, tag.data()) == 1) &&
-      EVP_CipherFinal_ex(context, raw(output) + size, &rest) == 1 &&
-      (!gcm || !encrypting || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, kGcmTagBytes, tag.data()) == 1);
-  if (!done) return Status::internal(fmt::format("cannot {} {}", encrypting ? "encrypt" : "decrypt", place));
-  output.resize(static_cast<size_t>(size) + static_cast<size_t>(rest));
-  return output;
-}
 
 /// Of "secrets", "deployments.apps", "widgets.example.com", "*.apps", "*." or "*.*".
 std::vector<std::string> prefixes_of(const std::string& name) {
@@ -58,13 +26,27 @@ std::vector<std::string> prefixes_of(const std::string& name) {
   return {fmt::format("/registry/{}/{}", group, resource == "*" ? "" : resource + "/")};
 }
 
-void read_provider(api::ConfigReader& provider, std::vector<Key>& keys) {
+Key read_kms(api::ConfigReader& settings, const std::shared_ptr<Clock>& clock) {
+  std::string version = "v1";
+  std::string name;
+  std::string endpoint;
+  Duration timeout = std::chrono::seconds(3);
+  settings.read("apiVersion", version);
+  settings.read("name", name);
+  settings.read("endpoint", endpoint);
+  settings.read("timeout", timeout);
+  api::validation::ErrorList& errors = settings.errors();
+  if (version != "v2") errors.invalid(settings.at("apiVersion"), version, "must be v2");
+  if (name.empty() || name.find(':') != std::string::npos)
+    errors.invalid(settings.at("name"), name, "must be a name without a colon");
+  if (!endpoint.starts_with("unix:///")) errors.invalid(settings.at("endpoint"), endpoint, "must be unix:///PATH");
+  return {Cipher::kKms, fmt::format("k8s:enc:kms:v2:{}:", name), "", Kms::create(endpoint, timeout, clock)};
+}
+
+void read_provider(api::ConfigReader& provider, const std::shared_ptr<Clock>& clock, std::vector<Key>& keys) {
+  provider.object("kms", [&](api::ConfigReader& settings) { keys.push_back(read_kms(settings, clock)); });
   if (provider.take("identity") != nullptr) keys.emplace_back();
-  for (const char* name : {"secretbox", "kms"}) {
-    if (provider.take(name) != nullptr)
-      provider.errors().forbidden(provider.at(name), "is not supported: use aesgcm or aescbc");
-  }
-  const auto read_keys = [&](const std::string& name, Key::Cipher cipher) {
+  const auto read_keys = [&](const std::string& name, Cipher cipher) {
     provider.object(name, [&](api::ConfigReader& settings) {
       const size_t before = keys.size();
       settings.objects("keys", [&](api::ConfigReader& key) {
@@ -74,16 +56,19 @@ void read_provider(api::ConfigReader& provider, std::vector<Key>& keys) {
         key.read("secret", encoded);
         const std::string secret = base64_decode(encoded).value_or("");
         if (label.empty()) key.errors().required(key.at("name"));
-        if (secret.size() != 16 && secret.size() != 24 && secret.size() != 32) {
-          key.errors().invalid(key.at("secret"), std::string("REDACTED"), "must be 16, 24 or 32 bytes in base64");
+        const bool aes = cipher != Cipher::kSecretbox;
+        if (secret.size() != 32 && !(aes && (secret.size() == 16 || secret.size() == 24))) {
+          key.errors().invalid(key.at("secret"), std::string("REDACTED"),
+                               fmt::format("must be {}32 bytes in base64", aes ? "16, 24 or " : ""));
         }
         keys.push_back({cipher, fmt::format("k8s:enc:{}:v1:{}:", name, label), secret});
       });
       if (keys.size() == before) settings.errors().required(settings.at("keys"));
     });
   };
-  read_keys("aesgcm", Key::Cipher::kAesGcm);
-  read_keys("aescbc", Key::Cipher::kAesCbc);
+  read_keys("aesgcm", Cipher::kAesGcm);
+  read_keys("aescbc", Cipher::kAesCbc);
+  read_keys("secretbox", Cipher::kSecretbox);
 }
 
 }  // namespace
@@ -92,27 +77,23 @@ bool Key::has_written(std::string_view value) const {
   return cipher == Cipher::kIdentity ? !value.starts_with(kEncryptedMarker) : value.starts_with(marker);
 }
 
+bool Key::is_current(std::string_view value) const {
+  return has_written(value) && (!kms || kms->is_current(value.substr(marker.size())));
+}
+
 Result<std::string> Key::encrypt(std::string_view plain, std::string_view place) const {
   if (cipher == Cipher::kIdentity) return std::string(plain);
-  const bool gcm = cipher == Cipher::kAesGcm;
-  std::string iv(gcm ? kGcmNonceBytes : kAesBlockBytes, '\0');
-  if (RAND_bytes(raw(iv), static_cast<int>(iv.size())) != 1) return Status::internal("cannot get random bytes");
-  std::string tag(gcm ? kGcmTagBytes : 0, '\0');
-  TRY_ASSIGN(const std::string encrypted, run_cipher(*this, true, iv, plain, place, tag));
-  return marker + iv + encrypted + tag;
+  TRY_ASSIGN(const std::string sealed, kms ? kms->encrypt(plain, place) : seal(cipher, secret, plain, place));
+  return marker + sealed;
 }
 
 Result<std::string> Key::decrypt(std::string_view value, std::string_view place) const {
   if (cipher == Cipher::kIdentity) return std::string(value);
   value.remove_prefix(marker.size());
-  const bool gcm = cipher == Cipher::kAesGcm;
-  const size_t iv = gcm ? kGcmNonceBytes : kAesBlockBytes;
-  if (value.size() < iv + kGcmTagBytes) return Status::internal(fmt::format("the value of {} is cut off", place));
-  std::string tag(value.substr(value.size() - (gcm ? kGcmTagBytes : 0)));
-  return run_cipher(*this, false, value.substr(0, iv), value.substr(iv, value.size() - iv - tag.size()), place, tag);
+  return kms ? kms->decrypt(value, place) : unseal(cipher, secret, value, place);
 }
 
-Result<std::vector<Scope>> read_scopes(const std::string& file) {
+Result<std::vector<Scope>> read_scopes(const std::string& file, const std::shared_ptr<Clock>& clock) {
   std::vector<Scope> scopes;
   TRY(api::read_config_file(file, [&](api::ConfigReader& root) {
     root.read_kind({"apiserver.config.k8s.io/v1"}, "EncryptionConfiguration");
@@ -120,7 +101,7 @@ Result<std::vector<Scope>> read_scopes(const std::string& file) {
       std::vector<std::string> names;
       entry.read("resources", names);
       std::vector<Key> keys;
-      entry.objects("providers", [&](api::ConfigReader& provider) { read_provider(provider, keys); });
+      entry.objects("providers", [&](api::ConfigReader& provider) { read_provider(provider, clock, keys); });
       if (keys.empty()) entry.errors().required(entry.at("providers"));
       for (const std::string& name : names) {
         const auto prefixes = prefixes_of(name);

@@ -129,11 +129,14 @@ def errors(log):
 
 def run(trireme, programs, folder, seeds_file):
     """Whether nothing was lost."""
-    cluster = Upstream(folder / "turns", programs, [f"--encryption-provider-config={ENCRYPTION}"])
-    guest = Upstream(folder / "guest", programs, [f"--encryption-provider-config={ENCRYPTION}"])
+    flags = [f"--encryption-provider-config={folder}/encryption.yaml"]
+    cluster = Upstream(folder / "turns", programs, flags)
+    guest = Upstream(folder / "guest", programs, flags)
+    (folder / "encryption.yaml").write_text(ENCRYPTION.read_text().replace("$KMS", f"{folder}/kms"))
     problems = []
     try:
         seeds = schema.load_seeds(seeds_file)
+        cluster.spawn("kms", pathlib.Path(trireme).resolve().with_name("kms_plugin"), folder / "kms", "first")
         cluster.start_etcd()
         cluster.serve("kube-apiserver", programs / "kube-apiserver")
         generator.define([cluster], seeds)
