@@ -26,6 +26,10 @@ Status Chain::validate(const Attributes& attributes) const {
   return {};
 }
 
+void Chain::print_metrics(std::string& out) const {
+  for (const auto& plugin : plugins_) plugin->print_metrics(out);
+}
+
 std::string shown_name(const Attributes& attributes) {
   if (!attributes.name.empty()) return attributes.name;
   if (attributes.object == nullptr) return "Unknown";

@@ -77,6 +77,12 @@ T* created(const Attributes& attributes) {
   return create && attributes.object != nullptr ? attributes.object->as<T>() : nullptr;
 }
 
+/// The object of a create or an update of the main resource; null for anything else.
+template <typename T>
+T* written(const Attributes& attributes) {
+  return attributes.object != nullptr && attributes.subresource.empty() ? attributes.object->as<T>() : nullptr;
+}
+
 /// Thread-safe; called concurrently. Failures are normally Forbidden or Invalid.
 class Plugin {
  public:
@@ -89,6 +95,8 @@ class Plugin {
   virtual Status admit(Attributes& /*attributes*/) { return {}; }
   /// Must not change it. Runs after every plugin's `admit` and after validation.
   virtual Status validate(const Attributes& /*attributes*/) { return {}; }
+  /// Appends Prometheus text.
+  virtual void print_metrics(std::string& /*out*/) const {}
 };
 
 /// Plugins in order. Built before serving; constant afterwards.
@@ -98,6 +106,9 @@ class Chain {
   bool empty() const { return plugins_.empty(); }
   Status admit(Attributes& attributes) const;
   Status validate(const Attributes& attributes) const;
+  void print_metrics(std::string& out) const;
+
+  bool provisions_namespaces = false;  ///< NamespaceAutoProvision: a create makes its namespace when that is missing.
 
  private:
   std::vector<std::shared_ptr<Plugin>> plugins_;

@@ -22,32 +22,32 @@ using api::corev1::ScopedResourceSelectorRequirement;
 using api::validation::ErrorList;
 using api::validation::Path;
 
-/// Everything that upstream's server has, and what of it there is here.
-enum class Support { kNone, kSwitched, kAlways };
+/// Every plugin of upstream's, and whether it can be switched off here.
+enum class Support { kSwitched, kAlways };
 struct Known {
   std::string_view name;
   Support support;
 };
 constexpr Known kKnown[] = {
     {"AlwaysAdmit", Support::kSwitched},
-    {"AlwaysDeny", Support::kNone},
+    {"AlwaysDeny", Support::kSwitched},
     {"AlwaysPullImages", Support::kSwitched},
     {"CertificateApproval", Support::kSwitched},
     {"CertificateSigning", Support::kSwitched},
     {"CertificateSubjectRestriction", Support::kSwitched},
-    {"ClusterTrustBundleAttest", Support::kNone},
+    {"ClusterTrustBundleAttest", Support::kSwitched},  // Its resource is not served.
     {"DefaultIngressClass", Support::kSwitched},
     {"DefaultStorageClass", Support::kSwitched},
     {"DefaultTolerationSeconds", Support::kSwitched},
     {"DenyServiceExternalIPs", Support::kSwitched},
-    {"EventRateLimit", Support::kNone},
+    {"EventRateLimit", Support::kSwitched},
     {"ExtendedResourceToleration", Support::kSwitched},
-    {"ImagePolicyWebhook", Support::kNone},
+    {"ImagePolicyWebhook", Support::kSwitched},
     {"LimitPodHardAntiAffinityTopology", Support::kSwitched},
     {"LimitRanger", Support::kSwitched},
-    {"MutatingAdmissionPolicy", Support::kNone},
+    {"MutatingAdmissionPolicy", Support::kSwitched},  // Its resources are not served.
     {"MutatingAdmissionWebhook", Support::kSwitched},
-    {"NamespaceAutoProvision", Support::kNone},
+    {"NamespaceAutoProvision", Support::kSwitched},
     {"NamespaceExists", Support::kAlways},
     {"NamespaceLifecycle", Support::kAlways},
     {"NodeRestriction", Support::kSwitched},
@@ -55,7 +55,7 @@ constexpr Known kKnown[] = {
     {"PersistentVolumeClaimResize", Support::kSwitched},
     {"PodNodeSelector", Support::kSwitched},
     {"PodSecurity", Support::kSwitched},
-    {"PodTolerationRestriction", Support::kNone},
+    {"PodTolerationRestriction", Support::kSwitched},
     {"PodTopologyLabels", Support::kSwitched},  // Does nothing, as upstream's while its feature gate is off.
     {"Priority", Support::kSwitched},
     {"ResourceQuota", Support::kSwitched},
@@ -76,10 +76,6 @@ Result<std::set<std::string, std::less<>>> disabled_by(const Flags& flags) {
   for (const std::string& name : flags.enable) {
     const Known* plugin = find(name);
     if (!plugin) return Status::bad_request(fmt::format("enable-admission-plugins plugin \"{}\" is unknown", name));
-    if (plugin->support == Support::kNone) {
-      return Status::bad_request(
-          fmt::format("enable-admission-plugins plugin \"{}\" is not part of this server", name));
-    }
   }
   std::set<std::string, std::less<>> disabled;
   std::set<std::string> both;
@@ -204,10 +200,6 @@ Status read_plugin(const Value& item, const Path& path, const std::string& folde
   const Value* nested = plugin.take("configuration");
   const Known* known = find(name);
   if (!known) return Status::bad_request(fmt::format("admission plugin \"{}\" is unknown", name));
-  if (known->support == Support::kNone) {
-    return Status::bad_request(fmt::format(
-        "admission plugin \"{}\" is not part of this server, so its configuration would have no effect", name));
-  }
   if (!nested && file.empty()) return {};
   // Of both, upstream takes what is nested.
   const auto take = [&]<typename Part>(Part& into_part, Part (*read)(const Value&, const Path&, ErrorList&)) -> Status {
@@ -224,6 +216,12 @@ Status read_plugin(const Value& item, const Path& path, const std::string& folde
   };
   if (name == "ResourceQuota") return take(into.limited_resources, read_limited);
   if (name == "PodSecurity") return take(into.pod_security, read_pod_security);
+  if (name == "EventRateLimit") return take(into.event_limits, read_event_limits);
+  if (name == "ImagePolicyWebhook") return take(into.image_policy, read_image_policy);
+  if (name == "PodTolerationRestriction") return take(into.tolerations, read_toleration_policy);
+  if (name == "PodNodeSelector") return take(into.node_selectors, read_node_selectors);
+  if (name == "MutatingAdmissionWebhook") return take(into.mutating_webhook_users, read_webhook_users);
+  if (name == "ValidatingAdmissionWebhook") return take(into.validating_webhook_users, read_webhook_users);
   return Status::bad_request(fmt::format("no configuration was expected for {}", name));
 }
 
@@ -253,6 +251,13 @@ Result<Configuration> read_configuration(const Flags& flags) {
   configuration.enabled.insert(flags.enable.begin(), flags.enable.end());
   if (!flags.config_file.empty()) {
     TRY(read_admission(flags.config_file, configuration).with_context("failed to read plugin config"));
+  }
+  for (const auto& [name, configured] :
+       {std::pair("EventRateLimit", !configuration.event_limits.empty()),
+        std::pair("ImagePolicyWebhook", configuration.image_policy.remote.has_value())}) {
+    if (configured || !configuration.enabled.contains(name)) continue;
+    return Status::bad_request(
+        fmt::format("admission plugin \"{}\" needs its settings in --admission-control-config-file", name));
   }
   return configuration;
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "api/types/corev1.h"
+#include "apiserver/admission/plugin_settings.h"
 #include "apiserver/admission/pod_security/policy.h"
 #include "base/result.h"
 
@@ -37,11 +38,16 @@ struct Configuration {
   std::set<std::string, std::less<>> enabled;
   std::vector<LimitedResource> limited_resources;
   pod_security::Settings pod_security;
+  std::vector<EventLimit> event_limits;
+  ImagePolicy image_policy;
+  TolerationPolicy tolerations;
+  NodeSelectors node_selectors;
+  WebhookUsers mutating_webhook_users;
+  WebhookUsers validating_webhook_users;
 };
 
 /// Reads the file, and those that it names (relative to its own folder). BadRequest in upstream's words for unknown
-/// plugins; also where a plugin of upstream's is asked for that this server does not have, so that nobody relies on
-/// what does not run.
+/// plugins, and for a plugin that is enabled without the settings that it needs.
 Result<Configuration> read_configuration(const Flags& flags);
 
 }  // namespace trireme::apiserver::admission

@@ -25,7 +25,7 @@ TEST(AdmissionFlags, NamePluginsThatThereAre) {
   EXPECT_THAT(problem({{}, {"Prioirty"}, {}}), HasSubstr("disable-admission-plugins plugin \"Prioirty\" is unknown"));
   EXPECT_THAT(problem({{"Priority"}, {"Priority"}, {}}),
               HasSubstr("[Priority] in enable-admission-plugins and disable-admission-plugins overlapped"));
-  EXPECT_THAT(problem({{"AlwaysDeny"}, {}, {}}), HasSubstr("plugin \"AlwaysDeny\" is not part of this server"));
+  EXPECT_THAT(problem({{"EventRateLimit"}, {}, {}}), HasSubstr("\"EventRateLimit\" needs its settings"));
   EXPECT_THAT(problem({{}, {"NamespaceLifecycle"}, {}}), HasSubstr("always on"));
 }
 
@@ -113,8 +113,8 @@ limitedResources: [{resource: pods, matchContains: [pods]}]
 
 TEST_F(AdmissionFile, IsReadStrictly) {
   EXPECT_THAT(refusal("- {name: Quota}"), EndsWith("admission plugin \"Quota\" is unknown"));
-  EXPECT_THAT(refusal("- {name: EventRateLimit, configuration: {}}"),
-              HasSubstr("\"EventRateLimit\" is not part of this server"));
+  EXPECT_THAT(refusal("- {name: EventRateLimit, configuration: {limits: [{type: User, qps: 0, burst: 1}]}}"),
+              HasSubstr("limits[0].qps: Invalid value: 0: must be positive"));
   EXPECT_THAT(refusal("- {name: LimitRanger, configuration: {}}"), HasSubstr("no configuration was expected"));
   EXPECT_THAT(refusal("- {name: ResourceQuota, file: x}"), HasSubstr("plugins[0].file: Forbidden: unknown field"));
   EXPECT_THAT(refusal("- {name: ResourceQuota, configuration: {apiVersion: v1, kind: ResourceQuotaConfiguration}}"),

@@ -20,12 +20,14 @@ Chain default_chain(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Autho
        persistent_volume_claim_resize_plugin(caches), runtime_class_plugin(caches),
        certificate_approval_plugin(authorizer), certificate_signing_plugin(authorizer),
        certificate_subject_restriction_plugin(), default_ingress_class_plugin(caches)});
-  for (auto& plugin : optional_plugins(caches, authorizer)) {
+  for (auto& plugin : optional_plugins(caches, authorizer, configuration)) {
     if (configuration.enabled.contains(plugin->name())) chain.add(std::move(plugin));
   }
+  chain.provisions_namespaces = configuration.enabled.contains("NamespaceAutoProvision");
+  const WebhookPlugins webhooks = webhook_plugins(caches, authorizer, configuration);
   // The quota comes last, so that nothing is charged for what another plugin refuses.
-  add({mutating_webhook_plugin(caches, authorizer), validating_policy_plugin(caches, authorizer),
-       validating_webhook_plugin(caches, authorizer), resource_quota_plugin(caches, configuration.limited_resources)});
+  add({webhooks.mutating, validating_policy_plugin(caches, authorizer), webhooks.validating,
+       resource_quota_plugin(caches, configuration.limited_resources)});
   chain.add(rbac_escalation_plugin(std::move(caches), std::move(authorizer)));
   return chain;
 }

@@ -8,6 +8,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/resources.h"
 #include "apiserver/admission/plugins.h"
+#include "apiserver/authn/server_itself.h"
 #include "apiserver/extensions/definitions.h"
 
 namespace trireme::apiserver::admission {
@@ -15,11 +16,16 @@ namespace {
 
 namespace core = api::corev1;
 
-/// The object of a create or an update of the main resource; null for anything else.
-template <typename T>
-T* written(const Attributes& attributes) {
-  return attributes.object != nullptr && attributes.subresource.empty() ? attributes.object->as<T>() : nullptr;
-}
+class AlwaysDeny final : public Plugin {
+ public:
+  std::string_view name() const override { return "AlwaysDeny"; }
+
+  /// The server's own writes pass, because it cannot start without them.
+  Status admit(Attributes& attributes) override {
+    if (attributes.user->name == authn::server_itself().name) return {};
+    return forbidden(attributes, "admission control is denying all modifications");
+  }
+};
 
 class AlwaysPullImages final : public Plugin {
  public:
@@ -119,7 +125,8 @@ class LimitHardAntiAffinity final : public Plugin {
 
 class PodNodeSelector final : public Plugin {
  public:
-  explicit PodNodeSelector(std::shared_ptr<Caches> caches) : caches_(std::move(caches)) {}
+  PodNodeSelector(std::shared_ptr<Caches> caches, NodeSelectors configured)
+      : caches_(std::move(caches)), configured_(std::move(configured)) {}
   std::string_view name() const override { return "PodNodeSelector"; }
 
   Status admit(Attributes& attributes) override { return apply(attributes, /*add=*/true); }
@@ -130,19 +137,34 @@ class PodNodeSelector final : public Plugin {
     auto* pod = created<core::Pod>(attributes);
     if (pod == nullptr) return {};
     TRY_ASSIGN(const auto ns, caches_->get<core::Namespace>("", attributes.ns));
-    TRY_ASSIGN(const auto selector,
-               api::LabelSelector::parse(ns->metadata.annotations.get("scheduler.alpha.kubernetes.io/node-selector")));
+    const auto own = ns->metadata.annotations.find("scheduler.alpha.kubernetes.io/node-selector");
+    TRY_ASSIGN(const auto selector, api::LabelSelector::parse(own != ns->metadata.annotations.end()
+                                                                  ? own->second
+                                                                  : setting("clusterDefaultNodeSelector")));
     for (const api::LabelRequirement& label : selector.requirements()) {
       if (label.op != api::SelectorOperator::kEquals)
         return forbidden(attributes, "the namespace's node selector is not KEY=VALUE,…");
       if (add && !pod->spec.node_selector.contains(label.key))
         pod->spec.node_selector[label.key] = label.values.front();
     }
-    if (selector.matches(pod->spec.node_selector)) return {};
-    return forbidden(attributes, "pod node label selector conflicts with its namespace node label selector");
+    if (!selector.matches(pod->spec.node_selector)) {
+      return forbidden(attributes, "pod node label selector conflicts with its namespace node label selector");
+    }
+    TRY_ASSIGN(const auto whitelist, api::LabelSelector::parse(setting(attributes.ns)));
+    for (const auto& label : pod->spec.node_selector) {
+      const auto lists = [&](const api::LabelRequirement& each) {
+        return each.key == label.first && each.values == std::vector{label.second};
+      };
+      if (whitelist.requirements().empty() || std::ranges::any_of(whitelist.requirements(), lists)) continue;
+      return forbidden(attributes, "pod node label selector labels conflict with its namespace whitelist");
+    }
+    return {};
   }
 
+  std::string setting(const std::string& name) const { return configured_.contains(name) ? configured_.at(name) : ""; }
+
   const std::shared_ptr<Caches> caches_;
+  const NodeSelectors configured_;
 };
 
 class OwnerReferencePermissions final : public Plugin {
@@ -200,14 +222,19 @@ class OwnerReferencePermissions final : public Plugin {
 
 }  // namespace
 
-std::vector<std::shared_ptr<Plugin>> optional_plugins(std::shared_ptr<Caches> caches,
-                                                      std::shared_ptr<authz::Authorizer> authorizer) {
+std::vector<std::shared_ptr<Plugin>> optional_plugins(const std::shared_ptr<Caches>& caches,
+                                                      std::shared_ptr<authz::Authorizer> authorizer,
+                                                      const Configuration& configuration) {
   return {std::make_shared<LimitHardAntiAffinity>(),
           std::make_shared<AlwaysPullImages>(),
-          std::make_shared<PodNodeSelector>(std::move(caches)),
+          image_policy_plugin(configuration.image_policy, caches->options().clock),
+          std::make_shared<PodNodeSelector>(caches, configuration.node_selectors),
+          toleration_restriction_plugin(configuration.tolerations, caches),
+          event_rate_limit_plugin(configuration.event_limits, caches->options().clock),
           std::make_shared<ExtendedResourceToleration>(),
           std::make_shared<OwnerReferencePermissions>(std::move(authorizer)),
-          std::make_shared<DenyServiceExternalIps>()};
+          std::make_shared<DenyServiceExternalIps>(),
+          std::make_shared<AlwaysDeny>()};
 }
 
 }  // namespace trireme::apiserver::admission

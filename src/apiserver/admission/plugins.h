@@ -77,22 +77,31 @@ std::shared_ptr<Plugin> limit_ranger_plugin(std::shared_ptr<Caches> caches);
 std::shared_ptr<Plugin> resource_quota_plugin(std::shared_ptr<Caches> caches,
                                               std::vector<LimitedResource> limited = {});
 
+struct WebhookPlugins {
+  std::shared_ptr<Plugin> mutating;
+  std::shared_ptr<Plugin> validating;
+};
 /// MutatingAdmissionWebhook and ValidatingAdmissionWebhook: the former one after the other, the latter all at once.
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/
-std::shared_ptr<Plugin> mutating_webhook_plugin(std::shared_ptr<Caches> caches,
-                                                std::shared_ptr<authz::Authorizer> authorizer);
-std::shared_ptr<Plugin> validating_webhook_plugin(std::shared_ptr<Caches> caches,
-                                                  std::shared_ptr<authz::Authorizer> authorizer);
+WebhookPlugins webhook_plugins(const std::shared_ptr<Caches>& caches,
+                               const std::shared_ptr<authz::Authorizer>& authorizer,
+                               const Configuration& configuration);
 
 /// ValidatingAdmissionPolicy: expressions in CEL that requests must meet.
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/validating-admission-policy/
 std::shared_ptr<Plugin> validating_policy_plugin(std::shared_ptr<Caches> caches,
                                                  std::shared_ptr<authz::Authorizer> authorizer);
 
-/// Those that run only when --enable-admission-plugins names them: AlwaysPullImages, DenyServiceExternalIPs,
-/// ExtendedResourceToleration, LimitPodHardAntiAffinityTopology, OwnerReferencesPermissionEnforcement, PodNodeSelector.
-std::vector<std::shared_ptr<Plugin>> optional_plugins(std::shared_ptr<Caches> caches,
-                                                      std::shared_ptr<authz::Authorizer> authorizer);
+/// The plugins that run only when --enable-admission-plugins names them, in upstream's order.
+std::vector<std::shared_ptr<Plugin>> optional_plugins(const std::shared_ptr<Caches>& caches,
+                                                      std::shared_ptr<authz::Authorizer> authorizer,
+                                                      const Configuration& configuration);
+
+/// Three of those. EventRateLimit refuses events beyond a rate. ImagePolicyWebhook asks a backend about the images of
+/// pods. PodTolerationRestriction adds a namespace's default tolerations and refuses those outside its whitelist.
+std::shared_ptr<Plugin> event_rate_limit_plugin(std::vector<EventLimit> limits, std::shared_ptr<Clock> clock);
+std::shared_ptr<Plugin> image_policy_plugin(ImagePolicy policy, std::shared_ptr<Clock> clock);
+std::shared_ptr<Plugin> toleration_restriction_plugin(TolerationPolicy policy, std::shared_ptr<Caches> caches);
 
 /// All of them in upstream's order, without those that the configuration disables. `authorizer` answers what a plugin
 /// must know of the caller's other rights; `random` names volumes.

@@ -9,8 +9,9 @@
 #include "api/status_convert.h"
 #include "api/types/corev1.h"
 #include "api/types/discoveryv1.h"
+#include "apiserver/webhook/waiting.h"
+#include "base/base64.h"
 #include "base/host_port.h"
-#include "base/task_pool.h"
 
 namespace trireme::apiserver::webhook {
 namespace {
@@ -88,13 +89,28 @@ Result<std::shared_ptr<net::Transport>> Client::connect(const Target& target, Du
   return transport;
 }
 
+const client::KubeconfigUser& Client::user_for(const Target& target) const {
+  static const client::KubeconfigUser kAnonymous;
+  if (users_.empty()) return kAnonymous;
+  std::string host = split_url(target.shown()).first.substr(std::string_view("https://").size());
+  if (host.ends_with(":443")) host.resize(host.size() - 4);
+  for (const std::string& whole : {host + ":443", host}) {
+    if (users_.contains(whole)) return users_.at(whole);
+    for (size_t dot = whole.find('.'); dot != std::string::npos; dot = whole.find('.', dot + 1)) {
+      if (const auto found = users_.find("*" + whole.substr(dot)); found != users_.end()) return found->second;
+    }
+  }
+  return users_.contains("*") ? users_.at("*") : kAnonymous;
+}
+
 Result<api::Value> Client::post(const Target& target, const api::Value& review, std::chrono::seconds timeout) {
   const std::string url = target.shown();
   const std::string query = fmt::format("?timeout={}s", timeout.count());
   const auto failed = [&](const Status& status) {
     return status.with_context(fmt::format("Post \"{}{}\"", url, query));
   };
-  const auto transport = connect(target, timeout);
+  const client::KubeconfigUser& user = user_for(target);
+  const auto transport = connect(target, timeout, {user.certificate_pem, user.key_pem});
   if (!transport.ok()) return failed(transport.status());
   {
     const std::lock_guard lock(mutex_);
@@ -106,6 +122,9 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
   }
   net::Request request;
   request.target = split_url(url).second + query;
+  if (!user.username.empty())
+    request.headers.set("Authorization", "Basic " + base64_encode(user.username + ":" + user.password));
+  if (!user.token.empty()) request.headers.set("Authorization", "Bearer " + user.token);
   auto answer = post_json(**transport, std::move(request), review);
   const std::lock_guard lock(mutex_);
   if (--under_way_[url] == 0) under_way_.erase(url);
@@ -124,7 +143,7 @@ Result<std::string> send_json(net::Transport& transport, net::Request request, c
   request.headers.set("Accept", "application/json, */*");
   request.headers.set("User-Agent", "kube-apiserver-admission");
   request.body = api::to_json(body);
-  const TaskPool::Waiting waiting;
+  const Waiting waiting;
   TRY_ASSIGN(net::Response response, transport.round_trip(request));
   if (response.status < 200 || response.status > 206) {
     return Status::internal(fmt::format("an error on the server ({}) has prevented the request from succeeding",

@@ -11,6 +11,7 @@
 #include "apiserver/watch/caches.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "client/kubeconfig.h"
 #include "net/transport.h"
 #include "net/x509.h"
 
@@ -48,7 +49,9 @@ struct Target {
 /// machine needs no service proxy. Thread-safe.
 class Client {
  public:
-  explicit Client(std::shared_ptr<Caches> caches) : caches_(std::move(caches)) {}
+  /// `users`: the credentials for `post`, by host. A host may begin with "*." or be "*", and may have a port.
+  explicit Client(std::shared_ptr<Caches> caches, std::map<std::string, client::KubeconfigUser> users = {})
+      : caches_(std::move(caches)), users_(std::move(users)) {}
 
   /// Sends a review and returns the answer, which is a JSON object. Failures are in upstream's words.
   Result<api::Value> post(const Target& target, const api::Value& review, std::chrono::seconds timeout);
@@ -65,7 +68,10 @@ class Client {
   /// Base URL, server name, authorities, client certificate, insecure, timeout.
   using Key = std::tuple<std::string, std::string, std::string, std::string, bool, Duration>;
 
+  const client::KubeconfigUser& user_for(const Target& target) const;
+
   const std::shared_ptr<Caches> caches_;
+  const std::map<std::string, client::KubeconfigUser> users_;
   std::mutex mutex_;
   std::map<Key, std::shared_ptr<net::Transport>> transports_;
   std::map<std::string, int> under_way_;  ///< Calls, by the target's URL.

@@ -12,6 +12,13 @@ import threading
 import time
 
 GROUP = "aggregated.example.com"
+SWAGGER = {
+    "swagger": "2.0", "info": {"title": "widgets", "version": "1"},
+    "paths": {f"/apis/{GROUP}/v1/widgets/{{name}}": {
+        "get": {"operationId": "readWidget", "responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/com.example.Widget"}}}}}},
+    "definitions": {"com.example.Widget": {
+        "type": "object", "properties": {"caller": {"type": "object", "description": "The headers of the request."}},
+        "x-kubernetes-group-version-kind": [{"group": GROUP, "version": "v1", "kind": "Widget"}]}}}
 
 
 def base64url(data):
@@ -98,6 +105,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return self.answer(self.server.sign(review).encode())
         if kind in ("authenticate", "authorize"):
             return self.answer({**head, "status": (review_token if kind == "authenticate" else review_access)(review["spec"])})
+        if kind == "images":
+            allowed = all(container["image"] != "forbidden" for container in review["spec"]["containers"])
+            return self.answer({**head, "status": {"allowed": allowed, "reason": "" if allowed else "it is on the list"}})
         if kind == "audit":
             self.server.audited += [event["requestURI"] for event in review["items"]]
             return self.answer(b"")
@@ -105,6 +115,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return self.answer(head)
         request = review["request"]
         response = review_conversion(request) if kind == "convert" else admit(action, request)
+        if action == "credentials":
+            response = {"allowed": False, "status": {"message": self.headers["Authorization"]}}
         return self.answer({**head, "response": {"uid": request["uid"], **response}})
 
     def do_GET(self):
@@ -114,6 +126,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         document = {
             "/.well-known/openid-configuration": {"issuer": self.server.url, "jwks_uri": f"{self.server.url}/keys"},
             "/keys": {"keys": [{"kty": "RSA", "alg": "RS256", "use": "sig", "kid": "a", "n": self.server.modulus, "e": "AQAB"}]},
+            "/openapi/v2": SWAGGER,
             "/audited": self.server.audited,
             f"/apis/{GROUP}/v1": {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": f"{GROUP}/v1", "resources": [widgets]},
             f"/apis/{GROUP}/v1/widgets/a": {"apiVersion": f"{GROUP}/v1", "kind": "Widget", "metadata": {"name": "a"}, "caller": caller},

@@ -8,9 +8,11 @@
 #include "api/types/admissionv1.h"
 #include "api/validation/equal.h"
 #include "apiserver/admission/dynamic/expressions.h"
+#include "apiserver/admission/dynamic/webhook_metrics.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/watch/derived.h"
 #include "apiserver/webhook/client.h"
+#include "apiserver/webhook/waiting.h"
 #include "base/log.h"
 #include "base/task_pool.h"
 
@@ -103,11 +105,13 @@ Status denial(const Hook& hook, const AdmissionResponse& response) {
 template <typename Configuration>
 class WebhookPlugin : public Plugin {
  public:
-  WebhookPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer)
+  WebhookPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer, WebhookUsers users,
+                std::shared_ptr<WebhookMetrics> metrics)
       : hooks_(caches, {&api::resource_of<Configuration>()}, list_hooks<Configuration>),
+        metrics_(std::move(metrics)),
         caches_(caches),
         authorizer_(std::move(authorizer)),
-        client_(std::move(caches)) {}
+        client_(std::move(caches), std::move(users)) {}
 
   bool sees_connections() const override { return true; }
 
@@ -134,7 +138,24 @@ class WebhookPlugin : public Plugin {
   }
 
   /// Thread-safe.
-  Result<AdmissionResponse> send(const Call& call) {
+  Result<AdmissionResponse> send(const Call& call, Operation operation) {
+    const Clock& clock = *caches_->options().clock;
+    const Duration began = clock.monotonic();
+    auto response = exchange(call);
+    const bool denied = response.ok() && !response->allowed;
+    metrics_->observe({.name = call.hook->name,
+                       .mutating = call.hook->mutates,
+                       .operation = operation,
+                       .took = clock.monotonic() - began,
+                       .code = denied          ? denial(*call.hook, *response).code()
+                               : response.ok() ? 200
+                                               : 503,
+                       .failed = !response.ok(),
+                       .rejected = denied || (!response.ok() && !call.hook->fails_open)});
+    return response;
+  }
+
+  Result<AdmissionResponse> exchange(const Call& call) {
     const std::string uid = api::new_uuid(api::system_random);
     api::Value review;
     review["apiVersion"] = call.hook->review_version;
@@ -166,6 +187,7 @@ class WebhookPlugin : public Plugin {
   }
 
   Derived<std::vector<Hook>> hooks_;
+  const std::shared_ptr<WebhookMetrics> metrics_;
 
  private:
   const std::shared_ptr<Caches> caches_;
@@ -188,7 +210,7 @@ class MutatingWebhooks final : public WebhookPlugin<registration::MutatingWebhoo
       if (again.running && !again.outdated.contains({hook.configuration, hook.name})) continue;
       TRY_ASSIGN(const Call call, prepare(hook, attributes, reviews));
       if (call.hook == nullptr) continue;
-      const auto response = send(call);
+      const auto response = send(call, attributes.operation);
       TRY(judge(hook, response, attributes));
       if (response.ok() && !response->patch.empty()) {
         const auto changed = patch(call, response->patch, attributes, reviews);
@@ -230,6 +252,8 @@ class ValidatingWebhooks final : public WebhookPlugin<registration::ValidatingWe
  public:
   using WebhookPlugin::WebhookPlugin;
   std::string_view name() const override { return "ValidatingAdmissionWebhook"; }
+  /// Those of mutating webhooks, too.
+  void print_metrics(std::string& out) const override { metrics_->print(out); }
 
   Status validate(const Attributes& attributes) override {
     if (is_exempt(attributes)) return {};
@@ -243,10 +267,11 @@ class ValidatingWebhooks final : public WebhookPlugin<registration::ValidatingWe
     if (calls.empty()) return {};
     std::vector<Result<AdmissionResponse>> responses(calls.size(), AdmissionResponse());
     {
-      const TaskPool::Waiting waiting;
+      const webhook::Waiting waiting;
       TaskGroup others(pool_);
-      for (size_t i = 1; i < calls.size(); ++i) others.post([&, i] { responses[i] = send(calls[i]); });
-      responses[0] = send(calls[0]);
+      for (size_t i = 1; i < calls.size(); ++i)
+        others.post([&, i] { responses[i] = send(calls[i], attributes.operation); });
+      responses[0] = send(calls[0], attributes.operation);
     }
     Status first;
     for (size_t i = 0; i < calls.size(); ++i) {
@@ -262,14 +287,12 @@ class ValidatingWebhooks final : public WebhookPlugin<registration::ValidatingWe
 
 }  // namespace
 
-std::shared_ptr<Plugin> mutating_webhook_plugin(std::shared_ptr<Caches> caches,
-                                                std::shared_ptr<authz::Authorizer> authorizer) {
-  return std::make_shared<MutatingWebhooks>(std::move(caches), std::move(authorizer));
-}
-
-std::shared_ptr<Plugin> validating_webhook_plugin(std::shared_ptr<Caches> caches,
-                                                  std::shared_ptr<authz::Authorizer> authorizer) {
-  return std::make_shared<ValidatingWebhooks>(std::move(caches), std::move(authorizer));
+WebhookPlugins webhook_plugins(const std::shared_ptr<Caches>& caches,
+                               const std::shared_ptr<authz::Authorizer>& authorizer,
+                               const Configuration& configuration) {
+  const auto metrics = std::make_shared<WebhookMetrics>();
+  return {std::make_shared<MutatingWebhooks>(caches, authorizer, configuration.mutating_webhook_users, metrics),
+          std::make_shared<ValidatingWebhooks>(caches, authorizer, configuration.validating_webhook_users, metrics)};
 }
 
 }  // namespace trireme::apiserver::admission
