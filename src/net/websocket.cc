@@ -42,38 +42,51 @@ std::string accept_key(std::string_view key) {
   return base64_encode({reinterpret_cast<const char*>(digest.data()), size});
 }
 
-/// Finds the control frames in what a client sends; the rest is dropped as it comes.
-class ControlFrames {
- public:
-  struct Frame {
-    uint8_t opcode;
-    std::string payload;
-  };
+Headers handshake(const Request& request, std::string_view protocol) {
+  Headers agreed{{"Connection", "Upgrade"},
+                 {"Upgrade", "websocket"},
+                 {"Sec-WebSocket-Accept", accept_key(request.headers.get("Sec-WebSocket-Key"))}};
+  if (!protocol.empty()) agreed.set("Sec-WebSocket-Protocol", std::string(protocol));
+  return agreed;
+}
 
-  /// Those that `bytes` complete.
-  std::vector<Frame> take(std::string_view bytes) {
-    std::vector<Frame> out;
+/// Reads what a client sends, and answers its pings and its close frame. Keeps no more than one control frame.
+class FrameReader {
+ public:
+  /// Takes the parts of messages as they arrive. `first`: the message begins with this part.
+  using Data = std::function<void(std::string_view part, bool first)>;
+
+  void take(std::string_view bytes, Exchange& client, const Data& data) {
     while (!bytes.empty()) {
       if (left_ > 0) {
-        const size_t part = std::min<uint64_t>(left_, bytes.size());
-        if (is_control()) payload_ += bytes.substr(0, part);
-        left_ -= part;
-        bytes.remove_prefix(part);
+        const std::string part = unmasked(bytes.substr(0, std::min<uint64_t>(left_, bytes.size())));
+        if (is_control()) payload_ += part;
+        if (opcode() < kClose && data) data(part, std::exchange(first_, false));
+        left_ -= part.size();
+        bytes.remove_prefix(part.size());
       } else {
         head_.push_back(bytes.front());
         bytes.remove_prefix(1);
         if (head_.size() < head_size()) continue;
         left_ = length();
+        first_ |= opcode() == kText || opcode() == kBinary;
       }
       if (left_ > 0) continue;
-      if (is_control()) out.push_back({opcode(), unmasked()});
+      if (is_control()) answer(client);
       head_.clear();
       payload_.clear();
     }
-    return out;
   }
 
  private:
+  void answer(Exchange& client) const {
+    constexpr size_t kMostUnread = size_t{8} << 20;  // by a client that pings and never reads
+    if (opcode() == kPing && client.write(share(frame(kPong, payload_))) > kMostUnread) client.abort();
+    if (opcode() != kClose) return;
+    client.write(share(frame(kClose, std::string_view(payload_).substr(0, 2))));
+    client.finish();
+  }
+
   uint8_t byte(size_t i) const { return static_cast<uint8_t>(head_[i]); }
   uint8_t opcode() const { return byte(0) & 0x0f; }
   bool masked() const { return (byte(1) & 0x80) != 0; }
@@ -90,25 +103,43 @@ class ControlFrames {
   }
   /// Longer ones are no valid control frames, and not kept.
   bool is_control() const { return opcode() >= kClose && length() <= kMostControlBytes; }
-  std::string unmasked() const {
-    std::string out = payload_;
+  /// `part` is the next of the payload.
+  std::string unmasked(std::string_view part) const {
+    std::string out(part);
+    const uint64_t offset = length() - left_;
     for (size_t i = 0; masked() && i < out.size(); ++i) {
-      out[i] = static_cast<char>(out[i] ^ head_[head_.size() - 4 + i % 4]);
+      out[i] = static_cast<char>(out[i] ^ head_[head_.size() - 4 + (offset + i) % 4]);
     }
     return out;
   }
 
+  bool first_ = false;
   std::string head_;
   std::string payload_;
   uint64_t left_ = 0;  ///< Bytes of the payload to come; 0 while the head is read.
 };
 
-class MessageExchange final : public Exchange {
+/// What both kinds of WebSockets leave to the client's exchange.
+class WebSocketExchange : public Exchange {
  public:
-  MessageExchange(std::shared_ptr<Exchange> exchange, MessageForm form) : exchange_(std::move(exchange)), form_(form) {}
+  explicit WebSocketExchange(std::shared_ptr<Exchange> exchange) : exchange_(std::move(exchange)) {}
 
   const Request& request() const override { return exchange_->request(); }
   std::string take_body() override { return exchange_->take_body(); }
+  void abort() override { exchange_->abort(); }
+  bool closed() const override { return exchange_->closed(); }
+  void on_closed(std::function<void()> callback) override { exchange_->on_closed(std::move(callback)); }
+  void on_drained(std::function<void()> callback) override { exchange_->on_drained(std::move(callback)); }
+  void follow_client() override { exchange_->follow_client(); }
+
+ protected:
+  const std::shared_ptr<Exchange> exchange_;
+};
+
+class MessageExchange final : public WebSocketExchange {
+ public:
+  MessageExchange(std::shared_ptr<Exchange> exchange, MessageForm form)
+      : WebSocketExchange(std::move(exchange)), form_(form) {}
 
   using Exchange::respond;
   void respond(int status, Headers headers, std::vector<SharedBytes> body) override {
@@ -119,18 +150,14 @@ class MessageExchange final : public Exchange {
   }
 
   void start(int /*status*/, Headers /*headers*/) override {
-    Headers agreed{{"Connection", "Upgrade"},
-                   {"Upgrade", "websocket"},
-                   {"Sec-WebSocket-Accept", accept_key(request().headers.get("Sec-WebSocket-Key"))}};
-    if (!form_.protocol.empty()) agreed.set("Sec-WebSocket-Protocol", std::string(form_.protocol));
     // The connection keeps the callback, and must not keep itself by it.
     const std::weak_ptr<Exchange> peer = exchange_;
-    const bool upgraded = exchange_->upgrade(
-        std::move(agreed), [peer, frames = std::make_shared<ControlFrames>()](std::string_view bytes) {
-          const auto exchange = peer.lock();
-          if (exchange) answer(*exchange, frames->take(bytes));
-          return true;
-        });
+    const bool upgraded = exchange_->upgrade(handshake(request(), form_.protocol),
+                                             [peer, frames = std::make_shared<FrameReader>()](std::string_view bytes) {
+                                               const auto exchange = peer.lock();
+                                               if (exchange) frames->take(bytes, *exchange, nullptr);
+                                               return true;
+                                             });
     if (!upgraded) {
       return exchange_->respond(400, {{"Content-Type", "text/plain; charset=utf-8"}},
                                 "a WebSocket needs a connection of its own with HTTP/1.1\n");
@@ -144,31 +171,88 @@ class MessageExchange final : public Exchange {
     exchange_->write(share(frame(kClose, kNormalClosure)));
     exchange_->finish();
   }
-  void abort() override { exchange_->abort(); }
-  bool closed() const override { return exchange_->closed(); }
-  void on_closed(std::function<void()> callback) override { exchange_->on_closed(std::move(callback)); }
-  void on_drained(std::function<void()> callback) override { exchange_->on_drained(std::move(callback)); }
-  void follow_client() override { exchange_->follow_client(); }
 
  private:
   size_t send(std::string_view message) {
     return exchange_->write(share(form_.base64 ? frame(kText, base64_encode(message)) : frame(kBinary, message)));
   }
 
-  static void answer(Exchange& exchange, const std::vector<ControlFrames::Frame>& frames) {
-    for (const auto& each : frames) {
-      if (each.opcode == kPing) exchange.write(share(frame(kPong, each.payload)));
-      if (each.opcode != kClose) continue;
-      exchange.write(share(frame(kClose, std::string_view(each.payload).substr(0, 2))));
-      return exchange.finish();
-    }
-  }
-
-  const std::shared_ptr<Exchange> exchange_;
   const MessageForm form_;
 };
 
+class TunnelExchange final : public WebSocketExchange, public std::enable_shared_from_this<TunnelExchange> {
+ public:
+  TunnelExchange(std::shared_ptr<Exchange> exchange, std::string protocol, std::unique_ptr<Tunnel> tunnel)
+      : WebSocketExchange(std::move(exchange)), protocol_(std::move(protocol)), tunnel_(std::move(tunnel)) {}
+
+  using Exchange::respond;
+  void respond(int status, Headers headers, std::vector<SharedBytes> body) override {
+    exchange_->respond(status, std::move(headers), std::move(body));
+  }
+  void start(int status, Headers headers) override { exchange_->start(status, std::move(headers)); }
+
+  bool upgrade(Headers /*headers*/, Input input) override {
+    const std::lock_guard lock(mutex_);
+    const auto receive = [weak = weak_from_this()](std::string_view bytes) {
+      const auto self = weak.lock();
+      return !self || self->from_client(bytes);
+    };
+    if (!exchange_->upgrade(handshake(request(), protocol_), receive)) return false;
+    to_server_ = std::move(input);
+    Tunnel::Output output;
+    tunnel_->open(output);
+    send(output);
+    return true;
+  }
+  void resume_input() override { exchange_->resume_input(); }
+
+  size_t write(SharedBytes bytes) override {
+    const std::lock_guard lock(mutex_);
+    if (!to_server_) return exchange_->write(std::move(bytes));
+    Tunnel::Output output;
+    tunnel_->from_server(*bytes, output);
+    return send(output).queued;
+  }
+
+  void finish() override {
+    if (const std::lock_guard lock(mutex_); to_server_) exchange_->write(share(frame(kClose, kNormalClosure)));
+    exchange_->finish();
+  }
+
+ private:
+  struct Sent {
+    size_t queued = 0;  ///< For the client.
+    bool server_takes_more = true;
+  };
+  Sent send(const Tunnel::Output& output) {
+    Sent sent;
+    for (const std::string& message : output.to_client) sent.queued = exchange_->write(share(frame(kBinary, message)));
+    if (!output.to_server.empty()) sent.server_takes_more = to_server_(output.to_server);
+    return sent;
+  }
+
+  bool from_client(std::string_view bytes) {
+    const std::lock_guard lock(mutex_);
+    if (bytes.empty()) return to_server_(bytes);
+    Tunnel::Output output;
+    frames_.take(bytes, *exchange_,
+                 [&](std::string_view part, bool first) { tunnel_->from_client(part, first, output); });
+    return send(output).server_takes_more;
+  }
+
+  const std::string protocol_;
+  std::mutex mutex_;
+  const std::unique_ptr<Tunnel> tunnel_;
+  FrameReader frames_;
+  Input to_server_;  ///< Null before the upgrade.
+};
+
 }  // namespace
+
+std::shared_ptr<Exchange> tunnel_exchange(std::shared_ptr<Exchange> exchange, std::string protocol,
+                                          std::unique_ptr<Tunnel> tunnel) {
+  return std::make_shared<TunnelExchange>(std::move(exchange), std::move(protocol), std::move(tunnel));
+}
 
 bool asks_for_websocket(const Request& request) {
   return asks_for_upgrade(request) && same_ignoring_case(request.headers.get("Upgrade"), "websocket");

@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "net/http.h"
 
-/// WebSockets on which a server sends and the client listens (RFC 6455): logs for clients that speak nothing else.
+/// The server's side of WebSockets (RFC 6455): logs for clients that speak nothing else, and tunnels.
 namespace trireme::net {
 
 /// Whether a request asks for a WebSocket.
@@ -28,5 +28,25 @@ struct MessageForm {
 Result<std::shared_ptr<Exchange>> message_exchange(std::shared_ptr<Exchange> exchange,
                                                    const std::vector<std::string_view>& offered,
                                                    const std::vector<MessageForm>& forms);
+
+/// Translates between the messages of a WebSocket client and the bytes of an upgraded connection to another server.
+/// Called by one thread at a time.
+class Tunnel {
+ public:
+  struct Output {
+    std::vector<std::string> to_client;  ///< Binary messages.
+    std::string to_server;
+  };
+  virtual ~Tunnel() = default;
+  virtual void open(Output& /*output*/) {}
+  /// A part of a message, never empty. `first`: the message begins with it.
+  virtual void from_client(std::string_view part, bool first, Output& output) = 0;
+  virtual void from_server(std::string_view bytes, Output& output) = 0;
+};
+
+/// An exchange whose `upgrade` agrees on the WebSocket `protocol` with the client, whatever the headers say. From then
+/// on its bytes pass through `tunnel`. Answers without an upgrade stay plain HTTP.
+std::shared_ptr<Exchange> tunnel_exchange(std::shared_ptr<Exchange> exchange, std::string protocol,
+                                          std::unique_ptr<Tunnel> tunnel);
 
 }  // namespace trireme::net

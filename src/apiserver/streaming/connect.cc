@@ -1,12 +1,15 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 
 #include "api/types/corev1.h"
 #include "apiserver/authn/bearer.h"
 #include "apiserver/streaming/containers.h"
 #include "apiserver/streaming/kubelets.h"
+#include "apiserver/streaming/spdy_tunnels.h"
 #include "apiserver/streaming/streaming.h"
+#include "base/text.h"
 #include "net/pass_on.h"
 
 namespace trireme::apiserver {
@@ -25,6 +28,24 @@ std::string path_of(const corev1::Pod& pod) {
   return net::percent_encode(pod.metadata.namespace_) + "/" + net::percent_encode(pod.metadata.name);
 }
 
+/// The exchange to join with the kubelet's answer to `request`. Turns the request into one for SPDY when the client
+/// offers a WebSocket protocol that this server translates.
+std::shared_ptr<net::Exchange> translated(const RequestContext& context, net::Request& request) {
+  const bool forwards = context.info.subresource == "portforward";
+  const std::string_view protocol = forwards ? kPortForwardProtocol : kCommandProtocol;
+  const auto offers = [&](std::string_view line) { return std::ranges::count(split_list(line), protocol) > 0; };
+  if (!net::asks_for_websocket(request) ||
+      std::ranges::none_of(request.headers.all("Sec-WebSocket-Protocol"), offers)) {
+    return context.exchange();
+  }
+  request.method = "POST";
+  request.headers = {{"Connection", "Upgrade"},
+                     {"Upgrade", "SPDY/3.1"},
+                     {"X-Stream-Protocol-Version", forwards ? "portforward.k8s.io" : "v4.channel.k8s.io"}};
+  return net::tunnel_exchange(context.exchange(), std::string(protocol),
+                              forwards ? port_forward_tunnel() : command_tunnel(context.query));
+}
+
 }  // namespace
 
 void Streaming::connect(const Context& context, const std::string& node, std::string path) {
@@ -38,14 +59,16 @@ void Streaming::connect(const Context& context, const std::string& node, std::st
   request.target = std::move(path);
   request.headers = net::upgrade_fields(context->request().headers);
   authn::remove_credentials(request.headers);
+  const auto client = translated(*context, request);
   // One session may last for days: not on one of the server's workers.
-  const Status started = streams_.start([context, transport = *transport, request](const std::stop_token& stop) {
-    const Status passed =
-        net::pass_on(context->exchange(), *transport, request, stop,
-                     [&](int code, net::Headers& headers) { headers = context->begin(code, std::move(headers)); });
-    if (passed.is(Reason::kBadRequest) || passed.is(Reason::kInternalError)) return context->fail(passed);
-    if (!passed.ok()) context->fail(Status::internal("error dialing backend: " + passed.message()));
-  });
+  const Status started =
+      streams_.start([context, client, transport = *transport, request](const std::stop_token& stop) {
+        const Status passed = net::pass_on(client, *transport, request, stop, [&](int code, net::Headers& headers) {
+          headers = context->begin(code, std::move(headers));
+        });
+        if (passed.is(Reason::kBadRequest) || passed.is(Reason::kInternalError)) return context->fail(passed);
+        if (!passed.ok()) context->fail(Status::internal("error dialing backend: " + passed.message()));
+      });
   if (!started.ok()) context->fail(started);
 }
 
