@@ -80,6 +80,7 @@ class Loop {
   void unschedule(Connection& connection);
 
   const ServerOptions options;
+  std::unique_ptr<TlsServerContext> tls;  // null without TLS
   asio::io_context io{1};
   std::array<char, kReadBuffer> read_buffer;
 
@@ -153,6 +154,7 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     output_.clear();
     if (session_) session_->disconnect();
     if (certificate_told_) options().on_client_certificate(peer_.address, nullptr);
+    if (is_proxy_) options().on_proxy_certificate(peer_.address, "");
     on_gone_();
   }
 
@@ -215,6 +217,7 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
         established_ = true;
         peer_.certificate = stream_.verified_subject();
         if (peer_.certificate && options().on_client_certificate) tell_of_certificate();
+        if (options().on_proxy_certificate) note_proxy();
         if (stream_.protocol() == "h2") session_ = new_http2_session(*this);
         return true;
       case Io::kWantRead:
@@ -235,6 +238,12 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     if (!info.ok()) return;
     certificate_told_ = true;
     options().on_client_certificate(peer_.address, &*info);
+  }
+
+  void note_proxy() {
+    const std::string name = stream_.name_verified_by(loop_->tls->proxy_authorities());
+    is_proxy_ = !name.empty();
+    if (is_proxy_) options().on_proxy_certificate(peer_.address, name);
   }
 
   void read() {
@@ -403,6 +412,7 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
   bool pump_due_ = false;
   bool closed_ = false;
   bool certificate_told_ = false;
+  bool is_proxy_ = false;
 };
 
 void Loop::enqueue_wake(std::shared_ptr<Connection> connection, int32_t stream) {
@@ -481,7 +491,7 @@ class HttpServer final : public Server {
     const auto address = asio::ip::make_address(options.address, error);
     if (error) return Status::bad_request("invalid listen address " + options.address);
     if (options.tls) {
-      TRY_ASSIGN(tls_, TlsServerContext::load(*options.tls));
+      TRY_ASSIGN(loop_->tls, TlsServerContext::load(*options.tls, options.proxy_ca_file));
     }
     const tcp::endpoint endpoint(address, options.port);
     acceptor_.open(endpoint.protocol(), error);
@@ -576,8 +586,8 @@ class HttpServer final : public Server {
     ::setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 
     ssl_st* tls = nullptr;
-    if (tls_) {
-      tls = tls_->accept(descriptor);
+    if (loop_->tls) {
+      tls = loop_->tls->accept(descriptor);
       if (tls == nullptr) return;
     }
     const uint64_t id = ++last_id_;
@@ -615,7 +625,6 @@ class HttpServer final : public Server {
   const std::shared_ptr<Loop> loop_;
   tcp::acceptor acceptor_;
   asio::steady_timer accept_pause_;
-  std::unique_ptr<TlsServerContext> tls_;
   uint16_t port_ = 0;
   bool accepting_ = false;
   uint64_t last_id_ = 0;

@@ -26,6 +26,10 @@ struct ServerOptions {
   /// Told on the event loop of each connection whose client certificate was verified, before its first request, and
   /// again with null when it has ended. `address` is Peer::address. May be null.
   std::function<void(const std::string& address, const CertificateInfo* certificate)> on_client_certificate;
+  /// The authority of proxies, besides that of clients. Its certificates never reach Peer. Empty: none.
+  std::string proxy_ca_file;
+  /// As `on_client_certificate`, for a certificate of that authority; the name is empty when the connection has ended.
+  std::function<void(const std::string& address, const std::string& common_name)> on_proxy_certificate;
   size_t max_body_bytes = 3 * 1024 * 1024;  ///< Larger bodies are answered 413.
   size_t max_header_bytes = 64 * 1024;
   size_t max_connections = 20'000;

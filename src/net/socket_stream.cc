@@ -179,4 +179,17 @@ std::string SocketStream::verified_certificate() const {
   return PEM_write_bio_X509(text.get(), certificate) == 1 ? bio_text(text.get()) : std::string();
 }
 
+std::string SocketStream::name_verified_by(X509_STORE* authorities) const {
+  X509* certificate = SSL_get0_peer_certificate(tls_);
+  if (certificate == nullptr) return {};
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> chain(X509_STORE_CTX_new(),
+                                                                              X509_STORE_CTX_free);
+  const bool verified =
+      chain && X509_STORE_CTX_init(chain.get(), authorities, certificate, SSL_get_peer_cert_chain(tls_)) == 1 &&
+      X509_STORE_CTX_set_default(chain.get(), "ssl_client") == 1 && X509_verify_cert(chain.get()) == 1;
+  ERR_clear_error();
+  const auto names = name_entries(X509_get_subject_name(certificate), NID_commonName);
+  return verified && !names.empty() ? names.back() : std::string();
+}
+
 }  // namespace trireme::net

@@ -10,7 +10,8 @@
 #include "net/http.h"
 #include "net/output_queue.h"
 
-struct ssl_st;  // OpenSSL's SSL
+struct ssl_st;         // OpenSSL's SSL
+struct x509_store_st;  // OpenSSL's X509_STORE
 
 namespace trireme::net {
 
@@ -52,6 +53,8 @@ class SocketStream {
   std::optional<CertificateSubject> verified_subject() const;
   /// That certificate as PEM; empty without one.
   std::string verified_certificate() const;
+  /// The common name of the client's certificate if `authorities` vouch for it; else empty.
+  std::string name_verified_by(x509_store_st* authorities) const;
   const std::string& error() const { return error_; }
 
  private:

@@ -146,6 +146,17 @@ int verify_client(X509_STORE_CTX* chain, void*) {
   return 1;
 }
 
+/// Makes the server ask clients for a certificate of the authorities in `file`, and returns those.
+Result<StorePtr> ask_for_certificates(SSL_CTX* context, const std::string& file) {
+  TRY_ASSIGN(const std::string authorities, read_file(file));
+  TRY_ASSIGN(const std::vector<CertificatePtr> certificates, certificates_from_pem(authorities));
+  // Their names tell a client that has several certificates which one to show.
+  for (const CertificatePtr& certificate : certificates) SSL_CTX_add_client_CA(context, certificate.get());
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+  SSL_CTX_set_cert_verify_callback(context, verify_client, nullptr);
+  return trust_store(authorities);
+}
+
 Result<SslContextPtr> server_context(const TlsServerOptions& options) {
   SslContextPtr context = new_context(TLS_server_method());
   if (!context) return openssl_status(Reason::kInternalError, "cannot create TLS context");
@@ -158,14 +169,8 @@ Result<SslContextPtr> server_context(const TlsServerOptions& options) {
   SSL_CTX_set_ciphersuites(context.get(), "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
   SSL_CTX_set_alpn_select_cb(context.get(), select_protocol, nullptr);
   if (!options.client_ca_file.empty()) {
-    TRY_ASSIGN(const std::string authorities, read_file(options.client_ca_file));
-    TRY_ASSIGN(const std::vector<CertificatePtr> certificates, certificates_from_pem(authorities));
-    TRY_ASSIGN(StorePtr store, trust_store(authorities));
+    TRY_ASSIGN(StorePtr store, ask_for_certificates(context.get(), options.client_ca_file));
     SSL_CTX_set_cert_store(context.get(), store.release());
-    // Their names tell a client that has several certificates which one to show.
-    for (const CertificatePtr& certificate : certificates) SSL_CTX_add_client_CA(context.get(), certificate.get());
-    SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
-    SSL_CTX_set_cert_verify_callback(context.get(), verify_client, nullptr);
   }
   return context;
 }
@@ -186,12 +191,22 @@ bool TlsServerContext::Stamp::operator==(const Stamp& other) const {
          inode == other.inode;
 }
 
-Result<std::unique_ptr<TlsServerContext>> TlsServerContext::load(TlsServerOptions options) {
-  std::unique_ptr<TlsServerContext> result(new TlsServerContext(std::move(options)));
+Result<std::unique_ptr<TlsServerContext>> TlsServerContext::load(TlsServerOptions options, std::string proxy_ca_file) {
+  std::unique_ptr<TlsServerContext> result(new TlsServerContext(std::move(options), std::move(proxy_ca_file)));
   result->loaded_ = result->stamps();
-  TRY_ASSIGN(SslContextPtr context, server_context(result->options_));
-  result->context_ = context.release();
+  TRY(result->read_files());
   return result;
+}
+
+/// Changes nothing when it fails.
+Status TlsServerContext::read_files() {
+  TRY_ASSIGN(SslContextPtr context, server_context(options_));
+  if (!proxy_ca_file_.empty()) {
+    TRY_ASSIGN(proxy_authorities_, ask_for_certificates(context.get(), proxy_ca_file_));
+  }
+  SSL_CTX_free(context_);
+  context_ = context.release();
+  return {};
 }
 
 TlsServerContext::~TlsServerContext() { SSL_CTX_free(context_); }
@@ -199,7 +214,8 @@ TlsServerContext::~TlsServerContext() { SSL_CTX_free(context_); }
 TlsServerContext::Stamps TlsServerContext::stamps() const {
   Stamps stamps;
   size_t i = 0;
-  for (const std::string* path : {&options_.certificate_file, &options_.key_file, &options_.client_ca_file}) {
+  for (const std::string* path :
+       {&options_.certificate_file, &options_.key_file, &options_.client_ca_file, &proxy_ca_file_}) {
     struct stat file {};
     if (!path->empty() && ::stat(path->c_str(), &file) == 0) {
       stamps[i] = {file.st_mtim, static_cast<long long>(file.st_size), static_cast<unsigned long long>(file.st_ino)};
@@ -217,14 +233,11 @@ void TlsServerContext::reload_if_changed() {
   if (present == loaded_) return;
   // Remembered even when loading fails: half-written files change again when they are whole.
   loaded_ = present;
-  Result<SslContextPtr> context = server_context(options_);
-  if (!context.ok()) {
+  if (const Status read = read_files(); !read.ok()) {
     log::warning("Cannot load changed TLS files, serving with the old ones",
-                 {{"certificate", options_.certificate_file}, {"error", context.status()}});
+                 {{"certificate", options_.certificate_file}, {"error", read}});
     return;
   }
-  SSL_CTX_free(context_);
-  context_ = std::move(context).value().release();
   log::info("Reloaded TLS files", {{"certificate", options_.certificate_file}});
 }
 

@@ -9,8 +9,9 @@
 #include "base/result.h"
 #include "net/tls.h"
 
-struct ssl_ctx_st;  // OpenSSL's SSL_CTX
-struct ssl_st;      // OpenSSL's SSL
+struct ssl_ctx_st;     // OpenSSL's SSL_CTX
+struct x509_store_st;  // OpenSSL's X509_STORE
+struct ssl_st;         // OpenSSL's SSL
 
 /// TLS settings of this folder's server and client: TLS 1.2 and newer, no renegotiation, no session tickets.
 namespace trireme::net {
@@ -18,7 +19,7 @@ namespace trireme::net {
 /// A server's certificate and trust, read again when the files change. Used by one thread.
 class TlsServerContext {
  public:
-  static Result<std::unique_ptr<TlsServerContext>> load(TlsServerOptions options);
+  static Result<std::unique_ptr<TlsServerContext>> load(TlsServerOptions options, std::string proxy_ca_file = {});
   ~TlsServerContext();
   TlsServerContext(const TlsServerContext&) = delete;
   TlsServerContext& operator=(const TlsServerContext&) = delete;
@@ -27,6 +28,8 @@ class TlsServerContext {
   /// Files are looked at once a second at most. A change that cannot be loaded is logged, and the old content serves
   /// on.
   ssl_st* accept(int descriptor);
+  /// Null without such a file. Valid until the next `accept`.
+  x509_store_st* proxy_authorities() const { return proxy_authorities_.get(); }
 
  private:
   struct Stamp {
@@ -35,13 +38,17 @@ class TlsServerContext {
     unsigned long long inode = 0;  // NOLINT: ino_t's range
     bool operator==(const Stamp& other) const;
   };
-  using Stamps = std::array<Stamp, 3>;
+  using Stamps = std::array<Stamp, 4>;
 
-  explicit TlsServerContext(TlsServerOptions options) : options_(std::move(options)) {}
+  TlsServerContext(TlsServerOptions options, std::string proxy_ca_file)
+      : options_(std::move(options)), proxy_ca_file_(std::move(proxy_ca_file)) {}
+  Status read_files();
   Stamps stamps() const;
   void reload_if_changed();
 
   const TlsServerOptions options_;
+  const std::string proxy_ca_file_;
+  std::shared_ptr<x509_store_st> proxy_authorities_;
   ssl_ctx_st* context_ = nullptr;
   Stamps loaded_{};
   std::chrono::steady_clock::time_point next_look_{};

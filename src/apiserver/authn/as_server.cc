@@ -57,14 +57,20 @@ Status keep_map(ApiServer& server, std::string_view name, const std::vector<Entr
 
 }  // namespace
 
-Status publish_authorities(ApiServer& server, const Authorities& authorities) {
+Status publish_authorities(ApiServer& server, const Authorities& authorities, RequestHeaderOptions proxies) {
+  if (proxies.username_headers.empty()) {
+    proxies = {{std::string(kFrontProxyName)}, {"X-Remote-User"}, {}, {"X-Remote-Group"}, {"X-Remote-Extra-"}};
+  }
+  const auto json = [](const std::vector<std::string>& words) {
+    return api::to_json(api::Value::Array(words.begin(), words.end()));
+  };
   return keep_map(server, "extension-apiserver-authentication",
                   {{"client-ca-file", authorities.clients},
                    {"requestheader-client-ca-file", authorities.front_proxies},
-                   {"requestheader-allowed-names", fmt::format(R"(["{}"])", kFrontProxyName)},
-                   {"requestheader-username-headers", R"(["X-Remote-User"])"},
-                   {"requestheader-group-headers", R"(["X-Remote-Group"])"},
-                   {"requestheader-extra-headers-prefix", R"(["X-Remote-Extra-"])"}},
+                   {"requestheader-allowed-names", json(proxies.allowed_names)},
+                   {"requestheader-username-headers", json(proxies.username_headers)},
+                   {"requestheader-group-headers", json(proxies.group_headers)},
+                   {"requestheader-extra-headers-prefix", json(proxies.extra_prefixes)}},
                   [](const Entry& wanted, const std::string& stored) { return stored == wanted.value; });
 }
 

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "apiserver/api_server.h"
+#include "apiserver/authn/request_header.h"
 
 /// What the server writes itself because of those whom it authenticates.
 namespace trireme::apiserver::authn {
@@ -19,8 +20,9 @@ struct Authorities {
 inline constexpr std::string_view kFrontProxyName = "front-proxy-client";
 
 /// Publishes `authorities` in kube-system/extension-apiserver-authentication, for extension API servers that
-/// authenticate the same callers.
-Status publish_authorities(ApiServer& server, const Authorities& authorities);
+/// authenticate the same callers. Without user name headers in `proxies`, those of this server as a proxy are
+/// published.
+Status publish_authorities(ApiServer& server, const Authorities& authorities, RequestHeaderOptions proxies = {});
 
 /// Makes sure that the map of api/legacy_tokens.h tells a day: today, unless it tells one already. What the server
 /// answers otherwise.

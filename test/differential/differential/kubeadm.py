@@ -67,7 +67,7 @@ class ControlPlane(Upstream):
             assert name == component
             # Other programs of the machine may have the usual ports of these two.
             extra = [] if component == "kube-apiserver" else [f"--secure-port={free_ports(1)[0]}"]
-            process = self._spawn(component, link, *words, *extra)
+            process = self.spawn(component, link, *words, *extra)
             if component == "kube-apiserver":
                 self._await(component, process, self.is_ready)
 
