@@ -99,6 +99,15 @@ Status no_scale(const api::ResourceInfo& resource, const std::string& name) {
   return api::not_found({resource.group.empty() ? "autoscaling" : std::string_view(resource.group), scale}, name);
 }
 
+Result<api::Value> read_configuration(const std::string& body, std::vector<std::string>& repeated) {
+  auto configuration = api::parse_yaml(body, &repeated);
+  if (!configuration.ok()) {
+    return Status::bad_request(fmt::format("error decoding YAML: {}", configuration.status().message()));
+  }
+  if (!configuration->is_object()) return Status::bad_request("error decoding YAML: the patch must be an object");
+  return configuration;
+}
+
 /// Custom kinds do not say how their lists merge.
 Status check_patch_type(std::string_view type, bool custom) {
   const bool known = type == kJsonPatch || type == kMergePatch || type == kApplyPatch;
@@ -161,12 +170,14 @@ Result<api::Object> Registry::apply_patch(RequestContext& context, const api::Re
 Result<Writer::Updated> Registry::apply(RequestContext& context, WriteRequest request, const std::string& body) {
   request.applies = true;
   std::vector<std::string> repeated;
-  auto configuration = api::parse_yaml(body, &repeated);
-  if (!configuration.ok()) {
-    return Status::bad_request(fmt::format("error decoding YAML: {}", configuration.status().message()));
+  const auto configuration = read_configuration(body, repeated);
+  TRY(configuration.status());
+  TRY_ASSIGN(const FieldValidation validation, field_validation(context.query));
+  if (validation == FieldValidation::kStrict && !repeated.empty()) {
+    return Status::bad_request(
+        fmt::format("error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
+                    fmt::join(repeated, "\n  ")));
   }
-  if (!configuration->is_object()) return Status::bad_request("error decoding YAML: the patch must be an object");
-  for (std::string& path : repeated) path = fmt::format("duplicate field {}", api::go_quote(path));
   const bool force = context.query.get("force") == "true";
   const api::TypeInfo& type = *request.resource.type;
   return writer_->update(request, [&](const CachedObject* stored) -> Result<api::Object> {
@@ -183,6 +194,27 @@ Result<Writer::Updated> Registry::apply(RequestContext& context, WriteRequest re
     object.metadata().managed_fields = std::move(applied.entries);
     return object;
   });
+}
+
+Result<api::Object> Registry::apply_scale(RequestContext& context, const WriteRequest& request,
+                                          const CachedObject& stored, const std::string& body) {
+  using api::autoscalingv1::Scale;
+  std::vector<std::string> repeated;
+  TRY_ASSIGN(const api::Value given, read_configuration(body, repeated));
+  TRY_ASSIGN(const api::Object scale,
+             read_patched(context, api::type_info<Scale>(), api::to_json(given), {}, api::FirstFault::kOfDocument));
+  api::Value configuration;
+  configuration["apiVersion"] = request.resource.type->api_version;
+  configuration["kind"] = request.resource.type->kind;
+  const api::Value* replicas = given.at_path({"spec", "replicas"});
+  if (replicas != nullptr && request.custom) request.custom->scale->spec_replicas.set(configuration, *replicas);
+  if (replicas != nullptr && !request.custom) configuration["spec"]["replicas"] = *replicas;
+  TRY_ASSIGN(api::managed::Applied applied,
+             apply_configuration(request, &stored, configuration, context.query.get("force") == "true", clock_->now()));
+  api::Object changed = stored.object().clone();
+  if (replicas != nullptr) TRY(write_scale(*scale.as<Scale>(), changed, request.custom.get()));
+  changed.metadata().managed_fields = std::move(applied.entries);
+  return changed;
 }
 
 void Registry::patch(const Context& context, const api::ResourceInfo& resource) {
@@ -229,10 +261,7 @@ void Registry::scale(const Context& context, const api::ResourceInfo& resource) 
     std::string body = context->exchange()->take_body();
     std::string_view type = without_parameters(context->request().headers.get("Content-Type"));
     if (verb == "patch") TRY(check_patch_type(type, false));
-    if (verb == "patch" && type == kApplyPatch) {
-      return Status(Reason::kUnsupportedMediaType,
-                    "a scale cannot be applied yet: apply the object that it belongs to");
-    }
+    request.applies = verb == "patch" && type == kApplyPatch;
     api::Object given;
     if (verb == "update") {
       TRY_ASSIGN(given, decode_body(*context, std::move(body), scale_type));
@@ -242,6 +271,7 @@ void Registry::scale(const Context& context, const api::ResourceInfo& resource) 
     TRY_ASSIGN(Writer::Updated updated,
                writer_->update(request, [&](const CachedObject* stored) -> Result<api::Object> {
                  if (stored == nullptr) return api::not_found(resource, request.name);
+                 if (request.applies) return apply_scale(*context, request, *stored, body);
                  api::Object wanted = given ? given.clone() : api::Object();
                  if (!wanted) {
                    TRY_ASSIGN(const api::Object current, scale_of(stored->object()));
