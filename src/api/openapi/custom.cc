@@ -150,9 +150,10 @@ void complete_embedded(Value& schema, Dialect dialect) {
 Value object_schema(const CustomSchema& custom, Dialect dialect) {
   Value schema = Value::object();
   schema["type"] = "object";
-  const bool open = dialect == Dialect::kV2 && is_true(custom.schema, "x-kubernetes-preserve-unknown-fields");
-  if (!custom.schema.is_object() || open) return schema;
-  schema = custom.schema;
+  Value given = custom.schema();
+  const bool open = dialect == Dialect::kV2 && is_true(given, "x-kubernetes-preserve-unknown-fields");
+  if (!given.is_object() || open) return schema;
+  schema = std::move(given);
   if (dialect == Dialect::kV2) {
     reduce_to_v2(schema);
   } else {

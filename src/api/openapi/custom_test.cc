@@ -24,7 +24,7 @@ class CustomOpenApiTest : public ::testing::Test {
     info.storage = {info.group, info.version};
     std::vector<CustomSchema> custom(1);
     custom[0].resource = &custom_resource(std::move(info), "CarList");
-    custom[0].schema = parse_value(schema).value_or(Value());
+    custom[0].schema = [parsed = parse_value(schema).value_or(Value())] { return parsed; };
     const std::string text =
         v2 ? openapi_v2_json("v1.32.0", custom) : openapi_v3("x.example.com", "v1", "v1.32.0", custom);
     return parse_value(text).value_or(Value());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 
 #include "api/custom_resource.h"
 #include "api/openapi/custom.h"
@@ -65,9 +66,44 @@ void write_info(JsonWriter& json, std::string_view server_version) {
   json.end_object();
 }
 
+/// Calls `use` with the members of a part of `remote` whose names are not among `own`.
+template <typename Use>
+void each_remote(const Value& remote, std::string_view part, const std::set<std::string>& own, Use use) {
+  const Value* members = remote.find(part);
+  if (members == nullptr) return;
+  for (const auto& [name, member] : members->as_object()) {
+    if (!own.contains(name)) use(name, to_json(member));
+  }
+}
+
+template <typename Use>
+void each_v2_path(CustomSchemas custom, Level level, const Value& remote, Use use) {
+  std::set<std::string> own;
+  each_resource(custom, level, [&](const ResourceInfo& resource) {
+    each_path(resource, Dialect::kV2, [&](const std::string& path, const std::string& item) {
+      own.insert(path);
+      use(path, item);
+    });
+  });
+  each_remote(remote, "paths", own, use);
+}
+
+template <typename Use>
+void each_v2_definition(CustomSchemas custom, Level level, const Value& remote, Use use) {
+  std::set<std::string> own;
+  const SchemaSet schemas = all_schemas(custom, level);
+  for (const std::string_view name : schemas.names()) {
+    std::string schema;
+    schemas.append(name, Dialect::kV2, schema);
+    own.emplace(name);
+    use(name, schema);
+  }
+  each_remote(remote, "definitions", own, use);
+}
+
 }  // namespace
 
-std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom, Level level) {
+std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom, Level level, const Value& remote) {
   std::string out;
   JsonWriter json(out);
   json.begin_object();
@@ -75,18 +111,13 @@ std::string openapi_v2_json(std::string_view server_version, CustomSchemas custo
   write_info(json, server_version);
   json.key("paths");
   json.begin_object();
-  each_resource(custom, level, [&](const ResourceInfo& resource) {
-    each_path(resource, Dialect::kV2,
-              [&](const std::string& path, const std::string& item) { json.raw_member(path, item); });
-  });
+  each_v2_path(custom, level, remote,
+               [&](const std::string& path, const std::string& item) { json.raw_member(path, item); });
   json.end_object();
   json.key("definitions");
   json.begin_object();
-  const SchemaSet schemas = all_schemas(custom, level);
-  for (std::string_view name : schemas.names()) {
-    json.key(name);
-    schemas.append(name, Dialect::kV2, out);
-  }
+  each_v2_definition(custom, level, remote,
+                     [&](std::string_view name, const std::string& schema) { json.raw_member(name, schema); });
   json.end_object();
   json.raw_member(
       "securityDefinitions",
@@ -97,7 +128,7 @@ std::string openapi_v2_json(std::string_view server_version, CustomSchemas custo
   return out;
 }
 
-std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom, Level level) {
+std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom, Level level, const Value& remote) {
   // Each part is written as JSON and translated by itself, so that only the result grows.
   auto translate = [](const std::string& part, std::string (*to_proto)(const Value&)) {
     auto value = parse_value(part);
@@ -111,21 +142,16 @@ std::string openapi_v2_proto(std::string_view server_version, CustomSchemas cust
   append_proto_field(2, info, out);
   {
     std::string paths;
-    each_resource(custom, level, [&](const ResourceInfo& resource) {
-      each_path(resource, Dialect::kV2, [&](const std::string& path, const std::string& item) {
-        append_proto_named(2, path, translate(item, gnostic_path_item), paths);
-      });
+    each_v2_path(custom, level, remote, [&](const std::string& path, const std::string& item) {
+      append_proto_named(2, path, translate(item, gnostic_path_item), paths);
     });
     append_proto_field(8, paths, out);
   }
   {
     std::string definitions;
-    const SchemaSet schemas = all_schemas(custom, level);
-    for (std::string_view name : schemas.names()) {
-      std::string schema;
-      schemas.append(name, Dialect::kV2, schema);
+    each_v2_definition(custom, level, remote, [&](std::string_view name, const std::string& schema) {
       append_proto_named(1, name, translate(schema, gnostic_schema), definitions);
-    }
+    });
     append_proto_field(9, definitions, out);
   }
   // security: one requirement that names the definition below with no scopes.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,17 +18,20 @@ namespace trireme::api {
 /// What a custom resource adds to the documents.
 struct CustomSchema {
   const ResourceInfo* resource = nullptr;
-  Value schema;                                ///< Its OpenAPI v3 schema as the definition has it.
+  std::function<Value()> schema;               ///< Makes its OpenAPI v3 schema as the definition has it.
   std::vector<std::string> selectable_fields;  ///< "spec.color"
 };
 using CustomSchemas = std::span<const CustomSchema>;
 
-/// `GET /openapi/v2`. `server_version` is that of /version, "v1.34.0".
-std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom = {}, Level level = {});
+/// `GET /openapi/v2`. `server_version` is that of /version, "v1.34.0". `remote` has the objects "paths" and
+/// "definitions" of other servers, or is null; they cannot replace this server's own.
+std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom = {}, Level level = {},
+                            const Value& remote = {});
 /// The same for `Accept: application/com.github.proto-openapi.spec.v2@v1.0+protobuf` (or `.v1.0`): gnostic's
 /// openapi.v2.Document. Answer with kOpenApiV2ProtoType either way: clients' MIME parsers refuse the `@`.
 inline constexpr std::string_view kOpenApiV2ProtoType = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
-std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom = {}, Level level = {});
+std::string openapi_v2_proto(std::string_view server_version, CustomSchemas custom = {}, Level level = {},
+                             const Value& remote = {});
 
 struct OpenApiGroupVersion {
   std::string path;  ///< Below /openapi/v3/: "api/v1", "apis/apps/v1"

@@ -58,7 +58,6 @@ bool takes_over(const ServicePointer& service, const Snapshot& snapshot) {
 
 bool Forwarder::forward(const std::shared_ptr<RequestContext>& context) {
   std::string_view path = context->info.path;
-  if (context->info.is_resource && context->info.group.find('.') == std::string::npos) return false;
   if (constexpr std::string_view kOpenApi = "/openapi/v3"; path.starts_with(kOpenApi))
     path.remove_prefix(kOpenApi.size());
   if (!path.starts_with("/apis/")) return false;

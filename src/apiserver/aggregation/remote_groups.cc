@@ -62,6 +62,35 @@ RemoteGroups::Condition unreachable(const webhook::Target& target, const Status&
   return availability(false, "MissingEndpoints", fmt::format("endpointslices for {} have no addresses", service));
 }
 
+/// Replaces references to the document's shared parameters in a path item and its operations.
+void inline_parameters(api::Value& item, const api::Value& document) {
+  constexpr std::string_view kShared = "#/parameters/";
+  for (auto& [name, member] : item.as_object()) {
+    api::Value* parameters = name == "parameters" ? &member : member.find("parameters");
+    if (parameters == nullptr || !parameters->is_array()) continue;
+    for (api::Value& parameter : parameters->as_array()) {
+      const std::string reference(parameter.text_at({"$ref"}));
+      if (!reference.starts_with(kShared)) continue;
+      if (const api::Value* shared = document.at_path({"parameters", reference.substr(kShared.size())}))
+        parameter = *shared;
+    }
+  }
+}
+
+/// The paths below `prefix`, with the parameters that they share written out, and all definitions.
+std::string part_of_swagger(const std::string& text, const std::string& prefix) {
+  auto document = api::parse_value(text);
+  if (!document.ok() || !document->is_object()) return "";
+  if (!(*document)["paths"].is_object() || !(*document)["definitions"].is_object()) return "";
+  api::Value part;
+  part["definitions"] = (*document)["definitions"];
+  part["paths"] = api::Value::object();
+  for (const auto& [path, item] : document->find("paths")->as_object()) {
+    if (path.starts_with(prefix) && item.is_object()) inline_parameters(part["paths"][path] = item, *document);
+  }
+  return api::to_json(part);
+}
+
 }  // namespace
 
 const Description& Snapshot::description(const ServicePointer& service) const {
@@ -164,6 +193,10 @@ Result<Description> RemoteGroups::describe(const APIService& service, const std:
     const auto document = api::parse_value(index->body);
     description.has_openapi = document.ok() && document->at_path({"paths", path}) != nullptr;
   }
+  request.target = "/openapi/v2";
+  if (const auto swagger = transport->round_trip(request, stop); swagger.ok() && swagger->status == 200) {
+    description.swagger = part_of_swagger(swagger->body, "/" + path + "/");
+  }
   return description;
 }
 
@@ -173,6 +206,7 @@ void RemoteGroups::publish(const std::string& name, std::optional<Description> d
   const bool was_available = known != descriptions_->end();
   if (!description && !was_available) return;
   if (description && was_available && description->has_openapi == known->second.has_openapi &&
+      description->swagger == known->second.swagger &&
       api::validation::semantic_equal(description->resources, known->second.resources)) {
     return;
   }

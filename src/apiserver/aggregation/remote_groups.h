@@ -22,6 +22,7 @@ struct Description {
   bool available = false;
   api::metav1::APIResourceList resources;
   bool has_openapi = false;  ///< In version 3.
+  std::string swagger;       ///< Its paths and definitions of OpenAPI v2, as JSON; empty when it publishes none.
 };
 
 /// The APIServices that name a service, at one moment. Equal while nothing changes.

@@ -8,6 +8,7 @@
 #include "api/types/apiextensionsv1.h"
 #include "apiserver/http/compression.h"
 #include "apiserver/http/version.h"
+#include "apiserver/watch/gzip.h"
 #include "base/version.h"
 
 namespace trireme::apiserver {
@@ -69,10 +70,9 @@ OpenApi::OpenApi(const extensions::Served& served, api::Level level) : level_(le
       api::CustomSchema& custom = custom_.emplace_back();
       custom.resource = version.resource;
       for (const auto& [path, ignored] : version.selectable) custom.selectable_fields.push_back(path);
-      if (!version.spec->schema || !version.spec->schema->open_apiv_3_schema) continue;
-      auto schema = api::to_value(api::type_info<api::apiextensionsv1::JSONSchemaProps>(),
-                                  &*version.spec->schema->open_apiv_3_schema);
-      if (schema.ok()) custom.schema = std::move(*schema);
+      custom.schema = [object = definition->object, name = version.spec->name] {
+        return extensions::published_schema(object, name);
+      };
     }
   }
   if (!custom_.empty()) documents_ = std::make_unique<Documents>();
@@ -92,6 +92,22 @@ void OpenApi::add_remote(const std::string& group, const std::string& version) {
   if (!documents_) documents_ = std::make_unique<Documents>();
 }
 
+void OpenApi::add_remote_v2(std::string_view swagger) {
+  swaggers_.push_back(swagger);
+  if (!documents_) documents_ = std::make_unique<Documents>();
+}
+
+api::Value OpenApi::remote_v2() const {
+  api::Value merged;
+  for (const std::string_view swagger : swaggers_) {
+    api::Value document = api::parse_value(swagger).value_or(api::Value::object());
+    for (auto& [part, members] : document.as_object()) {
+      for (auto& [name, member] : members.as_object()) merged[part][name] = std::move(member);
+    }
+  }
+  return merged;
+}
+
 std::string OpenApi::index() const {
   std::string own = api::openapi_v3_index(kVersion, custom_, level_);
   if (remote_.empty()) return own;
@@ -104,11 +120,13 @@ void OpenApi::serve_v2(RequestContext& context) const {
   for (const AcceptClause& clause : parse_accept(context.request().headers.get("Accept"))) {
     if (clause.type == kSwaggerProto || clause.type == kSwaggerProtoAnswer) {
       return send(context, kSwaggerProtoAnswer,
-                  all().get("v2.proto", [&] { return api::openapi_v2_proto(kVersion, custom_, level_); }), true);
+                  all().get("v2.proto", [&] { return api::openapi_v2_proto(kVersion, custom_, level_, remote_v2()); }),
+                  true);
     }
     if (matches(clause, kJsonMedia)) break;
   }
-  send(context, kJsonMedia, all().get("v2", [&] { return api::openapi_v2_json(kVersion, custom_, level_); }), true);
+  send(context, kJsonMedia,
+       all().get("v2", [&] { return api::openapi_v2_json(kVersion, custom_, level_, remote_v2()); }), true);
 }
 
 bool OpenApi::serve(RequestContext& context) const {

@@ -19,6 +19,9 @@ class OpenApi {
   /// Lists a document of another server in the index of version 3. Before any `serve`.
   void add_remote(const std::string& group, const std::string& version);
 
+  /// Merges paths and definitions of another server into version 2. `swagger` must outlive this. Before any `serve`.
+  void add_remote_v2(std::string_view swagger);
+
   /// False when the path is none of its.
   bool serve(RequestContext& context) const;
 
@@ -28,11 +31,13 @@ class OpenApi {
   /// Where documents are kept that custom kinds appear in, if there are any.
   Documents& all() const;
   std::string index() const;
+  api::Value remote_v2() const;
   void serve_v2(RequestContext& context) const;
 
   const api::Level level_;
   std::vector<api::CustomSchema> custom_;
   std::vector<std::string> remote_;  ///< "apis/GROUP/VERSION"
+  std::vector<std::string_view> swaggers_;
   std::unique_ptr<Documents> documents_;
 };
 

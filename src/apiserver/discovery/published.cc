@@ -35,6 +35,7 @@ Published::Published(std::string server_address, std::shared_ptr<const extension
     if (!aggregation::takes_over(service, remote_)) continue;
     const aggregation::Description& description = remote_.description(service);
     discovery_.add_remote(service->spec.group, service->spec.version, description.resources, description.available);
+    if (!description.swagger.empty()) openapi_.add_remote_v2(description.swagger);
     if (description.has_openapi) openapi_.add_remote(service->spec.group, service->spec.version);
   }
 }
