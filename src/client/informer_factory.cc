@@ -49,7 +49,9 @@ InformerFactory::Entry& InformerFactory::find_or_make(const api::ResourceInfo& r
 std::shared_ptr<Reflector> InformerFactory::metadata(const api::ResourceInfo& resource) {
   const std::lock_guard lock(mutex_);
   if (const auto typed = entries_.find({&resource, Scope{}}); typed != entries_.end()) return typed->second.reflector;
-  if (client_->local() && resource.type) return find_or_make(resource, {}, {}).reflector;
+  // The server keeps definitions packed, so it has no whole ones to share.
+  const bool shared = client_->local() && resource.type && resource.group != "apiextensions.k8s.io";
+  if (shared) return find_or_make(resource, {}, {}).reflector;
   Scope scope;
   scope.metadata_only = true;
   return find_or_make(resource, scope,

@@ -74,8 +74,22 @@ std::string deprecation(const CustomResourceDefinition& definition, const std::s
   return text;
 }
 
-CustomVersion make_version(const Definition& owner, const CustomResourceDefinitionVersion& spec,
-                           const std::string& storage_version, const CustomVersion* before) {
+const api::apiextensionsv1::CustomResourceDefinitionSpec& spec_of(const CachedObject& whole) {
+  return whole.object().as<CustomResourceDefinition>()->spec;
+}
+
+/// Null when the version has none.
+const api::apiextensionsv1::JSONSchemaProps* schema_of(const CachedObject& whole, const std::string& version) {
+  for (const CustomResourceDefinitionVersion& each : spec_of(whole).versions) {
+    if (each.name == version && each.schema && each.schema->open_apiv_3_schema)
+      return &*each.schema->open_apiv_3_schema;
+  }
+  return nullptr;
+}
+
+CustomVersion make_version(const Definition& owner, const CachedObject& whole,
+                           const CustomResourceDefinitionVersion& spec, const std::string& storage_version,
+                           const CustomVersion* before) {
   const CustomResourceDefinition& definition = *owner.definition;
   CustomVersion version;
   version.definition = &owner;
@@ -84,11 +98,11 @@ CustomVersion make_version(const Definition& owner, const CustomResourceDefiniti
   if (before != nullptr) {
     version.schema = before->schema;
     version.rules = before->rules;
-  } else if (spec.schema && spec.schema->open_apiv_3_schema) {
-    auto schema = api::structural::compile(*spec.schema->open_apiv_3_schema);
+  } else if (const auto* props = schema_of(whole, spec.name)) {
+    auto schema = api::structural::compile(*props);
     if (schema.ok()) {
       version.schema = std::move(*schema);
-      version.rules = Rules::compile(*spec.schema->open_apiv_3_schema, version.schema);
+      version.rules = Rules::compile(*props, version.schema);
     } else {
       log::error("A definition's schema cannot be used",
                  {{"definition", definition.metadata.name}, {"version", spec.name}, {"error", schema.status()}});
@@ -108,11 +122,11 @@ CustomVersion make_version(const Definition& owner, const CustomResourceDefiniti
   return version;
 }
 
-DefinitionPointer make_definition(const CachedPointer& object, const Definition* before,
+DefinitionPointer make_definition(const CachedPointer& object, const CachedObject& whole, const Definition* before,
                                   std::shared_ptr<webhook::Client> webhooks) {
   auto made = std::make_shared<Definition>();
   made->object = object;
-  made->definition = object->object().as<CustomResourceDefinition>();
+  made->definition = object->outline().as<CustomResourceDefinition>();
   const CustomResourceDefinition& definition = *made->definition;
   made->established = api::is_condition_true(definition.status.conditions, api::apiextensionsv1::kEstablished);
   made->terminating = definition.metadata.deletion_timestamp.has_value();
@@ -133,7 +147,7 @@ DefinitionPointer make_definition(const CachedPointer& object, const Definition*
           std::ranges::find_if(before->versions, [&](const auto& each) { return each.spec->name == spec->name; });
       if (found != before->versions.end()) same = &*found;
     }
-    made->versions.push_back(make_version(*made, *spec, storage, same));
+    made->versions.push_back(make_version(*made, whole, *spec, storage, same));
     if (spec->storage) made->storage = &made->versions.back();
   }
   return made;
@@ -168,6 +182,13 @@ bool version_before(std::string_view a, std::string_view b) {
   const auto right = version_rank(b);
   if (left != right) return left > right;
   return a < b;
+}
+
+api::Value published_schema(const CachedPointer& definition, const std::string& version) {
+  const CachedPointer whole = CachedObject::unpacked(definition);
+  const auto* props = schema_of(*whole, version);
+  if (props == nullptr) return {};
+  return api::to_value(api::type_info<api::apiextensionsv1::JSONSchemaProps>(), props).value_or(api::Value());
 }
 
 const CustomVersion* Definition::version_of(const api::TypeInfo& type) const {
@@ -253,10 +274,11 @@ Result<std::shared_ptr<const Served>> Definitions::served() {
     }
     // Whether what is known of the objects stays good. It does when the definition is about to go, which counts as a
     // change of generation: whoever watches its objects sees them go, too.
-    const bool known = before && before->definition->metadata.uid == object->metadata().uid &&
-                       api::validation::semantic_equal(before->definition->spec,
-                                                       object->object().as<CustomResourceDefinition>()->spec);
-    DefinitionPointer made = make_definition(object, known ? before.get() : nullptr, webhooks_);
+    const CachedPointer whole = CachedObject::unpacked(object);
+    const bool known =
+        before && before->definition->metadata.uid == object->metadata().uid &&
+        api::validation::semantic_equal(spec_of(*CachedObject::unpacked(before->object)), spec_of(*whole));
+    DefinitionPointer made = make_definition(object, *whole, known ? before.get() : nullptr, webhooks_);
     if (!made->established || made->storage == nullptr) continue;
     if (before && !known) outdated.push_back(before->storage->resource);
     fresh->definitions.push_back(std::move(made));

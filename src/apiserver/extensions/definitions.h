@@ -52,7 +52,7 @@ using CustomVersionPointer = std::shared_ptr<const CustomVersion>;
 
 struct Definition {
   CachedPointer object;
-  const api::apiextensionsv1::CustomResourceDefinition* definition = nullptr;  ///< The object's.
+  const api::apiextensionsv1::CustomResourceDefinition* definition = nullptr;  ///< The object's outline.
   std::vector<CustomVersion> versions;  ///< Served ones and the storage version, by upstream's version priority.
   const CustomVersion* storage = nullptr;
   bool established = false;
@@ -96,6 +96,9 @@ class Definitions {
   std::mutex mutex_;  ///< Held while a new state is made.
   std::shared_ptr<State> state_;
 };
+
+/// The schema of one version as the definition has it, or null. Decodes the definition.
+api::Value published_schema(const CachedPointer& definition, const std::string& version);
 
 /// Whether version `a` comes before `b` in discovery: v2, v1, v1beta2, v1beta1, v1alpha1, then others by name.
 /// https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definition-versioning/#version-priority

@@ -8,10 +8,6 @@
 
 namespace trireme::apiserver {
 
-std::string gzip(const std::vector<SharedBytes>& pieces);
-/// Of what `gzip` has made of `size` bytes.
-std::string gunzip(std::string_view packed, size_t size);
-
 bool accepts_gzip(const net::Request& request);
 /// Compresses a large answer to a client on another machine that accepts it. Documents with an ETag are left alone.
 void compress_if_wanted(const net::Request& request, net::Headers& headers, std::vector<SharedBytes>& body);

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "apiserver/watch/gzip.h"
+
 namespace trireme::apiserver {
 namespace {
 

@@ -3,6 +3,7 @@
 #include "api/codec.h"
 #include "api/custom_resource.h"
 #include "api/status_convert.h"
+#include "api/types/flowcontrolv1.h"
 #include "api/yaml.h"
 #include "apiserver/extensions/conversion.h"
 #include "apiserver/printers/custom.h"
@@ -80,7 +81,7 @@ Result<api::metav1::TableRow> row_of(const CachedObject& cached, const api::Reso
                                      const Accepted& accepted) {
   api::Object converted;
   // A column means the same in all versions of a built-in kind, and the stored version lacks nothing.
-  const api::Object* object = &cached.object();
+  const api::Object* object = &cached.outline();
   if (custom != nullptr) {
     TRY_ASSIGN(object, cached.as_version(*resource.type, converted));
   }
@@ -99,11 +100,15 @@ std::vector<api::metav1::TableColumnDefinition> columns_of(const api::ResourceIn
   return custom != nullptr ? printers::columns(*custom) : printers::columns(*resource.type);
 }
 
-Status fill_table(Table& table, const std::vector<CachedPointer>& items, const api::ResourceInfo& resource,
-                  RowObject include, const Clock& clock, const extensions::CustomVersion* custom,
-                  const Accepted& accepted) {
+Status fill_table(Table& table, std::vector<CachedPointer> items, const api::ResourceInfo& resource, RowObject include,
+                  const Clock& clock, const extensions::CustomVersion* custom, const Accepted& accepted) {
   table.column_definitions = columns_of(resource, custom);
   table.rows.reserve(items.size());
+  using FlowSchema = api::flowcontrolv1::FlowSchema;
+  if (resource.type == &api::type_info<FlowSchema>()) {  // in the order in which they are matched
+    std::ranges::stable_sort(
+        items, {}, [](const CachedPointer& item) { return item->object().as<FlowSchema>()->spec.matching_precedence; });
+  }
   for (const CachedPointer& item : items) {
     TRY_ASSIGN(auto row, row_of(*item, resource, include, clock, custom, accepted));
     table.rows.push_back(std::move(row));
@@ -187,7 +192,7 @@ Result<std::vector<SharedBytes>> proto_list(const api::TypeInfo& list_type, cons
 Result<net::LocalPart> local_part(std::string_view label, const CachedPointer& object, const api::TypeInfo& type) {
   api::Object converted;
   TRY_ASSIGN(const api::Object* shown, object->as_version(type, converted));
-  if (shown == &object->object()) {
+  if (shown == &object->outline()) {
     return net::LocalPart{label, &type, std::shared_ptr<const void>(object, shown->data())};
   }
   auto owned = std::make_shared<const api::Object>(std::move(converted));

@@ -83,8 +83,9 @@ Lifecycle::Lifecycle(std::shared_ptr<Caches> caches, std::shared_ptr<Definitions
 Status Lifecycle::settle(CustomResourceDefinition& definition) {
   const WallTime now = clock_->now();
   Taken taken;
-  TRY_ASSIGN(const auto all, caches_->list<CustomResourceDefinition>());
-  for (const auto& other : all) {
+  TRY_ASSIGN(const auto all, caches_->list(definition_resource()));
+  for (const CachedPointer& each : all) {
+    const auto* other = each->outline().as<CustomResourceDefinition>();
     if (other->metadata.name == definition.metadata.name || other->spec.group != definition.spec.group) continue;
     const auto& names = other->status.accepted_names;
     taken.resources.insert({names.plural, names.singular});
@@ -123,10 +124,10 @@ bool Lifecycle::concerns_removal(const api::ResourceInfo& resource) {
 }
 
 Status Lifecycle::clean_up(Writer& writer, const std::string& name) {
-  auto found = caches_->get<CustomResourceDefinition>("", name);
+  auto found = caches_->get(definition_resource(), "", name);
   if (found.status().is(Reason::kNotFound)) return {};
   TRY(found.status());
-  if (!(*found)->metadata.deletion_timestamp) return {};
+  if (!(*found)->metadata().deletion_timestamp) return {};
   const WriteRequest request{
       .resource = definition_resource(), .ns = "", .name = name, .subresource = "", .user = authn::server_itself()};
   auto note = [&](bool terminating, std::string_view reason, std::string message) {
@@ -174,9 +175,10 @@ Status Lifecycle::clean_up(Writer& writer, const std::string& name) {
 }
 
 void Lifecycle::settle_others(Writer& writer) {
-  auto all = caches_->list<CustomResourceDefinition>();
+  auto all = caches_->list(definition_resource());
   if (!all.ok()) return;
-  for (const auto& each : *all) {
+  for (const CachedPointer& cached : *all) {
+    const auto* each = cached->outline().as<CustomResourceDefinition>();
     if (api::is_condition_true(each->status.conditions, crd::kNamesAccepted)) continue;
     const auto held = lock();
     auto settled = writer.edit(definition_resource(), "", each->metadata.name, false,

@@ -215,8 +215,8 @@ Result<ListPage> Reader::page(const api::ResourceInfo& resource, const ListReque
     return looked_at < candidates->objects.size() ? &candidates->objects[looked_at++] : nullptr;
   };
   while (const CachedPointer* object = next_object()) {
-    if (!matched && !selection.matches((*object)->object())) continue;
-    if (selection.scope().node && node_of((*object)->object()) != *selection.scope().node) continue;
+    if (!matched && !selection.matches((*object)->outline())) continue;
+    if (selection.scope().node && node_of((*object)->outline()) != *selection.scope().node) continue;
     page.items.push_back(*object);
     if (request.limit <= 0 || page.items.size() < static_cast<size_t>(request.limit)) continue;
     std::string next = (*object)->key() + '\0';
@@ -250,7 +250,7 @@ Result<std::vector<CachedPointer>> Reader::select(const api::ResourceInfo& resou
   std::vector<CachedPointer> selected;
   ObjectTree::Cursor cursor(snapshot.tree, selection.start(), selection.end());
   while (const CachedPointer* object = cursor.next()) {
-    if (selection.matches((*object)->object())) selected.push_back(*object);
+    if (selection.matches((*object)->outline())) selected.push_back(*object);
   }
   return selected;
 }

@@ -6,23 +6,76 @@
 #include <array>
 #include <cassert>
 #include <mutex>
+#include <stdexcept>
 
 #include "api/codec.h"
 #include "api/conversion.h"
 #include "api/custom_resource.h"
 #include "api/defaults/defaults.h"
+#include "api/types/apiextensionsv1.h"
 #include "api/value.h"
 #include "apiserver/watch/encoding.h"
+#include "apiserver/watch/gzip.h"
 #include "apiserver/watch/older_definition.h"
 
 namespace trireme::apiserver {
 
+struct CachedObject::Packed {
+  explicit Packed(const api::Object& object) {
+    std::string message;
+    api::append_proto(object.type(), object.data(), message);
+    size = message.size();
+    compressed = gzip({share(std::move(message))});
+  }
+
+  static std::unique_ptr<Packed> if_wanted(const api::Object& object) {
+    return object.as<api::apiextensionsv1::CustomResourceDefinition>() != nullptr ? std::make_unique<Packed>(object)
+                                                                                  : nullptr;
+  }
+
+  static api::Object outline_of(const api::Object& object) {
+    api::Object outline = object.clone();
+    for (auto& version : outline.as<api::apiextensionsv1::CustomResourceDefinition>()->spec.versions)
+      version.schema.reset();
+    return outline;
+  }
+
+  size_t size;
+  std::string compressed;
+  std::once_flag decoded;
+  api::Object whole;
+};
+
 CachedObject::CachedObject(std::string key, store::Revision revision, const api::Object& object, bool fresh)
-    : key_(std::move(key)), revision_(revision), object_(object), fresh_(fresh) {
+    : key_(std::move(key)),
+      revision_(revision),
+      packed_(Packed::if_wanted(object)),
+      object_(packed_ ? api::CompactObject(Packed::outline_of(object)) : api::CompactObject(object)),
+      fresh_(fresh) {
   assert(object);
 }
 
+CachedObject::CachedObject(const CachedObject& packed, const api::Object& whole)
+    : key_(packed.key_), revision_(packed.revision_), object_(whole), fresh_(false) {}
+
 CachedObject::~CachedObject() = default;
+
+CachedPointer CachedObject::unpacked(CachedPointer cached) {
+  if (!cached->packed_) return cached;
+  return CachedPointer(new CachedObject(*cached, cached->decode_whole()));  // the constructor is private
+}
+
+api::Object CachedObject::decode_whole() const {
+  api::Object whole(outline().type());
+  const Status parsed = api::parse_proto(whole.type(), gunzip(packed_->compressed, packed_->size), whole.data());
+  if (!parsed.ok()) throw std::logic_error("a packed object cannot be decoded: " + parsed.message());
+  return whole;
+}
+
+const api::Object& CachedObject::kept_whole() const {
+  std::call_once(packed_->decoded, [this] { packed_->whole = decode_whole(); });
+  return packed_->whole;
+}
 
 namespace {
 
@@ -42,6 +95,7 @@ SharedBytes encode_body(const api::Object& object, Encoding encoding) {
 }  // namespace
 
 Result<SharedBytes> CachedObject::body(const api::TypeInfo& type, Encoding encoding) const {
+  if (packed_) return encode_body(decode_whole(), encoding);  // definitions have one version
   std::scoped_lock lock(mutex_of(this));
   if (&type == &object().type()) {
     uint8_t& uses = encoding == Encoding::kJson ? json_uses_ : proto_uses_;
@@ -78,6 +132,7 @@ void CachedObject::drop_encodings() const {
 }
 
 Result<const api::Object*> CachedObject::as_version(const api::TypeInfo& type, api::Object& converted) const {
+  if (packed_) return &(converted = decode_whole());
   if (&type == &object().type()) return &object();
   TRY_ASSIGN(converted, api::convert(object(), type));
   return const_cast<const api::Object*>(&converted);

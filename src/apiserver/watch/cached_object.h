@@ -19,6 +19,9 @@ enum class Encoding : uint8_t { kJson, kProto };
 /// One stored object, decoded once and shared by every reader. An encoding is kept from the second use on, since most
 /// objects are read once at most; of an object that was written lately from the first, since its writer's answer is
 /// often followed by reads. Immutable to the outside; thread-safe.
+///
+/// A CustomResourceDefinition is kept packed: compressed, beside an outline without schemas. Decoded, its schemas are
+/// fifty times as large.
 class CachedObject {
  public:
   /// `object` is in its storage version and carries `revision` as its resourceVersion. `fresh`: it is being written,
@@ -30,8 +33,13 @@ class CachedObject {
 
   const std::string& key() const { return key_; }
   store::Revision revision() const { return revision_; }
-  const api::Object& object() const { return object_.get(); }
-  const api::metav1::ObjectMeta& metadata() const { return object().metadata(); }
+  /// A packed object stays decoded from then on; `outline`, `as_version` and `unpacked` avoid that.
+  const api::Object& object() const { return packed_ ? kept_whole() : outline(); }
+  /// The object; of a packed one all but the schemas.
+  const api::Object& outline() const { return object_.get(); }
+  const api::metav1::ObjectMeta& metadata() const { return outline().metadata(); }
+  /// `cached` itself, or a decoded copy of a packed one.
+  static std::shared_ptr<const CachedObject> unpacked(std::shared_ptr<const CachedObject> cached);
 
   /// The object in version `type`, without what differs between a single object and a list's item:
   /// JSON from its third member on (`"metadata":{…}…}`: neither the brace, kind and apiVersion before it), or the
@@ -44,7 +52,7 @@ class CachedObject {
   /// Forgets what `body` kept, when the object has been replaced.
   void drop_encodings() const;
 
-  /// The object in version `type`: a reference to the stored one, or a conversion kept in `converted`.
+  /// The object in version `type`: a reference to the stored one, or a converted or unpacked copy in `converted`.
   Result<const api::Object*> as_version(const api::TypeInfo& type, api::Object& converted) const;
 
  private:
@@ -57,8 +65,15 @@ class CachedObject {
     SharedBytes other;
   };
 
+  struct Packed;
+
+  CachedObject(const CachedObject& packed, const api::Object& whole);
+  api::Object decode_whole() const;
+  const api::Object& kept_whole() const;
+
   const std::string key_;
   const store::Revision revision_;
+  const std::unique_ptr<Packed> packed_;
   const api::CompactObject object_;
   mutable std::unique_ptr<Encodings> encodings_;
   mutable uint8_t json_uses_ = 0;  ///< Counted up to two.

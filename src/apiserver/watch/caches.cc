@@ -153,6 +153,19 @@ void Caches::forget(const api::ResourceInfo& resource) {
   slot->cache.reset();
 }
 
+std::vector<std::shared_ptr<Watcher>> Caches::watchers() {
+  std::unique_lock lock(mutex_);
+  const auto slots = slots_;
+  lock.unlock();
+  std::vector<std::shared_ptr<Watcher>> all;
+  for (const auto& [prefix, slot] : slots) {
+    const std::scoped_lock slot_lock(slot->mutex);
+    if (!slot->cache) continue;
+    for (auto& watcher : slot->cache->watchers()) all.push_back(std::move(watcher));
+  }
+  return all;
+}
+
 void Caches::stop() {
   std::map<std::string, std::shared_ptr<Slot>, std::less<>> slots;
   {

@@ -20,6 +20,7 @@
 namespace trireme::apiserver {
 
 class ResourceCache;
+class Watcher;
 
 struct CachesOptions {
   std::shared_ptr<store::Store> store;
@@ -85,6 +86,8 @@ class Caches {
   /// Drops what is known of `resource`: watches end, and the next use reads the store again.
   void forget(const api::ResourceInfo& resource);
 
+  /// The watches of all resources.
+  std::vector<std::shared_ptr<Watcher>> watchers();
   /// Ends every watch and stops following the store. Called before the store goes away.
   void stop();
 

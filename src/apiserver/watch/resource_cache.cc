@@ -48,7 +48,7 @@ const std::string& node_of(const api::Object& object) {
 
 CachedPointer Change::tombstone() const {
   std::call_once(made_, [this] {
-    api::Object last = before->object().clone();
+    api::Object last = CachedObject::unpacked(before)->object().clone();
     last.metadata().resource_version = std::to_string(revision);
     tombstone_ = std::make_shared<const CachedObject>(before->key(), revision, last);
   });
@@ -213,8 +213,8 @@ std::vector<std::shared_ptr<Watcher>> ResourceCache::watchers_of(const Change& c
   }
   if (!watchers_->by_key.empty()) WatcherIndex::collect(watchers_->by_key, key, concerned);
   if (by_node_ && !watchers_->by_node.empty()) {
-    const std::string* before = change.before ? &node_of(change.before->object()) : nullptr;
-    const std::string* after = change.after ? &node_of(change.after->object()) : nullptr;
+    const std::string* before = change.before ? &node_of(change.before->outline()) : nullptr;
+    const std::string* after = change.after ? &node_of(change.after->outline()) : nullptr;
     if (before != nullptr) WatcherIndex::collect(watchers_->by_node, *before, concerned);
     if (after != nullptr && (before == nullptr || *before != *after)) {
       WatcherIndex::collect(watchers_->by_node, *after, concerned);
@@ -331,6 +331,11 @@ void ResourceCache::stop() {
   watch.reset();
   timer.reset();
   for (const auto& watcher : watchers) watcher->close();
+}
+
+std::vector<std::shared_ptr<Watcher>> ResourceCache::watchers() const {
+  const std::scoped_lock lock(mutex_);
+  return watchers_->all();
 }
 
 bool ResourceCache::broken() const {

@@ -130,6 +130,7 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   bool broken() const;
   /// Ends every watch and stops following.
   void stop();
+  std::vector<std::shared_ptr<Watcher>> watchers() const;
   size_t watcher_count() const;
 
  private:

@@ -4,6 +4,7 @@
 
 #include <chrono>
 
+#include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "apiserver/watch/storage.h"
 #include "apiserver/watch/watcher.h"
@@ -140,6 +141,25 @@ TEST(ResourceCacheTest, WhatWasWrittenIsReadBeforeTheStoreReportsIt) {
 
   ASSERT_TRUE(storage.remove(maps, *second, false).ok());
   EXPECT_TRUE(storage.get(maps, "default", "a").status().is(Reason::kNotFound));
+}
+
+TEST(CachedObjectTest, ADefinitionIsWholeForAllButReadersOfItsOutline) {
+  using api::apiextensionsv1::CustomResourceDefinition;
+  CustomResourceDefinition definition;
+  definition.metadata.name = "things.example.com";
+  definition.spec.versions.emplace_back().schema.emplace().open_apiv_3_schema.emplace().properties["size"].type =
+      "integer";
+  const auto cached =
+      std::make_shared<const CachedObject>("key", 1, api::Object::of(CustomResourceDefinition(definition)));
+  const auto json_of = [](const api::Object& object) {
+    return api::encode_json(*object.as<CustomResourceDefinition>());
+  };
+
+  EXPECT_FALSE(cached->outline().as<CustomResourceDefinition>()->spec.versions.at(0).schema);
+  EXPECT_EQ(cached->metadata().name, "things.example.com");
+  EXPECT_TRUE(api::encode_json(definition).ends_with(**cached->body(cached->outline().type(), Encoding::kJson)));
+  EXPECT_EQ(json_of(CachedObject::unpacked(cached)->object()), api::encode_json(definition));
+  EXPECT_EQ(json_of(cached->object()), api::encode_json(definition));
 }
 
 TEST(CachedObjectTest, EncodingsAreKeptForThoseWhoMayComeBack) {

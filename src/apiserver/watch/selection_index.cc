@@ -25,7 +25,7 @@ auto place_of(Objects& objects, std::string_view key) {
 /// Null when the object has no such label.
 const std::string* SelectionIndex::Table::value_of(const CachedPointer& object) const {
   if (!object) return nullptr;
-  if (label.empty()) return &node_of(object->object());
+  if (label.empty()) return &node_of(object->outline());
   const auto& labels = object->metadata().labels;
   const auto found = labels.find(label);
   return found == labels.end() ? nullptr : &found->second;

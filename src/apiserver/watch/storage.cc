@@ -28,7 +28,8 @@ std::string Storage::key(const api::ResourceInfo& resource, std::string_view ns,
 }
 
 Result<CachedPointer> Storage::get(const api::ResourceInfo& resource, std::string_view ns, std::string_view name) {
-  return caches_->get_current(resource, ns, name);
+  TRY_ASSIGN(CachedPointer found, caches_->get_current(resource, ns, name));
+  return CachedObject::unpacked(std::move(found));
 }
 
 Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Object object, store::Revision expected,

@@ -50,8 +50,8 @@ bool Watcher::in_scope(const CachedPointer& object) const {
   const WatchScope& scope = options_.scope;
   if (!object->key().starts_with(scope.key_prefix)) return false;
   if (!scope.key.empty() && object->key() != scope.key) return false;
-  if (scope.node && node_of(object->object()) != *scope.node) return false;
-  return !options_.selects || options_.selects(object->object());
+  if (scope.node && node_of(object->outline()) != *scope.node) return false;
+  return !options_.selects || options_.selects(object->outline());
 }
 
 size_t Watcher::send(Frame frame) {

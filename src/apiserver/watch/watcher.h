@@ -106,7 +106,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   size_t send(Frame frame);
   bool in_scope(const CachedPointer& object) const;
 
-  static constexpr size_t kQueueLimit = 1 << 20;  ///< Bytes waiting in the exchange.
+  static constexpr size_t kQueueLimit = 256 << 10;  ///< Bytes waiting in the exchange.
 
   WatcherOptions options_;
   std::weak_ptr<ResourceCache> cache_;
