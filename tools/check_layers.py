@@ -24,7 +24,7 @@ LAYERS = {
     "backup": {"store", "linux", "api"},
     "client": {"api", "net"},
     "apiserver": {"api", "cel", "store", "net", "client"},
-    "controllers": {"client", "api", "net"},
+    "controllers": {"cel", "client", "api", "net"},
     "scheduler": {"cel", "client", "net", "api"},
     "kubelet": {"client", "linux", "net", "api"},
     "proxy": {"client", "linux", "net", "api"},
@@ -44,7 +44,7 @@ LAYERS = {
 }
 ANYTHING = {"cmd"}
 # The folders of src/apiserver: each may include those before it, and the module's interface, api_server.h.
-APISERVER = ("watch encryption webhook authn authz strategy extensions printers admission audit http streaming aggregation "
+APISERVER = ("watch encryption webhook authn authz strategy extensions printers admission audit http fairness streaming aggregation "
              "discovery registry server legacy").split()
 APISERVER_INCLUDE = re.compile(r'\s*#include "apiserver/([^"/]+)/')
 

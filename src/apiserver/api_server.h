@@ -38,6 +38,9 @@ struct Options {
   std::vector<std::string> anonymous_paths;          ///< If there are any, only these are open to them.
   std::shared_ptr<audit::Auditor> auditor;           ///< Null: there is no audit log.
 
+  /// Requests from other processes that are executed at a time, shared among the priority levels. 0: any number.
+  int seats = 0;
+
   api::Level level;  ///< --emulated-version
   std::string service_cidr = "10.96.0.0/16";
   uint16_t first_node_port = 30000;
@@ -91,6 +94,8 @@ class ApiServer : public net::Handler {
   virtual void add_path(std::string path, std::shared_ptr<PathHandler> handler, bool authorize) = 0;
   /// A check of /livez and /readyz: OK, or what is wrong. Quick.
   virtual void add_check(std::string name, std::function<Status()> check) = 0;
+  /// The same for /readyz alone, where a restart would not help.
+  virtual void add_readiness_check(std::string name, std::function<Status()> check) = 0;
   /// componentstatuses shows "scheduler" or "controller-manager" as healthy while `runs_here()` is true; else the
   /// component's lease decides.
   virtual void add_component(const std::string& name, std::function<bool()> runs_here) = 0;
@@ -103,10 +108,16 @@ class ApiServer : public net::Handler {
   /// Creates the APIService objects of the groups that this server answers, and keeps them from then on.
   virtual Status register_groups() = 0;
 
+  /// Creates the default flow schemas and priority levels that are missing, and resets those that ask for it.
+  virtual Status keep_flow_objects() = 0;
+
   virtual api::Level level() const = 0;
   virtual Caches& caches() = 0;
   /// From now on /readyz fails; requests are still answered (graceful termination).
   virtual void begin_shutdown() = 0;
+  /// Ends all watches in order, one after the other within `period`, so that their clients do not all reconnect at
+  /// once. Later watches are answered 429.
+  virtual void drain_watches(Duration period) = 0;
 };
 
 }  // namespace trireme::apiserver

@@ -21,6 +21,15 @@ void add_security_flags(FlagSet& flags, SecurityOptions& options) {
             "of its TokenReviews: v1 or v1beta1");
   flags.add("authentication-token-webhook-cache-ttl", &options.token_webhook_ttl,
             "time for which its answers are kept");
+  flags.add("requestheader-client-ca-file", &options.proxy_ca_file,
+            "authority of proxies that name the user in request headers");
+  flags.add("requestheader-allowed-names", &options.proxy_names, "common names of those proxies (default: any)");
+  flags.add("requestheader-username-headers", &options.proxy_username_headers,
+            "headers with the user name; without them no proxy is believed");
+  flags.add("requestheader-uid-headers", &options.proxy_uid_headers, "headers with the user's uid");
+  flags.add("requestheader-group-headers", &options.proxy_group_headers, "headers with groups");
+  flags.add("requestheader-extra-headers-prefix", &options.proxy_extra_prefixes,
+            "prefixes of headers with extra attributes");
   flags.add("authorization-config", &options.authorization_config,
             "an AuthorizationConfiguration: the chain of authorizers");
   flags.add("authorization-webhook-config-file", &options.authorization_webhook_file,
@@ -40,6 +49,15 @@ void add_security_flags(FlagSet& flags, SecurityOptions& options) {
             "kubeconfig of a webhook that takes audit events");
   flags.add("encryption-provider-config", &options.encryption_config,
             "an EncryptionConfiguration: resources that are encrypted in the store, and their keys");
+  flags.section("Load and shutdown");
+  flags.add("enable-priority-and-fairness", &options.priority_and_fairness,
+            "limit requests by flow schemas and priority levels");
+  flags.add("max-requests-inflight", &options.max_requests, "with the next flag: requests that are executed at a time");
+  flags.add("max-mutating-requests-inflight", &options.max_mutating_requests, "is added to the previous flag");
+  flags.add("shutdown-delay-duration", &options.shutdown_delay,
+            "time for which /readyz fails while requests are still served");
+  flags.add("shutdown-watch-termination-grace-period", &options.watch_drain_period,
+            "time within which watches are ended one by one at a shutdown");
 }
 
 }  // namespace trireme::cluster

@@ -8,7 +8,7 @@
 
 namespace trireme::cluster {
 
-/// Upstream's flags of the API server about identity providers, webhooks, audit and encryption.
+/// Upstream's flags of the API server about identity providers, webhooks, audit, encryption and load.
 struct SecurityOptions {
   std::string authentication_config;
   std::string oidc_issuer_url;
@@ -22,6 +22,13 @@ struct SecurityOptions {
   std::string token_webhook_file;
   std::string token_webhook_version = "v1beta1";
   Duration token_webhook_ttl = std::chrono::minutes(2);
+
+  std::string proxy_ca_file;
+  std::vector<std::string> proxy_names;
+  std::vector<std::string> proxy_username_headers;
+  std::vector<std::string> proxy_uid_headers;
+  std::vector<std::string> proxy_group_headers;
+  std::vector<std::string> proxy_extra_prefixes;
 
   std::string authorization_config;
   std::string authorization_webhook_file;
@@ -37,6 +44,12 @@ struct SecurityOptions {
   std::string audit_webhook_file;
 
   std::string encryption_config;
+
+  bool priority_and_fairness = true;
+  int max_requests = 64;
+  int max_mutating_requests = 32;
+  Duration shutdown_delay = Duration::zero();
+  Duration watch_drain_period = Duration::zero();
 };
 
 void add_security_flags(FlagSet& flags, SecurityOptions& options);

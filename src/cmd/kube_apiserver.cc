@@ -27,7 +27,6 @@ struct ServerFlags {
   store::EtcdOptions etcd = {.servers = {}};
   int port = 6443;
   std::string cert_dir = "/var/run/kubernetes";
-  std::string front_proxy_ca_file;
   std::string front_proxy_certificate_file;
   std::string front_proxy_key_file;
   std::vector<std::string> issuers = {"https://kubernetes.default.svc.cluster.local"};
@@ -57,8 +56,6 @@ FlagSet server_flags(ServerFlags& given) {
   flags.add("cert-dir", &given.cert_dir, "folder of the self-signed certificate that is made when none is given");
   flags.section("Who may do what");
   flags.add("client-ca-file", &settings.tls.client_ca_file, "authority of the clients' certificates");
-  flags.add("requestheader-client-ca-file", &given.front_proxy_ca_file,
-            "authority of front proxies, published for other API servers");
   flags.add("proxy-client-cert-file", &given.front_proxy_certificate_file,
             "certificate for connections to extension API servers");
   flags.add("proxy-client-key-file", &given.front_proxy_key_file, "its key");
@@ -100,7 +97,7 @@ Status read(const std::string& file, std::string& text) {
 Result<controlplane::ApiCredentials> read_credentials(const ServerFlags& given) {
   controlplane::ApiCredentials credentials;
   TRY(read(given.settings.tls.client_ca_file, credentials.authorities.clients));
-  TRY(read(given.front_proxy_ca_file, credentials.authorities.front_proxies));
+  TRY(read(given.settings.security.proxy_ca_file, credentials.authorities.front_proxies));
   TRY(read(given.front_proxy_certificate_file, credentials.front_proxy_client.certificate_pem));
   TRY(read(given.front_proxy_key_file, credentials.front_proxy_client.key_pem));
   TRY(read(given.kubelet_ca_file, credentials.kubelet_authority_pem));
@@ -117,9 +114,9 @@ Result<controlplane::ApiCredentials> read_credentials(const ServerFlags& given) 
 std::vector<std::string> credential_folders(const ServerFlags& given) {
   std::vector<std::string> files = given.service_account_key_files;
   files.insert(files.end(),
-               {given.settings.tls.client_ca_file, given.front_proxy_ca_file, given.front_proxy_certificate_file,
-                given.front_proxy_key_file, given.kubelet_ca_file, given.kubelet_certificate_file,
-                given.kubelet_key_file, given.service_account_signing_key_file});
+               {given.settings.tls.client_ca_file, given.settings.security.proxy_ca_file,
+                given.front_proxy_certificate_file, given.front_proxy_key_file, given.kubelet_ca_file,
+                given.kubelet_certificate_file, given.kubelet_key_file, given.service_account_signing_key_file});
   std::set<std::string> folders;
   for (const std::string& file : files) {
     if (!file.empty()) folders.insert(std::filesystem::absolute(file).parent_path());

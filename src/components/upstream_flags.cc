@@ -63,9 +63,8 @@ constexpr Group kGroups[] = {
     {"kube-apiserver", false, "privileged containers are allowed; pod security admission restricts them by namespace",
      "allow-privileged?"},
     {"kube-apiserver", false, "all served groups and versions are always served", "runtime-config"},
-    {"kube-apiserver", false, "requests are not limited by number yet",
-     "enable-priority-and-fairness? max-mutating-requests-inflight max-requests-inflight goaway-chance "
-     "max-connection-bytes-per-sec"},
+    {"kube-apiserver", false, "connections are neither throttled nor ended at random",
+     "goaway-chance max-connection-bytes-per-sec"},
     {"kube-apiserver", false, "the watch cache has the size that it needs", "watch-cache? watch-cache-sizes"},
     {"kube-apiserver", false, "objects are stored as protobuf in etcd 3",
      "storage-backend storage-media-type storage-initialization-timeout"},
@@ -76,8 +75,7 @@ constexpr Group kGroups[] = {
      "etcd-readycheck-timeout external-hostname kubelet-preferred-address-types kubelet-timeout "
      "kubernetes-service-node-port lease-reuse-duration-seconds livez-grace-period min-request-timeout "
      "request-timeout service-account-extend-token-expiration? service-account-jwks-uri "
-     "service-account-lookup? service-account-max-token-expiration shutdown-delay-duration "
-     "shutdown-send-retry-after? shutdown-watch-termination-grace-period "
+     "service-account-lookup? service-account-max-token-expiration shutdown-send-retry-after? "
      "strict-transport-security-directives tracing-config-file"},
     {"kube-controller-manager", true, "one authority signs for all signers: --cluster-signing-cert-file",
      "cluster-signing-kube-apiserver-client-cert-file cluster-signing-kube-apiserver-client-key-file "

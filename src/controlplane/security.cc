@@ -44,6 +44,11 @@ Result<apiserver::authn::Configuration> authentication_of(const cluster::Securit
   return configuration;
 }
 
+apiserver::authn::RequestHeaderOptions request_headers_of(const cluster::SecurityOptions& options) {
+  return {options.proxy_names, options.proxy_username_headers, options.proxy_uid_headers, options.proxy_group_headers,
+          options.proxy_extra_prefixes};
+}
+
 Result<std::vector<apiserver::authz::Mode>> authorization_of(const cluster::SecurityOptions& options,
                                                              const std::vector<std::string>& modes) {
   const bool has_webhook = !options.authorization_webhook_file.empty();

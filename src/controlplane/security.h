@@ -5,6 +5,7 @@
 
 #include "apiserver/audit/auditor.h"
 #include "apiserver/authn/oidc_configuration.h"
+#include "apiserver/authn/request_header.h"
 #include "apiserver/authz/webhook.h"
 #include "cluster/security_options.h"
 
@@ -13,6 +14,8 @@ namespace trireme::controlplane {
 
 /// From --authentication-config, or else from the flags --oidc-….
 Result<apiserver::authn::Configuration> authentication_of(const cluster::SecurityOptions& options);
+
+apiserver::authn::RequestHeaderOptions request_headers_of(const cluster::SecurityOptions& options);
 
 /// From --authorization-config, or else `modes` with the flags --authorization-webhook-….
 Result<std::vector<apiserver::authz::Mode>> authorization_of(const cluster::SecurityOptions& options,

@@ -19,6 +19,7 @@
 #include "apiserver/authz/rbac.h"
 #include "apiserver/legacy/handler.h"
 #include "apiserver/server/quick.h"
+#include "apiserver/watch/reencode.h"
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -29,6 +30,7 @@
 namespace trireme::controlplane {
 namespace {
 
+constexpr int kMostSeats = 1'000'000;
 constexpr Duration kUpkeepInterval = std::chrono::minutes(5);
 
 /// A port that was free a moment ago: the server's certificate-independent settings need it before it listens.
@@ -79,6 +81,10 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
   options.on_client_certificate = [seen = client_certificates_](const auto& address, const auto* certificate) {
     seen->note(address, certificate);
   };
+  if (proxies_) {
+    options.proxy_ca_file = settings_.security.proxy_ca_file;
+    options.on_proxy_certificate = std::bind_front(&apiserver::authn::RequestHeaderAuthenticator::note_proxy, proxies_);
+  }
   if (!asks_others_) {
     options.is_quick = [caches = caches_](const net::Request& request) {
       return apiserver::is_quick(request, *caches);
@@ -91,7 +97,12 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
 
 ServedApi::~ServedApi() {
   begin_shutdown();
-  if (listener_) listener_->shutdown(std::chrono::seconds(2));
+  if (listener_) {
+    const cluster::SecurityOptions& options = settings_.security;
+    if (options.shutdown_delay > Duration::zero()) clock_->sleep_for(options.shutdown_delay, {});
+    const std::jthread draining([&] { api_->drain_watches(options.watch_drain_period); });
+    listener_->shutdown(options.watch_drain_period + std::chrono::seconds(2));
+  }
   listener_.reset();
   api_.reset();
 }
@@ -125,7 +136,11 @@ Status ServedApi::publish_authorities() {
     const std::lock_guard lock(credentials_mutex_);
     authorities = settings_.credentials.authorities;
   }
-  return apiserver::authn::publish_authorities(*api_, authorities);
+  // A cluster with an authority of its own for proxies publishes that one, and its own headers.
+  const bool by_flags =
+      proxies_ && authorities.front_proxies == linux::read_file(settings_.security.proxy_ca_file).value_or("");
+  return apiserver::authn::publish_authorities(
+      *api_, authorities, by_flags ? request_headers_of(settings_.security) : apiserver::authn::RequestHeaderOptions());
 }
 
 /// By which certificates of an earlier authority are told from others.
@@ -167,6 +182,10 @@ Result<std::unique_ptr<net::Transport>> ServedApi::connect_to_kubelet(const std:
 
 Status ServedApi::set_authentication(apiserver::Options& options) {
   std::vector<std::shared_ptr<apiserver::authn::Authenticator>> all;
+  if (!settings_.security.proxy_username_headers.empty() && !settings_.security.proxy_ca_file.empty()) {
+    proxies_ = std::make_shared<apiserver::authn::RequestHeaderAuthenticator>(request_headers_of(settings_.security));
+    all.push_back(proxies_);
+  }
   all.push_back(std::make_shared<apiserver::authn::X509Authenticator>(
       apiserver::authn::X509Authenticator::Observation{client_certificates_, settings_.tokens.uses, clock_}));
   if (!settings_.token_auth_file.empty()) {
@@ -220,8 +239,9 @@ Result<std::shared_ptr<apiserver::authz::Authorizer>> ServedApi::authorizer() {
 }
 
 Status ServedApi::create_server(uint16_t port) {
+  if (settings_.sole_writer) TRY(apiserver::mark_if_empty(*settings_.store));
   if (!settings_.security.encryption_config.empty()) {
-    TRY_ASSIGN(auto scopes, apiserver::encryption::read_scopes(settings_.security.encryption_config));
+    TRY_ASSIGN(auto scopes, apiserver::encryption::read_scopes(settings_.security.encryption_config, clock_));
     settings_.store = encrypted_ =
         std::make_shared<apiserver::encryption::EncryptedStore>(settings_.store, std::move(scopes));
   }
@@ -248,6 +268,13 @@ Status ServedApi::create_server(uint16_t port) {
   TRY_ASSIGN(const auto admission, apiserver::admission::read_configuration(settings_.admission));
   options.admission = apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission);
   TRY_ASSIGN(options.token_issuer, apiserver::authn::service_account_issuer(settings_.tokens));
+  const cluster::SecurityOptions& load = settings_.security;
+  if (load.max_requests < 0 || load.max_mutating_requests < 0) {
+    return Status::bad_request(
+        "flags --max-requests-inflight and --max-mutating-requests-inflight must not be negative");
+  }
+  if (load.priority_and_fairness)
+    options.seats = std::min(load.max_requests, kMostSeats) + std::min(load.max_mutating_requests, kMostSeats);
   options.level = settings_.level;
   options.service_cidr = settings_.service_cidr;
   options.first_node_port = settings_.first_node_port;
@@ -267,6 +294,7 @@ Status ServedApi::create_server(uint16_t port) {
   TRY_ASSIGN(issuer_, apiserver::authn::IssuerDiscovery::add_to(*api_, settings_.tokens,
                                                                 url_of(settings_.advertise_address, port)));
   api_->add_metrics([uses = settings_.tokens.uses](std::string& out) { out += uses->metrics(); });
+  if (encrypted_) api_->add_readiness_check("kms-providers", [this] { return encrypted_->check(); });
   add_checks();
   return {};
 }
@@ -278,6 +306,8 @@ void ServedApi::add_checks() {
   add("poststarthook/rbac/bootstrap-roles", roles_ready_, "the default roles are being written");
   add("poststarthook/start-cluster-authentication-info-controller", authorities_published_,
       "the authorities of clients are not published");
+  add("poststarthook/priority-and-fairness-config-producer", flow_objects_written_,
+      "the flow schemas are being written");
   for (const char* name : {"autoregister-completion", "poststarthook/kube-apiserver-autoregistration",
                            "poststarthook/apiservice-registration-controller",
                            "poststarthook/apiservice-status-local-available-controller"}) {
@@ -299,10 +329,12 @@ bool ServedApi::write_defaults(const std::stop_token& stop) {
       write(authorities_published_, "the authorities of clients", [this] { return publish_authorities(); });
       write(groups_registered_, "the APIServices", [this] { return api_->register_groups(); });
     });
+    const std::jthread flows(
+        [&] { write(flow_objects_written_, "the flow schemas", [this] { return api_->keep_flow_objects(); }); });
     write(roles_ready_, "the default roles", [&] { return apiserver::authz::reconcile_bootstrap_policy(*api_, stop); });
   }
   if (roles_ready_) settle_roles();
-  return authorities_published_ && groups_registered_ && roles_ready_;
+  return authorities_published_ && groups_registered_ && flow_objects_written_ && roles_ready_;
 }
 
 /// Writes the defaults, which starting components wait for, then compacts the store from time to time.
@@ -311,11 +343,14 @@ void ServedApi::run_background(const std::stop_token& stop) {
   settle_roles();
   track_tokens();
   if (encrypted_) rewrite_encrypted(stop);
+  if (settings_.sole_writer) reencode(stop);
   const bool compacts = settings_.compaction_interval > Duration::zero();
   const Duration interval = compacts ? settings_.compaction_interval : kUpkeepInterval;
   store::Revision previous = 0;
   while (clock_->sleep_for(interval, stop)) {
     track_tokens();
+    if (const Status kept = api_->keep_flow_objects(); !kept.ok())
+      log::warning("Cannot restore the default flow schemas", {{"error", kept}});
     if (settings_.at_interval) settings_.at_interval();
     auto revision = settings_.store->current_revision();
     if (!revision.ok()) continue;
@@ -339,6 +374,15 @@ void ServedApi::rewrite_encrypted(const std::stop_token& stop) {
                {{"error", rewritten.status()}});
   } else if (!stop.stop_requested()) {
     log::info("All objects are stored with the first encryption key", {{"rewritten", *rewritten}});
+  }
+}
+
+void ServedApi::reencode(const std::stop_token& stop) {
+  const auto rewritten = apiserver::reencode_objects(*settings_.store, *clock_, stop);
+  if (!rewritten.ok()) {
+    log::warning("Cannot rewrite objects of an earlier release; they stay readable", {{"error", rewritten.status()}});
+  } else if (*rewritten > 0) {
+    log::info("Rewrote objects of an earlier release", {{"count", *rewritten}});
   }
 }
 

@@ -100,6 +100,7 @@ class ServedApi {
   bool write_defaults(const std::stop_token& stop);
   void add_checks();
   void run_background(const std::stop_token& stop);
+  void reencode(const std::stop_token& stop);
   void track_tokens();
   Status publish_authorities();
   void note_signer();
@@ -111,7 +112,8 @@ class ServedApi {
   std::mutex publishing_mutex_;
   const std::shared_ptr<apiserver::authn::ClientCertificates> client_certificates_ =
       std::make_shared<apiserver::authn::ClientCertificates>();
-  std::shared_ptr<apiserver::encryption::EncryptedStore> encrypted_;  ///< Null without encryption.
+  std::shared_ptr<apiserver::encryption::EncryptedStore> encrypted_;       ///< Null without encryption.
+  std::shared_ptr<apiserver::authn::RequestHeaderAuthenticator> proxies_;  ///< Null without an authenticating proxy.
   bool asks_others_ = false;  ///< Authentication or authorization may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;
   std::unique_ptr<apiserver::ApiServer> api_;
@@ -119,6 +121,7 @@ class ServedApi {
   std::unique_ptr<net::Server> listener_;
   std::atomic<bool> authorities_published_ = false;
   std::atomic<bool> groups_registered_ = false;
+  std::atomic<bool> flow_objects_written_ = false;
   std::atomic<bool> roles_ready_ = false;
   std::atomic<bool> roles_settled_ = false;  ///< Ready, or given up because of a stop.
   std::jthread background_;

@@ -1,5 +1,5 @@
 # The same requests to upstream's control plane and to ours; skipped where upstream's programs cannot be had.
-foreach(mode cases security swapped kubelet handover kubeadm)
+foreach(mode cases security expressions swapped kubelet handover kubeadm)
   add_test(NAME differential.${mode} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --trireme $<TARGET_FILE:trireme> ${mode})
   set_tests_properties(differential.${mode} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
 endforeach()
@@ -7,6 +7,9 @@ endforeach()
 add_test(NAME differential.generate COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --trireme $<TARGET_FILE:trireme>
   --seed 1 --situations 5000 --seconds 800 generate)
 set_tests_properties(differential.generate PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
+add_test(NAME differential.managers COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run.py" --trireme $<TARGET_FILE:trireme>
+  --seed 1 --situations 400 --seconds 800 managers)
+set_tests_properties(differential.managers PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)
 # The committed API level is what upstream's server of that release serves.
 add_test(NAME differential.level COMMAND "${CMAKE_SOURCE_DIR}/tools/follow_upstream.py")
 set_tests_properties(differential.level PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS differential)

@@ -215,14 +215,23 @@ meant:
   why: The key's own type is shown, where upstream shows that of the item.
 - at: 'Internal error: invalid PodCIDRs'
   why: What is wrong with the ranges is reported once.
-- at: 'compilation failed: ERROR: <input>'
-  why: Expressions in CEL are parsed and their names are checked, but not their types; the message does not quote the line.
-- at: ': must evaluate to '
-  why: The same.
-- at: 'prioritylevelconfigurations body.items[0]*: catch-all / '
-  why: Without priority and fairness there are no flow schemas and priority levels to begin with.
-- at: 'apf.kubernetes.io/autoupdate-spec'
-  why: The same.
+- at: 'error parsing regexp: * / error parsing regexp: '
+  why: RE2 words its errors differently from Go's library.
+- at: 'parse error during conversion from string: ParseAddr(*/ IP Address '
+  why: The reason is not repeated in Go's words.
+- at: "self.s.indexOf('', 30) value"
+  why: An offset beyond the end is an error, also for an empty text.
+- at: "'%e'.format("
+  why: An exponent is written as e+03, not with superscript digits.
+- at: 'apply-of-scale.case*managedFields[0].time: (nothing) /'
+  why: The manager of an applied scale always has a time.
+- at: 'body.message: failed to create typed patch object* / failed to create typed patch object'
+  why: One fault of an applied object is reported, in other words.
+- at: 'services body.spec.internalTrafficPolicy: * / (nothing)'
+  with: ExternalName
+  why: An ExternalName service has no traffic policy, also after a write of its status.
+- at: 'Syntax error: * / *Syntax error: '
+  why: CEL's syntax errors name the first unexpected character, not the tokens that a grammar expects.
 - at: 'clusterrole*: (nothing) / [{*system:trireme-'
   why: The parts of this program have roles of their own.
 - at: 'system:aggregated-metrics-reader'
@@ -248,6 +257,30 @@ meant:
   why: An empty list is none.
 - at: 'unknown field *attributes.$patch* / *.$patch'
   why: The path of an unknown field has the key of its map.
+- at: 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
+  why: The same.
+- at: 'things status: 422 Invalid*Invalid value: null: * must be of type object* / 200'
+  with: apply
+  why: A map that an apply has emptied stays empty; upstream makes it null and refuses that.
+- at: 'status: 422 Invalid* / 500 : failed to create typed patch object*lacks its key'
+  with: 'null'
+  why: A key that is null is refused before validation.
+- at: 'flowschemas body.status.conditions: (nothing) / [{"type": "Dangling"'
+  why: The condition is written sooner.
+- at: 'flowschemas body*managedFields'
+  why: The condition Dangling is written by an update, and sooner than upstream applies it.
+- at: 'endpointslices causes: endpoints[*].addresses: [] / *must be an IPv'
+  with: addressType
+  why: Addresses are also checked against an address type that cannot be changed.
+- at: 'resourceclaim* causes: *cel.expression: *compilation failed* / []'
+  with: PUT
+  why: The selectors of a specification that cannot be changed are not compiled again.
+- at: 'resourceclaim* causes: *cel.expression: *compilation failed* / []'
+  with: PATCH
+  why: The same.
+- at: 'webhookconfigurations body.protobuf*: [""] / (nothing)'
+  with: '"caBundle": []'
+  why: An empty byte string is none.
 - at: 'dependencies is not supported'
   why: Empty `dependencies` demand nothing, so they are taken for none.
 - at: 'Required value: must specify at least one Policy'
@@ -356,4 +389,3 @@ emulated:
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:
-  policy-expressions: a type checker for CEL

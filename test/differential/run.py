@@ -4,6 +4,7 @@
     run.py --trireme PATH cases [NAME...]      the cases, or some of them
     run.py --trireme PATH swapped [NAME...]    upstream's controllers on our API server, and ours on upstream's
     run.py --trireme PATH security [NAME...]   both API servers with identity providers, webhooks and an audit log
+    run.py --trireme PATH expressions          CEL: errors, costs and values of the lines of expressions.txt
     run.py --trireme PATH kubelet              upstream's kubelet as a node of our API server
     run.py --trireme PATH handover             upstream's API server and ours take turns over one etcd
     run.py --trireme PATH kubeadm              our control plane by kubeadm's certificates and command lines
@@ -25,6 +26,7 @@ import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 SKIPPED = 77  # ctest counts a test that exits with this as skipped
+MODES = ["cases", "security", "expressions", "swapped", "kubelet", "handover", "kubeadm", "generate", "managers"]
 JOBS = 4  # cases at the same time
 
 
@@ -60,13 +62,13 @@ def run_cases(options, mode, pair, kubectl, folder, known):
     return failures == 0
 
 
-def generate(options, pair, known):
+def generate(options, mode, pair, known):
     from differential import generator, schema, search
 
     print(f"seed {options.seed}", flush=True)
     seeds = schema.load_seeds(HERE / "seeds.yaml")
     generator.define(pair, seeds)
-    made = generator.Generator(schema.Schemas(pair[0]), seeds, options.seed, options.names)
+    made = (generator.ManagersGenerator if mode == "managers" else generator.Generator)(schema.Schemas(pair[0]), seeds, options.seed, options.names)
     for refused in generator.create_seeds(pair, made):
         print(f"a seed is refused: {refused}")
     found = search.Search(pair, made, known)
@@ -96,7 +98,7 @@ def run_kubelet(options, programs):
 
 def run_mode(options, mode, programs, kubectl, folder, known):
     """Starts the clusters that a mode needs; whether all is as expected."""
-    from differential import clusters, extension, handover, hollow, kubeadm
+    from differential import clusters, expressions, extension, handover, hollow, kubeadm
 
     if mode == "kubelet":
         return run_kubelet(options, programs)
@@ -115,13 +117,15 @@ def run_mode(options, mode, programs, kubectl, folder, known):
         started = clusters.swapped(options.trireme, programs, folder)
     else:
         flags = [f"--emulated-version={'.'.join(options.emulate.split('.')[:2])}"] if options.emulate else []
-        controllers = not options.without_controllers and mode != "generate"
+        controllers = not options.without_controllers and mode not in ("generate", "managers", "expressions")
         started = clusters.both(None if options.control else options.trireme, programs, folder, controllers, flags)
     with extension.running(folder / "extension"), started as pair, contextlib.ExitStack() as nodes:
         if mode == "serve":
             return serve(pair)
-        if mode == "generate":
-            return generate(options, pair, known)
+        if mode in ("generate", "managers"):
+            return generate(options, mode, pair, known)
+        if mode == "expressions":
+            return expressions.run(pair, HERE / "expressions.txt", known)
         if mode == "swapped":
             for cluster in pair:
                 nodes.enter_context(hollow.HollowNode(cluster))
@@ -140,10 +144,10 @@ def main():
     parser.add_argument("--pair", help="use running clusters: upstream's port and ours, with a comma between them")
     parser.add_argument("--show", action="store_true", help="print upstream's answers")
     parser.add_argument("--without-controllers", action="store_true", help="serve: the API servers alone")
-    parser.add_argument("--seconds", type=float, default=60, help="generate: for how long")
-    parser.add_argument("--situations", type=int, help="generate: how many at most")
-    parser.add_argument("--seed", type=int, default=1, help="generate: what decides the requests")
-    parser.add_argument("mode", choices=["cases", "security", "swapped", "kubelet", "handover", "kubeadm", "generate", "all", "serve"])
+    parser.add_argument("--seconds", type=float, default=60, help="generate, managers: for how long")
+    parser.add_argument("--situations", type=int, help="generate, managers: how many at most")
+    parser.add_argument("--seed", type=int, default=1, help="generate, managers: what decides the requests")
+    parser.add_argument("mode", choices=[*MODES, "all", "serve"])
     parser.add_argument("names", nargs="*")
     options = parser.parse_intermixed_args()
     try:
@@ -165,7 +169,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the folder is removed
     memory = pathlib.Path("/dev/shm")  # etcd's writes need not survive the test
     folder = pathlib.Path(tempfile.mkdtemp(prefix="differential-", dir=memory if memory.is_dir() else None))
-    modes = ["cases", "security", "swapped", "kubelet", "handover", "kubeadm", "generate"] if options.mode == "all" else [options.mode]
+    modes = MODES if options.mode == "all" else [options.mode]
     try:
         fine = [run_mode(options, mode, programs, kubectl, folder / mode, known) for mode in modes]
     finally:

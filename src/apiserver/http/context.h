@@ -50,6 +50,10 @@ class RequestContext {
   /// For the audit log.
   std::map<std::string, std::string> annotations;
 
+  /// Sent as headers; empty without priority and fairness.
+  std::string flow_schema_uid;
+  std::string priority_level_uid;
+
   /// A whole answer. The common headers are added.
   void respond(int code, std::string_view content_type, std::vector<SharedBytes> body, net::Headers headers = {});
   void respond(int code, std::string_view content_type, std::string body);

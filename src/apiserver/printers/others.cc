@@ -369,8 +369,6 @@ void print_priority_level(const flowcontrolv1::PriorityLevelConfiguration& objec
       hand = queuing->hand_size;
       length = queuing->queue_length_limit;
     }
-  } else if (object.spec.exempt) {
-    shares = object.spec.exempt->nominal_concurrency_shares.value_or(0);
   }
   row.text(object.metadata.name).text(object.spec.type);
   for (const auto& count : {shares, queues, hand, length}) count ? row.number(*count) : row.text("<none>");

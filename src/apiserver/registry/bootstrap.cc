@@ -1,4 +1,5 @@
 #include "api/types/apiextensionsv1.h"
+#include "apiserver/registry/flow_objects.h"
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
 
@@ -14,9 +15,9 @@ Status Registry::bootstrap() {
   TRY(services_status_);
   TRY(cluster_objects_->ensure());
   // What the last run of the server left unfinished, or an older one did not know.
-  TRY_ASSIGN(const auto definitions, options_.caches->list<api::apiextensionsv1::CustomResourceDefinition>());
+  TRY_ASSIGN(const auto definitions, options_.caches->list(extensions::definition_resource()));
   for (const auto& definition : definitions) {
-    if (definition->metadata.deletion_timestamp) clean_up_definition(definition->metadata.name);
+    if (definition->metadata().deletion_timestamp) clean_up_definition(definition->metadata().name);
   }
   lifecycle_->settle_others(*writer_);
   TRY(remote_groups_.snapshot().status());
@@ -37,7 +38,19 @@ void Registry::restore_cluster_objects() {
   if (!started.ok()) log::error("The cluster's objects stay incomplete until the next start", {{"error", started}});
 }
 
-void Registry::follow_groups(const api::Object& object) {
+Status Registry::keep_flow_objects() {
+  TRY(keep_default_flow_objects(*writer_));
+  return options_.seats > 0 ? mark_dangling_schemas(*writer_, clock_->now()) : Status();
+}
+
+void Registry::follow_change(const api::Object& object) {
+  if (concerns_flow_control(object) && options_.seats > 0) {
+    const Status started = tasks_.start([this](const std::stop_token&) {
+      const Status marked = mark_dangling_schemas(*writer_, clock_->now());
+      if (!marked.ok()) log::warning("Cannot write the status of flow schemas", {{"error", marked}});
+    });
+    if (!started.ok()) log::warning("Cannot write the status of flow schemas", {{"error", started}});
+  }
   if (object.as<api::apiregistrationv1::APIService>() != nullptr) (void)remote_groups_.snapshot();  // starts its checks
   if (!api_services_->outdated_by(object)) return;
   Status status = tasks_.start([this](std::stop_token) {

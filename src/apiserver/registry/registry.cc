@@ -173,7 +173,7 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
     } else if (ClusterObjects::is_vital(object)) {
       restore_cluster_objects();
     } else {
-      follow_groups(object);
+      follow_change(object);
     }
   });
 }
@@ -287,14 +287,14 @@ void Registry::create(const Context& context, const api::ResourceInfo& resource)
     return writer_->create(request, std::move(object));
   }();
   if (!created.ok()) return context->fail(created.status());
-  follow_groups((*created)->object());
+  follow_change((*created)->outline());
   respond_cached(*context, 201, resource, *created, *clock_);
 }
 
 void Registry::respond_written(const Context& context, const api::ResourceInfo& resource,
                                const Result<Writer::Updated>& updated) {
   if (!updated.ok()) return context->fail(updated.status());
-  follow_groups(updated->object->object());
+  follow_change(updated->object->outline());
   respond_cached(*context, updated->created ? 201 : 200, resource, updated->object, *clock_);
 }
 
@@ -341,7 +341,7 @@ void Registry::remove(const Context& context, const api::ResourceInfo& resource)
   auto result = run();
   if (!result.ok()) return context->fail(result.status());
   auto& [deleted, later] = *result;
-  if (!deleted.gone && deleted.object->object().as<api::apiextensionsv1::CustomResourceDefinition>() != nullptr) {
+  if (!deleted.gone && deleted.object->outline().as<api::apiextensionsv1::CustomResourceDefinition>() != nullptr) {
     clean_up_definition(context->info.name);
   }
   int code = later ? 202 : 200;
@@ -403,7 +403,7 @@ void Registry::remove_collection(const Context& context, const api::ResourceInfo
       if (!deleted.ok() && deleted.status().is(Reason::kNotFound)) continue;
       TRY(deleted.status());
       page.items.push_back(deleted->object);
-      if (!deleted->gone && object->object().as<api::apiextensionsv1::CustomResourceDefinition>() != nullptr) {
+      if (!deleted->gone && object->outline().as<api::apiextensionsv1::CustomResourceDefinition>() != nullptr) {
         clean_up_definition(request.name);
       }
     }

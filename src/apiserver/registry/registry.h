@@ -39,6 +39,8 @@ class Registry {
   Status advertise(std::string address) { return cluster_objects_->advertise(std::move(address)); }
   /// See ApiServer::register_groups.
   Status register_groups() { return api_services_->refresh(); }
+  /// See ApiServer::keep_flow_objects.
+  Status keep_flow_objects();
   /// Answers an authorized request for a resource.
   void serve(const std::shared_ptr<RequestContext>& context);
   /// Ends running streams and waits for them.
@@ -68,8 +70,8 @@ class Registry {
 
   /// Makes again what every cluster has and somebody has deleted.
   void restore_cluster_objects();
-  /// Registers other groups when `object` is what decides about them.
-  void follow_groups(const api::Object& object);
+  /// Updates what depends on `object`, which has been written or removed: APIServices, or the status of flow schemas.
+  void follow_change(const api::Object& object);
   /// Deletes a definition's objects and then the definition, on a thread of its own; once for each name at a time.
   void clean_up_definition(const std::string& name);
 
@@ -78,6 +80,9 @@ class Registry {
                        const Result<Writer::Updated>& updated);
   /// Server-side apply: the patch is what the manager wants to have.
   Result<Writer::Updated> apply(RequestContext& context, WriteRequest request, const std::string& body);
+  /// The same for a Scale: its manager comes to own the replicas of the object.
+  Result<api::Object> apply_scale(RequestContext& context, const WriteRequest& request, const CachedObject& stored,
+                                  const std::string& body);
   Result<api::Object> apply_patch(RequestContext& context, const api::ResourceInfo& resource, const api::TypeInfo& type,
                                   const api::Object& stored, std::string_view content_type, const std::string& body);
 

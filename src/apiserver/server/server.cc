@@ -11,6 +11,7 @@
 #include "apiserver/authn/notices.h"
 #include "apiserver/http/capture.h"
 #include "apiserver/http/version.h"
+#include "apiserver/watch/watcher.h"
 #include "base/duration.h"
 #include "base/host_port.h"
 #include "base/log.h"
@@ -58,6 +59,12 @@ Server::Server(Options options)
   if (!options_.authorizer) options_.authorizer = authz::always_allow();
   registry_ = std::make_unique<Registry>(options_, metrics_);
   forwarder_ = std::make_unique<aggregation::Forwarder>(registry_->remote_groups());
+  metrics_->add_collector([this](std::string& out) { options_.admission.print_metrics(out); });
+  if (options_.seats > 0) {
+    fairness_ = std::make_unique<fairness::Dispatcher>(options_.caches, options_.seats,
+                                                       [this](const auto& context) { route(context); });
+    metrics_->add_collector([this](std::string& out) { fairness_->print_metrics(out); });
+  }
   const auto store_answers = [store = options_.store] { return store->current_revision().status(); };
   health_.add("etcd", store_answers);
   health_.add("etcd-readiness", store_answers, Health::Scope::kReadiness);
@@ -72,12 +79,28 @@ Server::Server(Options options)
 }
 
 Server::~Server() {
+  if (fairness_) fairness_->stop();
   forwarder_->stop();
   registry_->stop();
   options_.caches->stop();
 }
 
-Status Server::start() { return registry_->bootstrap(); }
+Status Server::start() {
+  if (fairness_) TRY(fairness_->start());
+  return registry_->bootstrap();
+}
+
+void Server::drain_watches(Duration period) {
+  draining_ = true;
+  const auto watchers = options_.caches->watchers();
+  // At least 200 a second, as upstream.
+  const Duration pause =
+      std::min<Duration>(std::chrono::milliseconds(5), period / std::max<int64_t>(std::ssize(watchers), 1));
+  for (const auto& watcher : watchers) {
+    watcher->close();
+    if (pause > Duration::zero()) options_.clock->sleep_for(pause, {});
+  }
+}
 
 Result<std::unique_ptr<ApiServer>> ApiServer::create(Options options) {
   auto server = std::make_unique<Server>(std::move(options));
@@ -113,6 +136,7 @@ void Server::handle(std::shared_ptr<net::Exchange> exchange) {
   begin_audit(*context, other.ok() && *other ? &**other : nullptr);
   if (!other.ok()) return context->fail(other.status());
   if (*other) context->user = std::move(**other);
+  if (fairness_ && !context->exchange()->local()) return fairness_->dispatch(context);
   route(context);
 }
 
@@ -270,6 +294,8 @@ void Server::route(const std::shared_ptr<RequestContext>& context) {
     }
     return context->fail(status);
   }
+  if (draining_ && info.verb == "watch")
+    return context->fail(api::too_many_requests("the API server is shutting down", 1));
   if (forwarder_->forward(context)) return;
   if (info.is_resource) return registry_->serve(context);
   serve_path(*context);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -9,6 +10,7 @@
 #include "apiserver/aggregation/forwarder.h"
 #include "apiserver/api_server.h"
 #include "apiserver/discovery/published.h"
+#include "apiserver/fairness/dispatcher.h"
 #include "apiserver/http/context.h"
 #include "apiserver/http/health.h"
 #include "apiserver/http/metrics.h"
@@ -28,15 +30,20 @@ class Server : public ApiServer {
   net::Response call(net::Request request, const authn::UserInfo& user) override;
   void add_path(std::string path, std::shared_ptr<PathHandler> handler, bool authorize) override;
   void add_check(std::string name, std::function<Status()> check) override { health_.add(std::move(name), check); }
+  void add_readiness_check(std::string name, std::function<Status()> check) override {
+    health_.add(std::move(name), check, Health::Scope::kReadiness);
+  }
   void add_component(const std::string& name, std::function<bool()> runs_here) override {
     registry_->components().set_local(name, std::move(runs_here));
   }
   void add_metrics(std::function<void(std::string& out)> collect) override { metrics_->add_collector(collect); }
   Status advertise(const std::string& address) override;
   Status register_groups() override { return registry_->register_groups(); }
+  Status keep_flow_objects() override { return registry_->keep_flow_objects(); }
   api::Level level() const override { return options_.level; }
   Caches& caches() override { return *options_.caches; }
   void begin_shutdown() override { health_.begin_shutdown(); }
+  void drain_watches(Duration period) override;
 
  private:
   struct PathEntry {
@@ -67,6 +74,8 @@ class Server : public ApiServer {
   std::shared_ptr<const Published> published_;
   std::unique_ptr<Registry> registry_;
   std::unique_ptr<aggregation::Forwarder> forwarder_;
+  std::unique_ptr<fairness::Dispatcher> fairness_;  ///< Null when requests are not limited.
+  std::atomic<bool> draining_ = false;
   std::map<std::string, PathEntry, std::less<>> paths_;
 };
 

@@ -26,6 +26,7 @@ ADMIN = "admin-token"
 # Token, name, uid and groups of each user that a case may act as.
 USERS = f'{ADMIN},admin,1,"system:masters"\nalice-token,alice,2,"developers"\n'
 SERVICE_RANGE = "10.96.0.0/16"
+FAIRNESS = ["--enable-priority-and-fairness=true"]
 START_TIMEOUT = 300.0
 TIMEOUT = 120.0  # seconds for an answer, on a machine that is busy with something else
 
@@ -97,7 +98,7 @@ class Cluster:
         folder.mkdir(parents=True)
         (folder / "tokens.csv").write_text(USERS)
 
-    def _spawn(self, name, *words):
+    def spawn(self, name, *words):
         """Runs a program that ends when this process does, however it ends."""
         with open(self.folder / f"{name}.log", "ab") as log:
             process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, words)], cwd=self.folder,
@@ -200,7 +201,7 @@ class Upstream(Cluster):
         self._make_keys()
         client, peer = free_ports(2)
         self.etcd = f"http://127.0.0.1:{client}"
-        self._spawn("etcd", "etcd", "--data-dir", self.folder / "etcd", "--log-level=error",
+        self.spawn("etcd", "etcd", "--data-dir", self.folder / "etcd", "--log-level=error",
                     f"--listen-client-urls={self.etcd}", f"--advertise-client-urls={self.etcd}",
                     f"--listen-peer-urls=http://127.0.0.1:{peer}", f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}",
                     f"--initial-cluster=default=http://127.0.0.1:{peer}")
@@ -208,7 +209,7 @@ class Upstream(Cluster):
     def serve(self, name, *command):
         """Starts an API server that takes upstream's flags."""
         self.port, = free_ports(1)
-        server = self._spawn(
+        server = self.spawn(
             name, *command, f"--etcd-servers={self.etcd}",
             "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", f"--secure-port={self.port}", f"--cert-dir={self.folder}/certs",
             "--token-auth-file=tokens.csv", "--authorization-mode=Node,RBAC", "--client-ca-file=ca.crt",
@@ -224,10 +225,10 @@ class Upstream(Cluster):
         ports = free_ports(2)
         common = [f"--{name}={kubeconfig}" for name in ("kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig")]
         common += ["--bind-address=127.0.0.1", "--leader-elect=false"]
-        self._spawn("kube-controller-manager", self.programs / "kube-controller-manager", *common, f"--secure-port={ports[0]}",
+        self.spawn("kube-controller-manager", self.programs / "kube-controller-manager", *common, f"--secure-port={ports[0]}",
                     f"--cert-dir={self.folder}/certs-controllers", f"--service-account-private-key-file={key}",
                     f"--root-ca-file={authority}", f"--cluster-signing-cert-file={authority}", f"--cluster-signing-key-file={key}")
-        self._spawn("kube-scheduler", self.programs / "kube-scheduler", *common, f"--secure-port={ports[1]}",
+        self.spawn("kube-scheduler", self.programs / "kube-scheduler", *common, f"--secure-port={ports[1]}",
                     f"--cert-dir={self.folder}/certs-scheduler")
 
 
@@ -241,7 +242,7 @@ class Trireme(Cluster):
         self.port, = free_ports(1)
         ready = self.folder / "ready"
         words = ["up", "--no-node", "--allocate-node-cidrs=false"] if controllers else ["apiserver"]
-        process = self._spawn("trireme", self.program, *words, "--data-dir", self.folder / "data", f"--https-port={self.port}",
+        process = self.spawn("trireme", self.program, *words, "--data-dir", self.folder / "data", f"--https-port={self.port}",
                               "--bind-address=127.0.0.1", "--ready-file", ready, "--token-auth-file=tokens.csv",
                               f"--service-cluster-ip-range={SERVICE_RANGE}", *self.flags)
         self._await("trireme", process, ready.exists)
@@ -252,8 +253,8 @@ class Trireme(Cluster):
     def start_controllers(self, kubeconfig, authority):
         """The commands `controller-manager` and `scheduler`, for the API server that `kubeconfig` names."""
         common = ["--kubeconfig", kubeconfig, "--bind-address=127.0.0.1", "--secure-port=0", "--leader-elect=false"]
-        self._spawn("controller-manager", self.program, "controller-manager", *common, "--root-ca-file", authority)
-        self._spawn("scheduler", self.program, "scheduler", *common)
+        self.spawn("controller-manager", self.program, "controller-manager", *common, "--root-ca-file", authority)
+        self.spawn("scheduler", self.program, "scheduler", *common)
 
 
 @contextlib.contextmanager
@@ -270,8 +271,8 @@ def stopped_afterwards(pair):
 def both(trireme, programs, folder, controllers=True, flags=()):
     """Upstream's and our cluster, running, as a pair; everything ends with the context. Without `controllers`: API servers only.
     Without `trireme`, the second is another one of upstream's."""
-    other = Trireme(folder / "trireme", trireme, flags) if trireme else Upstream(folder / "upstream-again", programs)
-    with stopped_afterwards((Upstream(folder / "upstream", programs), other)) as pair:
+    other = Trireme(folder / "trireme", trireme, flags) if trireme else Upstream(folder / "upstream-again", programs, FAIRNESS)
+    with stopped_afterwards((Upstream(folder / "upstream", programs, FAIRNESS), other)) as pair:
         for cluster in pair:
             cluster.start(controllers)
         if controllers:
@@ -299,7 +300,9 @@ def secured(trireme, programs, folder, settings):
         for cluster, command in zip(pair, ([programs / "kube-apiserver"], [pathlib.Path(trireme).resolve(), "kube-apiserver"])):
             for file in settings.glob("*.yaml"):
                 text = file.read_text().replace("$HOOK_PEM", json.dumps(pathlib.Path(os.environ["HOOK_CA_FILE"]).read_text()))
-                (cluster.folder / file.name).write_text(os.path.expandvars(text))
+                (cluster.folder / file.name).write_text(os.path.expandvars(text.replace("$FOLDER", str(cluster.folder))))
+            # The certificate of the extension server is its own authority, and that of an authenticating proxy.
+            shutil.copy(os.environ["HOOK_CA_FILE"], cluster.folder / "proxy.crt")
             cluster.start_etcd()
             cluster.serve("kube-apiserver", *command)
             cluster.start_controllers(cluster.write_kubeconfig(cluster.folder / "admin.kubeconfig"), cluster.authority())

@@ -19,6 +19,7 @@ LONGEST_PREFIX = 58  # of a generated name
 TEXT = [(re.compile(pattern, re.MULTILINE), kind) for pattern, kind in (
     (r"^[IWE]\d{4} [\d:.]+ +\d+ (\w+\.go):\d+\] ", r"\1: "),
     (r"\b20\d\d-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)? [+-]\d{4}", "<time>"),
+    (r"\bselfType\d+", "selfType"),
     (r"/tmp/(LIVE|MERGED)-\d+", r"/tmp/\1"),
     (r'Invalid value: "(\{.*\}|map\[.*\])":', 'Invalid value: "{…}":'),  # a whole object as text, with everything above in it
     (r"eyJ[\w-]+\.[\w-]+\.[\w-]+", "<token>"),
