@@ -8,18 +8,14 @@ node. --load: 3,000 pods that are never scheduled, read as clients read them.
 """
 
 import argparse
-import base64
 import concurrent.futures
-import http.client
 import json
-import os
 import pathlib
-import re
-import ssl
 import sys
-import tempfile
 import time
-import urllib.parse
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
+from cluster.api import Api, memory, server_pid  # noqa: E402
 
 PODS = "/api/v1/namespaces/default/pods"
 # Threads that come with work and end when there has been none for ten seconds (src/base/task_pool.h).
@@ -27,31 +23,6 @@ WORKING = {"controllers", "events", "http-worker", "sched-writer", "node-tasks"}
 # gRPC has as many as there are processors.
 GRPC = {"default-executo", "event_engine", "grpc_global_tim", "resolver-execut", "timer_manager"}
 LOAD_PODS, GETS, CONNECTIONS, LISTS = 3000, 6000, 16, 20
-
-
-class Api:
-    """One kept-alive connection with the administrator's certificate."""
-
-    def __init__(self):
-        text = pathlib.Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8")
-        found = {name: value.strip('"') for name, value in re.findall(r"([\w-]+): (\S+)", text)}
-        server = urllib.parse.urlsplit(found["server"])
-        context = ssl.create_default_context(
-            cadata=base64.b64decode(found["certificate-authority-data"]).decode())
-        with tempfile.NamedTemporaryFile() as pair:
-            pair.write(base64.b64decode(found["client-certificate-data"]) + b"\n" +
-                       base64.b64decode(found["client-key-data"]))
-            pair.flush()
-            context.load_cert_chain(pair.name)
-        self.connection = http.client.HTTPSConnection(server.hostname, server.port, context=context, timeout=60)
-
-    def __call__(self, method, path, body=None):
-        self.connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json"})
-        response = self.connection.getresponse()
-        data = response.read()
-        if response.status >= 300:
-            sys.exit(f"{method} {path}: {response.status} {data.decode()}")
-        return data
 
 
 def in_parallel(connections, count, call):
@@ -110,12 +81,6 @@ def thread_names(pid):
     return names
 
 
-def memory(pid):
-    """Resident megabytes by the kernel's names: Rss, and of it Anonymous."""
-    rollup = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text(encoding="utf-8")
-    return {name: int(value) / 1024 for name, value in re.findall(r"^(Rss|Anonymous):\s+(\d+)", rollup, re.M)}
-
-
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("megabytes", type=float)
@@ -124,7 +89,7 @@ def main():
     parser.add_argument("--load", action="store_true")
     options = parser.parse_args()
 
-    pid = int((pathlib.Path(os.environ["TRIREME_DATA_DIR"]) / "lock").read_text(encoding="utf-8"))
+    pid = server_pid()
     start_pods(options.pods)
     if options.load:
         load()

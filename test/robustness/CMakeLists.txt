@@ -6,3 +6,10 @@ if(TARGET store_storm_test)
   target_compile_definitions(store_storm_test PRIVATE TRIREME_STORM_WRITER="$<TARGET_FILE:store_storm_writer>")
 endif()
 add_subdirectory(cluster_storm)
+
+# Its bounds of memory hold for the release build.
+if(CMAKE_CXX_FLAGS MATCHES "-O2")
+  add_test(NAME robustness.misbehaving_client COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py"
+    --trireme $<TARGET_FILE:trireme> "${CMAKE_CURRENT_SOURCE_DIR}/misbehaving_client.py")
+  set_tests_properties(robustness.misbehaving_client PROPERTIES TIMEOUT 300 LABELS robustness)
+endif()

@@ -1,0 +1,60 @@
+"""The API server of with_cluster.py, for Python programs."""
+
+import base64
+import functools
+import http.client
+import json
+import os
+import pathlib
+import re
+import ssl
+import sys
+import tempfile
+import urllib.parse
+
+
+@functools.cache
+def endpoint():
+    """Host, port, and a TLS context with the administrator's certificate."""
+    text = pathlib.Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8")
+    found = {name: value.strip('"') for name, value in re.findall(r"([\w-]+): (\S+)", text)}
+    server = urllib.parse.urlsplit(found["server"])
+    context = ssl.create_default_context(cadata=base64.b64decode(found["certificate-authority-data"]).decode())
+    with tempfile.NamedTemporaryFile() as pair:
+        pair.write(base64.b64decode(found["client-certificate-data"]) + b"\n" + base64.b64decode(found["client-key-data"]))
+        pair.flush()
+        context.load_cert_chain(pair.name)
+    return server.hostname, server.port, context
+
+
+class Api:
+    """One kept-alive connection, as the administrator or as the `user` that the administrator impersonates."""
+
+    def __init__(self, user=None):
+        host, port, context = endpoint()
+        self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=60)
+        self.headers = {"Content-Type": "application/json", **({"Impersonate-User": user} if user else {})}
+
+    def send(self, method, path, body=None, headers=None):
+        """The status and the body of the answer. `body`: bytes, or what is to be sent as JSON."""
+        data = body if body is None or isinstance(body, bytes) else json.dumps(body)
+        self.connection.request(method, path, data, {**self.headers, **(headers or {})})
+        response = self.connection.getresponse()
+        return response.status, response.read()
+
+    def __call__(self, method, path, body=None):
+        """Ends the program when the request is refused."""
+        status, data = self.send(method, path, body)
+        if status >= 300:
+            sys.exit(f"{method} {path}: {status} {data.decode()}")
+        return data
+
+
+def server_pid():
+    return int((pathlib.Path(os.environ["TRIREME_DATA_DIR"]) / "lock").read_text(encoding="utf-8"))
+
+
+def memory(pid):
+    """Resident megabytes by the kernel's names: Rss, and of it Anonymous."""
+    rollup = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text(encoding="utf-8")
+    return {name: int(value) / 1024 for name, value in re.findall(r"^(Rss|Anonymous):\s+(\d+)", rollup, re.M)}
