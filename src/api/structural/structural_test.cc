@@ -299,7 +299,7 @@ TEST(CheckSchema, WhatIsNotStructural) {
               testing::ElementsAre(testing::HasSubstr("additionalProperties: Forbidden")));
   EXPECT_THAT(schema_faults(R"({"type":"object","properties":{"a":{"type":"object","default":{"b":1,"c":2},
                                 "properties":{"b":{"type":"integer"}}}}})"),
-              testing::ElementsAre(testing::HasSubstr(R"({"b":1, "c":2}: must not have unknown fields)")));
+              testing::ElementsAre(testing::HasSubstr(R"({"b":1,"c":2}: must not have unknown fields)")));
   EXPECT_THAT(schema_faults(R"({"type":"object","properties":{"a":{"type":"array","x-kubernetes-list-type":"map",
                                 "x-kubernetes-list-map-keys":["k"],"items":{"type":"object","properties":{"k":{"type":"string"}}}}}})"),
               testing::ElementsAre(testing::HasSubstr("it must have a default or be a required property")));
