@@ -371,6 +371,12 @@ emulated:
   - {text: ': (?:name|kind|uid|message|fieldPath) (?=must not )', is: ': ', why: The same.}
   - {text: 'name is not a valid CEL', is: 'must be a valid CEL', why: The same.}
   - {text: 'must be a valid (IPv.) address', is: 'must be an \1 address', why: The same.}
+  - {text: ': (?:message|fieldPath) (?=must be )', is: ': ', why: The same.}
+  - {text: 'missing from spec.versions; .*', is: 'must appear in spec.versions', why: A longer message.}
+  - {text: ', and disabled by default in v1.33\+', is: '', why: The same.}
+  - {text: '0001-01-01 00:00:00 \+0000 UTC', is: '{…}', why: A missing time is null.}
+  - {text: '"creationTimestamp": null, ', is: '', why: A missing time is left out of JSON.}
+  - {text: 'allocatedResourceStatuses', is: allocatedResourceStatus, why: The path has the field's right name.}
   - {text: "'revisionHistoryLimit', ", is: '', why: A StatefulSet's revisionHistoryLimit may change.}
   meant:
   - {at: 'creationTimestamp: null / (nothing)', why: A missing time is left out of JSON.}
@@ -386,6 +392,19 @@ emulated:
   - {at: 'serviceaccounts body.metadata.uid: (nothing) / <uid>', why: A token request names its account's uid.}
   - {at: 'headers.warning: *address was accepted, but', why: Warnings about addresses have other words.}
   - {at: 'headers.warning: *overlapping paths', why: Equal sources of a projected volume get no warning.}
+  - {at: 'warnings*.case* headers.warning', why: Warnings are those of 1.34.}
+  - {at: 'volumeClaimTemplate].[f:metadata].[.]: {} / (nothing)', why: Metadata without a time is empty.}
+  - {at: 'members-of-stateful-set.case*controller.kubernetes.io/hash', why: The hash is that of JSON without missing times.}
+  - {at: 'Tolerance: (nothing) / null', why: The annotation has the fields of 1.34.}
+  - {at: 'client-tokens.case*body.metadata.uid', why: A token request names its account's uid.}
+  - {at: 'kubectl get quota q output', why: The age is a quota's last column.}
+  - {at: 'kubectl explain pod.spec.containers.resources', why: Descriptions are those of 1.34.}
+  - {at: 'kubectl version -o json', why: The emulated version is in emulationMinor.}
+  - {at: 'flow-control.case*endpoint-controller', why: The default flow schemas are those of 1.34.}
+  - {at: 'ordered-namespace-deletion.case*kubectl get configmap a', why: Controllers are those of 1.34.}
+  - {at: 'pod-level-resources.case*[f:requests].[f:memory]', why: A default is recorded before its switched-off field is dropped.}
+  - {at: 'device-allocation.case*waited for', why: Neither server has the resource.}
+  - {at: 'service-ranges.case*waited for', why: The same.}
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:
