@@ -225,6 +225,8 @@ meant:
   why: An exponent is written as e+03, not with superscript digits.
 - at: 'apply-of-scale.case*managedFields[0].time: (nothing) /'
   why: The manager of an applied scale always has a time.
+- at: 'services status: 504 Timeout* / 422 Invalid: Service "" is invalid'
+  why: Upstream does not answer the creation of a service without a name.
 - at: 'body.message: failed to create typed patch object* / failed to create typed patch object'
   why: One fault of an applied object is reported, in other words.
 - at: 'services body.spec.internalTrafficPolicy: * / (nothing)'
