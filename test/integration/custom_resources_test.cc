@@ -139,9 +139,8 @@ TEST_F(CustomResources, WhatTheSchemaRefuses) {
   EXPECT_EQ(
       message(R"("kindOf":"c","cronSpec":"* * * * *")"),
       R"(CronTab.stable.example.com "a" is invalid: spec.kindOf: Unsupported value: "c": supported values: "a", "b")");
-  EXPECT_EQ(
-      message(R"("parts":[{"name":"x"},{"name":"x","size":4}],"cronSpec":"* * * * *")"),
-      R"(CronTab.stable.example.com "a" is invalid: spec.parts[1]: Duplicate value: map[string]interface {}{"name":"x"})");
+  EXPECT_EQ(message(R"("parts":[{"name":"x"},{"name":"x","size":4}],"cronSpec":"* * * * *")"),
+            R"(CronTab.stable.example.com "a" is invalid: spec.parts[1]: Duplicate value: {"name":"x"})");
   EXPECT_EQ(server_.post(std::string(kTabs), cron_tab("Bad_Name")).status, 422);
 }
 
