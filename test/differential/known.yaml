@@ -395,6 +395,7 @@ emulated:
   - {at: 'headers.warning: *address was accepted, but', why: Warnings about addresses have other words.}
   - {at: 'headers.warning: *overlapping paths', why: Equal sources of a projected volume get no warning.}
   - {at: 'warnings*.case* headers.warning', why: Warnings are those of 1.34.}
+  - {at: 'endpointslices causes: endpoints[*].addresses*must be an IPv', why: The path names the list of addresses.}
   - {at: 'volumeClaimTemplate].[f:metadata].[.]: {} / (nothing)', why: Metadata without a time is empty.}
   - {at: 'members-of-stateful-set.case*controller.kubernetes.io/hash', why: The hash is that of JSON without missing times.}
   - {at: 'Tolerance: (nothing) / null', why: The annotation has the fields of 1.34.}
