@@ -100,16 +100,22 @@ std::vector<api::metav1::TableColumnDefinition> columns_of(const api::ResourceIn
   return custom != nullptr ? printers::columns(*custom) : printers::columns(*resource.type);
 }
 
-Status fill_table(Table& table, std::vector<CachedPointer> items, const api::ResourceInfo& resource, RowObject include,
-                  const Clock& clock, const extensions::CustomVersion* custom, const Accepted& accepted) {
+/// Flow schemas in the order in which they are matched.
+std::vector<CachedPointer> by_precedence(std::vector<CachedPointer> schemas) {
+  std::ranges::stable_sort(schemas, {}, [](const CachedPointer& each) {
+    return each->object().as<api::flowcontrolv1::FlowSchema>()->spec.matching_precedence;
+  });
+  return schemas;
+}
+
+Status fill_table(Table& table, const std::vector<CachedPointer>& items, const api::ResourceInfo& resource,
+                  RowObject include, const Clock& clock, const extensions::CustomVersion* custom,
+                  const Accepted& accepted) {
   table.column_definitions = columns_of(resource, custom);
   table.rows.reserve(items.size());
-  using FlowSchema = api::flowcontrolv1::FlowSchema;
-  if (resource.type == &api::type_info<FlowSchema>()) {  // in the order in which they are matched
-    std::ranges::stable_sort(
-        items, {}, [](const CachedPointer& item) { return item->object().as<FlowSchema>()->spec.matching_precedence; });
-  }
-  for (const CachedPointer& item : items) {
+  const bool of_schemas = resource.type == &api::type_info<api::flowcontrolv1::FlowSchema>();
+  const std::vector<CachedPointer> sorted = of_schemas ? by_precedence(items) : std::vector<CachedPointer>();
+  for (const CachedPointer& item : of_schemas ? sorted : items) {
     TRY_ASSIGN(auto row, row_of(*item, resource, include, clock, custom, accepted));
     table.rows.push_back(std::move(row));
   }
