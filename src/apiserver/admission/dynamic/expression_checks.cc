@@ -48,24 +48,26 @@ class Faults {
   }
 
   void add_conditions(const std::vector<registration::MatchCondition>& conditions, std::string_view at,
-                      const cel::AdmissionTypes& types) {
+                      const cel::Declarations& variables) {
     for (size_t i = 0; i < conditions.size(); ++i) {
-      check(fmt::format("{}.matchConditions[{}].expression", at, i), trimmed(conditions[i].expression),
-            cel::admission_variables(types), "bool");
+      check(fmt::format("{}.matchConditions[{}].expression", at, i), trimmed(conditions[i].expression), variables,
+            "bool");
     }
   }
 
   template <typename Configuration>
   void add_webhooks(const Configuration* configuration) {
-    for (size_t i = 0; configuration != nullptr && i < configuration->webhooks.size(); ++i) {
-      add_conditions(configuration->webhooks[i].match_conditions, fmt::format("webhooks[{}]", i), {});
+    if (configuration == nullptr) return;
+    const cel::Declarations variables = cel::admission_variables({});
+    for (size_t i = 0; i < configuration->webhooks.size(); ++i) {
+      add_conditions(configuration->webhooks[i].match_conditions, fmt::format("webhooks[{}]", i), variables);
     }
   }
 
   void add_policy(const registration::ValidatingAdmissionPolicySpec& spec) {
     const cel::AdmissionTypes types{.params = spec.param_kind ? std::optional(cel::Type()) : std::nullopt};
-    add_conditions(spec.match_conditions, "spec", types);
     cel::Declarations variables = cel::admission_variables(types);
+    add_conditions(spec.match_conditions, "spec", variables);
     const std::vector<Status> composed = cel::declare_policy_variables(spec.variables, variables);
     for (size_t i = 0; i < composed.size(); ++i)
       add(fmt::format("spec.variables[{}].expression", i), spec.variables[i].expression, composed[i]);
