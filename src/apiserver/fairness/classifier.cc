@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "apiserver/authn/service_account.h"
+
 namespace trireme::apiserver::fairness {
 namespace {
 
@@ -14,9 +16,8 @@ bool is_subject(const flowcontrol::Subject& subject, const authn::UserInfo& user
   if (subject.kind == "User") return subject.user && (subject.user->name == "*" || subject.user->name == user.name);
   if (subject.kind == "Group")
     return subject.group && (subject.group->name == "*" || user.in_group(subject.group->name));
-  constexpr std::string_view kPrefix = "system:serviceaccount:";
-  if (!subject.service_account || !user.name.starts_with(kPrefix)) return false;
-  const std::string_view account = std::string_view(user.name).substr(kPrefix.size());
+  if (!subject.service_account || !user.name.starts_with(authn::kServiceAccountPrefix)) return false;
+  const std::string_view account = std::string_view(user.name).substr(authn::kServiceAccountPrefix.size());
   const size_t colon = account.find(':');
   return account.substr(0, colon) == subject.service_account->namespace_ &&
          (subject.service_account->name == "*" || subject.service_account->name == account.substr(colon + 1));
