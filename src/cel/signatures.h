@@ -8,7 +8,7 @@
 
 namespace trireme::cel {
 
-/// One overload of a function. The types A and B stand for any type.
+/// One overload of a function. A and B are type parameters.
 struct Signature {
   bool method = false;   ///< Called on its first parameter.
   bool generic = false;  ///< It mentions A.
@@ -19,7 +19,7 @@ struct Signature {
 /// Empty for a name that is no function. Operators have names such as "_+_".
 std::span<const Signature> signatures_of(std::string_view function);
 
-/// Whether a name such as "int" or "net.IP" stands for a type.
+/// Whether a name such as "int" or "net.IP" denotes a type.
 bool is_type_name(std::string_view name);
 
 }  // namespace trireme::cel

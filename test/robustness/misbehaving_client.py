@@ -142,7 +142,7 @@ BEHAVIOURS = [(huge_bodies, 20), (deep_bodies, 100), (floods_of_headers, 5), (sl
 
 
 class Bystander(threading.Thread):
-    """Another user of the same priority level, who writes all the time. Also notes the server's largest memory."""
+    """Writes continuously as a second user of the same priority level. Also notes the server's largest memory."""
 
     def __init__(self):
         super().__init__(daemon=True)

@@ -249,10 +249,10 @@ Status conflict_status(const Conflicts& conflicts) {
   std::map<std::string, const FieldSet*> by_name;
   for (const auto& [id, fields] : conflicts) by_name.emplace(printed(id, id.api_version), &fields);
   for (const auto& entry : by_name) {
-    const std::string& who = entry.first;
-    listed += fmt::format("{}conflicts with {}:", listed.empty() ? "" : "\n", who);
+    const std::string& manager = entry.first;
+    listed += fmt::format("{}conflicts with {}:", listed.empty() ? "" : "\n", manager);
     each_path(*entry.second, "", [&](const std::string& path) {
-      details.causes.push_back({"FieldManagerConflict", fmt::format("conflict with {}", who), path});
+      details.causes.push_back({"FieldManagerConflict", fmt::format("conflict with {}", manager), path});
       listed += fmt::format("\n- {}", path);
     });
   }
