@@ -243,6 +243,12 @@ Status LocalPathProvisioner::give_back(const Claim& claim) {
   return client().update(changed).status();
 }
 
+Status LocalPathProvisioner::confirm_node_is_gone(const std::string& name) {
+  const Status live = client().get<Node>("", name).status();
+  if (live.ok()) return Status(Reason::kConflict, fmt::format("node {} is not in the cache yet", name));
+  return live.is(Reason::kNotFound) ? Status() : live;
+}
+
 Status LocalPathProvisioner::provision(const Claim& claim) {
   const ClassPointer storage_class = classes_.get("", api::class_of(claim));
   if (!storage_class || api::provisioner_of(*storage_class) != api::kLocalPathProvisioner) return {};
@@ -265,6 +271,7 @@ Status LocalPathProvisioner::provision(const Claim& claim) {
   }
   const NodePointer node = nodes_.get("", node_name);
   if (!node) {
+    TRY(confirm_node_is_gone(node_name));
     failed(fmt::format("node \"{}\" not found", node_name));
     return give_back(claim);
   }
@@ -296,9 +303,7 @@ Status LocalPathProvisioner::reclaim(const Volume& volume) {
   const std::string node_name = volume.metadata.annotations.get(api::kLocalPathNode);
   const NodePointer node = nodes_.get("", node_name);
   if (!node) {
-    const Result<Node> live = client().get<Node>("", node_name);
-    if (!live.ok() && !live.status().is(Reason::kNotFound)) return live.status();
-    if (live.ok()) return Status(Reason::kConflict, fmt::format("node {} is not in the cache yet", node_name));
+    TRY(confirm_node_is_gone(node_name));
     log::info("Deleting a volume whose node is gone", {{"volume", name}, {"node", node_name}});
     return finish(volume);
   }

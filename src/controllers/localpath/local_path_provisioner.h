@@ -36,6 +36,8 @@ class LocalPathProvisioner final : public Controller {
   /// only a new object can have another. `record`: the config map, which keeps the new class until it is created.
   Status replace_class(api::corev1::ConfigMap record);
   Status provision(const Claim& claim);
+  /// OK when the API server lacks the node, too.
+  Status confirm_node_is_gone(const std::string& name);
   Status give_back(const Claim& claim);
   /// Adds or removes the provisioner's finalizer, as the volume's reclaim policy asks for.
   Status correct_finalizer(Volume volume);

@@ -218,6 +218,9 @@ TEST_F(LocalPathSuite, RanchersClassCanBeAppliedAndItsProvisionerTakesOver) {
   // What `kubectl apply` of the published manifest sends: nothing is changed but what was applied before.
   change<StorageClass>("", "local-path",
                        [](StorageClass& each) { each.metadata.annotations.erase(api::kLocalPathBuiltIn); });
+  ASSERT_TRUE(until_seen<StorageClass>("", "local-path", [](const StorageClass& seen) {
+    return !seen.metadata.annotations.contains(api::kLocalPathBuiltIn);
+  }));
   create(claim("foreign", kGi, "local-path"));
   select_node("foreign", "n1");
   ASSERT_TRUE(claims_->until([&] {

@@ -112,6 +112,7 @@ class ControllersSuite : public ::testing::Test {
     ControllerContext own = context(std::move(options));
     own.credentials = credentials_;
     events_ = own.events;
+    informers_ = own.informers;
     manager_ = std::make_unique<Manager>(std::move(own));
     for (const auto* descriptor : *selected) manager_->add(*descriptor);
     ASSERT_TRUE(manager_->start().ok());
@@ -151,6 +152,19 @@ class ControllersSuite : public ::testing::Test {
       return (status ? client().update_status(fresh) : client().update(fresh)).status();
     });
     EXPECT_TRUE(done.ok()) << done.to_string();
+  }
+
+  /// Until the controllers' own cache has an object for which `holds`. Each kind has its own watch, so controllers may
+  /// see a later write of another kind first.
+  template <typename T>
+  [[nodiscard]] bool until_seen(std::string_view ns, std::string_view name,
+                                const std::function<bool(const T&)>& holds) {
+    for (int looks = 0; looks < 10'000; ++looks) {
+      const auto seen = informers_.lock()->informer<T>().get(ns, name);
+      if (seen && holds(*seen)) return true;
+      std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    }
+    return false;
   }
 
   /// Until no controller has had anything to do for a tenth of a second.
@@ -245,6 +259,7 @@ class ControllersSuite : public ::testing::Test {
   std::optional<client::Client> client_;
   std::shared_ptr<Credentials> credentials_;  ///< Of `run`; null: those of its options.
   std::shared_ptr<client::EventBroadcaster> events_;
+  std::weak_ptr<client::InformerFactory> informers_;  ///< The manager's.
   std::unique_ptr<Manager> manager_;
   std::jthread heart_;
 };
