@@ -1,15 +1,12 @@
 #include "apiserver/http/metrics.h"
 
 #include <fmt/format.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include <chrono>
-#include <filesystem>
-#include <fstream>
 #include <iterator>
 
 #include "api/scheme.h"
+#include "base/process_metrics.h"
 
 namespace trireme::apiserver {
 
@@ -26,28 +23,6 @@ std::string verb_label(const RequestInfo& info) {
   if (info.verb == "create") return "POST";
   if (info.verb == "update") return "PUT";
   return upper(info.verb);
-}
-
-void append_process(std::string& out, WallTime started) {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  auto seconds = [](const timeval& t) { return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6; };
-  long pages_total = 0;
-  long pages_resident = 0;
-  std::ifstream("/proc/self/statm") >> pages_total >> pages_resident;
-  std::error_code error;
-  auto files = std::filesystem::directory_iterator("/proc/self/fd", error);
-  long descriptors = error ? 0 : std::distance(begin(files), end(files));
-  long page = sysconf(_SC_PAGESIZE);
-  auto sink = std::back_inserter(out);
-  auto gauge = [&](std::string_view name, std::string_view type, double value) {
-    fmt::format_to(sink, "# TYPE {} {}\n{} {}\n", name, type, name, value);
-  };
-  gauge("process_cpu_seconds_total", "counter", seconds(usage.ru_utime) + seconds(usage.ru_stime));
-  gauge("process_resident_memory_bytes", "gauge", static_cast<double>(pages_resident * page));
-  gauge("process_virtual_memory_bytes", "gauge", static_cast<double>(pages_total * page));
-  gauge("process_open_fds", "gauge", static_cast<double>(descriptors));
-  gauge("process_start_time_seconds", "gauge", std::chrono::duration<double>(started.time_since_epoch()).count());
 }
 
 }  // namespace
@@ -113,7 +88,7 @@ std::string Metrics::text() const {
                  "# HELP apiserver_longrunning_requests Watches being served.\n"
                  "# TYPE apiserver_longrunning_requests gauge\napiserver_longrunning_requests{{verb=\"WATCH\"}} {}\n",
                  watches_.load());
-  append_process(out, started_);
+  trireme::metrics::print_process(out, started_);
   for (const auto& collect : collectors_) collect(out);
   return out;
 }
