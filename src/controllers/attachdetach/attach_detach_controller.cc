@@ -1,7 +1,6 @@
 #include "controllers/attachdetach/attach_detach_controller.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
 #include <iterator>
@@ -9,6 +8,7 @@
 #include "api/codec.h"
 #include "api/volumes.h"
 #include "base/log.h"
+#include "client/csi_names.h"
 #include "controllers/persistentvolume/persistent_volume_binder.h"
 #include "controllers/support/nodes.h"
 
@@ -53,20 +53,6 @@ bool is_over(const Pod& pod) {
 }
 
 }  // namespace
-
-std::string attachment_name(std::string_view handle, std::string_view driver, std::string_view node) {
-  const std::string text = fmt::format("{}{}{}", handle, driver, node);
-  unsigned char digest[EVP_MAX_MD_SIZE];
-  unsigned int size = 0;
-  EVP_Digest(text.data(), text.size(), digest, &size, EVP_sha256(), nullptr);
-  std::string name = "csi-";
-  for (unsigned int i = 0; i < size; ++i) fmt::format_to(std::back_inserter(name), "{:02x}", digest[i]);
-  return name;
-}
-
-std::string unique_volume_name(const api::corev1::CSIPersistentVolumeSource& source) {
-  return fmt::format("kubernetes.io/csi/{}^{}", source.driver, source.volume_handle);
-}
 
 AttachDetachController::AttachDetachController(const ControllerContext& context)
     : Controller(context, "persistentvolume-attach-detach-controller"),
@@ -149,7 +135,7 @@ std::map<std::string, AttachDetachController::Wanted> AttachDetachController::wa
       auto found = attachable(*pod, volume);
       if (!found) continue;
       const auto& source = *found->spec.persistent_volume_source.csi;
-      Wanted& entry = wanted[attachment_name(source.volume_handle, source.driver, node)];
+      Wanted& entry = wanted[client::attachment_name(source.volume_handle, source.driver, node)];
       entry.volume = std::move(found);
       entry.pods.push_back(pod);
     }
@@ -196,8 +182,9 @@ std::string AttachDetachController::own_volume(const Attachment& attachment, con
   const auto volume = volumes_.get("", *spec.source.persistent_volume_name);
   if (volume && volume->spec.persistent_volume_source.csi) {
     const auto& source = *volume->spec.persistent_volume_source.csi;
-    const bool own = attachment_name(source.volume_handle, source.driver, spec.node_name) == attachment.metadata.name;
-    return own ? unique_volume_name(source) : std::string();
+    const bool own =
+        client::attachment_name(source.volume_handle, source.driver, spec.node_name) == attachment.metadata.name;
+    return own ? client::unique_volume_name(source) : std::string();
   }
   if (!node) return {};
   // The PersistentVolume is deleted, but the node's status still has the handle.
@@ -205,7 +192,7 @@ std::string AttachDetachController::own_volume(const Attachment& attachment, con
   for (const auto& each : node->status.volumes_attached) {
     if (!each.name.starts_with(prefix)) continue;
     const std::string_view handle = std::string_view(each.name).substr(prefix.size());
-    if (attachment_name(handle, spec.attacher, spec.node_name) == attachment.metadata.name) return each.name;
+    if (client::attachment_name(handle, spec.attacher, spec.node_name) == attachment.metadata.name) return each.name;
   }
   return {};
 }

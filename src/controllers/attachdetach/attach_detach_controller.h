@@ -69,9 +69,4 @@ class AttachDetachController final : public Controller, public metrics::Source {
   std::map<std::string, Duration> unwanted_since_;  ///< By attachment; the one worker's alone.
 };
 
-/// "csi-" and a hash over handle, driver and node: the name that upstream gives an attachment.
-std::string attachment_name(std::string_view handle, std::string_view driver, std::string_view node);
-/// "kubernetes.io/csi/<driver>^<handle>": the volume's name in a node's status.
-std::string unique_volume_name(const api::corev1::CSIPersistentVolumeSource& source);
-
 }  // namespace trireme::controllers

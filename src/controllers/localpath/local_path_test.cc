@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "client/csi_names.h"
 #include "controllers/attachdetach/attach_detach_controller.h"
 #include "controllers/expand/volume_expand_controller.h"
 #include "controllers/localpath/local_path_provisioner.h"
@@ -423,7 +424,7 @@ class AttachSuite : public LocalPathSuite {
     events_seen_.reset();
     LocalPathSuite::TearDown();
   }
-  std::string on(const std::string& node) { return attachment_name("h1", "csi.example.com", node); }
+  std::string on(const std::string& node) { return client::attachment_name("h1", "csi.example.com", node); }
   void set_attached(const std::string& node) {
     change<VolumeAttachment>(
         "", on(node), [](VolumeAttachment& each) { each.status.attached = true; }, true);
