@@ -12,7 +12,7 @@
 #include "base/flags.h"
 #include "base/result.h"
 #include "client/client.h"
-#include "components/delegated_access.h"
+#include "client/delegated_access.h"
 #include "net/http.h"
 #include "net/server.h"
 
@@ -28,7 +28,7 @@ struct ServingOptions {
   std::string client_ca_file;  ///< Empty: the one that the API server publishes.
   bool tolerate_lookup_failure = true;
   std::string authentication_kubeconfig, authorization_kubeconfig;  ///< Empty: the component's own.
-  DelegatedAccess::Options access;
+  client::DelegatedAccess::Options access;
 };
 void add_serving_flags(FlagSet& flags, ServingOptions& options);
 /// BadRequest for a certificate without its key, and for a port that is none.
@@ -59,7 +59,7 @@ class ComponentServer final : public net::Handler {
 
  private:
   ComponentServer(ServedContent content, client::Client tokens, client::Client rights, std::shared_ptr<Clock> clock,
-                  const DelegatedAccess::Options& access)
+                  const client::DelegatedAccess::Options& access)
       : content_(std::move(content)),
         access_(std::move(tokens), std::move(rights), clock, access),
         clock_(std::move(clock)) {}
@@ -70,7 +70,7 @@ class ComponentServer final : public net::Handler {
   void serve(net::Exchange& exchange);
 
   ServedContent content_;
-  DelegatedAccess access_;
+  client::DelegatedAccess access_;
   std::string temporary_folder_;
   std::mutex files_mutex_;
   Duration next_look_{};

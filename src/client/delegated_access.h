@@ -11,7 +11,7 @@
 #include "client/client.h"
 #include "net/http.h"
 
-namespace trireme::components {
+namespace trireme::client {
 
 /// Who calls a component's own server, and whether they may, by asking the API server: tokens by TokenReview, rights by
 /// SubjectAccessReview. Client certificates are verified by the listener. Answers are kept for a while. Thread-safe.
@@ -30,12 +30,14 @@ class DelegatedAccess {
     auto operator<=>(const User&) const = default;
   };
 
-  DelegatedAccess(client::Client tokens, client::Client rights, std::shared_ptr<Clock> clock, Options options);
+  DelegatedAccess(Client tokens, Client rights, std::shared_ptr<Clock> clock, Options options);
 
   /// Unauthorized for a token that the API server does not know; without credentials system:anonymous.
   Result<User> authenticate(const net::Request& request);
   /// Forbidden, in upstream's words; another failure when the API server cannot be asked.
   Status authorize(const User& user, const net::Request& request);
+  /// The same for a subresource of a Node, as a kubelet asks.
+  Status authorize_node(const User& user, std::string verb, std::string node, std::string subresource);
 
  private:
   template <typename Answer>
@@ -49,7 +51,7 @@ class DelegatedAccess {
   Result<User> review_token(const std::string& token);
   bool is_always_allowed(std::string_view path) const;
 
-  client::Client tokens_, rights_;
+  Client tokens_, rights_;
   const std::shared_ptr<Clock> clock_;
   const Options options_;
   std::mutex mutex_;
@@ -57,9 +59,12 @@ class DelegatedAccess {
   struct Question {
     User user;
     std::string verb, path;
+    std::string node, subresource;  ///< In place of the path.
     auto operator<=>(const Question&) const = default;
   };
+  Status review_access(Question question);
+
   std::map<Question, Kept<Status>> known_rights_;
 };
 
-}  // namespace trireme::components
+}  // namespace trireme::client

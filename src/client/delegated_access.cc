@@ -1,4 +1,4 @@
-#include "components/delegated_access.h"
+#include "client/delegated_access.h"
 
 #include <fmt/format.h>
 
@@ -7,31 +7,24 @@
 #include "api/status_convert.h"
 #include "api/types/authenticationv1.h"
 #include "api/types/authorizationv1.h"
+#include "base/text.h"
 
-namespace trireme::components {
+namespace trireme::client {
 namespace {
 
 constexpr std::string_view kMasters = "system:masters";
 constexpr std::string_view kAuthenticated = "system:authenticated";
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(),
-                         [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c; });
-  return out;
-}
-
 std::string bearer(const net::Request& request) {
   constexpr std::string_view kScheme = "bearer ";
   const std::string_view header = request.headers.get("Authorization");
-  if (header.size() <= kScheme.size() || lower(header.substr(0, kScheme.size())) != kScheme) return {};
+  if (header.size() <= kScheme.size() || lowered(header.substr(0, kScheme.size())) != kScheme) return {};
   return std::string(header.substr(kScheme.size()));
 }
 
 }  // namespace
 
-DelegatedAccess::DelegatedAccess(client::Client tokens, client::Client rights, std::shared_ptr<Clock> clock,
-                                 Options options)
+DelegatedAccess::DelegatedAccess(Client tokens, Client rights, std::shared_ptr<Clock> clock, Options options)
     : tokens_(std::move(tokens)), rights_(std::move(rights)), clock_(std::move(clock)), options_(std::move(options)) {}
 
 Result<DelegatedAccess::User> DelegatedAccess::authenticate(const net::Request& request) {
@@ -83,8 +76,17 @@ bool DelegatedAccess::is_always_allowed(std::string_view path) const {
 }
 
 Status DelegatedAccess::authorize(const User& user, const net::Request& request) {
-  Question question{user, lower(request.method), std::string(request.path())};
-  if (is_always_allowed(question.path) || std::ranges::find(user.groups, kMasters) != user.groups.end()) return {};
+  if (is_always_allowed(request.path())) return {};
+  return review_access({user, lowered(request.method), std::string(request.path()), {}, {}});
+}
+
+Status DelegatedAccess::authorize_node(const User& user, std::string verb, std::string node, std::string subresource) {
+  return review_access({user, std::move(verb), {}, std::move(node), std::move(subresource)});
+}
+
+Status DelegatedAccess::review_access(Question question) {
+  const User& user = question.user;
+  if (std::ranges::find(user.groups, kMasters) != user.groups.end()) return {};
   {
     const std::lock_guard lock(mutex_);
     const auto kept = known_rights_.find(question);
@@ -95,9 +97,18 @@ Status DelegatedAccess::authorize(const User& user, const net::Request& request)
   review.spec.uid = user.uid;
   review.spec.groups = user.groups;
   for (const auto& [key, values] : user.extra) review.spec.extra[key] = values;
-  auto& attributes = review.spec.non_resource_attributes.emplace();
-  attributes.path = question.path;
-  attributes.verb = question.verb;
+  if (question.node.empty()) {
+    auto& attributes = review.spec.non_resource_attributes.emplace();
+    attributes.path = question.path;
+    attributes.verb = question.verb;
+  } else {
+    auto& attributes = review.spec.resource_attributes.emplace();
+    attributes.verb = question.verb;
+    attributes.version = "v1";
+    attributes.resource = "nodes";
+    attributes.subresource = question.subresource;
+    attributes.name = question.node;
+  }
   TRY_ASSIGN(review, rights_.create(review));
   Status answer;
   if (!review.status.allowed) {
@@ -112,4 +123,4 @@ Status DelegatedAccess::authorize(const User& user, const net::Request& request)
   return answer;
 }
 
-}  // namespace trireme::components
+}  // namespace trireme::client
