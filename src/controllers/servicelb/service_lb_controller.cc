@@ -6,7 +6,9 @@
 
 #include "api/codec.h"
 #include "api/load_balancer.h"
+#include "api/reserved_ports.h"
 #include "api/value.h"
+#include "base/text.h"
 
 namespace trireme::controllers {
 
@@ -18,11 +20,18 @@ namespace {
 
 constexpr std::string_view kServiceIndex = "servicelb-service";
 
-/// Ports of the node itself, which no service may take over: the kubelet's, and what default/kubernetes leads to.
+std::string reserved_ports(const Node& node) {
+  return node.metadata.annotations.get(api::kReservedPorts, std::string(api::kDefaultReservedPorts));
+}
+
+/// Ports of the node itself, which no service may take over: those that it reserves, the kubelet's, and what
+/// default/kubernetes leads to.
 std::set<std::string> node_listeners(const NodePointers& nodes, const SlicePointers& api_server) {
   std::set<std::string> out;
   for (const auto& node : nodes) {
+    const std::string reserved = reserved_ports(*node);
     for (const auto& address : node->status.addresses) {
+      for (const std::string_view port : split_list(reserved)) out.insert(fmt::format("{}:{}", address.address, port));
       out.insert(fmt::format("{}:{}/TCP", address.address, node->status.daemon_endpoints.kubelet_endpoint.port));
     }
   }
@@ -101,8 +110,8 @@ ServiceLbController::ServiceLbController(const ControllerContext& context)
     if (was && (!is || gives_up(*before, *after))) enqueue_all();
   });
   nodes_.add_handler([this](const auto& before, const auto& after) {
-    const bool same =
-        before && after && serves_balancers(*before) == serves_balancers(*after) && same_addresses(*before, *after);
+    const bool same = before && after && serves_balancers(*before) == serves_balancers(*after) &&
+                      same_addresses(*before, *after) && reserved_ports(*before) == reserved_ports(*after);
     if (!same) enqueue_all();
   });
   slices_.add_handler([this](const auto& before, const auto& after) {
