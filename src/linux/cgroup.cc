@@ -10,7 +10,9 @@
 #include <set>
 #include <sstream>
 
+#include "base/text.h"
 #include "linux/file.h"
+#include "linux/systemd.h"
 
 namespace trireme::linux {
 namespace {
@@ -23,11 +25,6 @@ std::string join(const std::string& root, std::string_view path) {
   result += path;
   while (result.size() > 1 && result.back() == '/') result.pop_back();
   return result;
-}
-
-std::string trimmed(std::string text) {
-  while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) text.pop_back();
-  return text;
 }
 
 uint64_t parse_number(std::string_view text) {
@@ -76,7 +73,67 @@ Status remove_groups(const std::string& directory) {
 
 std::string limit_text(int64_t value) { return value < 0 ? "max" : fmt::to_string(value); }
 
+constexpr std::string_view kSliceSuffix = ".slice";
+/// cgroup v1 shows "no limit" as a number near 2^63.
+constexpr uint64_t kNoMemoryLimit = uint64_t{1} << 62;
+
+/// v2's lines are "254:0 rbytes=1 wbytes=2 rios=3 wios=4".
+void read_disks_v2(std::string_view text, CgroupDetails& details) {
+  for (const std::string_view line : split_list(text, '\n')) {
+    const auto words = split_list(line, ' ');
+    CgroupDetails::Disk& disk = details.disks[std::string(words.front())];
+    for (const std::string_view word : words) {
+      const uint64_t value = parse_number(word.substr(word.find('=') + 1));
+      if (word.starts_with("rbytes=")) disk.read_bytes = value;
+      if (word.starts_with("wbytes=")) disk.written_bytes = value;
+      if (word.starts_with("rios=")) disk.reads = value;
+      if (word.starts_with("wios=")) disk.writes = value;
+    }
+  }
+}
+
+/// v1 has one file for bytes and one for requests, with lines such as "254:0 Read 1".
+void read_disks_v1(std::string_view text, bool bytes, CgroupDetails& details) {
+  for (const std::string_view line : split_list(text, '\n')) {
+    const auto words = split_list(line, ' ');
+    if (words.size() != 3) continue;
+    CgroupDetails::Disk& disk = details.disks[std::string(words[0])];
+    if (words[1] == "Read") (bytes ? disk.read_bytes : disk.reads) = parse_number(words[2]);
+    if (words[1] == "Write") (bytes ? disk.written_bytes : disk.writes) = parse_number(words[2]);
+  }
+}
+
 }  // namespace
+
+std::string slice_path(std::string_view path) {
+  std::string result, name;
+  for (std::string_view part : split_list(path, '/')) {
+    if (part.ends_with(".scope")) return fmt::format("{}/{}", result, part);
+    if (part.ends_with(kSliceSuffix)) {
+      name = part.substr(0, part.size() - kSliceSuffix.size());
+    } else {
+      if (!name.empty()) name += '-';
+      for (const char c : part) name += c == '-' ? '_' : c;  // A dash separates a slice from its parent.
+    }
+    result += fmt::format("/{}{}", name, kSliceSuffix);
+  }
+  return result.empty() ? "/" : result;
+}
+
+Cgroups Cgroups::through_systemd() const {
+  Cgroups groups = *this;
+  groups.systemd_ = true;
+  return groups;
+}
+
+std::string Cgroups::slice_of(std::string_view path) const {
+  const std::string folder = slice_path(path);
+  return folder.substr(folder.rfind('/') + 1);
+}
+
+bool Cgroups::limits_swap(std::string_view path) const {
+  return linux::exists(file("memory", path, v2() ? "memory.swap.max" : "memory.memsw.limit_in_bytes"));
+}
 
 uint64_t cpu_weight_from_shares(uint64_t shares) {
   shares = std::clamp<uint64_t>(shares, 2, 262'144);
@@ -115,12 +172,16 @@ std::vector<std::string> Cgroups::roots() const {
 }
 
 std::string Cgroups::file(std::string_view controller, std::string_view path, std::string_view name) const {
-  if (v2()) return fmt::format("{}/{}", join(unified_, path), name);
+  if (v2()) return fmt::format("{}/{}", join(unified_, folder_of(path)), name);
   auto mount = mounts_.find(std::string(controller));
-  return mount == mounts_.end() ? std::string() : fmt::format("{}/{}", join(mount->second, path), name);
+  return mount == mounts_.end() ? std::string() : fmt::format("{}/{}", join(mount->second, folder_of(path)), name);
 }
 
-Status Cgroups::create(std::string_view path) const {
+Status Cgroups::create(std::string_view group) const {
+  // The folders are also made directly, because systemd starts a slice later and only in some hierarchies.
+  if (systemd_) TRY(start_slice(slice_of(group)));
+  const std::string folder = folder_of(group);
+  const std::string_view path = folder;
   for (const std::string& root : roots()) {
     std::string built = root;
     bool cpuset = linux::exists(root + "/cpuset.cpus");
@@ -150,12 +211,13 @@ Status Cgroups::create(std::string_view path) const {
 
 bool Cgroups::exists(std::string_view path) const {
   for (const std::string& root : roots()) {
-    if (!is_directory(join(root, path))) return false;
+    if (!is_directory(join(root, folder_of(path)))) return false;
   }
   return true;
 }
 
 Status Cgroups::apply(std::string_view path, const CgroupLimits& limits) const {
+  if (systemd_) TRY(limit_slice(slice_of(path), limits, v2()));
   if (v2()) {
     if (limits.cpu_shares) {
       TRY(write_existing(file("", path, "cpu.weight"), fmt::to_string(cpu_weight_from_shares(*limits.cpu_shares))));
@@ -185,12 +247,13 @@ Status Cgroups::apply(std::string_view path, const CgroupLimits& limits) const {
 }
 
 Status Cgroups::remove(std::string_view path) const {
+  if (systemd_ && is_directory(file("memory", path, ""))) TRY(stop_slice(slice_of(path)));
   Status failure;
   std::vector<std::string> all = roots();
   if (!v2() && mounts_.contains("systemd")) all.push_back(mounts_.at("systemd"));
   if (!hybrid_.empty()) all.push_back(hybrid_);
   for (const std::string& root : all) {
-    std::string directory = join(root, path);
+    std::string directory = join(root, folder_of(path));
     if (!is_directory(directory)) continue;
     if (Status status = remove_groups(directory); !status.ok() && failure.ok()) failure = status;
   }
@@ -198,10 +261,16 @@ Status Cgroups::remove(std::string_view path) const {
 }
 
 std::vector<std::string> Cgroups::children(std::string_view path) const {
-  std::string directory = join(v2() ? unified_ : mounts_.at("memory"), path);
+  std::string directory = join(v2() ? unified_ : mounts_.at("memory"), folder_of(path));
   std::vector<std::string> result;
   for (std::string& name : list_dir(directory)) {
-    if (is_directory(directory + "/" + name)) result.push_back(std::move(name));
+    if (!is_directory(directory + "/" + name)) continue;
+    if (systemd_ && name.ends_with(kSliceSuffix)) {
+      name.resize(name.size() - kSliceSuffix.size());
+      name.erase(0, name.rfind('-') + 1);
+      std::ranges::replace(name, '_', '-');
+    }
+    result.push_back(std::move(name));
   }
   return result;
 }
@@ -243,6 +312,56 @@ Result<CgroupUsage> Cgroups::usage(std::string_view path) const {
     usage.memory_working_set_bytes = usage.memory_usage_bytes - std::min(inactive, usage.memory_usage_bytes);
   }
   return usage;
+}
+
+CgroupDetails Cgroups::details(std::string_view path) const {
+  const auto text = [&](std::string_view controller, std::string_view name) {
+    return read_file(file(controller, path, name)).value_or("");
+  };
+  const std::string cpu = text("cpu", "cpu.stat");
+  const std::string memory = text("memory", "memory.stat");
+  CgroupDetails details;
+  details.cpu_periods = stat_value(cpu, "nr_periods");
+  details.throttled_periods = stat_value(cpu, "nr_throttled");
+  if (v2()) {
+    details.user_nanoseconds = stat_value(cpu, "user_usec") * 1000;
+    details.system_nanoseconds = stat_value(cpu, "system_usec") * 1000;
+    details.throttled_nanoseconds = stat_value(cpu, "throttled_usec") * 1000;
+    const uint64_t weight = parse_number(text("", "cpu.weight"));
+    details.cpu_shares = weight == 0 ? 0 : 2 + (weight - 1) * 262'142 / 9'999;
+    const std::string bandwidth = text("", "cpu.max");
+    details.cpu_quota_us = parse_number(bandwidth);
+    details.cpu_period_us = parse_number(std::string_view(bandwidth).substr(bandwidth.find(' ') + 1));
+    details.memory_limit_bytes = parse_number(text("", "memory.max"));
+    details.memory_peak_bytes = parse_number(text("", "memory.peak"));
+    details.memory_cache_bytes = stat_value(memory, "file");
+    details.memory_mapped_bytes = stat_value(memory, "file_mapped");
+    details.swap_bytes = parse_number(text("", "memory.swap.current"));
+    const std::string events = text("", "memory.events");
+    details.limit_hits = stat_value(events, "max");
+    details.oom_kills = stat_value(events, "oom_kill");
+    read_disks_v2(text("", "io.stat"), details);
+    return details;
+  }
+  const std::string ticks = text("cpuacct", "cpuacct.stat");
+  const uint64_t tick = 1'000'000'000 / static_cast<uint64_t>(::sysconf(_SC_CLK_TCK));
+  details.user_nanoseconds = stat_value(ticks, "user") * tick;
+  details.system_nanoseconds = stat_value(ticks, "system") * tick;
+  details.throttled_nanoseconds = stat_value(cpu, "throttled_time");
+  details.cpu_shares = parse_number(text("cpu", "cpu.shares"));
+  details.cpu_quota_us = parse_number(text("cpu", "cpu.cfs_quota_us"));
+  details.cpu_period_us = parse_number(text("cpu", "cpu.cfs_period_us"));
+  const uint64_t limit = parse_number(text("memory", "memory.limit_in_bytes"));
+  details.memory_limit_bytes = limit < kNoMemoryLimit ? limit : 0;
+  details.memory_peak_bytes = parse_number(text("memory", "memory.max_usage_in_bytes"));
+  details.memory_cache_bytes = stat_value(memory, "total_cache");
+  details.memory_mapped_bytes = stat_value(memory, "total_mapped_file");
+  details.swap_bytes = stat_value(memory, "total_swap");
+  details.limit_hits = parse_number(text("memory", "memory.failcnt"));
+  details.oom_kills = stat_value(text("memory", "memory.oom_control"), "oom_kill");
+  read_disks_v1(text("blkio", "blkio.throttle.io_service_bytes_recursive"), true, details);
+  read_disks_v1(text("blkio", "blkio.throttle.io_serviced_recursive"), false, details);
+  return details;
 }
 
 }  // namespace trireme::linux

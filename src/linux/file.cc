@@ -12,22 +12,10 @@
 #include <cstring>
 #include <memory>
 
+#include "linux/descriptor.h"
+
 namespace trireme::linux {
 namespace {
-
-class FileDescriptor {
- public:
-  explicit FileDescriptor(int fd) : fd_(fd) {}
-  ~FileDescriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  FileDescriptor(const FileDescriptor&) = delete;
-  FileDescriptor& operator=(const FileDescriptor&) = delete;
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 Status write_all(int fd, const std::string& path, std::string_view data) {
   while (!data.empty()) {
@@ -69,7 +57,7 @@ Status errno_status(std::string_view action, std::string_view path, int error) {
 }
 
 Result<std::string> read_file(const std::string& path, size_t limit) {
-  FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0) return errno_status("open", path, errno);
   std::string data;
   char buffer[16384];
@@ -86,14 +74,14 @@ Result<std::string> read_file(const std::string& path, size_t limit) {
 }
 
 Status write_file(const std::string& path, std::string_view data, mode_t mode) {
-  FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
+  Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
   if (file.get() < 0) return errno_status("create", path, errno);
   if (::fchmod(file.get(), mode) != 0) return errno_status("chmod", path, errno);
   return write_all(file.get(), path, data);
 }
 
 Status write_existing(const std::string& path, std::string_view data) {
-  FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
   if (file.get() < 0) return errno_status("open", path, errno);
   return write_all(file.get(), path, data);
 }
@@ -101,7 +89,7 @@ Status write_existing(const std::string& path, std::string_view data) {
 Status replace_file(const std::string& path, std::string_view data, mode_t mode) {
   const std::string temporary = path + ".new";
   while (true) {
-    FileDescriptor file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, mode));
+    Descriptor file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, mode));
     if (file.get() < 0) return errno_status("create", temporary, errno);
     // Writers of one path take turns. The writer before may have renamed the file that this one has opened.
     if (::flock(file.get(), LOCK_EX) != 0 && errno == EINTR) continue;

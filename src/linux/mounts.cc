@@ -1,6 +1,7 @@
 #include "linux/mounts.h"
 
 #include <sys/mount.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -62,6 +63,14 @@ Status mount_tmpfs(const std::string& target, uint64_t size_bytes, mode_t mode) 
   return {};
 }
 
+Status mount_hugetlbfs(const std::string& target, uint64_t page_bytes) {
+  const std::string options = "mode=777,pagesize=" + std::to_string(page_bytes);
+  if (::mount("nodev", target.c_str(), "hugetlbfs", MS_NOSUID | MS_NODEV, options.c_str()) != 0) {
+    return errno_status("mount hugetlbfs on", target, errno);
+  }
+  return {};
+}
+
 Status bind_mount(const std::string& source, const std::string& target) {
   if (::mount(source.c_str(), target.c_str(), nullptr, MS_BIND | MS_REC, nullptr) != 0) {
     return errno_status("bind " + source + " on", target, errno);
@@ -99,6 +108,13 @@ std::vector<std::string> mounts_under(const std::string& path) {
 bool is_mount_point(const std::string& path) {
   std::vector<std::string> points = mount_points();
   return std::find(points.begin(), points.end(), without_links(path)) != points.end();
+}
+
+bool is_mounted_on_itself(const std::string& path) {
+  struct stat own {};
+  struct stat parent {};
+  return is_mount_point(path) && ::stat(path.c_str(), &own) == 0 && ::stat((path + "/..").c_str(), &parent) == 0 &&
+         own.st_dev == parent.st_dev;
 }
 
 Status unmount_under(const std::string& prefix) {

@@ -13,6 +13,8 @@ namespace trireme::linux {
 
 /// A tmpfs on `target`, which must exist. `size_bytes` 0: the kernel's default of half the memory.
 Status mount_tmpfs(const std::string& target, uint64_t size_bytes, mode_t mode);
+/// A file system of huge pages of `page_bytes` each, which every user may use.
+Status mount_hugetlbfs(const std::string& target, uint64_t page_bytes);
 Status bind_mount(const std::string& source, const std::string& target);
 /// Unmounts; detaches a busy mount so that it goes when its last user does. OK when nothing is mounted there.
 Status unmount(const std::string& target);
@@ -23,6 +25,8 @@ Status make_shared_mount(const std::string& path);
 /// Mount points at or below `path`, innermost first, by names without symbolic links.
 std::vector<std::string> mounts_under(const std::string& path);
 bool is_mount_point(const std::string& path);
+/// Whether `path` is a mount point of the file system that its parent is on, as `make_shared_mount` makes one.
+bool is_mounted_on_itself(const std::string& path);
 /// Unmounts everything at or below `prefix`; the first failure, after trying all.
 Status unmount_under(const std::string& prefix);
 
