@@ -361,8 +361,6 @@ meant:
 - at: 'ipaddresses body.protobuf*'
   with: GET
   why: The same.
-- at: "Trireme's kubelet does not support this yet"
-  why: What is not there yet says so.
 
 # With --emulate 1.32.3. Upstream's own server of 1.34 differs from that release in these ways when it emulates it.
 emulated:

@@ -1,6 +1,7 @@
 """Tests of the parser and the naming rules: python3 -m unittest discover -s tools/apigen -p '*_test.py'"""
 
 import os
+import re
 import sys
 import tempfile
 import unittest
@@ -182,6 +183,14 @@ class RestrictTest(unittest.TestCase):
         self.table["field"]["core.v1.PodSpec.future"] = "string"
         with self.assertRaisesRegex(ValueError, "core.v1.PodSpec.future"):
             self.model.restrict(self.table)
+
+
+class AtomicStructsTest(unittest.TestCase):
+    def test_server_side_apply_knows_those_of_the_level(self):
+        api = Path(__file__).resolve().parents[2] / "src/api"
+        marked = re.findall(r"^type\t(\S+)\t.*map=atomic", (api / "level.tsv").read_text(), re.MULTILINE)
+        listed = re.search(r"kWholeStructs\[\] = \{(.*?)\}", (api / "managed/shape.cc").read_text(), re.DOTALL)
+        self.assertCountEqual(re.findall(r'"(.*)"', listed[1]), marked)
 
 
 if __name__ == "__main__":

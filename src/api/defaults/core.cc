@@ -45,7 +45,7 @@ bool is_image_name(std::string_view name) {
     const auto fits = [](unsigned char c) {
       return std::isalnum(c) || std::string_view(".-:[]").find(static_cast<char>(c)) != std::string_view::npos;
     };
-    if (first.empty() || !std::ranges::all_of(first, fits)) return false;
+    if (first.empty() || first.starts_with('.') || !std::ranges::all_of(first, fits)) return false;
     name.remove_prefix(slash + 1);
   } else {
     size += kDefaultRegistry.size() + (slash == std::string_view::npos ? kDefaultFolder.size() : 0);

@@ -10,8 +10,9 @@
 namespace trireme::api::managed {
 namespace {
 
-/// Structs that upstream marks as +structType=atomic, by the end of their schema's name.
-constexpr std::array<std::string_view, 25> kWholeStructs = {
+/// Structs that upstream marks as +structType=atomic, by the end of their schema's name. apigen's test compares
+/// them with level.tsv.
+constexpr std::string_view kWholeStructs[] = {
     "admissionregistration.v1.MatchResources",
     "admissionregistration.v1.NamedRuleWithOperations",
     "admissionregistration.v1.ParamKind",
@@ -21,6 +22,7 @@ constexpr std::array<std::string_view, 25> kWholeStructs = {
     "core.v1.ConfigMapKeySelector",
     "core.v1.EndpointAddress",
     "core.v1.EndpointPort",
+    "core.v1.FileKeySelector",
     "core.v1.LocalObjectReference",
     "core.v1.NodeSelector",
     "core.v1.NodeSelectorTerm",
@@ -37,12 +39,13 @@ constexpr std::array<std::string_view, 25> kWholeStructs = {
     "meta.v1.OwnerReference",
     "networking.v1.ServiceBackendPort",
     "rbac.v1.RoleRef",
+    "rbac.v1.Subject",
 };
 
 bool is_whole(const TypeInfo& type) {
   // "io.k8s.api.core.v1.LocalObjectReference"
   const auto ends = [&](std::string_view end) { return type.schema_name.ends_with(end); };
-  return std::ranges::any_of(kWholeStructs, ends) || ends("rbac.v1.Subject");
+  return std::ranges::any_of(kWholeStructs, ends);
 }
 
 /// The field that JSON calls `name`, also one of a struct that is inlined.

@@ -14,6 +14,7 @@
 #include "api/validation/rules.h"
 #include "api/validation/service.h"
 #include "base/ip_address.h"
+#include "base/text.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -304,6 +305,22 @@ void ingress_class_update(const networkingv1::IngressClass& updated, const netwo
 
 // Endpoint slices
 
+/// A fully qualified one, which may end with a dot.
+void check_domain_name(std::string_view name, const Path& at, ErrorList& errors) {
+  if (name.empty()) return errors.required(at);
+  if (name.ends_with('.')) name.remove_suffix(1);
+  if (const NameErrors problems = check_dns1123_subdomain(name); !problems.empty()) {
+    return errors.invalid(at, name, fmt::format("{}", fmt::join(problems, ",")));
+  }
+  const auto labels = split(name, '.');
+  if (labels.size() < 2)
+    return errors.invalid(at, name, "should be a domain with at least two segments separated by dots");
+  for (const std::string_view label : labels) {
+    const NameErrors problems = check_dns1123_label(label);
+    if (!problems.empty()) return errors.invalid(at, label, fmt::format("{}", fmt::join(problems, ",")));
+  }
+}
+
 void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type, const Path& at, ErrorList& errors) {
   const Path addresses = at.child("addresses");
   if (endpoint.addresses.empty()) {
@@ -322,7 +339,7 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
       errors.invalid_each(addresses, address, type == "IPv4" ? check_ipv4(address) : check_ipv6(address));
       check_non_special_ip(address, path, errors);
     } else if (type == "FQDN") {
-      check_dns_subdomain(address, path, errors);
+      check_domain_name(address, path, errors);
     }
   }
   if (endpoint.node_name) check_name(NameRule::kSubdomain, *endpoint.node_name, at.child("nodeName"), errors);

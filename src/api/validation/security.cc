@@ -343,7 +343,7 @@ void check_pod_os(const corev1::PodSpec& spec, const Path& at, ErrorList& errors
   }
   if (!spec.os) return;
   if (spec.os->name.empty()) {
-    errors.required(at.child("os", "name"), "cannot be empty");
+    errors.required(at.child("os", "name"));
   } else if (spec.os->name == "linux") {
     check_linux_pod(spec, at, errors);
   } else if (spec.os->name == "windows") {

@@ -108,7 +108,7 @@ void check_volume_spec(const corev1::PersistentVolumeSpec& spec, std::string_vie
       host && policy == "Recycle" && host->path.find_first_not_of('/') == std::string::npos) {
     errors.forbidden(policy_path, "may not be 'recycle' for a hostPath mount of '/'");
   }
-  if (!spec.volume_attributes_class_name) return;
+  if (!spec.volume_attributes_class_name || inline_in_attachment) return;
   const Path attributes = at.child("volumeAttributesClassName");
   if (spec.volume_attributes_class_name->empty()) {
     errors.required(attributes, "an empty string is disallowed");
@@ -267,7 +267,8 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   const Path allocated("status.allocatedResources");
   for (const auto& [name, quantity] : updated.status.allocated_resources) {
     if (!check_resized(name, allocated)) continue;
-    check_quantity("storage", quantity, allocated.key(name), errors);
+    if (quantity.sign() < 0)
+      errors.invalid(allocated.key(name), quantity.to_string(), "must be a valid resource quantity");
   }
 }
 

@@ -86,6 +86,9 @@ constexpr auto kRestartRules = [](auto& spec, const auto& visit) {
 constexpr auto kOwnRestartPolicy = [](auto& spec, const auto& visit) {
   for (auto& container : spec.containers) visit(container.restart_policy);
   for (auto& container : spec.ephemeral_containers) visit(container.ephemeral_container_common.restart_policy);
+  for (auto& container : spec.init_containers) {
+    if (container.restart_policy != corev1::kContainerRestartPolicyAlways) visit(container.restart_policy);
+  }
 };
 constexpr auto kEnvFiles = [](auto& spec, const auto& visit) {
   each_container(spec, [&](auto& container) {

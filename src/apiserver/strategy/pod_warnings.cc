@@ -301,17 +301,6 @@ void warn_duplicates(const PodSpec& spec, const Path& at, Warnings& out) {
   }
 }
 
-/// Fields that upstream's kubelet honours, and for which Trireme's rejects the pod.
-void warn_unsupported(const PodSpec& spec, const Path& at, Warnings& out) {
-  constexpr std::string_view kRejected = "Trireme's kubelet does not support this yet and rejects the pod";
-  if (!spec.host_users.value_or(true)) warn(out, at.child("hostUsers"), kRejected);
-  if (!spec.resource_claims.empty()) warn(out, at.child("resourceClaims"), kRejected);
-  if (spec.security_context &&
-      spec.security_context->supplemental_groups_policy == api::corev1::kSupplementalGroupsPolicyStrict) {
-    warn(out, at.child("securityContext", "supplementalGroupsPolicy"), kRejected);
-  }
-}
-
 }  // namespace
 
 void warn(Warnings& out, const Path& at, std::string_view message) {
@@ -367,7 +356,6 @@ void warn_pod(const api::metav1::ObjectMeta& metadata, const PodSpec& spec, cons
   }
   for (size_t i = 0; i < spec.host_aliases.size(); ++i)
     warn_ip(spec.host_aliases[i].ip, at.child("hostAliases").index(i).child("ip"), out);
-  warn_unsupported(spec, at, out);
   if (!spec.affinity) return;
   if (spec.affinity->pod_affinity) {
     warn_pod_affinity(*spec.affinity->pod_affinity, at.child("affinity", "podAffinity"), out);

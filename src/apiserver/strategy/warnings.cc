@@ -9,6 +9,7 @@
 
 #include "api/custom_resource.h"
 #include "api/structural/check_schema.h"
+#include "api/structural/validate.h"
 #include "api/types/appsv1.h"
 #include "api/types/batchv1.h"
 #include "api/types/corev1.h"
@@ -287,6 +288,37 @@ bool is_silent_update(const Object& updated, const Object& old) {
   return generation != 0 && generation == old.metadata().generation;
 }
 
+void collect_unknown_formats(const apiextensionsv1::JSONSchemaProps& schema, std::set<std::string>& formats) {
+  if (schema.type == "string" && !schema.format.empty() && !structural::is_known_format(schema.format))
+    formats.insert(schema.format);
+  for (const auto& [name, property] : schema.properties) collect_unknown_formats(property, formats);
+  for (const auto* list : {&schema.all_of, &schema.any_of, &schema.one_of}) {
+    for (const auto& branch : *list) collect_unknown_formats(branch, formats);
+  }
+  if (schema.items && schema.items->schema) collect_unknown_formats(*schema.items->schema, formats);
+  if (schema.additional_properties && schema.additional_properties->schema)
+    collect_unknown_formats(*schema.additional_properties->schema, formats);
+}
+
+std::set<std::string> unknown_formats(const Object* object) {
+  std::set<std::string> formats;
+  const auto* definition = object != nullptr ? object->as<apiextensionsv1::CustomResourceDefinition>() : nullptr;
+  if (definition == nullptr) return formats;
+  for (const auto& version : definition->spec.versions) {
+    if (version.schema && version.schema->open_apiv_3_schema)
+      collect_unknown_formats(*version.schema->open_apiv_3_schema, formats);
+  }
+  return formats;
+}
+
+/// Formats of strings that are new in a definition, and that nothing will check.
+void warn_formats(const Object& object, const Object* old, Warnings& out) {
+  const std::set<std::string> before = unknown_formats(old);
+  for (const std::string& format : unknown_formats(&object)) {
+    if (!before.contains(format)) out.push_back("unrecognized format " + go_quote(format));
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> warnings_before_create(const Object& object) {
@@ -298,6 +330,7 @@ std::vector<std::string> warnings_on_create(const Object& object) {
   Warnings out;
   warn_finalizers(object, nullptr, out);
   warn_name(object, out);
+  warn_formats(object, nullptr, out);
   warn_contents(object, out);
   warn_claim_templates(object, "", out);
   if (const auto* account = object.as<corev1::ServiceAccount>()) warn_service_account(*account, out);
@@ -307,6 +340,7 @@ std::vector<std::string> warnings_on_create(const Object& object) {
 std::vector<std::string> warnings_on_update(const Object& updated, const Object& old) {
   Warnings out;
   warn_finalizers(updated, &old, out);
+  warn_formats(updated, &old, out);
   if (!is_silent_update(updated, old)) warn_contents(updated, out);
   warn_claim_templates(updated, "Spec", out);
   return out;
