@@ -25,7 +25,7 @@ struct CachedObject::Packed {
     std::string message;
     api::append_proto(object.type(), object.data(), message);
     size = message.size();
-    compressed = gzip({share(std::move(message))});
+    compressed = gzip({share(std::move(message))}, /*thorough=*/true);
   }
 
   static std::unique_ptr<Packed> if_wanted(const api::Object& object) {

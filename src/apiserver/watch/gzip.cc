@@ -14,9 +14,10 @@ Bytef* zlib_bytes(const char* data) { return reinterpret_cast<Bytef*>(const_cast
 
 }  // namespace
 
-std::string gzip(const std::vector<SharedBytes>& pieces) {
+std::string gzip(const std::vector<SharedBytes>& pieces, bool thorough) {
   z_stream stream{};
-  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, 8, Z_DEFAULT_STRATEGY) != Z_OK)
+  if (deflateInit2(&stream, thorough ? Z_DEFAULT_COMPRESSION : Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, 8,
+                   Z_DEFAULT_STRATEGY) != Z_OK)
     throw std::bad_alloc();
   std::string packed;
   std::array<char, 16384> buffer{};

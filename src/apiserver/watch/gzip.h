@@ -8,7 +8,8 @@
 
 namespace trireme::apiserver {
 
-std::string gzip(const std::vector<SharedBytes>& pieces);
+/// `thorough` takes about three times as long: for bytes that are kept.
+std::string gzip(const std::vector<SharedBytes>& pieces, bool thorough = false);
 /// Of what `gzip` has made of `size` bytes.
 std::string gunzip(std::string_view packed, size_t size);
 
