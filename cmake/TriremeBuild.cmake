@@ -1,9 +1,10 @@
 # Compiler settings and the two functions every module uses.
 #
-#   trireme_module(NAME [ALONE] [DEPS lib...] [PRIVATE_DEPS lib...] [SOURCES extra...])
+#   trireme_module(NAME [ALONE] [SMALL] [DEPS lib...] [PRIVATE_DEPS lib...] [SOURCES extra...])
 #     builds src/NAME/**/*.cc (tests aside) as the static library trireme_NAME,
 #     and src/NAME/**/*_test.cc as the gtest program NAME_test; *_root_test.cc, which need root, as NAME_root_test.
 #     With ALONE each file is a unit of its own, because the kernel's and the C library's headers exclude each other.
+#     With SMALL a release build optimizes for size: for code that mostly waits, whose pages cost more than its cycles.
 #   trireme_test(TARGET SOURCES file... [DEPS lib...] [LABELS label...])
 #     a gtest program of its own, for the suites under test/.
 
@@ -106,7 +107,7 @@ function(trireme_test target)
 endfunction()
 
 function(trireme_module name)
-  cmake_parse_arguments(ARG "ALONE" "" "DEPS;PRIVATE_DEPS;SOURCES" ${ARGN})
+  cmake_parse_arguments(ARG "ALONE;SMALL" "" "DEPS;PRIVATE_DEPS;SOURCES" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cc")
   set(tests ${sources})
   list(FILTER sources EXCLUDE REGEX "_test\\.cc$")
@@ -117,6 +118,10 @@ function(trireme_module name)
   add_library(trireme_${name} STATIC ${sources} ${ARG_SOURCES})
   target_include_directories(trireme_${name} PUBLIC "${CMAKE_SOURCE_DIR}/src")
   target_link_libraries(trireme_${name} PUBLIC ${ARG_DEPS} PRIVATE ${ARG_PRIVATE_DEPS})
+  if(ARG_SMALL AND CMAKE_CXX_FLAGS MATCHES "-O2")
+    target_compile_options(trireme_${name} PRIVATE -Os)
+    set_target_properties(trireme_${name} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # GCC rejects one of another level.
+  endif()
   if(NOT ARG_ALONE)
     trireme_compile_merged(trireme_${name})
   endif()

@@ -33,5 +33,6 @@ for source in $new; do
 done
 find "$merged" -name '*.cc' | xargs -r -P "$(nproc)" -I '{}' clang-tidy --quiet --warnings-as-errors='*' \
   --checks="$checks,-bugprone-suspicious-include" --header-filter="^$PWD/src/.*\.cc\$" '{}' -- \
-  -std=c++20 -Isrc -I"$build/gen" -I"$build/src/store/trireme_etcd_proto" -I"$build/src/apiserver/trireme_kms_proto" 2>&1 | { grep -vE 'warnings?( and [0-9]+ errors?)? (generated|treated)' || true; }
+  -std=c++20 -Isrc -I"$build/gen" -I"$build/src/store/trireme_etcd_proto" -I"$build/src/apiserver/trireme_kms_proto" \
+  -I"$build/src/kubelet/trireme_plugin_proto" 2>&1 | { grep -vE 'warnings?( and [0-9]+ errors?)? (generated|treated)' || true; }
 echo "clang-tidy: nothing found in $(wc -w <<<"$new") new sources"

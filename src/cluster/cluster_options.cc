@@ -65,6 +65,16 @@ Status check_pod_ranges(ClusterOptions& options) {
   return {};
 }
 
+/// A flag that may be repeated, and whose values may contain commas.
+void add_unsplit_list(FlagSet& flags, std::string name, std::vector<std::string>& values, std::string help) {
+  FlagSet::Flag& flag = flags.add(std::move(name), &values, std::move(help));
+  flag.set = [&values, begin = flag.set](std::string_view text) {
+    TRY(begin(""));  // Drops what an earlier source has set.
+    values.emplace_back(text);
+    return Status();
+  };
+}
+
 }  // namespace
 
 std::string bridge_name(const std::string& folder) { return fmt::format("tri{:08x}", fnv1a_32(folder)); }
@@ -78,6 +88,15 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
   flags.add("node-ip", &options.node_ip,
             "address of this node, or an IPv4 and an IPv6 one (default: those of the default route's interface, "
             "followed when they change)");
+  flags.add("node-labels", &options.node_labels, "labels of this node: KEY=VALUE");
+  flags.add("node-taints", &options.node_taints, "taints with which this node registers: KEY=VALUE:EFFECT");
+  flags.add("max-pods", &options.max_pods, "pods that may run on this node; 0: the kubelet's default of 110");
+  flags.add("kubelet-config", &options.kubelet_config,
+            "a KubeletConfiguration, or a folder of *.conf files with parts of one");
+  add_unsplit_list(flags, "kubelet-arg", options.kubelet_arguments,
+                   "FLAG=VALUE: a flag of `trireme kubelet`; may be repeated");
+  flags.add("reserved-ports", &options.reserved_ports,
+            "ports of this machine that no LoadBalancer service may take, besides SSH's and Trireme's: 8080, 53/UDP");
   flags.add("kubelet-port", &options.kubelet_port, "port of the kubelet's server; 0 picks a free one");
   flags.add("node-lease-duration-seconds", &options.node_lease_duration_seconds,
             "node lease duration; the lease is renewed every quarter of it");
@@ -201,7 +220,7 @@ std::vector<std::string> ClusterOptions::node_addresses() const {
 }
 
 std::string ClusterOptions::cgroup_root() const {
-  return data_dir == ClusterOptions().data_dir ? "" : "/" + bridge_name(network_folder());
+  return in_default_folder() ? "" : "/" + bridge_name(network_folder());
 }
 
 std::vector<std::string> service_ranges(const std::string& cidrs) {

@@ -22,6 +22,12 @@ struct ClusterOptions {
   std::string node_name;
   std::string node_ip;  ///< One address, or an IPv4 and an IPv6 one with a comma between them.
   int node_lease_duration_seconds = 40;
+  std::vector<std::string> node_labels;        ///< "key=value"
+  std::vector<std::string> node_taints;        ///< "key=value:Effect"
+  int max_pods = 0;                            ///< 0: as the kubelet's configuration says.
+  std::string kubelet_config;                  ///< A KubeletConfiguration, or a folder of them.
+  std::vector<std::string> kubelet_arguments;  ///< "flag=value"
+  std::vector<std::string> reserved_ports;     ///< "2222" or "53/UDP"
   bool no_node = false;
   bool stop_pods = false;
   std::vector<std::string> controllers = {"*"};  ///< Those that run.
@@ -82,6 +88,8 @@ struct ClusterOptions {
   std::vector<std::string> dns_addresses() const;
   std::string ingress_folder() const { return data_dir + "/ingress"; }
   std::string dns_folder() const { return data_dir + "/dns"; }
+  /// Clusters in other folders keep the kubelet's files, logs and control groups apart from the machine's usual ones.
+  bool in_default_folder() const { return data_dir == ClusterOptions().data_dir; }
   std::string kubelet_folder() const { return data_dir + "/kubelet"; }
   /// Of the directories that claims of the class local-path get.
   std::string local_path_folder() const { return data_dir + "/volumes"; }

@@ -8,6 +8,7 @@
 #include "components/command_line.h"
 #include "linux/file.h"
 #include "machine/joined_node.h"
+#include "node/kubelet_setup.h"
 #include "node/membership.h"
 
 namespace trireme::cmd {
@@ -64,6 +65,7 @@ Result<JoinOptions> read_options(const std::vector<std::string>& words) {
         fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it", options.node.data_dir));
   }
   TRY(cluster::check_node_name(options.node.node_name));
+  TRY(node::kubelet_options(options.node).status());
   options.invitation.address = address;
   for (std::string& word : node::lasting_flags(words, address)) options.lasting_flags.push_back(std::move(word));
   return options;

@@ -2,16 +2,15 @@
 
 #include <memory>
 
-#include "base/log.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
 #include "components/component.h"
 #include "components/component_server.h"
 #include "components/connect.h"
 #include "components/upstream_flags.h"
-#include "kubelet/config.h"
+#include "kubelet/config/config.h"
+#include "kubelet/config/validation.h"
 #include "kubelet/node/machine.h"
-#include "linux/file.h"
 #include "node/policy_hooks.h"
 
 namespace trireme::cmd {
@@ -20,15 +19,18 @@ namespace {
 struct KubeletFlags {
   components::CommonOptions common;
   std::string config_file;
+  std::string config_folder;
   bool network_policy = true;
-  trireme::kubelet::Configuration config;
+  trireme::kubelet::KubeletOptions options;
 };
 
 FlagSet kubelet_flags(KubeletFlags& given) {
   FlagSet flags = components::common_flags("kubelet --kubeconfig FILE [flags]", given.common);
   flags.add("config", &given.config_file, "a KubeletConfiguration; flags count for more");
+  flags.add("config-dir", &given.config_folder,
+            "a folder of *.conf files that override fields of --config, in the order of their names");
   flags.add("network-policy", &given.network_policy, "keep network policies in force for this node's pods");
-  trireme::kubelet::add_flags(flags, given.config);
+  trireme::kubelet::add_flags(flags, given.options);
   components::add_upstream_flags(flags, "kubelet");
   return flags;
 }
@@ -40,21 +42,14 @@ int kubelet(const std::vector<std::string>& words) {
   KubeletFlags given;
   FlagSet flags = kubelet_flags(given);
   if (const auto code = components::parse(flags, words, given.common, "kubelet")) return *code;
-  if (!given.config_file.empty()) {
-    const auto text = linux::read_file(given.config_file);
-    auto config = text.ok() ? trireme::kubelet::parse_configuration(*text) : text.status();
-    if (!config.ok()) return components::fail("kubelet", config.status().with_context(given.config_file));
-    given.config = std::move(*config);
-    for (const std::string& field : given.config.without_effect) {
-      log::info("A field of the configuration has no effect here", {{"field", field}});
-    }
-    if (Status again = kubelet_flags(given).parse(words).status(); !again.ok()) {
-      return components::fail("kubelet", again);
-    }
-  }
-  auto checked = trireme::kubelet::options_of(given.config);
-  if (!checked.ok()) return components::fail("kubelet", checked.status());
-  trireme::kubelet::KubeletOptions kubelet_options = std::move(*checked);
+  auto config = trireme::kubelet::read_configuration(given.config_file, given.config_folder);
+  if (!config.ok()) return components::fail("kubelet", config.status());
+  given.options = std::move(config->options);
+  Status checked = kubelet_flags(given).parse(words).status();
+  if (checked.ok()) checked = trireme::kubelet::validate(given.options);
+  if (!checked.ok()) return components::fail("kubelet", checked);
+  trireme::kubelet::KubeletOptions kubelet_options = given.options;
+  trireme::kubelet::protect_from_oom_killer(kubelet_options);
 
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<policy::Enforcer> policies;
@@ -75,9 +70,9 @@ int kubelet(const std::vector<std::string>& words) {
     }
     TRY_ASSIGN(running, trireme::kubelet::Kubelet::start(std::move(kubelet_options),
                                                          {raw, real_clock(), nullptr, std::move(hooks)}));
-    if (given.config.healthz_port != 0) {
-      TRY_ASSIGN(health, components::HealthPort::start(given.config.healthz_bind_address,
-                                                       static_cast<uint16_t>(given.config.healthz_port)));
+    if (given.options.healthz_port != 0) {
+      TRY_ASSIGN(health, components::HealthPort::start(given.options.healthz_bind_address,
+                                                       static_cast<uint16_t>(given.options.healthz_port)));
     }
     return {};
   });

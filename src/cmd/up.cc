@@ -10,6 +10,7 @@
 #include "linux/own_addresses.h"
 #include "machine/leave.h"
 #include "machine/server.h"
+#include "node/kubelet_setup.h"
 
 namespace trireme::cmd {
 namespace {
@@ -32,6 +33,7 @@ int run_command(std::string usage, cluster::ClusterOptions options, const std::v
     status = Status::bad_request("unexpected argument \"" + arguments->front() + "\"");
   if (status.ok()) status = cluster::complete(options);
   if (status.ok() && !options.no_node) status = cluster::check_node_name(options.node_name);
+  if (status.ok() && !options.no_node) status = node::kubelet_options(options).status();
   if (status.ok() && !options.no_node && ::geteuid() != 0) {
     status = Status(Reason::kForbidden, "a node needs root to start containers; run as root, or with --no-node");
   }

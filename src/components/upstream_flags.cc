@@ -105,36 +105,24 @@ constexpr Group kGroups[] = {
      "pv-recycler-pod-template-filepath-hostpath pv-recycler-pod-template-filepath-nfs "
      "pv-recycler-timeout-increment-hostpath service-cluster-ip-range"},
     {"kube-scheduler", false, "the default holds", "authentication-skip-lookup?"},
-    {"kubelet", true, "static pods are not run yet", "pod-manifest-path manifest-url manifest-url-header"},
+    {"kubelet", true, "static pods are read from files: --pod-manifest-path", "manifest-url manifest-url-header"},
     {"kubelet", false, "the sandbox image is a setting of containerd", "pod-infra-container-image"},
-    {"kubelet", false, "clients of the kubelet are known by certificates",
-     "anonymous-auth? authentication-token-webhook? authentication-token-webhook-cache-ttl "
-     "authorization-mode authorization-webhook-cache-authorized-ttl "
-     "authorization-webhook-cache-unauthorized-ttl"},
+    {"kubelet", false, "the server always authenticates and authorizes", "anonymous-auth? authorization-mode"},
     {"kubelet", false, "the default holds",
-     "allowed-unsafe-sysctls application-metrics-count-limit boot-id-file bootstrap-kubeconfig cert-dir "
-     "cgroup-driver cloud-config cloud-provider config-dir container-hints container-log-max-size "
-     "containerd containerd-namespace cpu-cfs-quota? cpu-cfs-quota-period cpu-manager-policy "
-     "cpu-manager-policy-options cpu-manager-reconcile-period enable-controller-attach-detach? "
-     "enable-debugging-handlers? enable-load-reader? enable-server? enforce-node-allocatable event-burst "
-     "event-qps event-storage-age-limit event-storage-event-limit eviction-hard "
-     "eviction-max-pod-grace-period eviction-minimum-reclaim eviction-pressure-transition-period "
-     "eviction-soft eviction-soft-grace-period exit-on-lock-contention? "
-     "experimental-allocatable-ignore-eviction? experimental-mounter-path fail-cgroupv1? fail-swap-on? "
-     "file-check-frequency global-housekeeping-interval hairpin-mode housekeeping-interval "
-     "http-check-frequency image-credential-provider-bin-dir image-credential-provider-config "
-     "image-service-endpoint kernel-memcg-notification? kube-reserved kube-reserved-cgroup kubelet-cgroups "
-     "local-storage-capacity-isolation? lock-file log-cadvisor-usage? machine-id-file "
-     "make-iptables-util-chains? max-open-files maximum-dead-containers "
-     "maximum-dead-containers-per-container memory-manager-policy minimum-container-ttl-duration "
-     "node-status-max-images oom-score-adj pod-cidr pod-max-pids pods-per-core protect-kernel-defaults? "
-     "qos-reserved read-only-port register-schedulable? registry-burst registry-qps reserved-cpus "
-     "reserved-memory rotate-certificates? rotate-server-certificates? runonce? runtime-cgroups "
-     "runtime-request-timeout seccomp-default serialize-image-pulls? storage-driver-buffer-duration "
-     "storage-driver-db storage-driver-host storage-driver-password storage-driver-secure? "
-     "storage-driver-table storage-driver-user streaming-connection-idle-timeout sync-frequency "
-     "system-cgroups system-reserved system-reserved-cgroup topology-manager-policy "
-     "topology-manager-policy-options topology-manager-scope volume-plugin-dir volume-stats-agg-period"},
+     "application-metrics-count-limit boot-id-file bootstrap-kubeconfig cert-dir cloud-config cloud-provider "
+     "container-hints containerd containerd-namespace cpu-cfs-quota-period cpu-manager-reconcile-period "
+     "enable-controller-attach-detach? enable-load-reader? event-burst event-qps event-storage-age-limit "
+     "event-storage-event-limit exit-on-lock-contention? experimental-allocatable-ignore-eviction? "
+     "experimental-mounter-path fail-cgroupv1? global-housekeeping-interval hairpin-mode housekeeping-interval "
+     "http-check-frequency image-credential-provider-bin-dir image-credential-provider-config image-service-endpoint "
+     "kernel-memcg-notification? kubelet-cgroups local-storage-capacity-isolation? lock-file log-cadvisor-usage? "
+     "machine-id-file make-iptables-util-chains? max-open-files maximum-dead-containers "
+     "maximum-dead-containers-per-container minimum-container-ttl-duration pod-cidr protect-kernel-defaults? "
+     "qos-reserved read-only-port register-schedulable? registry-burst registry-qps rotate-certificates? "
+     "rotate-server-certificates? runonce? runtime-cgroups runtime-request-timeout storage-driver-buffer-duration "
+     "storage-driver-db storage-driver-host storage-driver-password storage-driver-secure? storage-driver-table "
+     "storage-driver-user streaming-connection-idle-timeout sync-frequency system-cgroups "
+     "topology-manager-policy-options volume-plugin-dir volume-stats-agg-period"},
     {"kube-proxy", false, "services are nftables rules",
      "iptables-localhost-nodeports? iptables-masquerade-bit ipvs-exclude-cidrs ipvs-min-sync-period "
      "ipvs-scheduler ipvs-strict-arp? ipvs-sync-period ipvs-tcp-timeout ipvs-tcpfin-timeout "

@@ -1,1 +1,1 @@
-trireme_module(kubecfg DEPS trireme_client trireme_api trireme_net trireme_base)
+trireme_module(kubecfg SMALL DEPS trireme_client trireme_api trireme_net trireme_base)

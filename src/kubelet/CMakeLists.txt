@@ -11,7 +11,8 @@ add_custom_command(
   COMMAND sed -e "/gogo/d" -e "s/^package runtime.v1;/&\\noption optimize_for = LITE_RUNTIME;/" "${CRI_PROTO}"
           > "${proto_dir}/cri.proto"
   DEPENDS "${CRI_PROTO}" VERBATIM)
-foreach(own cri/containerd_events.proto probes/health.proto)
+foreach(own cri/containerd_events.proto probes/health.proto plugins/registration.proto csi/csi.proto
+            resources/device_plugin.proto resources/pod_resources.proto resources/dra.proto)
   get_filename_component(file "${own}" NAME)
   add_custom_command(
     OUTPUT "${proto_dir}/${file}"
@@ -20,12 +21,14 @@ foreach(own cri/containerd_events.proto probes/health.proto)
 endforeach()
 
 trireme_grpc_library(trireme_cri_proto "${proto_dir}" cri containerd_events health)
+trireme_grpc_library(trireme_plugin_proto "${proto_dir}" registration csi device_plugin pod_resources dra)
+find_package(ZLIB REQUIRED)
 
 # Older runtimes read fields that newer ones no longer do.
 set_source_files_properties(cri/grpc_convert.cc cri/grpc_convert_test.cc PROPERTIES
                             COMPILE_OPTIONS -Wno-deprecated-declarations)
-trireme_module(kubelet DEPS trireme_client trireme_linux trireme_net trireme_api trireme_base
-               PRIVATE_DEPS trireme_cri_proto)
+trireme_module(kubelet SMALL DEPS trireme_client trireme_linux trireme_net trireme_api trireme_base
+               PRIVATE_DEPS trireme_cri_proto trireme_plugin_proto ZLIB::ZLIB)
 if(TARGET kubelet_test)
   # Volumes are looked up on the real API server.
   target_link_libraries(kubelet_test PRIVATE trireme_apiserver trireme_store trireme_test_support)

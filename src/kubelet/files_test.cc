@@ -17,8 +17,10 @@
 #include "kubelet/node/node_status.h"
 #include "kubelet/server/log_streamer.h"
 #include "kubelet/volumes/atomic_writer.h"
+#include "kubelet/volumes/ownership.h"
 #include "kubelet/volumes/volume_manager.h"
 #include "linux/file.h"
+#include "support/temp_folder.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -26,19 +28,6 @@ namespace {
 using std::chrono::hours;
 using std::chrono::minutes;
 using testing::ElementsAre;
-
-class TempDir {
- public:
-  TempDir() {
-    char name[] = "/tmp/trireme-files-XXXXXX";
-    path_ = ::mkdtemp(name);
-  }
-  ~TempDir() { (void)linux::remove_tree(path_); }
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
 
 TEST(ImageName, FillsInDefaults) {
   const std::pair<const char*, const char*> good[] = {
@@ -139,7 +128,7 @@ std::string streamed(const std::string& path, const LogOptions& options) {
 }
 
 TEST(LogStream, SelectsAndJoins) {
-  TempDir dir;
+  test::TempFolder dir;
   std::string path = dir.path() + "/0.log";
   ASSERT_TRUE(linux::write_file(path,
                                 "2024-01-01T00:00:01Z stdout F one\n"
@@ -171,7 +160,7 @@ TEST(LogStream, SelectsAndJoins) {
 }
 
 TEST(LogStream, FollowsThroughRotation) {
-  TempDir dir;
+  test::TempFolder dir;
   std::string path = dir.path() + "/0.log";
   ASSERT_TRUE(linux::write_file(path, "2024-01-01T00:00:01Z stdout F one\n").ok());
   std::string all;
@@ -193,14 +182,91 @@ TEST(LogStream, FollowsThroughRotation) {
   EXPECT_EQ(all, "one\ntwo\n");
 }
 
+/// Writes the lines `first` to `last` and, unless they are the newest, rotates the log.
+void write_lines(const std::string& path, int first, int last, bool rotate) {
+  std::string text;
+  for (int line = first; line <= last; ++line) text += fmt::format("2024-01-01T00:00:{0:02}Z stdout F {0}\n", line);
+  ASSERT_TRUE(linux::write_file(path, text).ok());
+  if (!rotate) return;
+  ASSERT_TRUE(
+      rotate_log(path, fmt::format("20240101-0000{:02}", last), 9, [&] { return linux::write_file(path, ""); }).ok());
+}
+
+TEST(LogStream, ReadsAcrossRotatedAndCompressedFiles) {
+  test::TempFolder dir;
+  const std::string path = dir.path() + "/0.log";
+  write_lines(path, 1, 3, true);
+  write_lines(path, 4, 5, true);
+  write_lines(path, 6, 7, false);
+  ASSERT_THAT(linux::list_dir(dir.path()), ElementsAre("0.log", "0.log.20240101-000003.gz", "0.log.20240101-000005"));
+  const std::string all = "1\n2\n3\n4\n5\n6\n7\n";
+  EXPECT_EQ(streamed(path, {}), all);
+  for (const int lines : {0, 1, 2, 3, 4, 5, 6, 7, 8}) {
+    EXPECT_EQ(streamed(path, {.tail_lines = lines}), all.substr(static_cast<size_t>(2 * std::max(7 - lines, 0))))
+        << lines;
+  }
+  EXPECT_EQ(streamed(path, {.since = parse_log_time("2024-01-01T00:00:03Z"), .limit_bytes = 6}), "3\n4\n5\n");
+}
+
+TEST(LogStream, ASlowFollowerMissesNoFile) {
+  test::TempFolder dir;
+  const std::string path = dir.path() + "/0.log";
+  write_lines(path, 1, 1, true);
+  write_lines(path, 2, 2, false);
+  std::string all;
+  const auto client = [&](const std::string& text) {
+    all += text;
+    if (text == "2\n") {
+      write_lines(path, 2, 3, true);
+      write_lines(path, 4, 4, true);
+      write_lines(path, 5, 5, true);
+      write_lines(path, 6, 6, false);
+    }
+    return text != "6\n";
+  };
+  EXPECT_TRUE(stream_log(
+                  path, {.follow = true}, [] { return true; }, client)
+                  .ok());
+  EXPECT_EQ(all, "1\n2\n3\n4\n5\n6\n");
+}
+
+TEST(LogStream, ALogThatIsALinkIsNotRead) {
+  test::TempFolder dir;
+  write_lines(dir.path() + "/secret", 1, 1, false);
+  ASSERT_EQ(::symlink("secret", (dir.path() + "/0.log").c_str()), 0);
+  EXPECT_FALSE(stream_log(
+                   dir.path() + "/0.log", {}, [] { return false; }, [](const std::string&) { return true; })
+                   .ok());
+  EXPECT_EQ(log_tail(dir.path() + "/0.log", 10, 100), "");
+}
+
+TEST(FsGroup, DoesNotFollowLinksOutOfTheVolume) {
+  test::TempFolder dir;
+  const std::string volume = dir.path() + "/volume";
+  ASSERT_TRUE(linux::make_dirs(volume + "/inner", 0700).ok());
+  ASSERT_TRUE(linux::write_file(volume + "/inner/file", "", 0600).ok());
+  ASSERT_TRUE(linux::write_file(dir.path() + "/outside", "", 0600).ok());
+  ASSERT_EQ(::symlink("../outside", (volume + "/link").c_str()), 0);
+  api::corev1::Pod pod;
+  pod.spec.security_context.emplace().fs_group = ::getegid();
+  ASSERT_TRUE(give_to_fs_group(pod, volume).ok());
+  const auto permissions = [](const std::string& path) {
+    struct stat info {};
+    return ::stat(path.c_str(), &info) == 0 ? info.st_mode & 07777 : 0;
+  };
+  EXPECT_EQ(permissions(volume + "/inner"), 02770U);
+  EXPECT_EQ(permissions(volume + "/inner/file"), 0660U);
+  EXPECT_EQ(permissions(dir.path() + "/outside"), 0600U);
+}
+
 TEST(LogRotation, KeepsTheNewestFiles) {
-  TempDir dir;
+  test::TempFolder dir;
   std::string path = dir.path() + "/0.log";
   for (const char* stamp : {"20240101-000001", "20240101-000002", "20240101-000003", "20240101-000004"}) {
     ASSERT_TRUE(linux::write_file(path, "x").ok());
     ASSERT_TRUE(rotate_log(path, stamp, 3, [&] { return linux::write_file(path, ""); }).ok());
   }
-  EXPECT_THAT(linux::list_dir(dir.path()), ElementsAre("0.log", "0.log.20240101-000003", "0.log.20240101-000004"));
+  EXPECT_THAT(linux::list_dir(dir.path()), ElementsAre("0.log", "0.log.20240101-000003.gz", "0.log.20240101-000004"));
   EXPECT_FALSE(rotate_log(path, "20240101-000005", 3, [] { return Status::internal("no"); }).ok());
   EXPECT_TRUE(linux::exists(path));
 }
@@ -234,7 +300,7 @@ TEST(Payload, ATokenBelongsToTheOneUserOfAllContainers) {
 }
 
 TEST(AtomicWriter, SwitchesAllFilesAtOnce) {
-  TempDir dir;
+  test::TempFolder dir;
   Payload payload{{"a", {"1", 0644, {}}}, {"sub/b", {"2", 0600, {}}}};
   auto first = write_atomically(dir.path(), payload, {});
   ASSERT_TRUE(first.ok()) << first.status().to_string();
@@ -277,18 +343,12 @@ TEST(NodeStatus, DescribesTheMachineAndItsTroubles) {
   machine.cpus = 2;
   machine.memory_bytes = uint64_t{8} << 30;
   machine.architecture = "amd64";
-  NodeFacts facts{options,
-                  machine,
-                  "n1",
-                  {"10.0.0.5"},
-                  10250,
-                  {"containerd", "1.6.20"},
-                  true,
-                  {{"RuntimeReady", true, "", ""}, {"NetworkReady", true, "", ""}},
-                  {},
-                  {uint64_t{100} << 30, uint64_t{50} << 30, 1000, 900},
-                  uint64_t{4} << 30,
-                  WallTime(),
+  NodeFacts facts{options, machine,
+                  "n1",    {"10.0.0.5"},
+                  10250,   {"containerd", "1.6.20"},
+                  true,    {{"RuntimeReady", true, "", ""}, {"NetworkReady", true, "", ""}},
+                  {},      {uint64_t{100} << 30, uint64_t{50} << 30, 1000, 900},
+                  {},      WallTime(),
                   {}};
   auto find = [](const api::corev1::NodeStatus& status, std::string_view type) {
     for (const auto& condition : status.conditions) {
@@ -303,6 +363,14 @@ TEST(NodeStatus, DescribesTheMachineAndItsTroubles) {
   EXPECT_EQ(node.status.allocatable["memory"].to_string(), "8092Mi");
   EXPECT_EQ(node.status.node_info.container_runtime_version, "containerd://1.6.20");
   EXPECT_EQ(node.metadata.labels["kubernetes.io/hostname"], "n1");
+  options.system_reserved = {{"cpu", "300m"}, {"memory", "1Gi"}};
+  options.kube_reserved = {{"cpu", "200m"}};
+  machine.huge_pages = {{"hugepages-2Mi", 92 << 20}};
+  auto allocatable = node_allocatable(facts);
+  EXPECT_EQ(allocatable["cpu"].to_string(), "1500m");
+  EXPECT_EQ(allocatable["memory"].to_string(), "6976Mi");
+  EXPECT_EQ(allocatable["hugepages-2Mi"].to_string(), "92Mi");
+  node = make_node(facts);
   auto given = facts;
   given.extended["example.com/dongle"] = Quantity::of(4);
   EXPECT_EQ(make_node_status(given, node.status).allocatable["example.com/dongle"].to_string(), "4");
@@ -317,7 +385,7 @@ TEST(NodeStatus, DescribesTheMachineAndItsTroubles) {
   EXPECT_TRUE(network_state(facts.runtime_conditions).ok());
   EXPECT_EQ(network_state(later.runtime_conditions).message(),
             "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:no CNI");
-  later.node_filesystem.available_bytes = 1;
+  later.report.pressure.disk = true;
   status = make_node_status(later, node.status);
   EXPECT_TRUE(node_status_changed(status, node.status));
   EXPECT_EQ(find(status, "Ready"), "False/KubeletNotReady");

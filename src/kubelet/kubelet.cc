@@ -1,5 +1,6 @@
 #include "kubelet/kubelet.h"
 
+#include <cstdlib>
 #include <mutex>
 #include <thread>
 
@@ -7,13 +8,22 @@
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
-#include "kubelet/images/image_gc.h"
-#include "kubelet/logs/log_rotation.h"
+#include "kubelet/config/validation.h"
+#include "kubelet/csi/csi_volumes.h"
+#include "kubelet/housekeeper.h"
+#include "kubelet/measured_client.h"
 #include "kubelet/node/node_agent.h"
-#include "kubelet/pods/eviction.h"
+#include "kubelet/node/node_cgroups.h"
+#include "kubelet/node/runtime_check.h"
+#include "kubelet/node/shutdown.h"
 #include "kubelet/pods/pod_manager.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/pods/user_namespaces.h"
+#include "kubelet/resources/allocator.h"
+#include "kubelet/resources/resource_claims.h"
 #include "kubelet/server/kubelet_server.h"
+#include "kubelet/server/pod_resources_server.h"
+#include "kubelet/static/static_pods.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 
@@ -21,46 +31,56 @@ namespace trireme::kubelet {
 namespace {
 
 constexpr size_t kPoolThreads = 256;
+constexpr std::chrono::seconds kStartRetry{1};
+constexpr std::chrono::milliseconds kQuickStartRetry{100};
+constexpr int kQuickStartAttempts = 20;  // A runtime that is started together with the kubelet needs a moment.
+
+PullSettings pull_settings(const KubeletOptions& options) {
+  const char* const home = std::getenv("HOME");
+  return {options.serialize_image_pulls ? 1 : options.max_parallel_image_pulls,
+          {options.root_dir + "/config.json", std::string(home != nullptr ? home : "/root") + "/.docker/config.json"}};
+}
+
+std::shared_ptr<cri::Runtime> measured_runtime(const std::string& endpoint, std::shared_ptr<KubeletMetrics> metrics) {
+  return cri::grpc_runtime(endpoint, [metrics = std::move(metrics)](const char* operation, Duration took, bool ok) {
+    metrics->runtime_calls.add({operation});
+    metrics->runtime_errors.add({operation}, ok ? 0 : 1);
+    metrics->runtime_durations.observe({operation}, took);
+  });
+}
 
 class KubeletImpl final : public Kubelet {
  public:
   KubeletImpl(KubeletOptions options, KubeletDependencies dependencies, MachineInfo machine)
       : options_(std::move(options)),
         machine_(std::move(machine)),
-        client_(dependencies.client),
+        client_(measured_client(dependencies.client, metrics_)),
         clock_(dependencies.clock),
-        network_(std::move(dependencies.network)),
-        runtime_(dependencies.runtime ? dependencies.runtime : cri::grpc_runtime(options_.container_runtime_endpoint)),
-        addresses_(node_addresses(options_.node_ip)),
-        broadcaster_(client_, clock_),
-        events_(broadcaster_.recorder("kubelet", options_.node_name)),
-        pool_(kPoolThreads, "node-tasks"),
-        factory_(dependencies.client, clock_),
-        observer_(runtime_),
-        image_folder_(options_.images_dir, runtime_, containerd_import(options_.container_runtime_endpoint)),
-        images_(runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_),
-        objects_(client_, clock_, [this](const std::string& uid) { manager_->volumes_changed(uid); }),
-        tokens_(client_, clock_),
-        claims_(client_),
-        local_paths_(options_.local_path_folder(), options_.node_name, client_, pool_),
-        volumes_(options_.root_dir, objects_, tokens_, &claims_, &local_paths_),
-        probes_(runtime_, clock_, pool_, &events_, probe_results_,
-                [this](const std::string& uid) { manager_->wake(uid); }),
-        statuses_(client_, clock_, pool_),
-        restarts_(clock_, std::chrono::seconds(10), std::chrono::minutes(5)),
-        node_agent_(options_, options_.node_name, machine_, addresses_, client_, runtime_, clock_, &events_) {}
+        runtime_(dependencies.runtime ? dependencies.runtime
+                                      : measured_runtime(options_.container_runtime_endpoint, metrics_)),
+        factory_(measured_client(dependencies.client, metrics_), clock_) {
+    node_.network = std::move(dependencies.network);
+    node_.network.ready = [this] { return node_agent_.network(); };
+    node_.client = &client_;
+    node_.metrics = metrics_;
+    node_.allocator = &allocator_;
+    node_.claims = &resource_claims_;
+    node_.user_namespaces = &user_namespaces_;
+    node_.prepare_user_namespace = std::move(dependencies.prepare_user_namespace);
+    fill_context();
+  }
 
   ~KubeletImpl() override {
-    starter_.request_stop();
-    if (starter_.joinable()) starter_.join();
+    starter_ = {};
+    shutdown_watcher_ = {};
     if (server_) server_->stop();
+    pod_resources_.reset();
+    plugin_watcher_.reset();
     node_agent_.stop();
     factory_.stop();
-    if (manager_) manager_->stop();
-    if (housekeeper_.joinable()) {
-      housekeeper_.request_stop();
-      housekeeper_.join();
-    }
+    static_pods_.reset();
+    manager_.stop();
+    housekeeper_.reset();
     probes_.stop();
     statuses_.stop();
     pool_.shut_down();
@@ -68,179 +88,247 @@ class KubeletImpl final : public Kubelet {
   }
 
   Status begin() {
+    if (options_.fail_swap_on && machine_.swap_bytes > 0) {
+      return Status::bad_request("the machine has swap: run swapoff -a, or set failSwapOn: false");
+    }
     TRY(linux::make_dirs(options_.root_dir, 0750));
-    TRY(linux::make_dirs(options_.root_dir + "/pods", 0750));
+    for (const char* name : {"/pods", "/plugins"}) TRY(linux::make_dirs(options_.root_dir + name, 0750));
     TRY(linux::make_dirs(options_.pod_logs_dir, 0755));
+    if (!options_.container_logs_dir.empty()) TRY(linux::make_dirs(options_.container_logs_dir, 0755));
     if (Status status = linux::make_shared_mount(options_.root_dir); !status.ok()) {
       log::warning("Volumes with mountPropagation Bidirectional will not work", {{"error", status}});
     }
-    node_.emplace(NodeServices{options_,  clock_,    runtime_,     pool_,      &events_,       nullptr,
-                               observer_, images_,   objects_,     volumes_,   probe_results_, probes_,
-                               statuses_, restarts_, std::nullopt, addresses_, "containerd",   {},
-                               {},        network_,  nullptr});
-    node_->client = &client_;
-    node_->network.ready = [this] { return node_agent_.network(); };
-    fill_context();
-    TRY(set_up_cgroups());
-    manager_ = std::make_unique<PodManager>(*node_);
+    if (options_.cgroups_per_qos) TRY(linux::Cgroups::detect().status().with_context("--cgroups-per-qos"));
     if (options_.enable_server) {
-      TRY_ASSIGN(server_, KubeletServer::start(*node_, *manager_));
+      TRY_ASSIGN(server_, KubeletServer::start(node_, manager_));
     }
-    node_agent_.start(port());
-    api::corev1::ObjectReference node;
-    node.kind = "Node";
-    node.name = node.uid = options_.node_name;
-    events_.normal(node, "Starting", "Starting kubelet.");
-    auto& services = factory_.informer<api::corev1::Service>();
-    node_->services = &services;
-    client::Scope own_node;
+    node_.services = &factory_.informer<api::corev1::Service>();
+    client::Scope own_node, own_pods;
     own_node.field_selector = "metadata.name=" + options_.node_name;
-    auto& nodes = factory_.informer<api::corev1::Node>(own_node);
-    node_->own_node = &nodes;
-    local_paths_.follow(nodes);
-    nodes.add_handler([this](const auto&, const auto& after) {
-      if (after) node_agent_.observe(*after);
+    own_pods.field_selector = "spec.nodeName=" + options_.node_name;
+    node_.own_node = &factory_.informer<api::corev1::Node>(own_node);
+    auto& pods = factory_.informer<api::corev1::Pod>(own_pods);
+    events_.normal(node_reference(options_.node_name), "Starting", "Starting kubelet.");
+    local_paths_.follow(*node_.own_node);
+    node_.own_node->add_handler([this](const auto& before, const auto& after) {
+      if (after) on_node(before.get(), *after);
     });
-    client::Scope own;
-    own.field_selector = "spec.nodeName=" + options_.node_name;
-    auto& pods = factory_.informer<api::corev1::Pod>(own);
     factory_.start();
-    starter_ = named_thread("pod-starter", [this, &pods](std::stop_token stop) { start_pods(pods, stop); });
+    starter_ = named_thread("pod-starter", [this, &pods](const std::stop_token& stop) { start_pods(pods, stop); });
     return {};
   }
 
   const std::string& node_name() const override { return options_.node_name; }
   uint16_t port() const override { return server_ ? server_->port() : 0; }
-  size_t pod_count() const override { return manager_->count(); }
+  size_t pod_count() const override { return manager_.count(); }
   void set_addresses(std::vector<std::string> addresses) override {
-    node_->host_ips.set(addresses);
+    node_.host_ips.set(addresses);
     node_agent_.set_addresses(std::move(addresses));
   }
 
  private:
-  void fill_context() {
-    node_->node.host_name = machine_.host_name;
-    node_->node.cluster_domain = options_.cluster_domain;
-    node_->node.cluster_dns = options_.cluster_dns;
-    node_->node.pod_logs_dir = options_.pod_logs_dir;
-    node_->node.seccomp_root = options_.seccomp_profile_root;
-    node_->node.memory_capacity = machine_.memory_bytes;
-    NodeFacts facts{options_,
-                    machine_,
-                    options_.node_name,
-                    addresses_,
-                    0,
-                    {},
-                    false,
-                    {},
-                    {},
-                    filesystem_space(options_.root_dir),
-                    0,
-                    clock_->now(),
-                    {}};
-    auto allocatable = node_allocatable(facts);
-    node_->downward.allocatable_milli_cpu = allocatable["cpu"].milli_value();
-    node_->downward.allocatable_memory = allocatable["memory"].value();
-    node_->downward.allocatable_ephemeral_storage = allocatable["ephemeral-storage"].value();
+  NodeFacts machine_facts() const {
+    return {.options = options_, .machine = machine_, .node_filesystem = filesystem_space(options_.root_dir)};
   }
 
-  /// The groups above the pods' own: best-effort pods get the least share of the CPU.
-  Status set_up_cgroups() {
-    if (!options_.cgroups_per_qos) return {};
-    auto groups = linux::Cgroups::detect();
-    if (!groups.ok()) return groups.status().with_context("--cgroups-per-qos");
-    for (QosClass qos : {QosClass::kGuaranteed, QosClass::kBurstable, QosClass::kBestEffort}) {
-      TRY(groups->create(qos_cgroup(options_.cgroup_root, qos)));
+  void fill_context() {
+    NodeContext& context = node_.node;
+    context.host_name = machine_.host_name;
+    context.cluster_domain = options_.cluster_domain;
+    context.cluster_dns = options_.cluster_dns;
+    context.pod_logs_dir = options_.pod_logs_dir;
+    context.seccomp_root =
+        options_.seccomp_profile_root.empty() ? options_.root_dir + "/seccomp" : options_.seccomp_profile_root;
+    context.seccomp_default = options_.seccomp_default;
+    context.memory_capacity = machine_.memory_bytes;
+    context.cpu_quota = options_.cpu_cfs_quota;
+    context.shared_swap_bytes = options_.swap_behavior == "LimitedSwap" ? machine_.swap_bytes : 0;
+    for (const auto& [name, bytes] : machine_.huge_pages) context.huge_pages.push_back(name);
+  }
+
+  NodeReport report() const {
+    NodeReport report{.pressure = manager_.pressure(), .volumes_in_use = csi_volumes_.in_use()};
+    for (const auto& [name, devices] : device_plugins_.devices())
+      report.devices[name] = {devices.capacity, devices.healthy.size()};
+    const std::lock_guard lock(mutex_);
+    report.problem = manager_.shuts_down() ? "node is shutting down" : start_problem_;
+    if (start_problem_.empty()) report.features = node_.features;
+    return report;
+  }
+
+  void set_start_problem(std::string problem) {
+    {
+      const std::lock_guard lock(mutex_);
+      start_problem_ = std::move(problem);
     }
-    linux::CgroupLimits least;
-    least.cpu_shares = 2;
-    TRY(groups->apply(qos_cgroup(options_.cgroup_root, QosClass::kBestEffort), least));
-    node_->node.cgroup_v2 = groups->v2();
-    node_->cgroups = std::move(*groups);
+    node_agent_.report_now();
+  }
+
+  void on_node(const api::corev1::Node* before, const api::corev1::Node& node) {
+    node_agent_.observe(node);
+    if (before == nullptr || before->metadata.uid != node.metadata.uid) {
+      pool_.post([this] {
+        const Status created = csi_drivers_.create_csi_node();
+        if (!created.ok()) log::warning("Could not create the CSINode", {{"error", created}});
+      });
+    }
+    if (node.spec.pod_cidrs.empty() || (before != nullptr && before->spec.pod_cidrs == node.spec.pod_cidrs)) return;
+    pool_.post([this, ranges = fmt::format("{}", fmt::join(node.spec.pod_cidrs, ","))] {
+      (void)runtime_->set_pod_cidr(ranges);
+    });
+  }
+
+  /// Completes `node_` with what depends on the runtime. Nothing else reads those parts before this has succeeded.
+  Status connect_runtime() {
+    TRY_ASSIGN(RuntimeInfo runtime, check_runtime(*runtime_, options_.container_runtime_endpoint));
+    node_.runtime_name = runtime.version.runtime_name;
+    node_.features = std::move(runtime.features);
+    const auto allocatable = node_allocatable(machine_facts());
+    node_.downward.allocatable_milli_cpu = allocatable.get("cpu").milli_value();
+    node_.downward.allocatable_memory = allocatable.get("memory").value();
+    node_.downward.allocatable_ephemeral_storage = allocatable.get("ephemeral-storage").value();
+    if (!options_.cgroups_per_qos) return {};
+    TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
+    if (node_.features.systemd_cgroups.value_or(options_.cgroup_driver == "systemd"))
+      cgroups = cgroups.through_systemd();
+    TRY(set_up_node_cgroups(cgroups, options_, node_capacity(machine_facts()))
+            .with_context("cannot set up the pods' control groups"));
+    node_.node.cgroup_v2 = cgroups.v2();
+    node_.node.limits_swap =
+        machine_.swap_bytes > 0 && cgroups.limits_swap(qos_cgroup(options_.cgroup_root, QosClass::kGuaranteed));
+    node_.cgroups = std::move(cgroups);
     return {};
   }
 
-  void start_pods(client::Informer<api::corev1::Pod>& pods, std::stop_token stop) {
+  /// A node without these still runs pods that need no plugin.
+  void serve_plugins() {
+    const auto warn = [](std::string_view what, const Status& status) {
+      if (!status.ok()) log::warning(fmt::format("{} will not work", what), {{"error", status}});
+    };
+    warn("Device plugins", device_plugins_.listen());
+    auto watcher = PluginWatcher::start(
+        options_.root_dir + "/plugins_registry",
+        {{"CSIPlugin", &csi_drivers_}, {"DRAPlugin", &resource_claims_}, {"DevicePlugin", &device_plugins_}});
+    warn("CSI and DRA drivers", watcher.status());
+    plugin_watcher_ = std::move(watcher).value_or(nullptr);
+    auto pod_resources = serve_pod_resources(options_.root_dir + "/pod-resources/kubelet.sock", node_, manager_);
+    warn("The pod-resources endpoint", pod_resources.status());
+    pod_resources_ = std::move(pod_resources).value_or(nullptr);
+  }
+
+  void start_pods(client::Informer<api::corev1::Pod>& pods, const std::stop_token& stop) {
+    // The first report waits a moment for the runtime, so that a restart does not make the node NotReady.
+    Status connected = connect_runtime();
+    for (int attempt = 1; !connected.ok() && attempt < kQuickStartAttempts; ++attempt) {
+      if (!clock_->sleep_for(kQuickStartRetry, stop)) return;
+      connected = connect_runtime();
+    }
+    const bool is_late = !connected.ok();
+    if (is_late) {
+      log::error("The node cannot run pods; will try again", {{"error", connected}});
+      set_start_problem(connected.message());
+      node_agent_.start(port());
+    }
+    for (; !connected.ok(); connected = connect_runtime()) {
+      set_start_problem(connected.message());
+      if (!clock_->sleep_for(kStartRetry, stop)) return;
+    }
+    housekeeper_.emplace(node_, manager_, [this] { node_agent_.report_now(); });
+    if (server_) server_->open();
+    set_start_problem({});
+    if (!is_late) node_agent_.start(port());
+    serve_plugins();
     // Before the first pod, which would ask a registry for what an archive has.
     if (!options_.images_dir.empty()) image_folder_.start();
+    manager_.start();
+    if (!options_.static_pod_path.empty()) static_pods_.emplace(node_, manager_);
+    if (!shutdown_stages(options_).empty()) {
+      shutdown_watcher_ = named_thread("shutdown", [this](const std::stop_token& inner) {
+        follow_shutdowns(
+            node_, manager_, [this] { node_agent_.report_now(); }, inner);
+      });
+    }
     if (!factory_.wait_synced(stop)) return;
-    if (auto version = runtime_->version(); version.ok()) node_->runtime_name = version->runtime_name;
-    manager_->start(pods);
-    housekeeper_ = named_thread("housekeeper", [this](std::stop_token inner) { keep_house(inner); });
+    manager_.take_over(pods);
+    if (static_pods_) static_pods_->mirror_to(pods);
   }
 
-  /// Logs and limits every ten seconds while there are pods, image collection every five minutes.
-  void keep_house(std::stop_token stop) {
-    constexpr std::chrono::seconds kRotation{10};
-    constexpr int kRoundsPerCollection = 30;
-    for (int round = 1; clock_->sleep_for(kRotation, stop); ++round) {
-      if (manager_->count() > 0) {
-        rotate_logs(*runtime_, options_);
-        enforce_disk_limits(*node_, *manager_);
-      }
-      share_burstable_cpu();
-      if (round % kRoundsPerCollection == 0) collect_images(*runtime_, options_, clock_->now(), image_ages_, events_);
-    }
-  }
-
-  /// The burstable pods together weigh as much as they request.
-  void share_burstable_cpu() {
-    if (!node_->cgroups) return;
-    int64_t requested = 0;
-    for (const api::corev1::Pod& pod : manager_->pods()) {
-      bool over = pod.status.phase == "Succeeded" || pod.status.phase == "Failed";
-      if (!over && qos_class(pod) == QosClass::kBurstable) requested += pod_request(pod, "cpu");
-    }
-    uint64_t shares = milli_cpu_to_shares(requested);
-    if (shares == burstable_shares_) return;
-    linux::CgroupLimits limits;
-    limits.cpu_shares = shares;
-    Status status = node_->cgroups->apply(qos_cgroup(options_.cgroup_root, QosClass::kBurstable), limits);
-    if (!status.ok()) log::warning("Could not set the CPU weight of burstable pods", {{"error", status}});
-    burstable_shares_ = shares;
+  /// Pods may have waited for a driver or a device.
+  void wake_all() {
+    for (const auto& worker : manager_.workers()) worker->wake();
   }
 
   const KubeletOptions options_;
   const MachineInfo machine_;
+  const std::shared_ptr<KubeletMetrics> metrics_ = std::make_shared<KubeletMetrics>();
   client::Client client_;
   const std::shared_ptr<Clock> clock_;
-  const NetworkHooks network_;
   const std::shared_ptr<cri::Runtime> runtime_;
-  const std::vector<std::string> addresses_;
-  client::EventBroadcaster broadcaster_;
-  client::EventRecorder events_;
-  TaskPool pool_;
+  const std::vector<std::string> addresses_ = node_addresses(options_.node_ip);
+  client::EventBroadcaster broadcaster_{client_, clock_};
+  client::EventRecorder events_ = broadcaster_.recorder("kubelet", options_.node_name);
+  TaskPool pool_{kPoolThreads, "node-tasks"};
   client::InformerFactory factory_;
-  RuntimeObserver observer_;
-  ImageFolder image_folder_;
-  ImageManager images_;
-  ObjectSource objects_;
-  TokenSource tokens_;
-  ClaimSource claims_;
-  LocalPaths local_paths_;
-  VolumeManager volumes_;
+  NodeAgent node_agent_{options_, options_.node_name,         machine_, addresses_, client_, runtime_, clock_,
+                        &events_, [this] { return report(); }};
+  RuntimeObserver observer_{runtime_};
+  ImageFolder image_folder_{options_.images_dir, runtime_, containerd_import(options_.container_runtime_endpoint)};
+  ImageManager images_{runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
+                       pull_settings(options_)};
+  ObjectSource objects_{client_, clock_, [this](const std::string& uid) { manager_.volumes_changed(uid); }};
+  TokenSource tokens_{client_, clock_};
+  ClaimSource claims_{client_};
+  LocalPaths local_paths_{options_.local_path_folder(), options_.node_name, client_, pool_};
+  CsiDriverRegistry csi_drivers_{options_.node_name, client_, [this] { wake_all(); }};
+  CsiVolumes csi_volumes_{
+      options_.root_dir,
+      options_.node_name,
+      {client_, clock_, events_, tokens_, csi_drivers_, [this] { return node_.own_node->get("", options_.node_name); },
+       [this] { node_agent_.report_now(); }}};
+  VolumeManager volumes_{options_.root_dir, objects_, tokens_, &claims_, &local_paths_, &csi_volumes_};
+  // The plugins' threads run until this is destroyed, so they reach the pods through the pool, which has shut down by
+  // then.
+  DevicePlugins device_plugins_{options_.root_dir + "/device-plugins", [this] {
+                                  node_agent_.report_now();
+                                  pool_.post([this] { wake_all(); });
+                                }};
+  Allocator allocator_{options_, read_topology(), device_plugins_, *runtime_};
+  ResourceClaims resource_claims_{options_.root_dir, options_.node_name, client_, clock_, pool_};
+  UserNamespaces user_namespaces_{options_.root_dir, linux::read_file("/etc/subuid").value_or("")};
   ProbeResults probe_results_;
-  ProbeManager probes_;
-  StatusManager statuses_;
-  Backoff restarts_;
-  NodeAgent node_agent_;
-  ImageAges image_ages_;
-  uint64_t burstable_shares_ = 0;  // the housekeeper's own
-  std::optional<NodeServices> node_;
-  std::unique_ptr<PodManager> manager_;
+  ProbeManager probes_{runtime_, clock_,         pool_,
+                       &events_, probe_results_, [this](const std::string& uid) { manager_.wake(uid); }};
+  StatusManager statuses_{client_, clock_, pool_};
+  Backoff restarts_{clock_, std::chrono::seconds(10), std::chrono::minutes(5)};
+  NodeServices node_{options_, clock_,   runtime_,       pool_,   &events_,  nullptr,   observer_,    images_,
+                     objects_, volumes_, probe_results_, probes_, statuses_, restarts_, std::nullopt, addresses_};
+  PodManager manager_{node_};
+  mutable std::mutex mutex_;
+  std::string start_problem_ = "container runtime status check may not have completed yet";
   std::unique_ptr<KubeletServer> server_;
-  std::jthread housekeeper_;
+  // Made by the starter:
+  std::optional<Housekeeper> housekeeper_;
+  std::unique_ptr<PluginWatcher> plugin_watcher_;
+  std::shared_ptr<void> pod_resources_;
+  std::optional<StaticPods> static_pods_;
+  std::jthread shutdown_watcher_;
   std::jthread starter_;
 };
 
 }  // namespace
 
 Result<std::unique_ptr<Kubelet>> Kubelet::start(KubeletOptions options, KubeletDependencies dependencies) {
+  TRY(validate(options));
   MachineInfo machine = read_machine_info();
   if (options.node_name.empty()) options.node_name = machine.host_name;
   auto kubelet = std::make_unique<KubeletImpl>(std::move(options), std::move(dependencies), std::move(machine));
   TRY(kubelet->begin());
   return std::unique_ptr<Kubelet>(std::move(kubelet));
+}
+
+void protect_from_oom_killer(const KubeletOptions& options) {
+  // Not permitted without CAP_SYS_RESOURCE, as in a container.
+  (void)linux::write_existing("/proc/self/oom_score_adj", std::to_string(options.oom_score_adj));
 }
 
 }  // namespace trireme::kubelet

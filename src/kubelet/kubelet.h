@@ -19,6 +19,8 @@ struct KubeletDependencies {
   /// The container runtime; null: the one at `container_runtime_endpoint`.
   std::shared_ptr<cri::Runtime> runtime;
   NetworkHooks network = {};
+  /// Called before a pod with a user namespace starts; may be empty.
+  std::function<Status()> prepare_user_namespace = {};
 };
 
 /// The node's agent: registers the node, runs the pods that are bound to it and reports on them.
@@ -40,5 +42,8 @@ class Kubelet {
   /// Pods known to the node that are not gone yet.
   virtual size_t pod_count() const = 0;
 };
+
+/// Lets this process outlive its pods when the machine runs out of memory.
+void protect_from_oom_killer(const KubeletOptions& options);
 
 }  // namespace trireme::kubelet

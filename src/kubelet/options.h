@@ -12,6 +12,15 @@ namespace trireme::kubelet {
 
 inline constexpr std::string_view kDefaultResolvConf = "/etc/resolv.conf";
 
+/// Resources or eviction signals, each with a quantity, percentage or duration as the administrator wrote it.
+using Amounts = std::map<std::string, std::string>;
+
+/// During a shutdown of the node, pods of at least this priority get this long to terminate.
+struct ShutdownStage {
+  int32_t priority = 0;
+  Duration grace{};
+};
+
 /// What a node's administrator decides; fields carry the names of upstream's flags and KubeletConfiguration.
 struct KubeletOptions {
   std::string node_name;  ///< --hostname-override; empty: the machine's host name, in lower case.
@@ -24,6 +33,8 @@ struct KubeletOptions {
   std::string container_runtime_endpoint = "unix:///run/containerd/containerd.sock";
   std::string images_dir;            ///< Folder of image archives that are imported (ImageFolder); empty: none.
   std::vector<std::string> node_ip;  ///< IPv4 and/or IPv6; empty: the address of the default route.
+  std::string static_pod_path;       ///< A manifest, or a folder of them; empty: no static pods.
+  Duration file_check_frequency = std::chrono::seconds(20);
 
   std::vector<std::string> cluster_dns;
   std::string cluster_domain = "cluster.local";
@@ -33,33 +44,79 @@ struct KubeletOptions {
   std::map<std::string, std::string> node_labels;
   std::vector<std::string> register_with_taints;  ///< "key=value:Effect"
   std::string provider_id;
+  std::vector<std::string> reserved_ports;  ///< "22/TCP": for the annotation of api/reserved_ports.h.
 
   int max_pods = 110;
-  std::map<std::string, std::string> system_reserved;   ///< "cpu" and "memory" to quantities
-  uint64_t eviction_hard_memory = uint64_t{100} << 20;  ///< Kept from allocatable; below it: MemoryPressure.
-  int eviction_hard_nodefs_percent = 10;                ///< Free space below this: DiskPressure.
+  int pods_per_core = 0;
+  int64_t pod_pids_limit = -1;
+  Amounts system_reserved;
+  Amounts kube_reserved;
+  std::string reserved_cpus;  ///< "0-1"
+  std::vector<std::string> enforce_node_allocatable = {"pods"};
+  std::string system_reserved_cgroup;
+  std::string kube_reserved_cgroup;
 
-  bool cgroups_per_qos = true;  ///< False: containers get the runtime's default parent, and no pod limits.
-  std::string cgroup_root;      ///< "" is the hierarchy's root; "/kubepods" is created below it.
-  std::string seccomp_profile_root = "/var/lib/kubelet/seccomp";
+  Amounts eviction_hard = {{"memory.available", "100Mi"},
+                           {"nodefs.available", "10%"},
+                           {"nodefs.inodesFree", "5%"},
+                           {"imagefs.available", "15%"},
+                           {"imagefs.inodesFree", "5%"}};
+  Amounts eviction_soft;
+  Amounts eviction_soft_grace_period;
+  Amounts eviction_minimum_reclaim;
+  int eviction_max_pod_grace_period = 0;  ///< Seconds.
+  Duration eviction_pressure_transition_period = std::chrono::minutes(5);
+
+  std::string cpu_manager_policy = "none";
+  Amounts cpu_manager_policy_options;
+  std::string memory_manager_policy = "None";
+  std::map<int, Amounts> reserved_memory;  ///< By NUMA node.
+  std::string topology_manager_policy = "none";
+  std::string topology_manager_scope = "container";
+
+  bool cgroups_per_qos = true;             ///< False: containers get the runtime's default parent, and no pod limits.
+  std::string cgroup_root;                 ///< "" is the hierarchy's root; "/kubepods" is created below it.
+  std::string cgroup_driver = "cgroupfs";  ///< Counts only if the runtime does not tell its own.
+  bool cpu_cfs_quota = true;
+  bool fail_swap_on = false;
+  std::string swap_behavior = "NoSwap";
+  int oom_score_adj = -999;
+  std::string seccomp_profile_root;  ///< Empty: below root_dir.
+  bool seccomp_default = false;
+  std::vector<std::string> allowed_unsafe_sysctls;  ///< Names, or prefixes that end with "*".
+
+  Duration shutdown_grace_period{};
+  Duration shutdown_grace_period_critical_pods{};
+  std::vector<ShutdownStage> shutdown_grace_period_by_pod_priority;
 
   std::string address = "0.0.0.0";
-  uint16_t port = 10250;  ///< 0: any free port; the node's status tells which.
+  int port = 10250;  ///< 0: any free port; the node's status tells which.
   bool enable_server = true;
+  bool enable_debugging_handlers = true;  ///< Logs, exec, attach, port forwarding and checkpoints.
   std::string tls_cert_file;
   std::string tls_private_key_file;
   std::string client_ca_file;
-  /// Who may use the server besides the group system:masters: common names of client certificates.
+  /// Common names of client certificates that may use the server without a SubjectAccessReview.
   std::vector<std::string> server_allowed_names = {"kube-apiserver-kubelet-client", "kube-apiserver"};
+  bool authentication_token_webhook = true;
+  Duration token_cache_ttl = std::chrono::minutes(2);
+  Duration authorized_cache_ttl = std::chrono::minutes(5);
+  Duration unauthorized_cache_ttl = std::chrono::seconds(30);
+  std::string healthz_bind_address = "127.0.0.1";
+  int healthz_port = 10248;  ///< Of a kubelet in a process of its own; 0: none.
 
   uint64_t container_log_max_size = uint64_t{10} << 20;
   int container_log_max_files = 5;
+  bool serialize_image_pulls = false;
+  int max_parallel_image_pulls = 5;
   int image_gc_high_threshold_percent = 85;
   int image_gc_low_threshold_percent = 80;
   Duration image_minimum_gc_age = std::chrono::minutes(2);
+  Duration image_maximum_gc_age{};  ///< Zero: unused images stay while there is room.
 
   Duration node_status_report_frequency = std::chrono::minutes(5);
   Duration node_status_update_frequency = std::chrono::seconds(10);
+  int node_status_max_images = 50;  ///< -1: all.
   int32_t node_lease_duration_seconds = 40;
 };
 

@@ -16,6 +16,7 @@
 #include "linux/process.h"
 #include "node/containerd.h"
 #include "node/dns.h"
+#include "node/kubelet_setup.h"
 #include "node/membership.h"
 #include "node/network.h"
 #include "node/node.h"
@@ -112,6 +113,7 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data) {
     TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
     std::string cgroup = options.cgroup_root().empty() ? "/kubepods" : options.cgroup_root();
     end_leftovers(options, cgroups, cgroup);
+    if (const linux::Cgroups slices = cgroups.through_systemd(); slices.exists(cgroup)) TRY(slices.remove(cgroup));
     return cgroups.remove(cgroup);
   }));
   ingress::Nginx::end_leftover(options.ingress_folder());
@@ -122,6 +124,7 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data) {
     TRY(components::step("network", [&] { return remove_network(options, network); }));
   }
   TRY(components::step("mounts", [&]() -> Status {
+    TRY(node::remove_kubelet_folders(options, keep_data));
     for (const std::string& entry : linux::list_dir(options.data_dir)) {
       TRY(linux::unmount_under(options.data_dir + "/" + entry));
     }

@@ -49,6 +49,32 @@ std::string toml_string(std::string_view text) {
   return result + "\"";
 }
 
+/// A runtime besides runc, which containerd offers under `handler` when its program is installed.
+struct OtherRuntime {
+  std::string_view handler;
+  std::string_view program;
+  std::string_view type;  ///< Empty: the program takes runc's place below runc's shim.
+};
+constexpr OtherRuntime kOtherRuntimes[] = {{"crun", "crun", ""},
+                                           {"nvidia", "nvidia-container-runtime", ""},
+                                           {"runsc", "containerd-shim-runsc-v1", "io.containerd.runsc.v1"},
+                                           {"kata", "containerd-shim-kata-v2", "io.containerd.kata.v2"}};
+
+std::string other_runtimes() {
+  std::string text;
+  for (const OtherRuntime& runtime : kOtherRuntimes) {
+    const auto program = linux::find_program(std::string(runtime.program));
+    if (!program) continue;
+    const std::string table =
+        fmt::format(R"(plugins."io.containerd.grpc.v1.cri".containerd.runtimes.{})", runtime.handler);
+    text += fmt::format("    [{}]\n      runtime_type = {}\n", table,
+                        toml_string(runtime.type.empty() ? "io.containerd.runc.v2" : runtime.type));
+    if (runtime.type.empty())
+      text += fmt::format("      [{}.options]\n        BinaryName = {}\n", table, toml_string(*program));
+  }
+  return text;
+}
+
 std::string configuration(const ContainerdOptions& options, const std::string& socket) {
   return fmt::format(
       R"(# Written by trireme at every start; changes are lost.
@@ -70,18 +96,19 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
   restrict_oom_score_adj = {restrict}
   stream_server_address = "127.0.0.1"
   max_container_log_line_size = 16384
+  enable_cdi = true
   [plugins."io.containerd.grpc.v1.cri".containerd]
     snapshotter = {snapshotter}
     discard_unpacked_layers = true
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
-  [plugins."io.containerd.grpc.v1.cri".cni]
+{other_runtimes}  [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = {cni_programs}
     conf_dir = {cni_configuration}
   [plugins."io.containerd.grpc.v1.cri".registry]
     config_path = {registries}
 )",
-      fmt::arg("root", toml_string(options.folder + "/root")),
+      fmt::arg("other_runtimes", other_runtimes()), fmt::arg("root", toml_string(options.folder + "/root")),
       fmt::arg("programs", toml_string(options.folder + "/opt")),
       fmt::arg("state", toml_string(options.folder + "/state")), fmt::arg("socket", toml_string(socket)),
       fmt::arg("sandbox", toml_string(options.sandbox_image)), fmt::arg("restrict", !may_lower_oom_score()),

@@ -15,10 +15,11 @@
 #include "cluster/cluster_options.h"
 #include "kubelet/cri/runtime.h"
 #include "kubelet/kubelet.h"
+#include "kubelet/node/runtime_check.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
-#include "linux/own_addresses.h"
 #include "node/dns.h"
+#include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "node/overlay.h"
 #include "node/policy_hooks.h"
@@ -88,7 +89,11 @@ Status Node::prepare_network() {
 
 Status Node::prepare_runtime(const std::string& cni_config_folder, const std::stop_token& stop) {
   endpoint_ = options_.container_runtime_endpoint;
-  if (!endpoint_.empty()) return {};
+  if (!endpoint_.empty()) {
+    // A runtime that does not answer may still be starting; one with wrong settings will not get better.
+    const Status checked = kubelet::check_runtime(*kubelet::cri::grpc_runtime(endpoint_), endpoint_).status();
+    return checked.is(Reason::kBadRequest) ? checked : Status();
+  }
 
   ContainerdOptions containerd;
   containerd.folder = options_.containerd_folder();
@@ -105,29 +110,14 @@ Status Node::prepare_runtime(const std::string& cni_config_folder, const std::st
 }
 
 Status Node::start(const NodeIdentity& identity) {
-  kubelet::KubeletOptions kubelet;
-  kubelet.node_name = options_.node_name;
-  kubelet.root_dir = options_.kubelet_folder();
-  kubelet.local_path_dir = options_.local_path_folder();
-  kubelet.pod_logs_dir = options_.data_dir + "/logs/pods";
-  kubelet.container_logs_dir = "";
-  kubelet.seccomp_profile_root = options_.kubelet_folder() + "/seccomp";
+  TRY_ASSIGN(kubelet::KubeletOptions kubelet, kubelet_options(options_));
+  TRY(prepare_kubelet_folders(options_, kubelet));
+  kubelet::protect_from_oom_killer(kubelet);
   kubelet.container_runtime_endpoint = endpoint_;
-  kubelet.images_dir = options_.data_dir + "/images";
-  kubelet.node_ip = options_.node_addresses();
-  kubelet.node_lease_duration_seconds = options_.node_lease_duration_seconds;
-  kubelet.cgroup_root = options_.cgroup_root();
-  kubelet.address = kubelet.node_ip.front();
-  // Where the node's address may change, or get a second one, a server on the first would be left behind.
-  if (options_.many_machines || options_.follow_addresses) kubelet.address = linux::has_ipv6() ? "::" : "0.0.0.0";
-  kubelet.port = static_cast<uint16_t>(options_.kubelet_port);
   kubelet.tls_cert_file = identity.serving_certificate_file;
   kubelet.tls_private_key_file = identity.serving_key_file;
   kubelet.client_ca_file = identity.client_ca_file;
   client_ = std::make_shared<client::RawClient>(identity.transport, "kubelet");
-  kubelet.cluster_dns = options_.dns_addresses();
-  kubelet.cluster_domain = options_.cluster_domain;
-  kubelet.resolv_conf = options_.resolv_conf;
   informers_ = std::make_unique<client::InformerFactory>(client_, clock_);
   TRY(start_dns());
   TRY_ASSIGN(policies_, policy::Enforcer::start({.node_name = options_.node_name}, {*informers_, client_, clock_, {}}));
@@ -136,8 +126,9 @@ Status Node::start(const NodeIdentity& identity) {
   events_ = std::make_shared<client::EventBroadcaster>(client::Client(client_), clock_);
   TRY_ASSIGN(announcer_, proxy::Announcer::start(options_.node_name, {*informers_, clock_, events_}));
   informers_->start();
-  TRY_ASSIGN(kubelet_,
-             kubelet::Kubelet::start(std::move(kubelet), {client_, clock_, nullptr, policy_hooks(*policies_)}));
+  const auto open_way = [this] { return open_way_to_containers(options_); };
+  TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(std::move(kubelet),
+                                               {client_, clock_, nullptr, policy_hooks(*policies_), open_way}));
   return {};
 }
 
@@ -175,10 +166,12 @@ Status Node::start_dns() {
 Status Node::wait_ready(Duration timeout, const std::stop_token& stop) {
   client::Client client(client_);
   Duration deadline = clock_->monotonic() + timeout;
+  std::string cause = "it has not registered";
   while (clock_->monotonic() < deadline) {
     auto node = client.get<api::corev1::Node>("", options_.node_name);
     const auto* ready = node.ok() ? readiness(*node) : nullptr;
     if (ready != nullptr && ready->status == "True") return {};
+    if (ready != nullptr) cause = ready->message;
     // The runtime may not have read yet what is there.
     const bool configured = !linux::list_dir(options_.cni_config_folder()).empty();
     const bool long_enough = clock_->monotonic() > deadline - timeout + kPluginPatience;
@@ -190,8 +183,7 @@ Status Node::wait_ready(Duration timeout, const std::stop_token& stop) {
     }
     if (!clock_->sleep_for(kReadyPoll, stop)) return Status::timeout("stopped before the node was Ready");
   }
-  return Status::timeout(fmt::format("node {} did not become Ready; kubectl describe node {} tells why",
-                                     options_.node_name, options_.node_name));
+  return Status::timeout(fmt::format("node {} did not become Ready: {}", options_.node_name, cause));
 }
 
 std::string node_step_name(const cluster::ClusterOptions& options) {

@@ -11,6 +11,6 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")
   add_test(NAME memory.load COMMAND ${cluster} "${budget}" 70 --load)
   set_tests_properties(memory.control_plane memory.load PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS memory)
   add_test(NAME memory.node
-    COMMAND ${cluster} --node --images "${CMAKE_SOURCE_DIR}/build/images" "${budget}" 45 --threads 42 --pods 10)
+    COMMAND ${cluster} --node --images "${CMAKE_SOURCE_DIR}/build/images" "${budget}" 45 --threads 44 --pods 10)
   set_tests_properties(memory.node PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS "memory;node" RESOURCE_LOCK node)
 endif()

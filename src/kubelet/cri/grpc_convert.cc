@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "api/value.h"
+
 namespace trireme::kubelet::cri {
 namespace {
 
@@ -17,11 +19,21 @@ StringMap string_map(const WireMap& from) {
   return result;
 }
 
+void to_wire(const IdMapping& from, wire::IDMapping* to) {
+  to->set_host_id(from.host_id);
+  to->set_length(from.length);
+}
+
 void to_wire(const NamespaceOptions& from, wire::NamespaceOption* to) {
   to->set_network(static_cast<wire::NamespaceMode>(from.network));
   to->set_pid(static_cast<wire::NamespaceMode>(from.pid));
   to->set_ipc(static_cast<wire::NamespaceMode>(from.ipc));
   to->set_target_id(from.target_id);
+  if (!from.users) return;
+  wire::UserNamespace* users = to->mutable_userns_options();
+  users->set_mode(wire::POD);
+  to_wire(*from.users, users->add_uids());
+  to_wire(*from.users, users->add_gids());
 }
 
 void to_wire(const SecurityProfile& from, wire::SecurityProfile* to) {
@@ -77,6 +89,9 @@ void to_wire(const Resources& from, wire::LinuxContainerResources* to) {
   to->set_cpu_quota(from.cpu_quota);
   to->set_cpu_shares(from.cpu_shares);
   to->set_memory_limit_in_bytes(from.memory_limit_bytes);
+  to->set_memory_swap_limit_in_bytes(from.memory_swap_limit_bytes);
+  to->set_cpuset_cpus(from.cpuset_cpus);
+  to->set_cpuset_mems(from.cpuset_mems);
   to->set_oom_score_adj(from.oom_score_adj);
   for (const auto& [size, limit] : from.hugepage_limits) {
     wire::HugepageLimit* entry = to->add_hugepage_limits();
@@ -110,12 +125,15 @@ void to_wire(const SandboxConfig& from, wire::PodSandboxConfig* to) {
   copy_map(from.annotations, to->mutable_annotations());
   wire::LinuxPodSandboxConfig* linux_config = to->mutable_linux();
   linux_config->set_cgroup_parent(from.cgroup_parent);
+  to_wire(from.resources, linux_config->mutable_resources());
+  to_wire(from.overhead, linux_config->mutable_overhead());
   copy_map(from.sysctls, linux_config->mutable_sysctls());
   wire::LinuxSandboxSecurityContext* security = linux_config->mutable_security_context();
   to_wire(from.security.namespaces, security->mutable_namespace_options());
   if (from.security.run_as_user) security->mutable_run_as_user()->set_value(*from.security.run_as_user);
   if (from.security.run_as_group) security->mutable_run_as_group()->set_value(*from.security.run_as_group);
   for (int64_t group : from.security.supplemental_groups) security->add_supplemental_groups(group);
+  if (from.security.strict_groups) security->set_supplemental_groups_policy(wire::Strict);
   security->set_privileged(from.security.privileged);
   to_wire(from.security.seccomp, security->mutable_seccomp());
   if (from.security.selinux) to_wire(*from.security.selinux, security->mutable_selinux_options());
@@ -140,7 +158,13 @@ void to_wire(const ContainerConfig& from, wire::ContainerConfig* to) {
     entry->set_host_path(mount.host_path);
     entry->set_readonly(mount.read_only);
     entry->set_propagation(static_cast<wire::MountPropagation>(mount.propagation));
+    entry->set_recursive_read_only(mount.recursive_read_only);
+    if (const auto& users = from.security.namespaces.users) {
+      to_wire(*users, entry->add_uidmappings());
+      to_wire(*users, entry->add_gidmappings());
+    }
   }
+  for (const std::string& name : from.cdi_devices) to->add_cdi_devices()->set_name(name);
   for (const Device& device : from.devices) {
     wire::Device* entry = to->add_devices();
     entry->set_container_path(device.container_path);
@@ -168,6 +192,7 @@ void to_wire(const ContainerConfig& from, wire::ContainerConfig* to) {
   security->set_run_as_username(from.security.run_as_username);
   security->set_readonly_rootfs(from.security.read_only_rootfs);
   for (int64_t group : from.security.supplemental_groups) security->add_supplemental_groups(group);
+  if (from.security.strict_groups) security->set_supplemental_groups_policy(wire::Strict);
   security->set_no_new_privs(from.security.no_new_privileges);
   for (const std::string& path : from.security.masked_paths) security->add_masked_paths(path);
   for (const std::string& path : from.security.read_only_paths) security->add_readonly_paths(path);
@@ -202,6 +227,7 @@ SandboxStatus from_wire(const wire::PodSandboxStatus& from) {
   result.labels = string_map(from.labels());
   result.annotations = string_map(from.annotations());
   result.network = static_cast<NamespaceMode>(from.linux().namespaces().options().network());
+  result.runtime_handler = from.runtime_handler();
   if (!from.network().ip().empty()) result.ips.push_back(from.network().ip());
   for (const wire::PodIP& ip : from.network().additional_ips()) result.ips.push_back(ip.ip());
   return result;
@@ -239,6 +265,10 @@ ContainerStatus from_wire(const wire::ContainerStatus& from) {
   result.reason = from.reason();
   result.message = from.message();
   result.log_path = from.log_path();
+  if (from.user().has_linux()) {
+    const wire::LinuxContainerUser& user = from.user().linux();
+    result.user = {user.uid(), user.gid(), {user.supplemental_groups().begin(), user.supplemental_groups().end()}};
+  }
   return result;
 }
 
@@ -262,6 +292,24 @@ std::vector<ContainerStats> from_wire(const wire::ListContainerStatsResponse& fr
   for (const wire::ContainerStats& stats : from.stats()) {
     if (stats.has_cpu()) result.push_back(from_wire(stats));
   }
+  return result;
+}
+
+RuntimeFeatures from_wire(const wire::StatusResponse& from) {
+  RuntimeFeatures result;
+  for (const wire::RuntimeHandler& handler : from.runtime_handlers()) {
+    result.handlers[handler.name()] = {handler.features().recursive_read_only_mounts(),
+                                       handler.features().user_namespaces()};
+  }
+  result.supplemental_groups_policy = from.features().supplemental_groups_policy();
+  const auto text = from.info().find("config");
+  const api::Value config = text == from.info().end() ? api::Value() : api::parse_value(text->second).value_or({});
+  if (config.find("containerd") == nullptr) return result;
+  const auto is_true = [](const api::Value* value) { return value != nullptr && *value == api::Value(true); };
+  const std::string_view name = config.text_at({"containerd", "defaultRuntimeName"});
+  result.systemd_cgroups = is_true(config.at_path({"containerd", "runtimes", name, "options", "SystemdCgroup"}));
+  result.cdi = is_true(config.find("enableCDI"));
+  result.sandbox_image = config.text_at({"sandboxImage"});
   return result;
 }
 

@@ -26,6 +26,8 @@ ContainerStatus from_wire(const wire::ContainerStatus& from);
 ContainerStats from_wire(const wire::ContainerStats& from);
 /// Without containers that have ended: containerd lists them, too, and has measured nothing of them.
 std::vector<ContainerStats> from_wire(const wire::ListContainerStatsResponse& from);
+/// Of a verbose status, in which containerd shows its configuration.
+RuntimeFeatures from_wire(const wire::StatusResponse& from);
 Image from_wire(const wire::Image& from);
 /// The container or sandbox that an event of containerd's tells of; nothing when a command that was executed in one (a
 /// probe) has ended.

@@ -5,6 +5,7 @@
 
 #include "containerd_events.grpc.pb.h"
 #include "cri.grpc.pb.h"
+#include "kubelet/cri/grpc_call.h"
 #include "kubelet/cri/grpc_convert.h"
 #include "kubelet/cri/runtime.h"
 
@@ -14,39 +15,9 @@ namespace {
 using std::chrono::minutes;
 using std::chrono::seconds;
 
-constexpr seconds kCallTimeout{120};   // upstream's --runtime-request-timeout
-constexpr minutes kPullTimeout{60};    // a pull without progress is the runtime's to notice
-constexpr int kMaxMessage = 32 << 20;  // an exec's output may be 16 MiB each for stdout and stderr
-constexpr seconds kStopMargin{60};     // on top of a container's grace period
-
-Status status_of(const grpc::Status& status) {
-  if (status.ok()) return {};
-  switch (status.error_code()) {
-    case grpc::StatusCode::NOT_FOUND:
-      return Status::not_found(status.error_message());
-    case grpc::StatusCode::DEADLINE_EXCEEDED:
-      return Status::timeout(status.error_message());
-    case grpc::StatusCode::CANCELLED:
-      return Status::timeout(status.error_message());
-    case grpc::StatusCode::UNAVAILABLE:
-      return Status::unavailable(status.error_message());
-    case grpc::StatusCode::UNIMPLEMENTED:
-      return {Reason::kMethodNotAllowed, status.error_message()};
-    default:
-      return Status::internal(status.error_message().empty() ? "the runtime gave no message" : status.error_message());
-  }
-}
-
-/// One call: `invoke(context)` fills the response.
-template <typename Response, typename Invoke>
-Result<Response> call(Duration timeout, Invoke invoke) {
-  grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() +
-                       std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
-  Response response;
-  if (Status status = status_of(invoke(&context, &response)); !status.ok()) return status;
-  return response;
-}
+constexpr seconds kCallTimeout{120};  // upstream's --runtime-request-timeout
+constexpr minutes kPullTimeout{60};   // a pull without progress is the runtime's to notice
+constexpr seconds kStopMargin{60};    // on top of a container's grace period
 
 template <typename Plain, typename Items>
 std::vector<Plain> plain_list(const Items& items) {
@@ -58,17 +29,8 @@ std::vector<Plain> plain_list(const Items& items) {
 
 class GrpcRuntime final : public Runtime {
  public:
-  explicit GrpcRuntime(const std::string& endpoint) {
-    grpc::ChannelArguments arguments;
-    arguments.SetMaxReceiveMessageSize(kMaxMessage);
-    // A Unix path is no valid :authority for Go servers.
-    arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, "localhost");
-    arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
-    arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 200);
-    arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-    arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);  // gRPC 1.51 aborts there on an answer without grpc-status.
-    arguments.SetServiceConfigJSON("{}");
-    channel_ = grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
+  GrpcRuntime(const std::string& endpoint, CallObserver observer)
+      : channel_(local_channel(endpoint)), observer_(std::move(observer)) {
     runtime_ = wire::RuntimeService::NewStub(channel_);
     images_ = wire::ImageService::NewStub(channel_);
     events_ = events::Events::NewStub(channel_);
@@ -77,14 +39,14 @@ class GrpcRuntime final : public Runtime {
   Result<VersionInfo> version() override {
     wire::VersionRequest request;
     request.set_version("v1");
-    TRY_ASSIGN(auto response, call<wire::VersionResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response, call<wire::VersionResponse>("version", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->Version(context, request, out);
                }));
     return VersionInfo{response.runtime_name(), response.runtime_version()};
   }
 
   Result<std::vector<RuntimeCondition>> status() override {
-    TRY_ASSIGN(auto response, call<wire::StatusResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response, call<wire::StatusResponse>("status", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->Status(context, {}, out);
                }));
     std::vector<RuntimeCondition> result;
@@ -94,11 +56,46 @@ class GrpcRuntime final : public Runtime {
     return result;
   }
 
+  Result<RuntimeFeatures> features() override {
+    wire::StatusRequest request;
+    request.set_verbose(true);
+    TRY_ASSIGN(auto status, call<wire::StatusResponse>("status", kCallTimeout, [&](auto* context, auto* out) {
+                 return runtime_->Status(context, request, out);
+               }));
+    RuntimeFeatures features = from_wire(status);
+    const auto config = call<wire::RuntimeConfigResponse>(
+        "runtime_config", kCallTimeout,
+        [&](auto* context, auto* out) { return runtime_->RuntimeConfig(context, {}, out); });
+    if (config.ok() && config->has_linux()) features.systemd_cgroups = config->linux().cgroup_driver() == wire::SYSTEMD;
+    return features;
+  }
+
+  Status set_pod_cidr(const std::string& ranges) override {
+    wire::UpdateRuntimeConfigRequest request;
+    request.mutable_runtime_config()->mutable_network_config()->set_pod_cidr(ranges);
+    return call<wire::UpdateRuntimeConfigResponse>(
+               "update_runtime_config", kCallTimeout,
+               [&](auto* context, auto* out) { return runtime_->UpdateRuntimeConfig(context, request, out); })
+        .status();
+  }
+
+  Status checkpoint_container(const std::string& id, const std::string& file, seconds timeout) override {
+    wire::CheckpointContainerRequest request;
+    request.set_container_id(id);
+    request.set_location(file);
+    request.set_timeout(timeout.count());
+    return call<wire::CheckpointContainerResponse>(
+               "checkpoint_container", timeout.count() > 0 ? timeout : kCallTimeout,
+               [&](auto* context, auto* out) { return runtime_->CheckpointContainer(context, request, out); })
+        .status();
+  }
+
   Result<std::string> run_sandbox(const SandboxConfig& config) override {
     wire::RunPodSandboxRequest request;
     to_wire(config, request.mutable_config());
     request.set_runtime_handler(config.runtime_handler);
-    TRY_ASSIGN(auto response, call<wire::RunPodSandboxResponse>(2 * kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::RunPodSandboxResponse>("run_podsandbox", 2 * kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->RunPodSandbox(context, request, out);
                }));
     return response.pod_sandbox_id();
@@ -108,7 +105,8 @@ class GrpcRuntime final : public Runtime {
     wire::StopPodSandboxRequest request;
     request.set_pod_sandbox_id(id);
     return call<wire::StopPodSandboxResponse>(
-               kCallTimeout, [&](auto* context, auto* out) { return runtime_->StopPodSandbox(context, request, out); })
+               "stop_podsandbox", kCallTimeout,
+               [&](auto* context, auto* out) { return runtime_->StopPodSandbox(context, request, out); })
         .status();
   }
 
@@ -116,7 +114,7 @@ class GrpcRuntime final : public Runtime {
     wire::RemovePodSandboxRequest request;
     request.set_pod_sandbox_id(id);
     return call<wire::RemovePodSandboxResponse>(
-               kCallTimeout,
+               "remove_podsandbox", kCallTimeout,
                [&](auto* context, auto* out) { return runtime_->RemovePodSandbox(context, request, out); })
         .status();
   }
@@ -124,7 +122,8 @@ class GrpcRuntime final : public Runtime {
   Result<SandboxStatus> sandbox_status(const std::string& id) override {
     wire::PodSandboxStatusRequest request;
     request.set_pod_sandbox_id(id);
-    TRY_ASSIGN(auto response, call<wire::PodSandboxStatusResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::PodSandboxStatusResponse>("podsandbox_status", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->PodSandboxStatus(context, request, out);
                }));
     return from_wire(response.status());
@@ -134,7 +133,8 @@ class GrpcRuntime final : public Runtime {
     wire::ListPodSandboxRequest request;
     request.mutable_filter()->set_id(filter.id);
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
-    TRY_ASSIGN(auto response, call<wire::ListPodSandboxResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::ListPodSandboxResponse>("list_podsandbox", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->ListPodSandbox(context, request, out);
                }));
     return plain_list<Sandbox>(response.items());
@@ -146,7 +146,8 @@ class GrpcRuntime final : public Runtime {
     request.set_pod_sandbox_id(sandbox_id);
     to_wire(config, request.mutable_config());
     to_wire(sandbox, request.mutable_sandbox_config());
-    TRY_ASSIGN(auto response, call<wire::CreateContainerResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::CreateContainerResponse>("create_container", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->CreateContainer(context, request, out);
                }));
     return response.container_id();
@@ -156,7 +157,8 @@ class GrpcRuntime final : public Runtime {
     wire::StartContainerRequest request;
     request.set_container_id(id);
     return call<wire::StartContainerResponse>(
-               kCallTimeout, [&](auto* context, auto* out) { return runtime_->StartContainer(context, request, out); })
+               "start_container", kCallTimeout,
+               [&](auto* context, auto* out) { return runtime_->StartContainer(context, request, out); })
         .status();
   }
 
@@ -165,7 +167,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     request.set_timeout(grace.count());
     return call<wire::StopContainerResponse>(
-               grace + kStopMargin,
+               "stop_container", grace + kStopMargin,
                [&](auto* context, auto* out) { return runtime_->StopContainer(context, request, out); })
         .status();
   }
@@ -175,7 +177,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     to_wire(resources, request.mutable_linux());
     return call<wire::UpdateContainerResourcesResponse>(
-               kCallTimeout,
+               "update_container", kCallTimeout,
                [&](auto* context, auto* out) { return runtime_->UpdateContainerResources(context, request, out); })
         .status();
   }
@@ -184,14 +186,16 @@ class GrpcRuntime final : public Runtime {
     wire::RemoveContainerRequest request;
     request.set_container_id(id);
     return call<wire::RemoveContainerResponse>(
-               kCallTimeout, [&](auto* context, auto* out) { return runtime_->RemoveContainer(context, request, out); })
+               "remove_container", kCallTimeout,
+               [&](auto* context, auto* out) { return runtime_->RemoveContainer(context, request, out); })
         .status();
   }
 
   Result<ContainerStatus> container_status(const std::string& id) override {
     wire::ContainerStatusRequest request;
     request.set_container_id(id);
-    TRY_ASSIGN(auto response, call<wire::ContainerStatusResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::ContainerStatusResponse>("container_status", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->ContainerStatus(context, request, out);
                }));
     return from_wire(response.status());
@@ -202,7 +206,8 @@ class GrpcRuntime final : public Runtime {
     request.mutable_filter()->set_id(filter.id);
     request.mutable_filter()->set_pod_sandbox_id(filter.sandbox_id);
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
-    TRY_ASSIGN(auto response, call<wire::ListContainersResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::ListContainersResponse>("list_containers", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->ListContainers(context, request, out);
                }));
     return plain_list<Container>(response.containers());
@@ -212,7 +217,7 @@ class GrpcRuntime final : public Runtime {
     wire::ReopenContainerLogRequest request;
     request.set_container_id(id);
     return call<wire::ReopenContainerLogResponse>(
-               kCallTimeout,
+               "reopen_container_log", kCallTimeout,
                [&](auto* context, auto* out) { return runtime_->ReopenContainerLog(context, request, out); })
         .status();
   }
@@ -225,7 +230,7 @@ class GrpcRuntime final : public Runtime {
     request.set_timeout(timeout.count());
     // Zero is the runtime's "no limit"; a hook may run as long as the pod's grace period allows.
     Duration deadline = timeout.count() > 0 ? Duration(timeout + seconds(2)) : Duration(kPullTimeout);
-    TRY_ASSIGN(auto response, call<wire::ExecSyncResponse>(deadline, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response, call<wire::ExecSyncResponse>("exec_sync", deadline, [&](auto* context, auto* out) {
                  std::stop_callback cancel(stop, [context] { context->TryCancel(); });
                  return runtime_->ExecSync(context, request, out);
                }));
@@ -238,7 +243,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     for (const std::string& word : command) request.add_cmd(word);
     set_streams(streams, request);
-    TRY_ASSIGN(auto response, call<wire::ExecResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response, call<wire::ExecResponse>("exec", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->Exec(context, request, out);
                }));
     return response.url();
@@ -248,7 +253,7 @@ class GrpcRuntime final : public Runtime {
     wire::AttachRequest request;
     request.set_container_id(id);
     set_streams(streams, request);
-    TRY_ASSIGN(auto response, call<wire::AttachResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response, call<wire::AttachResponse>("attach", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->Attach(context, request, out);
                }));
     return response.url();
@@ -258,7 +263,8 @@ class GrpcRuntime final : public Runtime {
     wire::PortForwardRequest request;
     request.set_pod_sandbox_id(sandbox_id);
     for (const int32_t port : ports) request.add_port(port);
-    TRY_ASSIGN(auto response, call<wire::PortForwardResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::PortForwardResponse>("port_forward", kCallTimeout, [&](auto* context, auto* out) {
                  return runtime_->PortForward(context, request, out);
                }));
     return response.url();
@@ -269,14 +275,16 @@ class GrpcRuntime final : public Runtime {
     request.mutable_filter()->set_id(filter.id);
     request.mutable_filter()->set_pod_sandbox_id(filter.sandbox_id);
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
-    TRY_ASSIGN(auto response, call<wire::ListContainerStatsResponse>(kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->ListContainerStats(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call<wire::ListContainerStatsResponse>(
+                                  "list_container_stats", kCallTimeout, [&](auto* context, auto* out) {
+                                    return runtime_->ListContainerStats(context, request, out);
+                                  }));
     return from_wire(response);
   }
 
   Result<std::vector<Image>> list_images() override {
-    TRY_ASSIGN(auto response, call<wire::ListImagesResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::ListImagesResponse>("list_images", kCallTimeout, [&](auto* context, auto* out) {
                  return images_->ListImages(context, {}, out);
                }));
     return plain_list<Image>(response.images());
@@ -285,7 +293,8 @@ class GrpcRuntime final : public Runtime {
   Result<Image> image_status(const std::string& image) override {
     wire::ImageStatusRequest request;
     request.mutable_image()->set_image(image);
-    TRY_ASSIGN(auto response, call<wire::ImageStatusResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::ImageStatusResponse>("image_status", kCallTimeout, [&](auto* context, auto* out) {
                  return images_->ImageStatus(context, request, out);
                }));
     if (!response.has_image()) return Status::not_found("image \"" + image + "\" is not present");
@@ -298,7 +307,7 @@ class GrpcRuntime final : public Runtime {
     request.mutable_image()->set_image(image);
     if (auth != nullptr) to_wire(*auth, request.mutable_auth());
     if (sandbox != nullptr) to_wire(*sandbox, request.mutable_sandbox_config());
-    TRY_ASSIGN(auto response, call<wire::PullImageResponse>(kPullTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response, call<wire::PullImageResponse>("pull_image", kPullTimeout, [&](auto* context, auto* out) {
                  std::stop_callback cancel(stop, [context] { context->TryCancel(); });
                  return images_->PullImage(context, request, out);
                }));
@@ -309,12 +318,14 @@ class GrpcRuntime final : public Runtime {
     wire::RemoveImageRequest request;
     request.mutable_image()->set_image(image);
     return call<wire::RemoveImageResponse>(
-               kCallTimeout, [&](auto* context, auto* out) { return images_->RemoveImage(context, request, out); })
+               "remove_image", kCallTimeout,
+               [&](auto* context, auto* out) { return images_->RemoveImage(context, request, out); })
         .status();
   }
 
   Result<std::vector<FilesystemUsage>> image_filesystems() override {
-    TRY_ASSIGN(auto response, call<wire::ImageFsInfoResponse>(kCallTimeout, [&](auto* context, auto* out) {
+    TRY_ASSIGN(auto response,
+               call<wire::ImageFsInfoResponse>("image_fs_info", kCallTimeout, [&](auto* context, auto* out) {
                  return images_->ImageFsInfo(context, {}, out);
                }));
     std::vector<FilesystemUsage> result;
@@ -332,6 +343,18 @@ class GrpcRuntime final : public Runtime {
   }
 
  private:
+  /// One call: `invoke(context, response)` makes it.
+  template <typename Response, typename Invoke>
+  Result<Response> call(const char* operation, Duration timeout, Invoke invoke) {
+    Response response;
+    const auto began = std::chrono::steady_clock::now();
+    const Status status =
+        call_within(timeout, [&](grpc::ClientContext* context) { return invoke(context, &response); });
+    if (observer_) observer_(operation, std::chrono::steady_clock::now() - began, status.ok());
+    if (!status.ok()) return status;
+    return response;
+  }
+
   /// containerd's own event stream, which every version has (CRI's came with 1.7).
   Status watch_containerd(std::stop_token stop, const std::function<void()>& on_open,
                           const std::function<void(const std::string&)>& on_change) {
@@ -375,6 +398,7 @@ class GrpcRuntime final : public Runtime {
   }
 
   std::shared_ptr<grpc::Channel> channel_;
+  const CallObserver observer_;
   std::unique_ptr<wire::RuntimeService::Stub> runtime_;
   std::unique_ptr<wire::ImageService::Stub> images_;
   std::unique_ptr<events::Events::Stub> events_;
@@ -382,6 +406,8 @@ class GrpcRuntime final : public Runtime {
 
 }  // namespace
 
-std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint) { return std::make_shared<GrpcRuntime>(endpoint); }
+std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint, CallObserver observer) {
+  return std::make_shared<GrpcRuntime>(endpoint, std::move(observer));
+}
 
 }  // namespace trireme::kubelet::cri

@@ -43,6 +43,11 @@ class HollowRuntime final : public Runtime {
 
   Result<VersionInfo> version() override { return VersionInfo{"hollow", "1.0"}; }
   Result<std::vector<RuntimeCondition>> status() override;
+  Result<RuntimeFeatures> features() override { return RuntimeFeatures(); }
+  Status set_pod_cidr(const std::string&) override { return {}; }
+  Status checkpoint_container(const std::string&, const std::string&, std::chrono::seconds) override {
+    return {Reason::kMethodNotAllowed, "a hollow container has no state"};
+  }
   Result<std::string> run_sandbox(const SandboxConfig& config) override;
   Status stop_sandbox(const std::string& id) override;
   Status remove_sandbox(const std::string& id) override;

@@ -22,6 +22,9 @@ class Runtime {
 
   virtual Result<VersionInfo> version() = 0;
   virtual Result<std::vector<RuntimeCondition>> status() = 0;
+  virtual Result<RuntimeFeatures> features() = 0;
+  /// The node's ranges of pod addresses, with commas between them, for a runtime that writes its own CNI configuration.
+  virtual Status set_pod_cidr(const std::string& ranges) = 0;
 
   virtual Result<std::string> run_sandbox(const SandboxConfig& config) = 0;
   virtual Status stop_sandbox(const std::string& id) = 0;
@@ -39,6 +42,8 @@ class Runtime {
   virtual Status remove_container(const std::string& id) = 0;
   virtual Result<ContainerStatus> container_status(const std::string& id) = 0;
   virtual Result<std::vector<Container>> list_containers(const ContainerFilter& filter) = 0;
+  /// Writes the state of a running container into an archive. A timeout of zero is the usual one of a call.
+  virtual Status checkpoint_container(const std::string& id, const std::string& file, std::chrono::seconds timeout) = 0;
   virtual Status reopen_log(const std::string& id) = 0;
   /// A timeout of zero is none; then `stop` may end the wait.
   virtual Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command,
@@ -68,7 +73,10 @@ class Runtime {
                              const std::function<void(const std::string& id)>& on_change) = 0;
 };
 
+/// Is told of each call that has returned, by the name that it has in upstream's metrics: "run_podsandbox".
+using CallObserver = std::function<void(const char* operation, Duration took, bool ok)>;
+
 /// The runtime behind a CRI v1 socket ("unix:///run/containerd/containerd.sock"). Connects lazily and reconnects.
-std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint);
+std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint, CallObserver observer = {});
 
 }  // namespace trireme::kubelet::cri

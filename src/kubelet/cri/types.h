@@ -14,11 +14,18 @@ using StringMap = std::map<std::string, std::string>;
 
 enum class NamespaceMode { kPod, kContainer, kNode, kTarget };
 
+/// The ids from 0 on in a user namespace are `length` ids of the host from `host_id` on, for users and groups alike.
+struct IdMapping {
+  uint32_t host_id = 0;
+  uint32_t length = 0;
+};
+
 struct NamespaceOptions {
   NamespaceMode network = NamespaceMode::kPod;
   NamespaceMode pid = NamespaceMode::kContainer;
   NamespaceMode ipc = NamespaceMode::kPod;
   std::string target_id;
+  std::optional<IdMapping> users;  ///< Absent: the host's user namespace.
 };
 
 struct SecurityProfile {
@@ -39,7 +46,10 @@ struct Resources {
   int64_t cpu_quota = 0;
   int64_t cpu_shares = 0;
   int64_t memory_limit_bytes = 0;
+  int64_t memory_swap_limit_bytes = 0;  ///< Memory and swap together.
   int64_t oom_score_adj = 0;
+  std::string cpuset_cpus;
+  std::string cpuset_mems;
   std::map<std::string, uint64_t> hugepage_limits;  ///< page size ("2MB") to bytes
   StringMap unified;                                ///< cgroup v2 files
 };
@@ -49,6 +59,7 @@ struct SandboxSecurity {
   std::optional<int64_t> run_as_user;
   std::optional<int64_t> run_as_group;
   std::vector<int64_t> supplemental_groups;
+  bool strict_groups = false;  ///< The image's /etc/group adds none.
   bool privileged = false;
   SecurityProfile seccomp{SecurityProfile::Type::kRuntimeDefault, {}};
   std::optional<SelinuxOptions> selinux;
@@ -83,6 +94,8 @@ struct SandboxConfig {
   StringMap labels;
   StringMap annotations;
   std::string cgroup_parent;
+  Resources resources;  ///< Of all containers together, for runtimes that start a virtual machine.
+  Resources overhead;
   SandboxSecurity security;
   StringMap sysctls;
   std::string runtime_handler;  ///< As the runtime's configuration names it; empty: its default.
@@ -102,6 +115,7 @@ struct Sandbox {
 struct SandboxStatus : Sandbox {
   std::vector<std::string> ips;  ///< Primary first; empty on the host's network.
   NamespaceMode network = NamespaceMode::kPod;
+  std::string runtime_handler;
 };
 
 enum class MountPropagation { kPrivate, kHostToContainer, kBidirectional };
@@ -111,6 +125,7 @@ struct Mount {
   std::string host_path;
   bool read_only = false;
   MountPropagation propagation = MountPropagation::kPrivate;
+  bool recursive_read_only = false;
 };
 
 struct Device {
@@ -129,6 +144,7 @@ struct ContainerSecurity {
   std::string run_as_username;
   bool read_only_rootfs = false;
   std::vector<int64_t> supplemental_groups;
+  bool strict_groups = false;  ///< The image's /etc/group adds none.
   bool no_new_privileges = false;
   std::vector<std::string> masked_paths;
   std::vector<std::string> read_only_paths;
@@ -153,6 +169,7 @@ struct ContainerConfig {
   std::vector<EnvVar> envs;
   std::vector<Mount> mounts;
   std::vector<Device> devices;
+  std::vector<std::string> cdi_devices;  ///< "vendor.com/gpu=0"
   StringMap labels;
   StringMap annotations;
   std::string log_path;  ///< Relative to the sandbox's log directory.
@@ -178,7 +195,14 @@ struct Container {
   StringMap annotations;
 };
 
+struct ContainerUser {
+  int64_t uid = 0;
+  int64_t gid = 0;
+  std::vector<int64_t> supplemental_groups;
+};
+
 struct ContainerStatus : Container {
+  std::optional<ContainerUser> user;  ///< Of the first process; older runtimes do not tell.
   int64_t started_at = 0;
   int64_t finished_at = 0;
   int32_t exit_code = 0;
@@ -249,6 +273,25 @@ struct RuntimeCondition {
   bool status = false;
   std::string reason;
   std::string message;
+};
+
+struct HandlerFeatures {
+  bool recursive_read_only_mounts = false;
+  bool user_namespaces = false;
+};
+
+/// What the runtime can do, and how it is configured.
+struct RuntimeFeatures {
+  std::map<std::string, HandlerFeatures> handlers;  ///< "" is the default one. containerd 1 lists none.
+  bool supplemental_groups_policy = false;
+  bool cdi = true;
+  std::optional<bool> systemd_cgroups;  ///< Absent: the runtime does not tell.
+  std::string sandbox_image;            ///< Empty: likewise.
+
+  HandlerFeatures of(const std::string& handler) const {
+    const auto found = handlers.find(handler);
+    return found == handlers.end() ? HandlerFeatures() : found->second;
+  }
 };
 
 /// Empty fields match everything.

@@ -6,7 +6,9 @@
 #include <set>
 
 #include "base/log.h"
+#include "kubelet/images/image_name.h"
 #include "kubelet/node/machine.h"
+#include "kubelet/node/node_status.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -56,46 +58,65 @@ std::vector<std::string> choose_images(const std::vector<cri::Image>& images,
   return chosen;
 }
 
-void collect_images(cri::Runtime& runtime, const KubeletOptions& options, WallTime now, ImageAges& ages,
-                    client::EventRecorder& events) {
-  auto images = runtime.list_images();
-  auto containers = runtime.list_containers({});
-  auto filesystems = runtime.image_filesystems();
-  if (!images.ok() || !containers.ok() || !filesystems.ok() || filesystems->empty()) return;
-  std::set<std::string> used = images_in_use(*images, *containers);
+Status ImageCollector::look(WallTime now) {
+  TRY_ASSIGN(images_, runtime_.list_images());
+  TRY_ASSIGN(containers_, runtime_.list_containers({}));
+  // containerd 1.6 does not pin the sandbox image, without which no pod starts.
+  if (const auto name = parse_image_name(sandbox_image_); name.ok())
+    containers_.emplace_back().image = name->to_string();
+  const std::set<std::string> used = images_in_use(images_, containers_);
   ImageAges current;
-  for (const cri::Image& image : *images) {
-    auto known = ages.by_id.find(image.id);
-    ImageAges::Age age = known == ages.by_id.end() ? ImageAges::Age{now, WallTime()} : known->second;
+  for (const cri::Image& image : images_) {
+    const auto known = ages_.by_id.find(image.id);
+    ImageAges::Age age = known == ages_.by_id.end() ? ImageAges::Age{now, WallTime()} : known->second;
     if (used.contains(image.id)) age.used = now;
     current.by_id[image.id] = age;
   }
-  ages = std::move(current);
-  FilesystemSpace space = filesystem_space(filesystems->front().mountpoint);
-  if (space.capacity_bytes == 0) return;
-  uint64_t in_use = space.capacity_bytes - std::min(space.available_bytes, space.capacity_bytes);
-  auto percent = static_cast<int>(in_use * 100 / space.capacity_bytes);
-  if (percent < options.image_gc_high_threshold_percent) return;
-  uint64_t target = space.capacity_bytes / 100 * static_cast<uint64_t>(options.image_gc_low_threshold_percent);
-  uint64_t wanted = in_use - std::min(target, in_use);
+  ages_ = std::move(current);
+  return {};
+}
+
+uint64_t ImageCollector::remove(const std::vector<std::string>& ids) {
   uint64_t freed = 0;
-  for (const std::string& id : choose_images(*images, *containers, ages, wanted, now, options.image_minimum_gc_age)) {
-    if (Status status = runtime.remove_image(id); !status.ok()) {
+  for (const std::string& id : ids) {
+    if (Status status = runtime_.remove_image(id); !status.ok()) {
       log::warning("Could not remove an unused image", {{"image", id}, {"error", status}});
       continue;
     }
-    for (const cri::Image& image : *images) freed += image.id == id ? image.size : 0;
+    const auto image = std::ranges::find(images_, id, &cri::Image::id);
+    freed += image->size;
+    images_.erase(image);
   }
-  log::info("Removed unused images", {{"usage_percent", percent}, {"bytes", freed}});
-  if (freed < wanted) {
-    api::corev1::ObjectReference node;
-    node.kind = "Node";
-    node.name = node.uid = options.node_name;
-    events.warning(node, "FreeDiskSpaceFailed",
-                   fmt::format("Failed to garbage collect required amount of images. Attempted to free {} bytes, but "
-                               "only found {} bytes eligible to free.",
-                               wanted, freed));
+  if (freed > 0) log::info("Removed unused images", {{"bytes", freed}});
+  return freed;
+}
+
+uint64_t ImageCollector::remove_unused(WallTime now) {
+  if (!look(now).ok()) return 0;
+  return remove(choose_images(images_, containers_, ages_, UINT64_MAX, now, options_.image_minimum_gc_age));
+}
+
+void ImageCollector::collect(WallTime now) {
+  const auto filesystems = runtime_.image_filesystems();
+  if (!look(now).ok() || !filesystems.ok()) return;
+  if (const Duration maximum = options_.image_maximum_gc_age; maximum > Duration::zero()) {
+    std::vector<std::string> old = choose_images(images_, containers_, ages_, UINT64_MAX, now, maximum);
+    std::erase_if(old, [&](const std::string& id) { return now - ages_.by_id[id].used < maximum; });
+    remove(old);
   }
+  const FilesystemSpace space =
+      filesystems->empty() ? FilesystemSpace() : filesystem_space(filesystems->front().mountpoint);
+  if (space.capacity_bytes == 0) return;
+  const uint64_t in_use = space.capacity_bytes - std::min(space.available_bytes, space.capacity_bytes);
+  if (std::cmp_less(in_use * 100 / space.capacity_bytes, options_.image_gc_high_threshold_percent)) return;
+  const uint64_t target = space.capacity_bytes / 100 * static_cast<uint64_t>(options_.image_gc_low_threshold_percent);
+  const uint64_t wanted = in_use - std::min(target, in_use);
+  const uint64_t freed = remove(choose_images(images_, containers_, ages_, wanted, now, options_.image_minimum_gc_age));
+  if (freed >= wanted) return;
+  events_.warning(node_reference(options_.node_name), "FreeDiskSpaceFailed",
+                  fmt::format("Failed to garbage collect required amount of images. Attempted to free {} bytes, but "
+                              "only found {} bytes eligible to free.",
+                              wanted, freed));
 }
 
 }  // namespace trireme::kubelet

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "kubelet/images/credentials.h"
+#include "linux/file.h"
 
 namespace trireme::kubelet {
 
@@ -33,13 +34,44 @@ ImageOutcome ImageManager::failed(const std::string& reason, std::string message
 
 Result<std::string> ImageManager::pull(const ImageName& name, const std::vector<cri::AuthConfig>& logins,
                                        const cri::SandboxConfig& sandbox, const std::stop_token& stop) {
-  if (logins.empty()) return runtime_->pull_image(name.to_string(), nullptr, &sandbox, stop);
+  std::unique_lock lock(mutex_);
+  if (!pull_ended_.wait(lock, stop, [&] { return pulls_ < settings_.max_parallel; }))
+    return Status::timeout("the pull was cancelled");
+  ++pulls_;
+  lock.unlock();
   Result<std::string> result(Status::internal("no login was tried"));
+  if (logins.empty()) result = runtime_->pull_image(name.to_string(), nullptr, &sandbox, stop);
   for (const cri::AuthConfig& login : logins) {
     result = runtime_->pull_image(name.to_string(), &login, &sandbox, stop);
     if (result.ok() || stop.stop_requested()) break;
   }
+  lock.lock();
+  --pulls_;
+  pull_ended_.notify_all();
   return result;
+}
+
+std::vector<cri::AuthConfig> ImageManager::logins_for(const ImageName& name,
+                                                      const std::vector<api::corev1::Secret>& secrets) const {
+  std::vector<cri::AuthConfig> logins = matching_credentials(secrets, name);
+  for (const std::string& file : settings_.credential_files) {
+    auto text = linux::read_file(file);
+    if (!text.ok()) continue;
+    api::corev1::Secret of_node;
+    of_node.data[".dockerconfigjson"] = std::move(*text);
+    for (cri::AuthConfig& login : matching_credentials({of_node}, name)) logins.push_back(std::move(login));
+    break;
+  }
+  return logins;
+}
+
+void ImageManager::forget_pod(const std::string& pod_uid) {
+  const std::string prefix = pod_uid + "/";
+  backoff_.forget_prefix(prefix);
+  const auto is_own = [&](const auto& entry) { return entry.first.starts_with(prefix); };
+  const std::lock_guard lock(mutex_);
+  std::erase_if(failed_at_, is_own);
+  std::erase_if(failed_with_, is_own);
 }
 
 ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
@@ -49,6 +81,7 @@ ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
   auto name = parse_image_name(container.image);
   if (!name.ok()) {
     events_->warning(reference, "InspectFailed", name.status().message());
+    events_->warning(reference, "Failed", "Error: InvalidImageName");
     return failed("InvalidImageName", name.status().message());
   }
   std::string policy = effective_pull_policy(container.image_pull_policy, *name);
@@ -73,6 +106,7 @@ ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
     std::string message =
         fmt::format("Container image \"{}\" is not present with pull policy of Never", container.image);
     events_->warning(reference, "ErrImageNeverPull", message);
+    events_->warning(reference, "Failed", "Error: ErrImageNeverPull");
     return failed("ErrImageNeverPull", message, std::chrono::seconds(10));
   }
   {
@@ -90,7 +124,7 @@ ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
   }
   events_->normal(reference, "Pulling", fmt::format("Pulling image \"{}\"", container.image));
   Duration started = clock_->monotonic();
-  auto pulled = pull(*name, matching_credentials(pull_secrets(), *name), sandbox, stop);
+  auto pulled = pull(*name, logins_for(*name, pull_secrets()), sandbox, stop);
   // No fault of the image's that would be worth an event.
   if (!pulled.ok() && stop.stop_requested()) return failed("ErrImagePull", pulled.status().message());
   if (!pulled.ok()) {
@@ -102,7 +136,8 @@ ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
     std::lock_guard lock(mutex_);
     failed_at_[key] = clock_->now();
     failed_with_[key] = "ErrImagePull: " + message;
-    return failed("ErrImagePull", message, backoff_.delay(key));
+    // The next look comes early and finds the back-off, so that the pod shows ImagePullBackOff for most of it.
+    return failed("ErrImagePull", message, std::chrono::seconds(3));
   }
   {
     std::lock_guard lock(mutex_);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <condition_variable>
 #include <functional>
 #include <map>
 #include <memory>
@@ -32,35 +33,46 @@ struct ImageOutcome {
   std::optional<ImageFailure> failure;
 };
 
+struct PullSettings {
+  int max_parallel = 5;
+  /// Docker's config.json for all pods of the node; the first that exists counts. Read for each pull.
+  std::vector<std::string> credential_files;
+};
+
 /// Makes sure that images are on the node, by pull policy and with back-off (10 s doubling to 5 min). Thread-safe;
 /// calls block for as long as a pull takes, or until `stop`. `pull_secrets` is asked only when there is something to
 /// pull. Images of `folder` are never pulled, whatever the policy.
 class ImageManager {
  public:
   ImageManager(std::shared_ptr<cri::Runtime> runtime, std::shared_ptr<Clock> clock, client::EventRecorder* events,
-               ImageFolder* folder = nullptr)
+               ImageFolder* folder = nullptr, PullSettings settings = {})
       : runtime_(std::move(runtime)),
         clock_(clock),
         events_(events),
         folder_(folder),
+        settings_(std::move(settings)),
         backoff_(clock, std::chrono::seconds(10), std::chrono::minutes(5)) {}
 
   ImageOutcome ensure(const api::corev1::Pod& pod, const api::corev1::Container& container,
                       const std::function<std::vector<api::corev1::Secret>()>& pull_secrets,
                       const cri::SandboxConfig& sandbox, std::stop_token stop = {});
-  void forget_pod(const std::string& pod_uid) { backoff_.forget_prefix(pod_uid + "/"); }
+  void forget_pod(const std::string& pod_uid);
 
  private:
   Result<std::string> pull(const ImageName& name, const std::vector<cri::AuthConfig>& logins,
                            const cri::SandboxConfig& sandbox, const std::stop_token& stop);
+  std::vector<cri::AuthConfig> logins_for(const ImageName& name, const std::vector<api::corev1::Secret>& secrets) const;
   ImageOutcome failed(const std::string& reason, std::string message, Duration retry_after = {});
 
   const std::shared_ptr<cri::Runtime> runtime_;
   const std::shared_ptr<Clock> clock_;
   client::EventRecorder* const events_;
   ImageFolder* const folder_;
+  const PullSettings settings_;
   Backoff backoff_;
   std::mutex mutex_;
+  std::condition_variable_any pull_ended_;
+  int pulls_ = 0;                              ///< Under way.
   std::map<std::string, WallTime> failed_at_;  // by back-off key
   std::map<std::string, std::string> failed_with_;
 };

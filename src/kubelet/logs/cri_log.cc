@@ -107,7 +107,7 @@ std::string read_between(int fd, int64_t begin, int64_t end) {
 }  // namespace
 
 std::string file_tail(const std::string& path, size_t max_bytes) {
-  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
   if (fd < 0) return {};
   struct stat info {};
   ::fstat(fd, &info);
@@ -118,7 +118,7 @@ std::string file_tail(const std::string& path, size_t max_bytes) {
 }
 
 std::string log_tail(const std::string& path, size_t max_lines, size_t max_bytes) {
-  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
   if (fd < 0) return {};
   struct stat info {};
   ::fstat(fd, &info);

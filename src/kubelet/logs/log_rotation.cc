@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "kubelet/logs/log_files.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/labels.h"
 #include "linux/file.h"
@@ -30,21 +31,22 @@ std::string timestamp() {
 
 Status rotate_log(const std::string& path, const std::string& timestamp, int max_files,
                   const std::function<Status()>& reopen) {
-  size_t slash = path.find_last_of('/');
-  std::string directory = path.substr(0, slash);
-  std::string prefix = path.substr(slash + 1) + ".";
-  std::vector<std::string> rotated;
-  for (const std::string& name : linux::list_dir(directory)) {
-    if (name.starts_with(prefix)) rotated.push_back(directory + "/" + name);
-  }
-  // Names sort by time. After the rotation there are one more, and the new current file.
+  const std::vector<std::string> rotated = rotated_logs(path);
+  // After the rotation there are one more, and the new current file.
   auto keep = static_cast<size_t>(std::max(max_files - 2, 0));
   for (size_t i = 0; i + keep < rotated.size(); ++i) TRY(linux::remove_tree(rotated[i]));
   std::string target = path + "." + timestamp;
   if (::rename(path.c_str(), target.c_str()) != 0) return linux::errno_status("rename", path, errno);
   Status status = reopen();
-  if (!status.ok()) ::rename(target.c_str(), path.c_str());
-  return status;
+  if (!status.ok()) {
+    ::rename(target.c_str(), path.c_str());
+    return status;
+  }
+  // The newest rotated file stays plain, because a log collector may still be reading it.
+  for (const std::string& older : rotated_logs(path)) {
+    if (older != target && !older.ends_with(".gz")) TRY(compress_log(older));
+  }
+  return {};
 }
 
 void rotate_logs(cri::Runtime& runtime, const KubeletOptions& options) {

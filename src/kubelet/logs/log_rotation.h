@@ -13,7 +13,7 @@ namespace trireme::kubelet {
 void rotate_logs(cri::Runtime& runtime, const KubeletOptions& options);
 
 /// Renames `path` to "<path>.<timestamp>", keeps at most `max_files` files in all (the current one counts), and calls
-/// `reopen`; the rename is undone when that fails.
+/// `reopen`; the rename is undone when that fails. Compresses the older files.
 Status rotate_log(const std::string& path, const std::string& timestamp, int max_files,
                   const std::function<Status()>& reopen);
 

@@ -68,6 +68,8 @@ MachineInfo read_machine_info() {
   info.os_image = value_of("/etc/os-release", "PRETTY_NAME", '=');
   info.cpus = static_cast<int>(std::max(1L, ::sysconf(_SC_NPROCESSORS_ONLN)));
   info.memory_bytes = kilobytes(value_of("/proc/meminfo", "MemTotal", ':'));
+  info.swap_bytes = kilobytes(value_of("/proc/meminfo", "SwapTotal", ':'));
+  info.huge_pages = read_huge_pages("/sys/kernel/mm/hugepages");
   return info;
 }
 
@@ -77,6 +79,7 @@ FilesystemSpace filesystem_space(const std::string& path) {
   FilesystemSpace space;
   space.capacity_bytes = static_cast<uint64_t>(info.f_blocks) * info.f_frsize;
   space.available_bytes = static_cast<uint64_t>(info.f_bavail) * info.f_frsize;
+  space.used_bytes = static_cast<uint64_t>(info.f_blocks - info.f_bfree) * info.f_frsize;
   space.inodes = info.f_files;
   space.inodes_free = info.f_ffree;
   return space;
@@ -85,6 +88,13 @@ FilesystemSpace filesystem_space(const std::string& path) {
 bool apparmor_enabled() { return first_line("/sys/module/apparmor/parameters/enabled") == "Y"; }
 
 uint64_t available_memory() { return kilobytes(value_of("/proc/meminfo", "MemAvailable", ':')); }
+
+ProcessCounts process_counts() {
+  const auto number = [](const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); };
+  const std::string load = first_line("/proc/loadavg");  // "0.1 0.2 0.3 running/existing last-pid"
+  return {std::min(number(first_line("/proc/sys/kernel/pid_max")), number(first_line("/proc/sys/kernel/threads-max"))),
+          number(load.substr(load.find('/') + 1))};
+}
 
 std::vector<std::string> node_addresses(const std::vector<std::string>& wanted) {
   if (!wanted.empty()) return wanted;

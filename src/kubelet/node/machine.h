@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "kubelet/resources/topology.h"
+
 namespace trireme::kubelet {
 
 /// What the node is made of. Read once.
@@ -17,6 +19,8 @@ struct MachineInfo {
   std::string architecture;  ///< Go's name: "amd64", "arm64"
   int cpus = 1;
   uint64_t memory_bytes = 0;
+  uint64_t swap_bytes = 0;
+  MemoryAmounts huge_pages;
 };
 
 MachineInfo read_machine_info();
@@ -26,11 +30,19 @@ struct FilesystemSpace {
   uint64_t available_bytes = 0;
   uint64_t inodes = 0;
   uint64_t inodes_free = 0;
+  uint64_t used_bytes = 0;  ///< Less than capacity minus available where blocks are reserved for root.
 };
 /// Of the file system that holds `path`; zeros when it cannot be read.
 FilesystemSpace filesystem_space(const std::string& path);
 
 uint64_t available_memory();
+
+/// Processes and threads.
+struct ProcessCounts {
+  uint64_t limit = 0;
+  uint64_t running = 0;
+};
+ProcessCounts process_counts();
 
 /// Whether the kernel enforces AppArmor profiles.
 bool apparmor_enabled();

@@ -32,7 +32,7 @@ bool is_ready(const NodeStatus& status) {
 
 NodeAgent::NodeAgent(const KubeletOptions& options, std::string node_name, MachineInfo machine,
                      std::vector<std::string> addresses, client::Client client, std::shared_ptr<cri::Runtime> runtime,
-                     std::shared_ptr<Clock> clock, client::EventRecorder* events)
+                     std::shared_ptr<Clock> clock, client::EventRecorder* events, std::function<NodeReport()> report)
     : options_(options),
       name_(std::move(node_name)),
       machine_(std::move(machine)),
@@ -40,6 +40,7 @@ NodeAgent::NodeAgent(const KubeletOptions& options, std::string node_name, Machi
       runtime_(std::move(runtime)),
       clock_(std::move(clock)),
       events_(events),
+      report_(std::move(report)),
       addresses_(std::move(addresses)) {}
 
 void NodeAgent::start(uint16_t server_port) {
@@ -56,7 +57,7 @@ void NodeAgent::observe(const Node& node) {
   const bool unknown = std::ranges::any_of(node.status.conditions, [](const auto& condition) {
     return condition.type == "Ready" && condition.status == "Unknown";
   });
-  const auto own = node_capacity(NodeFacts{options_, machine_, name_, {}, 0, {}, false, {}, {}, {}, 0, {}, {}});
+  const auto own = node_capacity(NodeFacts{options_, machine_, name_, {}, 0, {}, false, {}, {}, {}, report_(), {}, {}});
   api::Map<Quantity> extended;
   bool news = unknown;
   for (const auto& [name, amount] : node.status.capacity) {
@@ -66,7 +67,8 @@ void NodeAgent::observe(const Node& node) {
   }
   std::set<std::string> unfounded;
   for (const auto& [name, amount] : node.status.allocatable) {
-    if (!extended.contains(name) && api::validation::is_extended_resource(name)) unfounded.insert(name);
+    if (!extended.contains(name) && !own.contains(name) && api::validation::is_extended_resource(name))
+      unfounded.insert(name);
   }
   news = news || !unfounded.empty();
   const std::lock_guard lock(mutex_);
@@ -94,13 +96,18 @@ void NodeAgent::set_addresses(std::vector<std::string> addresses) {
   nap_.request_stop();
 }
 
+void NodeAgent::report_now() {
+  const std::lock_guard lock(mutex_);
+  nap_.request_stop();
+}
+
 Status NodeAgent::network() const {
   const std::lock_guard lock(mutex_);
   return network_;
 }
 
 NodeFacts NodeAgent::gather() {
-  NodeFacts facts{options_, machine_, name_, {}, port_, {}, false, {}, {}, {}, 0, clock_->now(), {}};
+  NodeFacts facts{options_, machine_, name_, {}, port_, {}, false, {}, {}, {}, {}, clock_->now(), {}};
   {
     const std::lock_guard lock(mutex_);
     facts.addresses = addresses_;
@@ -126,7 +133,8 @@ NodeFacts NodeAgent::gather() {
   }
   facts.images = images_;
   facts.node_filesystem = filesystem_space(options_.root_dir);
-  facts.available_memory = available_memory();
+  facts.report = report_();
+  for (const auto& [name, count] : facts.report.devices) facts.extended.erase(name);
   return facts;
 }
 
@@ -173,6 +181,8 @@ Status NodeAgent::report(const NodeFacts& facts, bool force) {
   api::Value replace = api::Value::object();
   replace["$patch"] = "replace";
   body["addresses"].push_back(std::move(replace));
+  for (const char* name : {"volumesInUse", "runtimeHandlers", "features"})
+    body[name];  // Null clears what is no longer so.
   {
     const std::lock_guard lock(mutex_);
     for (const std::string& name : unfounded_) body["allocatable"][name] = api::Value();
@@ -194,10 +204,6 @@ Status NodeAgent::report(const NodeFacts& facts, bool force) {
 }
 
 void NodeAgent::announce(const NodeStatus& before, const NodeStatus& after) {
-  api::corev1::ObjectReference node;
-  node.kind = "Node";
-  node.name = name_;
-  node.uid = name_;
   struct Row {
     std::string_view type;
     std::string_view good;
@@ -220,7 +226,7 @@ void NodeAgent::announce(const NodeStatus& before, const NodeStatus& after) {
     }
     if (old_value == new_value || new_value.empty()) continue;
     std::string_view reason = new_value == "True" ? row.when_true : row.when_false;
-    events_->normal(node, reason, "Node " + name_ + " status is now: " + std::string(reason));
+    events_->normal(node_reference(name_), reason, "Node " + name_ + " status is now: " + std::string(reason));
   }
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -22,13 +23,16 @@ namespace trireme::kubelet {
 /// minutes. One thread. Source: https://kubernetes.io/docs/reference/node/node-status/ and KEP-589 (leases).
 class NodeAgent {
  public:
-  NodeAgent(const KubeletOptions& options, std::string node_name, MachineInfo machine,
-            std::vector<std::string> addresses, client::Client client, std::shared_ptr<cri::Runtime> runtime,
-            std::shared_ptr<Clock> clock, client::EventRecorder* events);
+  NodeAgent(
+      const KubeletOptions& options, std::string node_name, MachineInfo machine, std::vector<std::string> addresses,
+      client::Client client, std::shared_ptr<cri::Runtime> runtime, std::shared_ptr<Clock> clock,
+      client::EventRecorder* events, std::function<NodeReport()> report = [] { return NodeReport(); });
   ~NodeAgent() { stop(); }
 
   void start(uint16_t server_port);
   void stop();
+  /// The `report` has changed: the status tells at once. Thread-safe.
+  void report_now();
   /// Images have changed: list them again with the next status.
   void images_changed() { images_stale_ = true; }
   /// What the API server has of this node. When the cluster has given it up (only controllers write Unknown), the
@@ -58,6 +62,7 @@ class NodeAgent {
   const std::shared_ptr<cri::Runtime> runtime_;
   const std::shared_ptr<Clock> clock_;
   client::EventRecorder* const events_;
+  const std::function<NodeReport()> report_;  ///< Called on any thread.
   uint16_t port_ = 0;
 
   mutable std::mutex mutex_;

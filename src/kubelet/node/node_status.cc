@@ -6,9 +6,11 @@
 
 #include "api/codec.h"
 #include "api/local_path.h"
+#include "api/reserved_ports.h"
 #include "api/validation/equal.h"
 #include "api/volumes.h"
 #include "base/version.h"
+#include "kubelet/config/amounts.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -20,11 +22,9 @@ using api::corev1::NodeStatus;
 // Runtimes report other conditions, too, such as that their configuration is out of date.
 constexpr std::string_view kRuntimeReady = "RuntimeReady";
 constexpr std::string_view kNetworkReady = "NetworkReady";
-constexpr size_t kMaxImages = 50;  // upstream's --node-status-max-images
 constexpr size_t kMaxNamesPerImage = 5;
-constexpr double kMinInodesFree = 0.05;  // evictionHard nodefs.inodesFree
 
-struct Pressure {
+struct PressureRow {
   const char* type;
   bool present;
   const char* good_reason;
@@ -40,6 +40,7 @@ std::string problem_of(const cri::RuntimeCondition& condition) {
 }
 
 std::string not_ready_reason(const NodeFacts& facts) {
+  if (!facts.report.problem.empty()) return facts.report.problem;
   if (!facts.runtime_reachable) return "container runtime is down";
   std::vector<std::string> problems;
   for (const cri::RuntimeCondition& condition : facts.runtime_conditions) {
@@ -74,11 +75,11 @@ class ConditionMaker {
   WallTime now_;
 };
 
-std::vector<api::corev1::ContainerImage> image_list(std::vector<cri::Image> images) {
+std::vector<api::corev1::ContainerImage> image_list(std::vector<cri::Image> images, int most) {
   std::sort(images.begin(), images.end(), [](const cri::Image& a, const cri::Image& b) { return a.size > b.size; });
   std::vector<api::corev1::ContainerImage> result;
   for (const cri::Image& image : images) {
-    if (result.size() == kMaxImages) break;
+    if (std::ssize(result) == most) break;
     auto& entry = result.emplace_back();
     for (const auto* names : {&image.repo_digests, &image.repo_tags}) {
       for (const std::string& name : *names) {
@@ -88,13 +89,6 @@ std::vector<api::corev1::ContainerImage> image_list(std::vector<cri::Image> imag
     entry.size_bytes = static_cast<int64_t>(image.size);
   }
   return result;
-}
-
-Quantity reserved(const KubeletOptions& options, const std::string& name) {
-  auto entry = options.system_reserved.find(name);
-  if (entry == options.system_reserved.end()) return {};
-  auto quantity = Quantity::parse(entry->second);
-  return quantity.ok() ? *quantity : Quantity();
 }
 
 }  // namespace
@@ -110,22 +104,61 @@ api::Map<Quantity> node_capacity(const NodeFacts& facts) {
   api::Map<Quantity> capacity;
   capacity["cpu"] = Quantity::of(facts.machine.cpus);
   capacity["memory"] = Quantity::of(static_cast<int64_t>(facts.machine.memory_bytes), Quantity::Format::kBinarySi);
-  capacity["pods"] = Quantity::of(facts.options.max_pods);
+  const int per_cores = facts.options.pods_per_core * facts.machine.cpus;
+  capacity["pods"] = Quantity::of(per_cores > 0 ? std::min(per_cores, facts.options.max_pods) : facts.options.max_pods);
   capacity["ephemeral-storage"] =
       Quantity::of(static_cast<int64_t>(facts.node_filesystem.capacity_bytes), Quantity::Format::kBinarySi);
-  capacity["hugepages-1Gi"] = Quantity::of(0);
-  capacity["hugepages-2Mi"] = Quantity::of(0);
+  for (const auto& [name, bytes] : facts.machine.huge_pages)
+    capacity[name] = Quantity::of(static_cast<int64_t>(bytes), Quantity::Format::kBinarySi);
+  for (const auto& [name, count] : facts.report.devices)
+    capacity[name] = Quantity::of(static_cast<int64_t>(count.capacity));
   return capacity;
 }
 
 api::Map<Quantity> node_allocatable(const NodeFacts& facts) {
   api::Map<Quantity> allocatable = node_capacity(facts);
-  allocatable["cpu"] -= reserved(facts.options, "cpu");
-  allocatable["memory"] -= reserved(facts.options, "memory");
-  allocatable["memory"] -= Quantity::of(static_cast<int64_t>(facts.options.eviction_hard_memory));
-  auto storage = static_cast<int64_t>(facts.node_filesystem.capacity_bytes);
-  allocatable["ephemeral-storage"] = Quantity::of(storage - storage / 100 * facts.options.eviction_hard_nodefs_percent);
+  const auto threshold = [&](const char* signal, uint64_t capacity) {
+    return Quantity::of(static_cast<int64_t>(amount_of(facts.options.eviction_hard, signal, capacity)));
+  };
+  allocatable["memory"] -= threshold("memory.available", facts.machine.memory_bytes);
+  for (const auto& [name, bytes] : facts.machine.huge_pages)
+    allocatable["memory"] -= Quantity::of(static_cast<int64_t>(bytes));
+  allocatable["ephemeral-storage"] = Quantity::of(static_cast<int64_t>(facts.node_filesystem.capacity_bytes)) -
+                                     threshold("nodefs.available", facts.node_filesystem.capacity_bytes);
+  for (const char* name : {"cpu", "memory", "ephemeral-storage"}) {
+    allocatable[name] = std::max(allocatable[name] - reserved_amount(facts.options, name), Quantity());
+  }
+  for (const auto& [name, count] : facts.report.devices)
+    allocatable[name] = Quantity::of(static_cast<int64_t>(count.healthy));
   return allocatable;
+}
+
+api::corev1::ObjectReference node_reference(const std::string& node_name) {
+  api::corev1::ObjectReference node;
+  node.kind = "Node";
+  node.name = node.uid = node_name;
+  return node;
+}
+
+api::corev1::Taint parse_taint(const std::string& text) {
+  api::corev1::Taint taint;
+  const size_t colon = text.rfind(':');
+  const std::string pair = text.substr(0, colon);
+  const size_t equals = pair.find('=');
+  taint.key = pair.substr(0, equals);
+  if (equals != std::string::npos) taint.value = pair.substr(equals + 1);
+  if (colon != std::string::npos) taint.effect = text.substr(colon + 1);
+  return taint;
+}
+
+Quantity reserved_amount(const KubeletOptions& options, const std::string& name) {
+  if (name == "cpu" && !options.reserved_cpus.empty())
+    return Quantity::of(std::ssize(parse_cpu_list(options.reserved_cpus).value_or(IdSet())));
+  Quantity sum;
+  for (const Amounts* amounts : {&options.system_reserved, &options.kube_reserved}) {
+    if (amounts->contains(name)) sum += Quantity::parse(amounts->at(name)).value_or({});
+  }
+  return sum;
 }
 
 std::map<std::string, std::string> node_labels(const NodeFacts& facts) {
@@ -139,8 +172,13 @@ std::map<std::string, std::string> node_labels(const NodeFacts& facts) {
 }
 
 std::map<std::string, std::string> node_annotations(const NodeFacts& facts) {
-  return {{std::string(api::kManagedAttach), "true"},
-          {std::string(api::kLocalPathRoot), facts.options.local_path_folder()}};
+  std::map<std::string, std::string> annotations = {
+      {std::string(api::kManagedAttach), "true"},
+      {std::string(api::kLocalPathRoot), facts.options.local_path_folder()}};
+  if (const auto& ports = facts.options.reserved_ports; !ports.empty()) {
+    annotations[std::string(api::kReservedPorts)] = fmt::format("{}", fmt::join(ports, ","));
+  }
+  return annotations;
 }
 
 NodeStatus make_node_status(const NodeFacts& facts, const NodeStatus& before) {
@@ -152,22 +190,16 @@ NodeStatus make_node_status(const NodeFacts& facts, const NodeStatus& before) {
     status.allocatable[name] = amount;
   }
   ConditionMaker maker(before, facts.now);
-  const FilesystemSpace& disk = facts.node_filesystem;
-  bool disk_low =
-      disk.capacity_bytes > 0 &&
-      (disk.available_bytes <
-           disk.capacity_bytes / 100 * static_cast<uint64_t>(facts.options.eviction_hard_nodefs_percent) ||
-       (disk.inodes > 0 && static_cast<double>(disk.inodes_free) < static_cast<double>(disk.inodes) * kMinInodesFree));
-  bool memory_low = facts.available_memory > 0 && facts.available_memory < facts.options.eviction_hard_memory;
-  const Pressure pressures[] = {
-      {"MemoryPressure", memory_low, "KubeletHasSufficientMemory", "kubelet has sufficient memory available",
+  const Pressure& pressure = facts.report.pressure;
+  const PressureRow pressures[] = {
+      {"MemoryPressure", pressure.memory, "KubeletHasSufficientMemory", "kubelet has sufficient memory available",
        "KubeletHasInsufficientMemory", "kubelet has insufficient memory available"},
-      {"DiskPressure", disk_low, "KubeletHasNoDiskPressure", "kubelet has no disk pressure", "KubeletHasDiskPressure",
-       "kubelet has disk pressure"},
-      {"PIDPressure", false, "KubeletHasSufficientPID", "kubelet has sufficient PID available",
+      {"DiskPressure", pressure.disk, "KubeletHasNoDiskPressure", "kubelet has no disk pressure",
+       "KubeletHasDiskPressure", "kubelet has disk pressure"},
+      {"PIDPressure", pressure.pids, "KubeletHasSufficientPID", "kubelet has sufficient PID available",
        "KubeletHasInsufficientPID", "kubelet has insufficient PID available"},
   };
-  for (const Pressure& p : pressures) {
+  for (const PressureRow& p : pressures) {
     status.conditions.push_back(maker.make(p.type, p.present, p.present ? p.bad_reason : p.good_reason,
                                            p.present ? p.bad_message : p.good_message));
   }
@@ -195,7 +227,16 @@ NodeStatus make_node_status(const NodeFacts& facts, const NodeStatus& before) {
   info.kube_proxy_version.clear();
   info.operating_system = "linux";
   info.architecture = facts.machine.architecture;
-  status.images = image_list(facts.images);
+  if (facts.machine.swap_bytes > 0) info.swap.emplace().capacity = static_cast<int64_t>(facts.machine.swap_bytes);
+  status.images = image_list(facts.images, facts.options.node_status_max_images);
+  status.volumes_in_use = facts.report.volumes_in_use;
+  for (const auto& [name, features] : facts.report.features.handlers) {
+    auto& handler = status.runtime_handlers.emplace_back();
+    handler.name = name;
+    handler.features.emplace().recursive_read_only_mounts = features.recursive_read_only_mounts;
+    handler.features->user_namespaces = features.user_namespaces;
+  }
+  if (facts.report.features.supplemental_groups_policy) status.features.emplace().supplemental_groups_policy = true;
   return status;
 }
 
@@ -205,16 +246,7 @@ Node make_node(const NodeFacts& facts) {
   for (const auto& [key, value] : node_labels(facts)) node.metadata.labels[key] = value;
   for (const auto& [key, value] : node_annotations(facts)) node.metadata.annotations[key] = value;
   node.spec.provider_id = facts.options.provider_id;
-  for (const std::string& text : facts.options.register_with_taints) {
-    size_t colon = text.rfind(':');
-    if (colon == std::string::npos) continue;
-    auto& taint = node.spec.taints.emplace_back();
-    std::string pair = text.substr(0, colon);
-    size_t equals = pair.find('=');
-    taint.key = pair.substr(0, equals);
-    if (equals != std::string::npos) taint.value = pair.substr(equals + 1);
-    taint.effect = text.substr(colon + 1);
-  }
+  for (const std::string& text : facts.options.register_with_taints) node.spec.taints.push_back(parse_taint(text));
   node.status = make_node_status(facts, {});
   return node;
 }

@@ -7,11 +7,25 @@
 #include "api/types/corev1.h"
 #include "base/clock.h"
 #include "kubelet/cri/types.h"
+#include "kubelet/eviction/thresholds.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/options.h"
 
 /// The Node object as this node describes itself. Pure functions.
 namespace trireme::kubelet {
+
+/// What the other parts of the kubelet contribute to the node's status.
+struct NodeReport {
+  struct DeviceCount {
+    size_t capacity = 0;
+    size_t healthy = 0;
+  };
+  std::string problem;  ///< Why the node is not Ready, whatever the runtime says.
+  Pressure pressure;
+  std::vector<std::string> volumes_in_use;
+  std::map<std::string, DeviceCount> devices;  ///< By resource name.
+  cri::RuntimeFeatures features;
+};
 
 struct NodeFacts {
   const KubeletOptions& options;
@@ -24,12 +38,19 @@ struct NodeFacts {
   std::vector<cri::RuntimeCondition> runtime_conditions;
   std::vector<cri::Image> images;
   FilesystemSpace node_filesystem;
-  uint64_t available_memory = 0;
+  NodeReport report;
   WallTime now;
   /// Capacities that somebody else has given the node: extended resources.
   /// https://kubernetes.io/docs/tasks/administer-cluster/extended-resource-node/
   api::Map<Quantity> extended = {};
 };
+
+/// What events about the node refer to.
+api::corev1::ObjectReference node_reference(const std::string& node_name);
+/// "key=value:Effect" or "key:Effect"; the parts are not checked.
+api::corev1::Taint parse_taint(const std::string& text);
+/// What systemReserved and kubeReserved keep of a resource together; of "cpu", reservedSystemCPUs if that is set.
+Quantity reserved_amount(const KubeletOptions& options, const std::string& name);
 
 /// The whole object to register with.
 api::corev1::Node make_node(const NodeFacts& facts);

@@ -31,19 +31,17 @@ std::optional<PodActions::Kill> replacement(const Container& container, const cr
                                             const ProbeResults& probes) {
   auto hash = status.annotations.find(std::string(labels::kHash));
   if (hash != status.annotations.end() && hash->second != container_hash(container)) {
-    return PodActions::Kill{status.id, container.name,
-                            fmt::format("Container {} definition changed, will be restarted", container.name),
+    return PodActions::Kill{status.id, container.name, fmt::format("Container {} definition changed", container.name),
                             std::nullopt};
   }
   // Absent until the probe has decided; false once its failures reached the threshold.
   if (probes.get(status.id, ProbeKind::kStartup) == false) {
-    return PodActions::Kill{status.id, container.name,
-                            fmt::format("Container {} failed startup probe, will be restarted", container.name),
+    return PodActions::Kill{status.id, container.name, fmt::format("Container {} failed startup probe", container.name),
                             probe_grace(container.startup_probe)};
   }
   if (probes.get(status.id, ProbeKind::kLiveness) == false) {
     return PodActions::Kill{status.id, container.name,
-                            fmt::format("Container {} failed liveness probe, will be restarted", container.name),
+                            fmt::format("Container {} failed liveness probe", container.name),
                             probe_grace(container.liveness_probe)};
   }
   return std::nullopt;
@@ -79,6 +77,7 @@ bool reconcile(const Pod& pod, const Container& container, bool init, const Runt
       if (!kill) return true;
       actions.kill.push_back(std::move(*kill));
       if (pod.spec.restart_policy == "Never" && !is_restartable_init(container)) return true;
+      actions.kill.back().message += ", will be restarted";
       actions.start.push_back(&container);
       return true;
     }

@@ -10,6 +10,8 @@
 #include "api/node_matching.h"
 #include "api/pod_resources.h"
 #include "kubelet/pods/container_config.h"
+#include "kubelet/pods/labels.h"
+#include "kubelet/pods/resources.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -47,10 +49,6 @@ bool clash(const HostPort& a, const HostPort& b) {
          (a.address.empty() || b.address.empty() || a.address == b.address);
 }
 
-PodFailure failure(std::string reason, std::string_view message) {
-  return {std::move(reason), fmt::format("Pod was rejected: {}", message)};
-}
-
 std::optional<PodFailure> lacking_resource(const Pod& pod, std::span<const std::shared_ptr<const Pod>> others,
                                            const corev1::Node& node) {
   const auto& allocatable = node.status.allocatable;
@@ -73,30 +71,31 @@ std::optional<PodFailure> lacking_resource(const Pod& pod, std::span<const std::
   return std::nullopt;
 }
 
-struct SafeSysctl {
-  std::string_view name;
-  bool of_network;  ///< Else of the IPC namespace.
-};
 /// https://kubernetes.io/docs/tasks/administer-cluster/sysctl-cluster/#safe-and-unsafe-sysctls
-constexpr SafeSysctl kSafeSysctls[] = {{"kernel.shm_rmid_forced", false},
-                                       {"net.ipv4.ip_local_port_range", true},
-                                       {"net.ipv4.tcp_syncookies", true},
-                                       {"net.ipv4.ping_group_range", true},
-                                       {"net.ipv4.ip_unprivileged_port_start", true},
-                                       {"net.ipv4.ip_local_reserved_ports", true},
-                                       {"net.ipv4.tcp_keepalive_time", true},
-                                       {"net.ipv4.tcp_fin_timeout", true},
-                                       {"net.ipv4.tcp_keepalive_intvl", true},
-                                       {"net.ipv4.tcp_keepalive_probes", true},
-                                       {"net.ipv4.tcp_rmem", true},
-                                       {"net.ipv4.tcp_wmem", true}};
+constexpr std::string_view kSafeSysctls[] = {"kernel.shm_rmid_forced",
+                                             "net.ipv4.ip_local_port_range",
+                                             "net.ipv4.tcp_syncookies",
+                                             "net.ipv4.ping_group_range",
+                                             "net.ipv4.ip_unprivileged_port_start",
+                                             "net.ipv4.ip_local_reserved_ports",
+                                             "net.ipv4.tcp_keepalive_time",
+                                             "net.ipv4.tcp_fin_timeout",
+                                             "net.ipv4.tcp_keepalive_intvl",
+                                             "net.ipv4.tcp_keepalive_probes",
+                                             "net.ipv4.tcp_rmem",
+                                             "net.ipv4.tcp_wmem"};
 
 /// Why the pod may not set `name`; empty when it may.
-std::string forbidden(const Pod& pod, const std::string& name) {
-  const auto safe = std::ranges::find(kSafeSysctls, name, &SafeSysctl::name);
-  if (safe == std::end(kSafeSysctls)) return fmt::format("\"{}\" not allowlisted", name);
-  if (safe->of_network ? !pod.spec.host_network : !pod.spec.host_ipc) return {};
-  return fmt::format("\"{}\" not allowed with host {} enabled", name, safe->of_network ? "Net" : "IPC");
+std::string forbidden(const Pod& pod, const std::string& name, const std::vector<std::string>& allowed) {
+  const auto matches = [&](const std::string& text) {
+    const std::string pattern = sysctl_name(text);
+    return pattern.ends_with('*') ? name.starts_with(pattern.substr(0, pattern.size() - 1)) : name == pattern;
+  };
+  if (std::ranges::count(kSafeSysctls, name) == 0 && std::ranges::none_of(allowed, matches))
+    return fmt::format("\"{}\" not allowlisted", name);
+  const std::string_view space = sysctl_namespace(name);
+  if (space == "Net" ? !pod.spec.host_network : !pod.spec.host_ipc) return {};
+  return fmt::format("\"{}\" not allowed with host {} enabled", name, space);
 }
 
 bool wants_apparmor(const Pod& pod) {
@@ -113,8 +112,10 @@ std::optional<PodFailure> taken_port(const Pod& pod, std::span<const std::shared
   for (const auto& other : others) {
     for (const HostPort& taken : host_ports(*other)) {
       if (std::ranges::none_of(wanted, [&](const HostPort& port) { return clash(port, taken); })) continue;
-      return failure("NodePorts",
-                     "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports");
+      return PodFailure::rejection(
+          "NodePorts", fmt::format("Predicate NodePorts failed: node(s) didn't have free ports for the requested pod "
+                                   "ports: {}/{} is used by pod {}/{}",
+                                   taken.port, taken.protocol, other->metadata.namespace_, other->metadata.name));
     }
   }
   return std::nullopt;
@@ -124,41 +125,105 @@ constexpr std::string_view kOperatingSystem = "linux";
 
 std::optional<PodFailure> other_system(const Pod& pod) {
   if (pod.metadata.labels.get(corev1::kLabelOSStable, std::string(kOperatingSystem)) != kOperatingSystem) {
-    return failure("PodOSSelectorNodeLabelDoesNotMatch",
-                   "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label");
+    return PodFailure::rejection("PodOSSelectorNodeLabelDoesNotMatch",
+                                 "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label");
   }
   if (pod.spec.os && pod.spec.os->name != kOperatingSystem) {
-    return failure("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS");
+    return PodFailure::rejection("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS");
   }
   return std::nullopt;
 }
 
 }  // namespace
 
-std::optional<PodFailure> kernel_refusal(const Pod& pod, bool apparmor_enabled) {
+std::optional<PodFailure> kernel_refusal(const Pod& pod, bool apparmor_enabled,
+                                         const std::vector<std::string>& allowed_sysctls) {
   if (pod.spec.security_context) {
     for (const auto& sysctl : pod.spec.security_context->sysctls) {
-      const std::string why = forbidden(pod, sysctl_name(sysctl.name));
-      if (!why.empty()) return failure("SysctlForbidden", "forbidden sysctl: " + why);
+      const std::string why = forbidden(pod, sysctl_name(sysctl.name), allowed_sysctls);
+      if (!why.empty()) return PodFailure::rejection("SysctlForbidden", "forbidden sysctl: " + why);
     }
   }
   if (apparmor_enabled || !wants_apparmor(pod)) return std::nullopt;
-  return failure("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host");
+  return PodFailure::rejection("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host");
 }
 
-std::optional<PodFailure> unsupported_refusal(const Pod& pod) {
-  if (!pod.spec.host_users.value_or(true)) {
-    return failure("UserNamespacesNotSupported", "this node does not support spec.hostUsers: false");
+std::string_view sysctl_namespace(const std::string& name) {
+  const std::string dotted = sysctl_name(name);
+  if (dotted.starts_with("net.")) return "Net";
+  for (const char* prefix : {"kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."}) {
+    if (dotted.starts_with(prefix)) return "IPC";
   }
-  if (!pod.spec.resource_claims.empty()) {
-    return failure("ResourceClaimsNotSupported", "this node cannot prepare the devices of spec.resourceClaims");
+  return {};
+}
+
+std::optional<PodFailure> runtime_refusal(const Pod& pod, const cri::RuntimeFeatures& features) {
+  const auto has_user_namespaces = [](const auto& handler) { return handler.second.user_namespaces; };
+  if (!pod.spec.host_users.value_or(true) && std::ranges::none_of(features.handlers, has_user_namespaces)) {
+    return PodFailure::rejection("UserNamespacesNotSupported",
+                                 "spec.hostUsers: false needs containerd 2.0 and runc 1.2 or newer on the node");
+  }
+  if (!pod.spec.resource_claims.empty() && !features.cdi) {
+    return PodFailure::rejection("ResourceClaimsNotSupported",
+                                 "spec.resourceClaims needs containerd 2.0 on the node, or 1.7 with enable_cdi = true");
   }
   const auto& context = pod.spec.security_context;
-  if (context && context->supplemental_groups_policy == corev1::kSupplementalGroupsPolicyStrict) {
-    return failure("SupplementalGroupsPolicyNotSupported",
-                   "SupplementalGroupsPolicy=Strict is not supported in this node");
+  if (context && context->supplemental_groups_policy == corev1::kSupplementalGroupsPolicyStrict &&
+      !features.supplemental_groups_policy) {
+    return PodFailure::rejection("SupplementalGroupsPolicyNotSupported",
+                                 "SupplementalGroupsPolicy=Strict is not supported in this node");
   }
   return std::nullopt;
+}
+
+std::optional<PodFailure> pressure_refusal(const Pod& pod, Pressure pressure) {
+  if (pressure == Pressure() || is_critical(pod)) return std::nullopt;
+  corev1::Taint taint;
+  taint.key = "node.kubernetes.io/memory-pressure";
+  taint.effect = corev1::kTaintEffectNoSchedule;
+  const bool accepts_memory_pressure =
+      qos_class(pod) != QosClass::kBestEffort || api::tolerates(pod.spec.tolerations, taint);
+  if (pressure == Pressure{.memory = true} && accepts_memory_pressure) return std::nullopt;
+  std::vector<std::string_view> conditions;
+  if (pressure.memory) conditions.emplace_back("MemoryPressure");
+  if (pressure.disk) conditions.emplace_back("DiskPressure");
+  if (pressure.pids) conditions.emplace_back("PIDPressure");
+  return PodFailure::rejection("Evicted", fmt::format("The node had condition: [{}]. ", fmt::join(conditions, " ")));
+}
+
+int32_t priority_of(const Pod& pod) {
+  // No admission plugin has resolved the class of a static pod.
+  const bool has_system_class = is_static(pod) && pod.spec.priority_class_name.starts_with("system-");
+  return pod.spec.priority.value_or(has_system_class ? kCriticalPriority : 0);
+}
+
+bool is_static(const Pod& pod) {
+  // Any client can write the annotation, but an object from the API always has a version.
+  return pod.metadata.resource_version.empty() && pod.metadata.annotations.get(labels::kConfigSource) == "file";
+}
+
+bool is_critical(const Pod& pod) { return is_static(pod) || priority_of(pod) >= kCriticalPriority; }
+
+std::vector<std::shared_ptr<const Pod>> victims_for(const Pod& pod, std::vector<std::shared_ptr<const Pod>> others,
+                                                    const corev1::Node& node) {
+  const auto is_safe = [&](const auto& other) {
+    return is_critical(*other) && priority_of(*other) >= priority_of(pod);
+  };
+  const auto first_candidate = std::stable_partition(others.begin(), others.end(), is_safe);
+  std::vector<std::shared_ptr<const Pod>> staying(others.begin(), first_candidate), victims;
+  if (lacking_resource(pod, staying, node)) return {};
+  // Each candidate stays if there is still room; those of the best class and with the largest requests are asked first.
+  const auto order = [](const auto& other) {
+    return std::tuple(qos_class(*other), -pod_request(*other, "memory"), -pod_request(*other, "cpu"));
+  };
+  std::ranges::stable_sort(first_candidate, others.end(), {}, order);
+  for (auto candidate = first_candidate; candidate != others.end(); ++candidate) {
+    staying.push_back(*candidate);
+    if (!lacking_resource(pod, staying, node)) continue;
+    staying.pop_back();
+    victims.push_back(*candidate);
+  }
+  return victims;
 }
 
 std::optional<PodFailure> resize_refusal(const Pod& pod, std::span<const std::shared_ptr<const Pod>> others,
@@ -179,10 +244,16 @@ bool awaits_admission(const Pod& pod) {
 std::optional<PodFailure> refusal(const Pod& pod, std::span<const std::shared_ptr<const Pod>> others,
                                   const corev1::Node* node) {
   if (node != nullptr) {
-    if (auto lacking = lacking_resource(pod, others, *node)) return failure(lacking->reason, lacking->message);
+    if (auto lacking = lacking_resource(pod, others, *node))
+      return PodFailure::rejection(lacking->reason, lacking->message);
     if (!api::matches_required_node_affinity(pod.spec, *node)) {
-      return failure("NodeAffinity",
-                     "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector");
+      return PodFailure::rejection("NodeAffinity",
+                                   "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector");
+    }
+    for (const corev1::Taint& taint : node->spec.taints) {
+      if (taint.effect != corev1::kTaintEffectNoExecute || api::tolerates(pod.spec.tolerations, taint)) continue;
+      return PodFailure::rejection("TaintToleration",
+                                   "Predicate TaintToleration failed: node(s) had taints that the pod didn't tolerate");
     }
   }
   if (auto taken = taken_port(pod, others)) return taken;

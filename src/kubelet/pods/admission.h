@@ -3,8 +3,11 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string_view>
+#include <vector>
 
 #include "api/types/corev1.h"
+#include "kubelet/eviction/thresholds.h"
 #include "kubelet/pods/status.h"
 
 namespace trireme::kubelet {
@@ -20,11 +23,34 @@ std::optional<PodFailure> refusal(const api::corev1::Pod& pod,
 
 /// The same for what the pod wants of the kernel: sysctls that could do harm outside it ("SysctlForbidden"), or an
 /// AppArmor profile where the node cannot enforce any ("AppArmor"). Pure.
-std::optional<PodFailure> kernel_refusal(const api::corev1::Pod& pod, bool apparmor_enabled);
+std::optional<PodFailure> kernel_refusal(const api::corev1::Pod& pod, bool apparmor_enabled,
+                                         const std::vector<std::string>& allowed_sysctls = {});
 
-/// The same for fields that this kubelet does not implement, and without which the pod would run with fewer devices or
-/// more rights than it asks for. Pure.
-std::optional<PodFailure> unsupported_refusal(const api::corev1::Pod& pod);
+/// "Net" or "IPC" for a sysctl, or a pattern that ends with "*", of such a namespace; empty for one of the whole
+/// machine.
+std::string_view sysctl_namespace(const std::string& name);
+
+/// The same for what the runtime cannot do, and without which the pod would run with fewer devices or more rights than
+/// it asks for. Pure.
+std::optional<PodFailure> runtime_refusal(const api::corev1::Pod& pod, const cri::RuntimeFeatures& features);
+
+/// The same for a node under pressure, which takes critical pods only; if it lacks only memory, all but best-effort
+/// ones.
+std::optional<PodFailure> pressure_refusal(const api::corev1::Pod& pod, Pressure pressure);
+
+/// That of the class system-cluster-critical.
+inline constexpr int32_t kCriticalPriority = 2'000'000'000;
+int32_t priority_of(const api::corev1::Pod& pod);
+/// The pod comes from a file on the node.
+bool is_static(const api::corev1::Pod& pod);
+/// Static pods and those of a system priority are never evicted, and make room for themselves.
+bool is_critical(const api::corev1::Pod& pod);
+
+/// Which of the `others` must end so that the critical `pod` fits: as few as possible, and best-effort before burstable
+/// before guaranteed ones. Empty when that would not be enough. Pure.
+std::vector<std::shared_ptr<const api::corev1::Pod>> victims_for(
+    const api::corev1::Pod& pod, std::vector<std::shared_ptr<const api::corev1::Pod>> others,
+    const api::corev1::Node& node);
 
 /// Why the node cannot give a running pod the resources that it asks for now: "Infeasible" when the node is too small,
 /// "Deferred" when `others` have them. Pure.

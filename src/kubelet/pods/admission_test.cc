@@ -29,13 +29,13 @@ std::string reason(const Pod& pod, const std::vector<Pod>& present, const Node* 
   std::vector<PodPointer> others;
   for (const Pod& each : present) others.push_back(std::make_shared<const Pod>(each));
   const auto refused = refusal(pod, others, node);
-  return refused ? refused->reason + ": " + refused->message : "";
+  return refused ? refused->reason + ": " + refused->status_message() : "";
 }
 
 TEST(Refusal, PortsThatAreTaken) {
   const std::string taken =
       "NodePorts: Pod was rejected: Predicate NodePorts failed: node(s) didn't have free ports for the requested pod "
-      "ports";
+      "ports: 80/TCP is used by pod /";
   EXPECT_EQ(reason(with_port(80), {}), "");
   EXPECT_EQ(reason(with_port(80), {with_port(81)}), "");
   EXPECT_EQ(reason(with_port(80), {with_port(81), with_port(80)}), taken);
@@ -82,7 +82,7 @@ TEST(Refusal, PodsForAnotherOperatingSystem) {
 TEST(Refusal, WhatTheKernelIsAskedFor) {
   const auto refused = [](const Pod& pod, bool apparmor = false) {
     const auto why = kernel_refusal(pod, apparmor);
-    return why ? why->reason + ": " + why->message : "";
+    return why ? why->reason + ": " + why->status_message() : "";
   };
   Pod pod;
   EXPECT_EQ(refused(pod), "");
@@ -105,6 +105,55 @@ TEST(Refusal, WhatTheKernelIsAskedFor) {
   EXPECT_EQ(refused(pod, true), "");
   container.security_context.emplace().app_armor_profile.emplace().type = "Unconfined";
   EXPECT_EQ(refused(pod), "");
+}
+
+TEST(Refusal, UnsafeSysctlsNeedPermission) {
+  Pod pod;
+  pod.spec.security_context.emplace().sysctls.emplace_back().name = "kernel.msgmax";
+  EXPECT_FALSE(kernel_refusal(pod, false, {"kernel.msg*"}));
+  EXPECT_TRUE(kernel_refusal(pod, false, {"kernel.msg"}));
+  pod.spec.host_ipc = true;
+  EXPECT_TRUE(kernel_refusal(pod, false, {"kernel.msg*"}));
+}
+
+TEST(Refusal, ANoExecuteTaintMustBeTolerated) {
+  Node node;
+  node.spec.taints.emplace_back().effect = "NoSchedule";
+  Pod pod;
+  EXPECT_EQ(reason(pod, {}, &node), "");
+  node.spec.taints[0].effect = "NoExecute";
+  EXPECT_TRUE(reason(pod, {}, &node).starts_with("TaintToleration"));
+  pod.spec.tolerations.emplace_back().operator_ = "Exists";
+  EXPECT_EQ(reason(pod, {}, &node), "");
+}
+
+TEST(Refusal, UnderPressure) {
+  Pod best_effort, burstable = asking("cpu", "1"), critical;
+  critical.spec.priority = kCriticalPriority;
+  EXPECT_EQ(pressure_refusal(best_effort, {.memory = true})->status_message(),
+            "Pod was rejected: The node had condition: [MemoryPressure]. ");
+  EXPECT_FALSE(pressure_refusal(burstable, {.memory = true}));
+  EXPECT_TRUE(pressure_refusal(burstable, {.disk = true}));
+  EXPECT_FALSE(pressure_refusal(critical, {.disk = true}));
+  // The annotation alone does not make a pod of the API static.
+  best_effort.metadata.annotations["kubernetes.io/config.source"] = "file";
+  best_effort.metadata.resource_version = "1";
+  EXPECT_TRUE(pressure_refusal(best_effort, {.disk = true}));
+}
+
+TEST(Preemption, EndsAsFewAndAsLowlyPodsAsSuffice) {
+  Node node;
+  node.status.allocatable["cpu"] = Quantity::of(4);
+  const auto running = [](const char* cpu, int32_t priority = 0) {
+    Pod pod = asking("cpu", cpu);
+    pod.spec.priority = priority;
+    return std::make_shared<const Pod>(pod);
+  };
+  const PodPointer system = running("1", kCriticalPriority), large = running("2"), small = running("1");
+  using Pods = std::vector<PodPointer>;
+  EXPECT_EQ(victims_for(*running("1", kCriticalPriority), {small, system, large}, node), Pods{small});
+  EXPECT_EQ(victims_for(*running("2", kCriticalPriority), {small, system, large}, node), Pods{large});
+  EXPECT_EQ(victims_for(*running("4", kCriticalPriority), {small, system, large}, node), Pods{});
 }
 
 TEST(Refusal, ConcernsWhatHasNotStarted) {

@@ -7,6 +7,8 @@
 #include <sstream>
 
 #include "api/codec.h"
+#include "api/pod_resources.h"
+#include "kubelet/pods/admission.h"
 #include "kubelet/pods/environment.h"
 #include "kubelet/pods/labels.h"
 #include "kubelet/pods/resources.h"
@@ -52,8 +54,9 @@ bool fit_searches(std::vector<std::string>& searches) {
   return searches.size() != before;
 }
 
-cri::NamespaceOptions namespaces(const Pod& pod) {
+cri::NamespaceOptions namespaces(const Pod& pod, const NodeContext& node) {
   cri::NamespaceOptions options;
+  options.users = node.users;
   if (host_network(pod)) options.network = cri::NamespaceMode::kNode;
   if (pod.spec.host_ipc) options.ipc = cri::NamespaceMode::kNode;
   if (pod.spec.host_pid) {
@@ -124,12 +127,12 @@ Result<cri::ContainerSecurity> container_security(const ContainerInputs& inputs,
   const auto& pod_context = inputs.pod.spec.security_context;
   const auto& own = inputs.container.security_context;
   cri::ContainerSecurity security;
-  security.namespaces = namespaces(inputs.pod);
+  security.namespaces = namespaces(inputs.pod, node);
   if (!inputs.target_id.empty() && security.namespaces.pid == cri::NamespaceMode::kContainer) {
     security.namespaces.pid = cri::NamespaceMode::kTarget;
     security.namespaces.target_id = inputs.target_id;
   }
-  security.seccomp = {cri::SecurityProfile::Type::kUnconfined, {}};
+  if (node.seccomp_default) security.seccomp.type = cri::SecurityProfile::Type::kRuntimeDefault;
   security.apparmor = apparmor_profile(inputs.pod, inputs.container);
   bool non_root = false;
   bool unmasked = false;
@@ -138,6 +141,7 @@ Result<cri::ContainerSecurity> container_security(const ContainerInputs& inputs,
     security.run_as_group = pod_context->run_as_group;
     non_root = pod_context->run_as_non_root.value_or(false);
     security.supplemental_groups = pod_context->supplemental_groups;
+    security.strict_groups = pod_context->supplemental_groups_policy == api::corev1::kSupplementalGroupsPolicyStrict;
     if (pod_context->fs_group) security.supplemental_groups.push_back(*pod_context->fs_group);
     if (pod_context->seccomp_profile) security.seccomp = seccomp(*pod_context->seccomp_profile, node.seccomp_root);
     if (pod_context->se_linux_options) security.selinux = selinux(*pod_context->se_linux_options);
@@ -175,7 +179,39 @@ Result<cri::ContainerSecurity> container_security(const ContainerInputs& inputs,
   return security;
 }
 
+cri::Resources sandbox_resources(const api::ResourceList& requests, const api::ResourceList& limits) {
+  cri::Resources resources;
+  resources.cpu_shares = static_cast<int64_t>(milli_cpu_to_shares(requests.get("cpu").milli_value()));
+  resources.cpu_quota = milli_cpu_to_quota(limits.get("cpu").milli_value());
+  resources.cpu_period = static_cast<int64_t>(linux::CgroupLimits().cpu_period_us);
+  resources.memory_limit_bytes = limits.get("memory").value();
+  return resources;
+}
+
+/// A burstable container may swap in proportion to the memory that it requests.
+/// https://kubernetes.io/docs/concepts/cluster-administration/swap-memory-management/
+int64_t swap_allowance(const Pod& pod, const Container& container, const NodeContext& node) {
+  const Quantity request = container.resources.requests.get("memory");
+  if (qos_class(pod) != QosClass::kBurstable || is_critical(pod) || request == container.resources.limits.get("memory"))
+    return 0;
+  return static_cast<int64_t>(request.to_double() / static_cast<double>(node.memory_capacity) *
+                              static_cast<double>(node.shared_swap_bytes));
+}
+
 }  // namespace
+
+cri::Resources resources_on_node(const Pod& pod, const Container& container, const NodeContext& node) {
+  cri::Resources resources = container_resources(pod, container, node.memory_capacity, node.cgroup_v2);
+  if (!node.cpu_quota) resources.cpu_quota = resources.cpu_period = 0;
+  for (const std::string& name : node.huge_pages) {
+    const int64_t of_pod = pod.spec.resources ? pod.spec.resources->limits.get(name).value() : 0;
+    resources.hugepage_limits.try_emplace(huge_page_name(name), static_cast<uint64_t>(of_pod));
+  }
+  if (node.limits_swap && node.cgroup_v2)
+    resources.unified["memory.swap.max"] = std::to_string(swap_allowance(pod, container, node));
+  if (node.limits_swap && !node.cgroup_v2) resources.memory_swap_limit_bytes = resources.memory_limit_bytes;
+  return resources;
+}
 
 std::optional<cri::SecurityProfile> apparmor_profile(const Pod& pod, const Container& container) {
   if (container.security_context && container.security_context->app_armor_profile) {
@@ -383,7 +419,9 @@ cri::SandboxConfig make_sandbox_config(const Pod& pod, uint32_t attempt, const N
   for (const auto& [key, value] : metadata.annotations) config.annotations[key] = value;
   config.annotations.try_emplace(std::string(labels::kConfigSource), "api");
   config.cgroup_parent = node.cgroup_parent;
-  config.security.namespaces = namespaces(pod);
+  config.resources = sandbox_resources(api::container_requests(pod.spec), api::container_limits(pod.spec));
+  if (!pod.spec.overhead.empty()) config.overhead = sandbox_resources(pod.spec.overhead, pod.spec.overhead);
+  config.security.namespaces = namespaces(pod, node);
   config.security.privileged = any_privileged(pod);
   if (pod.spec.security_context) {
     const auto& context = *pod.spec.security_context;
@@ -392,7 +430,7 @@ cri::SandboxConfig make_sandbox_config(const Pod& pod, uint32_t attempt, const N
     config.security.supplemental_groups = context.supplemental_groups;
     if (context.fs_group) config.security.supplemental_groups.push_back(*context.fs_group);
     for (const auto& sysctl : context.sysctls) config.sysctls[sysctl_name(sysctl.name)] = sysctl.value;
-    if (context.seccomp_profile) config.security.seccomp = seccomp(*context.seccomp_profile, node.seccomp_root);
+    config.security.strict_groups = context.supplemental_groups_policy == api::corev1::kSupplementalGroupsPolicyStrict;
     if (context.se_linux_options) config.security.selinux = selinux(*context.se_linux_options);
   }
   return config;
@@ -457,7 +495,7 @@ Result<cri::ContainerConfig> make_container_config(const ContainerInputs& inputs
     }
     config.annotations[std::string(labels::kContainerPorts)] = "[" + ports + "]";
   }
-  config.resources = container_resources(pod, container, node.memory_capacity, node.cgroup_v2);
+  config.resources = resources_on_node(pod, container, node);
   TRY_ASSIGN(config.security, container_security(inputs, node));
   return config;
 }

@@ -24,7 +24,17 @@ struct NodeContext {
   std::string seccomp_root;
   uint64_t memory_capacity = 0;
   bool cgroup_v2 = false;
+  bool cpu_quota = true;  ///< Whether CPU limits are enforced.
+  bool seccomp_default = false;
+  bool limits_swap = false;             ///< The node has swap, and the kernel can limit its use.
+  uint64_t shared_swap_bytes = 0;       ///< What burstable pods share; 0 with the behavior NoSwap.
+  std::vector<std::string> huge_pages;  ///< The node's sizes, as resources: "hugepages-2Mi".
+  std::optional<cri::IdMapping> users;  ///< The pod's user namespace.
 };
+
+/// `container_resources` under the node's settings for CPU quotas, swap and huge pages.
+cri::Resources resources_on_node(const api::corev1::Pod& pod, const api::corev1::Container& container,
+                                 const NodeContext& node);
 
 /// "<logs dir>/<namespace>_<name>_<uid>"
 std::string pod_log_directory(const std::string& logs_dir, std::string_view ns, std::string_view name,

@@ -4,11 +4,16 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 
 #include "api/types/nodev1.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/pods/user_namespaces.h"
 #include "kubelet/probes/handlers.h"
+#include "kubelet/resources/allocator.h"
+#include "kubelet/resources/resource_claims.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -18,7 +23,8 @@ using api::corev1::Container;
 using api::corev1::Pod;
 using std::chrono::seconds;
 
-constexpr seconds kMinimumStopGrace{2};  // what a container gets after its preStop hook took all
+constexpr seconds kMinimumStopGrace{2};  // Even after a preStop hook has taken all.
+constexpr int64_t kDefaultGrace = 30;
 constexpr seconds kHookHttpTimeout{30};
 constexpr const char* kHookUserAgent = "kube-lifecycle/1.34";
 /// The servers that systemd-resolved asks: /etc/resolv.conf names only itself.
@@ -30,7 +36,18 @@ HandlerOutcome run_hook(NodeServices& node, const api::corev1::LifecycleHandler&
   if (handler.exec) return run_exec(*node.runtime, container_id, *handler.exec, limit, stop);
   if (handler.http_get) {
     Duration timeout = limit.count() > 0 ? std::min(limit, kHookHttpTimeout) : kHookHttpTimeout;
-    return run_http_get(*handler.http_get, container, host, timeout, kHookUserAgent);
+    api::corev1::HTTPGetAction request = *handler.http_get;
+    HandlerOutcome outcome = run_http_get(request, container, host, timeout, kHookUserAgent);
+    if (!outcome.success && !outcome.answered && request.scheme == "HTTPS" &&
+        outcome.output.find("wrong version number") != std::string::npos) {
+      // The server speaks plain HTTP. Upstream repeats the request then, without its credentials.
+      request.scheme = "HTTP";
+      std::erase_if(request.http_headers,
+                    [](const auto& header) { return same_ignoring_case(header.name, "Authorization"); });
+      outcome = run_http_get(request, container, host, timeout, kHookUserAgent);
+    }
+    outcome.success |= outcome.answered;  // Unlike a probe, a hook succeeds with any status.
+    return outcome;
   }
   if (handler.sleep) {
     seconds duration(handler.sleep->seconds);
@@ -78,6 +95,19 @@ StartFailure failure(std::string reason, std::string message, Duration retry = s
   return {{std::move(reason), std::move(message)}, retry};
 }
 
+/// Block volumes, what device plugins and DRA drivers have prepared, and the container's own CPUs.
+Status add_devices(const NodeServices& node, const StartRequest& request, cri::ContainerConfig& config) {
+  const std::string& uid = request.pod.metadata.uid;
+  TRY_ASSIGN(config.devices, container_devices(request.container, request.volumes));
+  if (node.allocator != nullptr) TRY(node.allocator->prepare(uid, config));
+  if (node.claims == nullptr) return {};
+  for (const PreparedClaim& claim : node.claims->of(uid, request.container)) {
+    for (const auto& device : claim.devices)
+      config.cdi_devices.insert(config.cdi_devices.end(), device.cdi_ids.begin(), device.cdi_ids.end());
+  }
+  return {};
+}
+
 bool only_on_loopback(const cri::DnsConfig& dns) {
   return !dns.servers.empty() && std::ranges::all_of(dns.servers, [](const std::string& server) {
     return server == "::1" || server.starts_with("127.");
@@ -105,12 +135,17 @@ NodeContext node_context(const NodeServices& node, const Pod& pod) {
     const bool may_differ = !host_network(pod) && node.options.resolv_conf == kDefaultResolvConf;
     context.host_dns = read_host_dns(node.options.resolv_conf, may_differ ? kResolvedServers : "");
   }
-  if (node.cgroups) context.cgroup_parent = pod_cgroup(node.options.cgroup_root, pod);
+  if (node.cgroups) context.cgroup_parent = node.cgroups->folder_of(pod_cgroup(node.options.cgroup_root, pod));
+  if (node.user_namespaces != nullptr) context.users = node.user_namespaces->find(pod.metadata.uid);
   return context;
 }
 
 DownwardContext downward_context(const NodeServices& node, const Pod& pod, const std::vector<std::string>& pod_ips) {
   DownwardContext context = node.downward;
+  if (const auto& resources = pod.spec.resources) {  // A container without a limit has the pod's.
+    if (resources->limits.contains("cpu")) context.allocatable_milli_cpu = resources->limits.get("cpu").milli_value();
+    if (resources->limits.contains("memory")) context.allocatable_memory = resources->limits.get("memory").value();
+  }
   context.host_ips = node.host_ips.get();
   context.pod_ips = host_network(pod) ? context.host_ips : pod_ips;
   return context;
@@ -129,6 +164,21 @@ void remove_log_links(const KubeletOptions& options, const std::vector<std::stri
     const bool own = std::ranges::any_of(
         container_ids, [&](const std::string& id) { return name.ends_with(fmt::format("-{}.log", id)); });
     if (own) (void)::unlink((options.container_logs_dir + "/" + name).c_str());
+  }
+}
+
+void remove_leftover_logs(const KubeletOptions& options, const std::function<bool(const std::string&)>& is_left_over) {
+  for (const std::string& name : linux::list_dir(options.pod_logs_dir)) {
+    if (std::ranges::count(name, '_') == 2 && is_left_over(name.substr(name.rfind('_') + 1)))
+      (void)linux::remove_tree(options.pod_logs_dir + "/" + name);
+  }
+  if (options.container_logs_dir.empty()) return;
+  for (const std::string& name : linux::list_dir(options.container_logs_dir)) {
+    const std::string link = options.container_logs_dir + "/" + name;
+    std::error_code error;
+    // The folder counts, because the file itself is absent for a moment of each rotation.
+    const std::string folder = std::filesystem::read_symlink(link, error).parent_path();
+    if (!error && folder.starts_with(options.pod_logs_dir) && !linux::exists(folder)) (void)::unlink(link.c_str());
   }
 }
 
@@ -172,7 +222,8 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   auto environment =
       make_environment(pod, container, service_variables, downward_context(node, pod, request.pod_ips), sources);
   if (!environment.ok()) return config_error(environment.status());
-  auto mounts = node.volumes.container_mounts(pod, container, request.attempt, request.volumes, *environment);
+  auto mounts = node.volumes.container_mounts(pod, container, request.attempt, request.volumes, *environment,
+                                              request.features.recursive_read_only_mounts);
   if (!mounts.ok()) return config_error(mounts.status());
 
   auto target = target_id(request);
@@ -186,10 +237,11 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
                          request.image.ref,
                          std::move(*environment),
                          std::move(*mounts),
-                         {},
+                         request.volumes.groups,
                          std::move(*target)};
   auto config = make_container_config(inputs, node_context(node, pod));
   if (!config.ok()) return config_error(config.status());
+  if (Status status = add_devices(node, request, *config); !status.ok()) return config_error(status);
   std::string log_path = request.sandbox.log_directory + "/" + config->log_path;
   if (Status status = linux::make_dirs(log_path.substr(0, log_path.find_last_of('/'))); !status.ok()) {
     return config_error(status);
@@ -225,22 +277,44 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   return std::nullopt;
 }
 
+seconds grace_of(const Pod& pod) {
+  return seconds(pod.metadata.deletion_grace_period_seconds.value_or(
+      pod.spec.termination_grace_period_seconds.value_or(kDefaultGrace)));
+}
+
+Status release_pod(NodeServices& node, const std::string& pod_uid) {
+  if (node.claims != nullptr) TRY(node.claims->unprepare(pod_uid));
+  const Duration began = node.clock->monotonic();
+  const Status unmounted = node.volumes.tear_down(pod_uid);
+  node.metrics->storage_calls.observe({"volume_unmount", unmounted.ok() ? "success" : "fail-unknown"},
+                                      node.clock->monotonic() - began);
+  TRY(unmounted);
+  if (node.allocator != nullptr) node.allocator->release(pod_uid);
+  if (node.user_namespaces != nullptr) node.user_namespaces->release(pod_uid);
+  return {};
+}
+
+void run_pre_stop(NodeServices& node, const Pod& pod, const Container& container, const std::string& container_id,
+                  seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
+  node.events->normal(container_reference(pod, container), "Killing", message);
+  if (!container.lifecycle || !container.lifecycle->pre_stop) return;
+  const HandlerOutcome outcome = run_hook(node, *container.lifecycle->pre_stop, container, container_id,
+                                          host_of(node, pod, pod_ips), std::max(grace, seconds(1)));
+  if (!outcome.success)
+    node.events->warning(container_reference(pod, container), "FailedPreStopHook", "PreStopHook failed");
+}
+
 Status kill_container(NodeServices& node, const Pod* pod, const Container* container, const std::string& container_id,
                       seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
-  if (pod != nullptr && container != nullptr) {
-    node.events->normal(container_reference(*pod, *container), "Killing", message);
-  }
-  Duration started = node.clock->monotonic();
-  if (container != nullptr && container->lifecycle && container->lifecycle->pre_stop && grace.count() > 0) {
-    HandlerOutcome outcome =
-        run_hook(node, *container->lifecycle->pre_stop, *container, container_id, host_of(node, *pod, pod_ips), grace);
-    if (!outcome.success) {
-      node.events->warning(container_reference(*pod, *container), "FailedPreStopHook", "PreStopHook failed");
-    }
-    auto used = std::chrono::duration_cast<seconds>(node.clock->monotonic() - started);
-    grace = std::max(grace - used, kMinimumStopGrace);
-  }
-  Status status = node.runtime->stop_container(container_id, grace);
+  const Duration began = node.clock->monotonic();
+  if (pod != nullptr && container != nullptr)
+    run_pre_stop(node, *pod, *container, container_id, grace, message, pod_ips);
+  return stop_container(node, container_id,
+                        grace - std::chrono::duration_cast<seconds>(node.clock->monotonic() - began));
+}
+
+Status stop_container(NodeServices& node, const std::string& container_id, seconds grace) {
+  Status status = node.runtime->stop_container(container_id, std::max(grace, kMinimumStopGrace));
   if (status.ok() || status.is(Reason::kNotFound)) return {};
   log::warning("Could not stop container", {{"container", container_id}, {"error", status}});
   return status;

@@ -22,6 +22,7 @@ struct StartRequest {
   std::vector<std::string> pod_ips;
   std::stop_token ending;  ///< The pod is to end: so does its postStart hook, unless that is an HTTP request.
   const RuntimePod& runtime;
+  cri::HandlerFeatures features;  ///< Of the pod's runtime.
 };
 
 /// What keeps a container from running, and when to try again.
@@ -51,8 +52,23 @@ Status kill_container(NodeServices& node, const api::corev1::Pod* pod, const api
                       const std::string& container_id, std::chrono::seconds grace, const std::string& message,
                       const std::vector<std::string>& pod_ips);
 
+/// The two halves of `kill_container`, for a sidecar whose hook runs before its turn to be stopped.
+void run_pre_stop(NodeServices& node, const api::corev1::Pod& pod, const api::corev1::Container& container,
+                  const std::string& container_id, std::chrono::seconds grace, const std::string& message,
+                  const std::vector<std::string>& pod_ips);
+Status stop_container(NodeServices& node, const std::string& container_id, std::chrono::seconds grace);
+
+/// What the pod's spec or its deletion grants its containers to end.
+std::chrono::seconds grace_of(const api::corev1::Pod& pod);
+
+/// Gives up what a pod without running containers has on the node: claims, volumes, its folder, devices and ids. After
+/// a failure it may be called again.
+Status release_pod(NodeServices& node, const std::string& pod_uid);
+
 /// The links by which tools find the containers' logs. Other ids are ignored.
 void remove_log_links(const KubeletOptions& options, const std::vector<std::string>& container_ids);
+/// Removes the logs of the pods for whose uid `is_left_over` holds, and links to logs that are gone.
+void remove_leftover_logs(const KubeletOptions& options, const std::function<bool(const std::string&)>& is_left_over);
 
 /// The image pull secrets that exist.
 std::vector<api::corev1::Secret> pull_secrets(NodeServices& node, const api::corev1::Pod& pod);

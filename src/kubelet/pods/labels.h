@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+#include <string>
 #include <string_view>
 
 /// How the kubelet marks what it creates in the runtime, so that it finds everything again after its own restart.
@@ -23,5 +25,11 @@ inline constexpr std::string_view kPreStopHandler = "io.kubernetes.container.pre
 inline constexpr std::string_view kConfigSource = "kubernetes.io/config.source";
 inline constexpr std::string_view kConfigHash = "kubernetes.io/config.hash";
 inline constexpr std::string_view kConfigSeen = "kubernetes.io/config.seen";
+
+/// Empty when there is no such label or annotation.
+inline std::string value(const std::map<std::string, std::string>& entries, std::string_view name) {
+  const auto entry = entries.find(std::string(name));
+  return entry == entries.end() ? std::string() : entry->second;
+}
 
 }  // namespace trireme::kubelet::labels

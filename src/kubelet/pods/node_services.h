@@ -14,6 +14,7 @@
 #include "client/informer.h"
 #include "kubelet/cri/runtime.h"
 #include "kubelet/images/image_manager.h"
+#include "kubelet/metrics.h"
 #include "kubelet/network_hooks.h"
 #include "kubelet/options.h"
 #include "kubelet/pods/backoff.h"
@@ -26,6 +27,10 @@
 #include "linux/cgroup.h"
 
 namespace trireme::kubelet {
+
+class Allocator;
+class ResourceClaims;
+class UserNamespaces;
 
 /// The node's addresses, which may change while pods run. Thread-safe; copies are snapshots.
 class HostAddresses {
@@ -72,6 +77,13 @@ struct NodeServices {
   NetworkHooks network = {};
   client::Informer<api::corev1::Node>* own_node = nullptr;  ///< Of this node alone; null in tests.
   client::Client* client = nullptr;                         ///< For runtime classes; null: there are none.
+  cri::RuntimeFeatures features = {};
+  std::shared_ptr<KubeletMetrics> metrics = std::make_shared<KubeletMetrics>();
+  // Null in tests that need none:
+  Allocator* allocator = nullptr;
+  ResourceClaims* claims = nullptr;
+  UserNamespaces* user_namespaces = nullptr;
+  std::function<Status()> prepare_user_namespace = {};  ///< May be empty.
 };
 
 }  // namespace trireme::kubelet

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "api/codec.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "kubelet/node/machine.h"
@@ -10,6 +11,7 @@
 #include "kubelet/pods/container_runner.h"
 #include "kubelet/pods/labels.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/resources/placement.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -22,14 +24,9 @@ constexpr std::chrono::seconds kCheckWithoutEvents{1};
 constexpr std::chrono::seconds kReconnect{1};
 constexpr int64_t kOrphanGrace = 30;  // seconds, where the container does not tell
 
-std::string label(const cri::StringMap& labels, std::string_view name) {
-  auto entry = labels.find(std::string(name));
-  return entry == labels.end() ? std::string() : entry->second;
-}
-
 /// What the pod granted, as its containers remember it.
 std::chrono::seconds orphan_grace(const cri::ContainerStatus& container) {
-  std::string text = label(container.annotations, labels::kPodTerminationGrace);
+  std::string text = labels::value(container.annotations, labels::kPodTerminationGrace);
   int64_t seconds = kOrphanGrace;
   std::from_chars(text.data(), text.data() + text.size(), seconds);
   return std::chrono::seconds(std::max<int64_t>(seconds, 1));
@@ -37,10 +34,20 @@ std::chrono::seconds orphan_grace(const cri::ContainerStatus& container) {
 
 }  // namespace
 
-void PodManager::start(client::Informer<Pod>& pods) {
-  informer_ = &pods;
+void PodManager::start() {
+  watcher_ = named_thread("runtime-events", [this](std::stop_token stop) { watch_runtime(stop); });
+  checker_ = named_thread("pod-checker", [this](std::stop_token stop) { check_loop(stop); });
+}
+
+void PodManager::take_over(client::Informer<Pod>& pods) {
   // Known pods first, so that what runs of them is no orphan.
-  pods.add_handler([this](const auto& before, const auto& after) { on_pod(before, after); });
+  pods.add_handler([this](const auto& before, const auto& after) {
+    // A mirror pod only shows a static one.
+    const auto unless_mirror = [](const std::shared_ptr<const Pod>& pod) {
+      return pod && pod->metadata.annotations.contains(api::corev1::kMirrorPodAnnotationKey) ? nullptr : pod;
+    };
+    on_pod(unless_mirror(before), unless_mirror(after));
+  });
   {
     std::lock_guard lock(mutex_);
     started_ = true;
@@ -48,8 +55,6 @@ void PodManager::start(client::Informer<Pod>& pods) {
   }
   relist();
   remove_leftovers();
-  watcher_ = named_thread("runtime-events", [this](std::stop_token stop) { watch_runtime(stop); });
-  checker_ = named_thread("pod-checker", [this](std::stop_token stop) { check_loop(stop); });
 }
 
 void PodManager::stop() {
@@ -74,6 +79,9 @@ void PodManager::on_pod(const std::shared_ptr<const Pod>& before, const std::sha
       worker->update(after);
     } else {
       worker = std::make_shared<PodWorker>(node_, after, [this](const std::string& uid) { gone(uid); });
+      // The next version of a static pod has the same ports and files.
+      if (before && is_static(*before) && workers_.contains(before->metadata.uid))
+        worker->wait_for(workers_.at(before->metadata.uid));
       admit(*after, *worker);
       worker->wake();
     }
@@ -101,6 +109,11 @@ void PodManager::admit_resizes() {
       if (!worker->wants_resize() || !worker->occupies()) continue;
       const auto node = own_node();
       auto refused = node ? resize_refusal(*worker->pod(), pods_beside(uid), *node) : std::nullopt;
+      if (needs_exclusive_resources(*worker->pod(), node_.options)) {
+        refused =
+            PodFailure{std::string(api::corev1::kPodReasonInfeasible),
+                       "Resize is infeasible for Guaranteed Pods alongside a static CPU or memory manager policy"};
+      }
       allocated = allocated || !refused;
       worker->allocate(std::move(refused));
     }
@@ -109,12 +122,47 @@ void PodManager::admit_resizes() {
 
 void PodManager::admit(const Pod& pod, PodWorker& worker) {
   if (!awaits_admission(pod)) return;
-  auto refused = kernel_refusal(pod, apparmor_enabled());
-  if (!refused) refused = unsupported_refusal(pod);
-  if (!refused) refused = refusal(pod, pods_beside(pod.metadata.uid), own_node().get());
+  std::optional<PodFailure> refused = kernel_refusal(pod, apparmor_enabled(), node_.options.allowed_unsafe_sysctls);
+  if (shuts_down_) refused = PodFailure::rejection("NodeShutdown", "Pod was rejected as the node is shutting down.");
+  if (!refused) refused = runtime_refusal(pod, node_.features);
+  if (!refused) refused = pressure_refusal(pod, pressure_);
+  if (!refused) {
+    constexpr std::string_view kShortage = "OutOf";
+    const auto node = own_node();
+    refused = refusal(pod, pods_beside(pod.metadata.uid), node.get());
+    const bool may_preempt =
+        refused && refused->reason.starts_with(kShortage) && is_critical(pod) && !refusal(pod, {}, node.get());
+    if (may_preempt && make_room(pod, worker, *node, refused->reason.substr(kShortage.size()))) {
+      refused = refusal(pod, pods_beside(pod.metadata.uid), node.get());
+    }
+  }
   if (!refused) return;
   node_.events->warning(pod, refused->reason, refused->message);
+  node_.metrics->rejections.add({refused->reason});
   worker.fail(*refused);
+}
+
+bool PodManager::make_room(const Pod& pod, PodWorker& worker, const api::corev1::Node& node,
+                           const std::string& resource) {
+  const auto victims = victims_for(pod, pods_beside(pod.metadata.uid), node);
+  const PodFailure failure{"Preempting", "Preempted in order to admit critical pod", true};
+  for (const auto& victim : victims) {
+    node_.events->warning(*victim, failure.reason, failure.message);
+    node_.metrics->preemptions.add({resource});
+    workers_.at(victim->metadata.uid)->fail(failure);
+    worker.wait_for(workers_.at(victim->metadata.uid));
+  }
+  return !victims.empty();
+}
+
+void PodManager::set_pressure(Pressure pressure) {
+  const std::lock_guard lock(mutex_);
+  pressure_ = pressure;
+}
+
+Pressure PodManager::pressure() const {
+  const std::lock_guard lock(mutex_);
+  return pressure_;
 }
 
 void PodManager::gone(const std::string& uid) {
@@ -136,14 +184,16 @@ void PodManager::volumes_changed(const std::string& uid) {
   if (auto found = worker(uid)) found->volumes_changed();
 }
 
-std::vector<Pod> PodManager::pods() const {
+std::vector<std::shared_ptr<PodWorker>> PodManager::workers() const {
   std::vector<std::shared_ptr<PodWorker>> all;
-  {
-    std::lock_guard lock(mutex_);
-    for (const auto& [uid, worker] : workers_) all.push_back(worker);
-  }
+  const std::lock_guard lock(mutex_);
+  for (const auto& [uid, worker] : workers_) all.push_back(worker);
+  return all;
+}
+
+std::vector<Pod> PodManager::pods() const {
   std::vector<Pod> result;
-  for (const auto& worker : all) result.push_back(worker->pod_with_status());
+  for (const auto& worker : workers()) result.push_back(worker->pod_with_status());
   return result;
 }
 
@@ -179,11 +229,12 @@ void PodManager::watch_runtime(std::stop_token stop) {
           if (uid.empty()) {
             // Started since the last relist.
             auto containers = node_.runtime->list_containers({id, {}, {}});
-            if (containers.ok() && !containers->empty()) uid = label(containers->front().labels, labels::kPodUid);
+            if (containers.ok() && !containers->empty())
+              uid = labels::value(containers->front().labels, labels::kPodUid);
           }
           if (uid.empty()) {
             auto sandboxes = node_.runtime->list_sandboxes({id, {}});
-            if (sandboxes.ok() && !sandboxes->empty()) uid = label(sandboxes->front().labels, labels::kPodUid);
+            if (sandboxes.ok() && !sandboxes->empty()) uid = labels::value(sandboxes->front().labels, labels::kPodUid);
           }
           if (auto found = worker(uid)) found->exited(id);
         });
@@ -206,6 +257,7 @@ void PodManager::check_loop(std::stop_token stop) {
 }
 
 void PodManager::relist() {
+  const Duration began = node_.clock->monotonic();
   auto sandboxes = node_.runtime->list_sandboxes({});
   auto containers = node_.runtime->list_containers({});
   if (!sandboxes.ok() || !containers.ok()) return;  // reported by the workers that need it
@@ -213,10 +265,13 @@ void PodManager::relist() {
   std::set<std::string> present;
   {
     std::lock_guard lock(mutex_);
+    node_.metrics->relists.observe({}, node_.clock->monotonic() - began);
+    if (const auto last = std::exchange(relisted_at_, began))
+      node_.metrics->relist_intervals.observe({}, began - *last);
     std::map<std::string, int> states;
     std::map<std::string, std::string> pods;
     auto note = [&](const std::string& id, const cri::StringMap& item_labels, int state) {
-      std::string uid = label(item_labels, labels::kPodUid);
+      std::string uid = labels::value(item_labels, labels::kPodUid);
       if (uid.empty()) return;
       states[id] = state;
       pods[id] = uid;
@@ -237,10 +292,25 @@ void PodManager::relist() {
   for (const std::string& uid : changed) wake(uid);
   for (const std::string& uid : present) {
     std::lock_guard lock(mutex_);
-    if (workers_.contains(uid) || stopping_ || informer_ == nullptr || !informer_->synced()) continue;
+    if (workers_.contains(uid) || stopping_ || !started_) continue;
     if (!orphans_.insert(uid).second) continue;
     node_.pool.post([this, uid] { end_orphan(uid); });
   }
+}
+
+/// Runs the preStop hook that the container remembers.
+void PodManager::stop_orphan(const RuntimePod& runtime, const cri::ContainerStatus& container) {
+  Pod pod;
+  pod.metadata.name = labels::value(container.labels, labels::kPodName);
+  pod.metadata.namespace_ = labels::value(container.labels, labels::kPodNamespace);
+  pod.metadata.uid = labels::value(container.labels, labels::kPodUid);
+  api::corev1::Container spec;
+  spec.name = container.name;
+  auto hook =
+      api::decode_json<api::corev1::LifecycleHandler>(labels::value(container.annotations, labels::kPreStopHandler));
+  if (hook.ok()) spec.lifecycle.emplace().pre_stop = std::move(*hook);
+  (void)kill_container(node_, &pod, &spec, container.id, orphan_grace(container),
+                       "Stopping container " + container.name, runtime.ips());
 }
 
 /// The API has no such pod: it was deleted while this node was not looking.
@@ -250,10 +320,8 @@ void PodManager::end_orphan(const std::string& uid) {
     log::info("Ending containers of a pod that is gone", {{"uid", uid}});
     TaskGroup group(node_.pool);
     for (const cri::ContainerStatus& container : runtime->containers) {
-      group.post([this, &container] {
-        if (container.state == cri::ContainerState::kRunning) {
-          (void)node_.runtime->stop_container(container.id, orphan_grace(container));
-        }
+      group.post([this, &runtime, &container] {
+        if (container.state == cri::ContainerState::kRunning) stop_orphan(*runtime, container);
         (void)node_.runtime->remove_container(container.id);
       });
     }
@@ -269,7 +337,7 @@ void PodManager::end_orphan(const std::string& uid) {
     }
     remove_log_links(node_.options, ids);
     node_.observer.forget(ids);
-    (void)node_.volumes.tear_down(uid);
+    (void)release_pod(node_, uid);  // Or later, with the leftovers.
     if (node_.cgroups) {
       for (QosClass qos : {QosClass::kGuaranteed, QosClass::kBurstable, QosClass::kBestEffort}) {
         (void)node_.cgroups->remove(qos_cgroup(node_.options.cgroup_root, qos) + "/pod" + uid);
@@ -280,26 +348,25 @@ void PodManager::end_orphan(const std::string& uid) {
   orphans_.erase(uid);
 }
 
-/// Directories and groups of pods that neither the API nor the runtime has any more.
 void PodManager::remove_leftovers() {
-  std::set<std::string> present;
-  {
-    std::lock_guard lock(mutex_);
-    for (const auto& [id, uid] : pod_of_) present.insert(uid);
-    for (const auto& [uid, worker] : workers_) present.insert(uid);
-  }
+  // Asked after a folder or group was seen: a pod that is just starting has its worker before either.
+  const auto is_left_over = [this](const std::string& uid) {
+    const std::lock_guard lock(mutex_);
+    return started_ && relisted_at_ && !workers_.contains(uid) && !orphans_.contains(uid) &&
+           std::ranges::none_of(pod_of_, [&](const auto& entry) { return entry.second == uid; });
+  };
   for (const std::string& uid : node_.volumes.pods_on_disk()) {
-    if (present.contains(uid)) continue;
-    if (Status status = node_.volumes.tear_down(uid); !status.ok()) {
-      log::warning("Could not remove a former pod's directory", {{"uid", uid}, {"error", status}});
-    }
+    // NotFound: a driver has not registered again yet.
+    const Status released = is_left_over(uid) ? release_pod(node_, uid) : Status();
+    if (!released.ok() && !released.is(Reason::kNotFound))
+      log::warning("Could not remove a former pod's directory", {{"uid", uid}, {"error", released}});
   }
+  remove_leftover_logs(node_.options, is_left_over);
   if (!node_.cgroups) return;
-  for (QosClass qos : {QosClass::kGuaranteed, QosClass::kBurstable, QosClass::kBestEffort}) {
-    std::string parent = qos_cgroup(node_.options.cgroup_root, qos);
+  for (const QosClass qos : {QosClass::kGuaranteed, QosClass::kBurstable, QosClass::kBestEffort}) {
+    const std::string parent = qos_cgroup(node_.options.cgroup_root, qos);
     for (const std::string& name : node_.cgroups->children(parent)) {
-      if (!name.starts_with("pod") || present.contains(name.substr(3))) continue;
-      (void)node_.cgroups->remove(parent + "/" + name);
+      if (name.starts_with("pod") && is_left_over(name.substr(3))) (void)node_.cgroups->remove(parent + "/" + name);
     }
   }
 }

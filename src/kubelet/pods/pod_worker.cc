@@ -8,8 +8,12 @@
 #include "api/codec.h"
 #include "base/log.h"
 #include "kubelet/logs/cri_log.h"
+#include "kubelet/pods/admission.h"
 #include "kubelet/pods/labels.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/pods/user_namespaces.h"
+#include "kubelet/resources/allocator.h"
+#include "kubelet/resources/resource_claims.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -24,11 +28,10 @@ constexpr int kExitRechecks = 10;
 constexpr std::chrono::seconds kNetworkRetry{1};  // upstream's back-off for "network is not ready"
 constexpr std::chrono::minutes kVolumeRetry{1};   // an object that comes back is told of at once
 constexpr seconds kResizeRetry{10};
+constexpr std::chrono::milliseconds kPredecessorCheck{100};
 constexpr size_t kMaxTerminationMessage = 4096;
 constexpr size_t kMaxLogMessageBytes = 2048;
 constexpr size_t kMaxLogMessageLines = 80;
-constexpr int64_t kDefaultGrace = 30;
-constexpr seconds kLeastSidecarGrace{2};  // where the others have used up the pod's
 
 /// Whether the worker has anything to do about the difference. The status is its own work.
 bool differs(const Pod& a, const Pod& b) {
@@ -45,24 +48,6 @@ bool differs(const Pod& a, const Pod& b) {
 
 bool terminal_phase(const PodStatus& status) { return status.phase == "Succeeded" || status.phase == "Failed"; }
 
-seconds grace_of(const Pod& pod) {
-  if (pod.metadata.deletion_grace_period_seconds) {
-    // One second is the least that a runtime is given (upstream's minimum).
-    return seconds(std::max<int64_t>(*pod.metadata.deletion_grace_period_seconds, 1));
-  }
-  return seconds(std::max<int64_t>(pod.spec.termination_grace_period_seconds.value_or(kDefaultGrace), 1));
-}
-
-Status first_failure(const std::vector<Status>& results) {
-  const auto failed = std::ranges::find_if(results, [](const Status& status) { return !status.ok(); });
-  return failed == results.end() ? Status() : *failed;
-}
-
-std::string annotation(const cri::ContainerStatus& container, std::string_view name) {
-  auto entry = container.annotations.find(std::string(name));
-  return entry == container.annotations.end() ? std::string() : entry->second;
-}
-
 }  // namespace
 
 PodWorker::PodWorker(NodeServices& node, std::shared_ptr<const Pod> pod,
@@ -71,7 +56,9 @@ PodWorker::PodWorker(NodeServices& node, std::shared_ptr<const Pod> pod,
       uid_(pod->metadata.uid),
       on_gone_(std::move(on_gone)),
       pod_(std::move(pod)),
-      allocated_(with_reported_resources(pod_)) {}
+      allocated_(with_reported_resources(pod_)) {
+  if (awaits_admission(*pod_)) first_seen_ = node.clock->monotonic();
+}
 
 std::shared_ptr<const Pod> PodWorker::pod() const {
   std::lock_guard lock(mutex_);
@@ -133,7 +120,7 @@ void PodWorker::update(std::shared_ptr<const Pod> pod) {
       grace_ = grace_of(*pod_);
       for (const std::string& id : being_stopped_) {
         node_.pool.post(
-            [self = shared_from_this(), id, grace = grace_] { (void)self->node_.runtime->stop_container(id, grace); });
+            [self = shared_from_this(), id, grace = grace_] { (void)stop_container(self->node_, id, grace); });
       }
     }
   }
@@ -173,6 +160,28 @@ void PodWorker::fail(PodFailure failure) {
   }
   ending_.request_stop();
   wake();
+}
+
+void PodWorker::wait_for(std::weak_ptr<PodWorker> predecessor) {
+  const std::lock_guard lock(mutex_);
+  predecessors_.push_back(std::move(predecessor));
+}
+
+bool PodWorker::waits_for_predecessors() {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(predecessors_, [](const std::weak_ptr<PodWorker>& weak) {
+    const auto predecessor = weak.lock();
+    return !predecessor || predecessor->has_ended();
+  });
+  return !predecessors_.empty();
+}
+
+void PodWorker::set_mirror(std::shared_ptr<const Pod> mirror) {
+  const std::lock_guard lock(mutex_);
+  const bool is_new = mirror && (!mirror_ || mirror_->metadata.uid != mirror->metadata.uid);
+  if (mirror_ && (is_new || !mirror)) node_.statuses.forget(mirror_->metadata.uid);
+  mirror_ = std::move(mirror);
+  if (is_new && status_) node_.statuses.set(mirror_, *status_);
 }
 
 void PodWorker::stop() {
@@ -230,11 +239,10 @@ void PodWorker::run() {
     }
     bool deleted = removed || pod->metadata.deletion_timestamp.has_value();
     if (stage_ == Stage::kRunning) {
-      if (deleted || failed || terminal_phase(pod->status)) {
-        terminate(pod);
-      } else {
-        sync(pod);
-      }
+      const Duration began = node_.clock->monotonic();
+      const bool ends = deleted || failed || terminal_phase(pod->status);
+      ends ? terminate(pod) : sync(pod);
+      node_.metrics->pod_syncs.observe({ends ? "kill" : "sync"}, node_.clock->monotonic() - began);
     }
     if (stage_ == Stage::kStopped && deleted) clean_up(pod, !removed);
     std::lock_guard lock(mutex_);
@@ -289,11 +297,12 @@ void PodWorker::read_termination_messages(const Pod& pod, const RuntimePod& runt
   for (const cri::ContainerStatus& container : runtime.containers) {
     if (container.state != cri::ContainerState::kExited || termination_messages_.contains(container.id)) continue;
     std::string& message = termination_messages_[container.id];
-    if (!annotation(container, labels::kTerminationMessagePath).empty()) {
+    if (container.reason == "OOMKilled") announce_oom_kill(pod, container);
+    if (!labels::value(container.annotations, labels::kTerminationMessagePath).empty()) {
       message =
           file_tail(node_.volumes.termination_log(uid_, container.name, container.attempt), kMaxTerminationMessage);
     }
-    bool from_log = annotation(container, labels::kTerminationMessagePolicy) == "FallbackToLogsOnError";
+    bool from_log = labels::value(container.annotations, labels::kTerminationMessagePolicy) == "FallbackToLogsOnError";
     if (message.empty() && from_log && container.exit_code != 0) {
       std::string directory =
           pod_log_directory(node_.options.pod_logs_dir, pod.metadata.namespace_, pod.metadata.name, uid_);
@@ -301,6 +310,20 @@ void PodWorker::read_termination_messages(const Pod& pod, const RuntimePod& runt
                          kMaxLogMessageBytes);
     }
   }
+}
+
+void PodWorker::announce_oom_kill(const Pod& pod, const cri::ContainerStatus& container) {
+  const Container* spec = find_container(pod, container.name);
+  // Without a group that this process has made, the kill is from before its start, and has been announced.
+  if (spec == nullptr || !cgroup_limits_) return;
+  const auto text = [](uint64_t bytes) { return fmt::format("{}Mi", (bytes + (1 << 19)) >> 20); };
+  const auto limit = static_cast<uint64_t>(resources_on_node(pod, *spec, node_.node).memory_limit_bytes);
+  const uint64_t peak = node_.cgroups->details(pod_cgroup(node_.options.cgroup_root, pod)).memory_peak_bytes;
+  node_.events->warning(
+      container_reference(pod, *spec), "OOMKilled",
+      fmt::format("Container {} ran out of memory and was killed: {}{}", container.name,
+                  limit > 0 ? "its limit is " + text(limit) : "it has no limit, and the node was short of memory",
+                  peak > 0 ? ", the pod's peak use was " + text(peak) : ""));
 }
 
 void PodWorker::report(const RuntimePod& runtime, bool terminal) {
@@ -335,6 +358,8 @@ PodStatus PodWorker::make_status(const RuntimePod& runtime, const std::map<std::
   StatusInputs inputs{
       merged,   runtime, waiting,           node_.probe_results, node_.host_ips.get(), messages, node_.runtime_name,
       terminal, failure, node_.clock->now()};
+  const cri::SandboxStatus* sandbox = runtime.newest_sandbox();
+  inputs.recursive_read_only = node_.features.of(sandbox ? sandbox->runtime_handler : "").recursive_read_only_mounts;
   PodStatus status = make_pod_status(inputs);
   report_resize(merged, runtime, resize, inputs.now, status);
   return status;
@@ -344,7 +369,11 @@ void PodWorker::publish_locked(PodStatus status) {
   const PodStatus& before = status_ ? *status_ : pod_->status;
   const bool same = api::encode_json(before) == api::encode_json(status);
   status_ = status;
-  if (!same && !removed_) node_.statuses.set(pod_, std::move(status));
+  if (first_seen_ && status.phase == api::corev1::kPodRunning) {
+    node_.metrics->pod_starts.observe({}, node_.clock->monotonic() - *std::exchange(first_seen_, std::nullopt));
+  }
+  const std::shared_ptr<const Pod>& object = is_static(*pod_) ? mirror_ : pod_;
+  if (!same && !removed_ && object) node_.statuses.set(object, std::move(status));
 }
 
 bool PodWorker::past_deadline(const Pod& pod) {
@@ -388,6 +417,7 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
   });
   report(*runtime, false);
   if (past_deadline(*pod)) return wake();
+  if (waits_for_predecessors()) return wake_after(kPredecessorCheck);
 
   bool acted = !actions.kill.empty();
   // A container that still runs gets no second one beside it.
@@ -464,10 +494,9 @@ Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize
     TRY(node_.cgroups->apply(group, {.cpu_quota_us = -1, .memory_bytes = -1}));
   }
   for (const ContainerResize& each : plan) {
-    const cri::Resources wanted =
-        container_resources(pod, *each.container, node_.node.memory_capacity, node_.node.cgroup_v2);
+    const cri::Resources wanted = resources_on_node(pod, *each.container, node_.node);
     const auto usage =
-        node_.cgroups ? node_.cgroups->usage(fmt::format("{}/{}", group, each.id)) : linux::CgroupUsage();
+        node_.cgroups ? node_.cgroups->usage(container_cgroup(*node_.cgroups, group, each.id)) : linux::CgroupUsage();
     if (usage.ok() && wanted.memory_limit_bytes > 0 &&
         std::cmp_greater_equal(usage->memory_working_set_bytes, wanted.memory_limit_bytes)) {
       return Status(Reason::kConflict,
@@ -483,11 +512,18 @@ Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize
 }
 
 Status PodWorker::make_cgroup(const Pod& pod) {
-  const linux::CgroupLimits limits = pod_limits(pod);
+  linux::CgroupLimits limits = pod_limits(pod);
+  if (node_.options.pod_pids_limit > 0) limits.pids = node_.options.pod_pids_limit;
+  const Placement placement = node_.allocator != nullptr ? node_.allocator->placement(uid_) : Placement();
+  const bool has_own_cpus =
+      std::ranges::any_of(placement, [](const auto& container) { return !container.second.cpus.empty(); });
+  if (has_own_cpus || !node_.options.cpu_cfs_quota) limits.cpu_quota_us.reset();
   if (!node_.cgroups || cgroup_limits_ == limits) return {};
+  const Duration began = node_.clock->monotonic();
   std::string path = pod_cgroup(node_.options.cgroup_root, pod);
   TRY(node_.cgroups->create(path));
   TRY(node_.cgroups->apply(path, limits));
+  node_.metrics->cgroup_calls.observe({"create"}, node_.clock->monotonic() - began);
   cgroup_limits_ = limits;
   return {};
 }
@@ -500,9 +536,12 @@ bool PodWorker::refresh_volumes(const Pod& pod, const std::vector<std::string>& 
     volumes_stale_ = false;
   }
   if (!current) {
-    auto volumes = node_.volumes.set_up(pod, downward_context(node_, pod, ips));
+    const Duration began = node_.clock->monotonic();
+    auto volumes = node_.volumes.set_up(pod, downward_context(node_, pod, ips), ending_.get_token());
+    node_.metrics->storage_calls.observe({"volume_mount", volumes.ok() ? "success" : "fail-unknown"},
+                                         node_.clock->monotonic() - began);
     if (!volumes.ok()) {
-      node_.events->warning(pod, "FailedMount", volumes.status().message());
+      if (!interrupted()) node_.events->warning(pod, "FailedMount", volumes.status().message());
       {
         std::lock_guard lock(mutex_);
         volumes_stale_ = true;
@@ -513,24 +552,63 @@ bool PodWorker::refresh_volumes(const Pod& pod, const std::vector<std::string>& 
     }
     volumes_ = std::move(*volumes);
     volumes_complete_ = true;
+    if (volumes_.wants_refresh) volumes_.renew_at = node_.clock->now() + kVolumeRetry - seconds(1);
   }
   // Each time: there is one timer, and an earlier wake has taken it. A token that could not be renewed is due already.
   if (volumes_.renew_at) wake_after(std::max<Duration>(*volumes_.renew_at - node_.clock->now(), kVolumeRetry));
   return true;
 }
 
+bool PodWorker::acquire_resources(const Pod& pod) {
+  const Status allocated = node_.allocator != nullptr ? node_.allocator->allocate(pod) : Status();
+  if (allocated.is(Reason::kForbidden) && !allocated.details().name.empty()) {
+    node_.events->warning(pod, allocated.details().name, allocated.message());
+    fail(PodFailure::rejection(allocated.details().name, allocated.message()));
+    return false;
+  }
+  // Upstream rejects the pod. Here it waits, because the plugin may still be starting, or another pod ending.
+  if (!allocated.ok()) node_.events->warning(pod, "FailedAllocation", "Allocate failed due to " + allocated.message());
+  const Status prepared = allocated.ok() && node_.claims != nullptr ? node_.claims->prepare(pod) : Status();
+  if (!prepared.ok())
+    node_.events->warning(pod, "FailedPrepareDynamicResources",
+                          "Failed to prepare dynamic resources: " + prepared.message());
+  return allocated.ok() && prepared.ok();
+}
+
+Result<cri::SandboxConfig> PodWorker::sandbox_config(const Pod& pod, const PodActions& actions,
+                                                     const RuntimePod& runtime) {
+  TRY(check_host_name(pod, node_.options.cluster_domain));
+  TRY_ASSIGN(std::string handler,
+             actions.create_sandbox ? runtime_handler(node_, pod) : runtime.newest_sandbox()->runtime_handler);
+  if (!pod.spec.host_users.value_or(true)) {
+    if (node_.user_namespaces == nullptr || !node_.features.of(handler).user_namespaces) {
+      return Status::bad_request(fmt::format("RuntimeClass handler \"{}\" does not support user namespaces", handler));
+    }
+    if (node_.prepare_user_namespace) TRY(node_.prepare_user_namespace());
+    TRY(node_.user_namespaces->assign(uid_));
+  }
+  const NodeContext context = node_context(node_, pod);
+  if (actions.create_sandbox) {
+    std::vector<DnsWarning> warnings;
+    (void)pod_dns(pod, context, &warnings);
+    for (const DnsWarning& warning : warnings) node_.events->warning(pod, warning.reason, warning.message);
+  }
+  cri::SandboxConfig config = make_sandbox_config(pod, actions.sandbox_attempt, context);
+  config.runtime_handler = std::move(handler);
+  return config;
+}
+
 /// What must stand before containers can start. Independent things are done side by side: the sandbox (with its
 /// network), the volumes, and the images.
 bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions& actions, const RuntimePod& runtime,
                         Prepared& prepared) {
-  if (Status status = make_cgroup(*pod); !status.ok()) {
-    node_.events->warning(*pod, "FailedCreatePodContainer",
-                          "unable to ensure pod container exists: " + status.message());
+  if (!acquire_resources(*pod)) {
     retry_soon();
     return false;
   }
-  if (Status status = check_host_name(*pod, node_.options.cluster_domain); !status.ok()) {
-    node_.events->warning(*pod, "FailedCreatePodSandBox", "Failed to create pod sandbox: " + status.message());
+  if (Status status = make_cgroup(*pod); !status.ok()) {
+    node_.events->warning(*pod, "FailedCreatePodContainer",
+                          "unable to ensure pod container exists: " + status.message());
     retry_soon();
     return false;
   }
@@ -541,25 +619,16 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
       return false;
     }
   }
-  NodeContext context = node_context(node_, *pod);
-  if (actions.create_sandbox) {
-    std::vector<DnsWarning> warnings;
-    (void)pod_dns(*pod, context, &warnings);
-    for (const DnsWarning& warning : warnings) node_.events->warning(*pod, warning.reason, warning.message);
+  auto sandbox = sandbox_config(*pod, actions, runtime);
+  if (!sandbox.ok()) {
+    node_.events->warning(*pod, "FailedCreatePodSandBox",
+                          "Failed to create pod sandbox: " + sandbox.status().message());
+    retry_soon();
+    return false;
   }
-  prepared.sandbox = make_sandbox_config(*pod, actions.sandbox_attempt, context);
+  prepared.sandbox = std::move(*sandbox);
   prepared.sandbox_id = actions.sandbox_id;
   prepared.ips = runtime.ips();
-  if (actions.create_sandbox) {
-    auto handler = runtime_handler(node_, *pod);
-    if (!handler.ok()) {
-      node_.events->warning(*pod, "FailedCreatePodSandBox",
-                            "Failed to create pod sandbox: " + handler.status().message());
-      retry_soon();
-      return false;
-    }
-    prepared.sandbox.runtime_handler = std::move(*handler);
-  }
 
   std::vector<const Container*> due;
   for (const Container* container : actions.start) {
@@ -685,8 +754,17 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
     if (const cri::ContainerStatus* ended = runtime.latest_exited(container->name)) {
       node_.restarts.next(restart_key(*container), wall_time(ended->finished_at));
     }
-    StartRequest request{*pod,     *container,    attempt,      prepared.sandbox_id, prepared.sandbox,
-                         volumes_, image->second, prepared.ips, ending_.get_token(), runtime};
+    StartRequest request{*pod,
+                         *container,
+                         attempt,
+                         prepared.sandbox_id,
+                         prepared.sandbox,
+                         volumes_,
+                         image->second,
+                         prepared.ips,
+                         ending_.get_token(),
+                         runtime,
+                         node_.features.of(prepared.sandbox.runtime_handler)};
     if (auto failure = start_container(node_, request)) {
       waiting_[container->name] = failure->waiting;
       wake_after(failure->retry_after);
@@ -694,185 +772,6 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
       waiting_.erase(container->name);
     }
   }
-}
-
-Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>& kills, const RuntimePod& runtime) {
-  std::vector<Status> results(kills.size());
-  TaskGroup group(node_.pool);
-  for (size_t i = 0; i < kills.size(); ++i) {
-    group.post([&, i] {
-      const PodActions::Kill& kill = kills[i];
-      const seconds grace = kill.grace ? seconds(*kill.grace) : grace_of(pod);
-      results[i] = kill_container(node_, &pod, find_container(pod, kill.name), kill.container_id, grace, kill.message,
-                                  runtime.ips());
-    });
-  }
-  group.wait();
-  return first_failure(results);
-}
-
-/// Stops what runs: containers side by side, then the sidecars, the last one first, then the sandboxes. The grace
-/// period is for all of them together.
-Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds grace, const std::string& message) {
-  {
-    std::lock_guard lock(mutex_);
-    grace_ = grace;
-  }
-  auto running = [](const cri::ContainerStatus& container) {
-    return container.state == cri::ContainerState::kRunning || container.state == cri::ContainerState::kUnknown;
-  };
-  const auto& inits = pod.spec.init_containers;
-  auto turn_of = [&](const std::string& name) -> size_t {
-    for (size_t i = 0; i < inits.size(); ++i) {
-      if (inits[i].name == name && is_restartable_init(inits[i])) return inits.size() - i;
-    }
-    return 0;
-  };
-  const Duration began = node_.clock->monotonic();
-  auto kill = [&](const cri::ContainerStatus& container) {
-    seconds limit;
-    {
-      std::lock_guard lock(mutex_);
-      being_stopped_.insert(container.id);
-      limit = grace_;
-    }
-    if (turn_of(container.name) > 0) {
-      const auto used = std::chrono::duration_cast<seconds>(node_.clock->monotonic() - began);
-      limit = std::max(limit - used, std::min(limit, kLeastSidecarGrace));
-    }
-    const auto spec = find_any_container(pod, container.name);
-    Status status = kill_container(node_, &pod, spec ? &*spec : nullptr, container.id, limit,
-                                   fmt::format(fmt::runtime(message), container.name), runtime.ips());
-    std::lock_guard lock(mutex_);
-    being_stopped_.erase(container.id);
-    return status;
-  };
-  std::vector<Status> results(runtime.containers.size());
-  for (size_t turn = 0; turn <= inits.size(); ++turn) {
-    TaskGroup group(node_.pool);
-    for (size_t i = 0; i < runtime.containers.size(); ++i) {
-      const cri::ContainerStatus& container = runtime.containers[i];
-      if (!running(container) || turn_of(container.name) != turn) continue;
-      group.post([&, i] { results[i] = kill(runtime.containers[i]); });
-    }
-  }
-  for (const cri::SandboxStatus& sandbox : runtime.sandboxes) {
-    Status status = node_.runtime->stop_sandbox(sandbox.id);
-    if (!status.ok() && !status.is(Reason::kNotFound)) {
-      log::warning("Could not stop a pod's sandbox", {{"pod", pod.metadata.name}, {"error", status}});
-      results.push_back(std::move(status));
-    }
-  }
-  return first_failure(results);
-}
-
-/// Keeps the newest dead container of each name and the newest sandbox; the rest goes.
-void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
-  std::set<std::string> seen;
-  std::vector<std::string> gone;
-  std::map<std::string, int> dead;
-  for (const cri::ContainerStatus& container : runtime.containers) {
-    if (container.state != cri::ContainerState::kExited) continue;
-    // One dead container stays per name, for its logs and its last state.
-    if (++dead[container.name] <= 1) continue;
-    if (!node_.runtime->remove_container(container.id).ok()) continue;
-    gone.push_back(container.id);
-    std::string directory =
-        pod_log_directory(node_.options.pod_logs_dir, pod.metadata.namespace_, pod.metadata.name, uid_);
-    for (const std::string& name : linux::list_dir(directory + "/" + container.name)) {
-      // "3.log", and what rotation made of it
-      if (name.starts_with(fmt::format("{}.log", container.attempt))) {
-        (void)linux::remove_tree(directory + "/" + container.name + "/" + name);
-      }
-    }
-  }
-  for (size_t i = 1; i < runtime.sandboxes.size(); ++i) {
-    const cri::SandboxStatus& sandbox = runtime.sandboxes[i];
-    bool used = std::any_of(runtime.containers.begin(), runtime.containers.end(), [&](const auto& container) {
-      return container.sandbox_id == sandbox.id && std::find(gone.begin(), gone.end(), container.id) == gone.end();
-    });
-    if (used || sandbox.state == cri::SandboxState::kReady) continue;
-    if (node_.runtime->remove_sandbox(sandbox.id).ok()) gone.push_back(sandbox.id);
-  }
-  remove_log_links(node_.options, gone);
-  for (const std::string& id : gone) termination_messages_.erase(id);
-  node_.observer.forget(gone);
-}
-
-void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
-  auto runtime = observe(*pod);
-  if (!runtime) return;
-  node_.probes.sync(pod, *runtime);  // After a restart of the kubelet nobody has probed it yet.
-  node_.probes.stop_liveness_and_startup(uid_);
-  if (!runtime->ips().empty()) (void)admit_network(pod, runtime->newest_sandbox()->id, runtime->ips());
-  {
-    std::lock_guard lock(mutex_);
-    terminating_ = true;
-    if (pod->metadata.deletion_timestamp) {
-      drain_ = std::make_shared<Drain>(Drain{*runtime, waiting_, termination_messages_});
-    }
-  }
-  report_drain();
-  const Status stopped = stop_all(*pod, *runtime, grace_of(*pod), "Stopping container {}");
-  {
-    std::lock_guard lock(mutex_);
-    drain_.reset();
-  }
-  if (!stopped.ok()) return retry_soon();
-  auto after = observe(*pod);
-  if (!after) return;
-  if (after->any_running()) {
-    retry_soon();
-    return;
-  }
-  node_.probes.remove_pod(uid_);
-  report(*after, true);
-  if (Status status = node_.volumes.tear_down(uid_); !status.ok()) {
-    log::warning("Could not remove a pod's volumes; will try again", {{"pod", pod->metadata.name}, {"error", status}});
-    retry_soon();
-    return;
-  }
-  if (node_.cgroups) {
-    if (Status status = node_.cgroups->remove(pod_cgroup(node_.options.cgroup_root, *pod)); !status.ok()) {
-      log::debug("Could not remove a pod's cgroup; will try again", {{"pod", pod->metadata.name}, {"error", status}});
-      retry_soon();
-      return;
-    }
-  }
-  node_.restarts.forget_prefix(uid_ + "/");
-  node_.images.forget_pod(uid_);
-  stage_ = Stage::kStopped;
-  wake();  // deletion may have been asked for meanwhile
-}
-
-void PodWorker::clean_up(const std::shared_ptr<const Pod>& pod, bool in_api) {
-  if (in_api) {
-    node_.statuses.finish(this->pod());
-  } else {
-    node_.statuses.forget(uid_);
-  }
-  auto runtime = observe(*pod);
-  if (!runtime) return;
-  std::vector<std::string> gone;
-  for (const cri::ContainerStatus& container : runtime->containers) {
-    (void)node_.runtime->remove_container(container.id);
-    gone.push_back(container.id);
-  }
-  for (const cri::SandboxStatus& sandbox : runtime->sandboxes) {
-    Status status = node_.runtime->remove_sandbox(sandbox.id);
-    if (!status.ok() && !status.is(Reason::kNotFound)) {
-      retry_soon();
-      return;
-    }
-    gone.push_back(sandbox.id);
-  }
-  node_.observer.forget(gone);
-  (void)linux::remove_tree(
-      pod_log_directory(node_.options.pod_logs_dir, pod->metadata.namespace_, pod->metadata.name, uid_));
-  remove_log_links(node_.options, gone);
-  if (node_.network.forget) node_.network.forget(*pod);
-  stage_ = Stage::kGone;
-  on_gone_(uid_);
 }
 
 }  // namespace trireme::kubelet

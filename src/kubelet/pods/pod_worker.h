@@ -44,6 +44,10 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void exited(const std::string& id);
   /// Ends the pod from the node's side (eviction); the status becomes Failed.
   void fail(PodFailure failure);
+  /// Nothing of the pod starts before this other one has ended: a pod that it preempts or replaces.
+  void wait_for(std::weak_ptr<PodWorker> predecessor);
+  /// Of a static pod: the object in the API that shows its status; null while there is none.
+  void set_mirror(std::shared_ptr<const api::corev1::Pod> mirror);
   /// No further runs; one that is under way returns as soon as it can.
   void stop();
 
@@ -55,6 +59,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   bool in_api() const;
   /// It is in the API, and has not ended or been failed: what it asks for is taken.
   bool occupies() const;
+  /// Its containers have ended, and its volumes and devices are free.
+  bool has_ended() const { return stage_ != Stage::kRunning; }
   /// The status as last computed, merged into the pod.
   api::corev1::Pod pod_with_status() const;
 
@@ -69,6 +75,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::optional<RuntimePod> observe(const api::corev1::Pod& pod);
   void recheck_exits(const RuntimePod& runtime);
   void read_termination_messages(const api::corev1::Pod& pod, const RuntimePod& runtime);
+  void announce_oom_kill(const api::corev1::Pod& pod, const cri::ContainerStatus& container);
   void report(const RuntimePod& runtime, bool terminal);
   /// What a status is made of, but for the probes' verdicts.
   struct Drain {
@@ -89,6 +96,11 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
     std::vector<std::string> ips;
     std::map<std::string, ImageOutcome> images;
   };
+  bool waits_for_predecessors();
+  /// CPUs, memory, devices and claims. False after an event that tells why not.
+  bool acquire_resources(const api::corev1::Pod& pod);
+  Result<cri::SandboxConfig> sandbox_config(const api::corev1::Pod& pod, const PodActions& actions,
+                                            const RuntimePod& runtime);
   bool prepare(const std::shared_ptr<const api::corev1::Pod>& pod, const PodActions& actions, const RuntimePod& runtime,
                Prepared& prepared);
   /// Policies hold before anything runs in the sandbox.
@@ -130,6 +142,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::map<std::string, int> pending_exits_;
   std::shared_ptr<const Drain> drain_;
   std::optional<PodFailure> failure_;
+  std::vector<std::weak_ptr<PodWorker>> predecessors_;
+  std::shared_ptr<const api::corev1::Pod> mirror_;
+  std::optional<Duration> first_seen_;  ///< Of a new pod, until it runs.
   std::optional<api::corev1::PodStatus> status_;
   std::unique_ptr<Clock::Timer> timer_;
   std::optional<Duration> timer_due_;
@@ -139,8 +154,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
 
   std::mutex drain_reports_;  ///< One at a time, the last with the last verdict. Taken before `mutex_`.
 
+  std::atomic<Stage> stage_ = Stage::kRunning;  ///< Only the run changes it.
+
   // Only the run's own:
-  Stage stage_ = Stage::kRunning;
   PodVolumes volumes_;
   bool volumes_complete_ = false;  ///< All have been set up once.
   std::map<std::string, WaitingReason> waiting_;

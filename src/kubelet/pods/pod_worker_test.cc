@@ -13,7 +13,8 @@
 #include "api/conditions.h"
 #include "api/value.h"
 #include "kubelet/cri/hollow_runtime.h"
-#include "kubelet/pods/eviction.h"
+#include "kubelet/eviction/disk_limits.h"
+#include "kubelet/node/shutdown.h"
 #include "kubelet/pods/pod_manager.h"
 #include "kubelet/probes/handlers.h"
 #include "kubelet/server/stats.h"
@@ -435,7 +436,7 @@ TEST_F(PodWorkerTest, PersistentVolumesAreNotThePodsEphemeralStorage) {
   StatsProvider stats(services_, manager);
   const auto pod = std::make_shared<Pod>(make_pod());
   auto& volume = pod->spec.volumes.emplace_back();
-  volume.name = "scratch";
+  volume.name = pod->spec.containers[0].volume_mounts.emplace_back().name = "scratch";
   volume.volume_source.empty_dir.emplace();
   manager.on_pod(nullptr, pod);
   EXPECT_TRUE(eventually([&] { return manager.find_uid("u1")->pod_with_status().status.phase == "Running"; }));
@@ -572,6 +573,63 @@ TEST_F(PodWorkerTest, SidecarsEndInReverseWithinThePodsGrace) {
   }
   EXPECT_THAT(stops, ElementsAre("stop:main", "stop:second", "stop:first"));
   EXPECT_EQ(runtime_->last_grace(), seconds(10)) << "of thirty";
+}
+
+TEST_F(PodWorkerTest, ASidecarsPreStopHookDoesNotWaitForItsTurn) {
+  Pod pod = make_pod();
+  Container sidecar = pod.spec.containers[0];
+  sidecar.name = "proxy";
+  sidecar.restart_policy = "Always";
+  sidecar.lifecycle.emplace().pre_stop.emplace().exec.emplace().command = {"drain"};
+  pod.spec.init_containers.push_back(sidecar);
+  run(pod);
+  ASSERT_TRUE(phase_is("Running"));
+  std::atomic<bool> drains = false;
+  runtime_->set_fault([&](const std::string& operation) {
+    if (operation == "exec_sync") drains = true;
+    if (operation == "stop_container") {
+      EXPECT_TRUE(eventually([&] { return drains.load(); })) << "while the main container is ending";
+    }
+    return Status();
+  });
+  end();
+}
+
+TEST_F(PodWorkerTest, AFailedPullSoonShowsAsBackOff) {
+  Pod pod = make_pod();
+  pod.spec.containers[0].image = "absent:1";
+  runtime_->set_registry({"docker.io/library/other:1"});
+  run(pod);
+  ASSERT_TRUE(waits_with("ErrImagePull"));
+  clock_->advance(seconds(3));
+  EXPECT_TRUE(waits_with("ImagePullBackOff"));
+  EXPECT_EQ(count("pull:docker.io/library/absent:1"), 1);
+}
+
+TEST_F(PodWorkerTest, AShutdownEndsCriticalPodsLast) {
+  PodManager manager(services_);
+  const auto critical = std::make_shared<Pod>(make_pod()), regular = std::make_shared<Pod>(make_pod());
+  critical->spec.priority = 2'000'000'000;
+  critical->spec.containers[0].name = "critical";
+  regular->metadata.uid = "u2";
+  for (const auto& pod : {critical, regular}) manager.on_pod(nullptr, pod);
+  EXPECT_TRUE(eventually([&] { return starts() + starts("critical") == 2; }));
+  KubeletOptions options;
+  options.shutdown_grace_period = std::chrono::hours(20);
+  options.shutdown_grace_period_critical_pods = seconds(7);
+  auto ended =
+      std::async(std::launch::async, [&] { end_pods_for_shutdown(manager, shutdown_stages(options), *clock_, {}); });
+  EXPECT_TRUE(in_steps(std::chrono::milliseconds(100),
+                       [&] { return ended.wait_for(seconds(0)) == std::future_status::ready; }));
+  EXPECT_TRUE(eventually([&] { return manager.find_uid("u1")->has_ended(); }));
+  const auto calls = runtime_->calls();
+  EXPECT_LT(std::ranges::find(calls, "stop:main"), std::ranges::find(calls, "stop:critical"));
+  EXPECT_LE(runtime_->last_grace(), seconds(7));
+  const auto status = manager.find_uid("u2")->pod_with_status().status;
+  EXPECT_EQ(status.phase + " " + status.reason, "Failed Terminated");
+  EXPECT_TRUE(api::is_condition_true(status.conditions, "DisruptionTarget"));
+  for (const auto& pod : {critical, regular}) manager.on_pod(pod, nullptr);
+  EXPECT_TRUE(passing_time([&] { return manager.count() == 0; }));
 }
 
 TEST_F(PodWorkerTest, ADeadlineEndsThePod) {
@@ -746,7 +804,7 @@ TEST_F(PodWorkerTest, VolumesStayCurrentWhileAContainerBacksOff) {
   other.name = "other";
   pod.spec.containers.push_back(other);
   auto& volume = pod.spec.volumes.emplace_back();
-  volume.name = "settings";
+  volume.name = pod.spec.containers[0].volume_mounts.emplace_back().name = "settings";
   volume.volume_source.config_map.emplace().local_object_reference.name = "settings";
   run(pod);
   ASSERT_TRUE(phase_is("Running"));
@@ -775,7 +833,7 @@ TEST_F(PodWorkerTest, TokensAreRenewedWhateverWokeTheWorkerBefore) {
   issue("first");
   Pod pod = make_pod();
   auto& volume = pod.spec.volumes.emplace_back();
-  volume.name = "token";
+  volume.name = pod.spec.containers[0].volume_mounts.emplace_back().name = "token";
   auto& source = volume.volume_source.projected.emplace().sources.emplace_back().service_account_token.emplace();
   source.path = "token";
   source.expiration_seconds = 3600;

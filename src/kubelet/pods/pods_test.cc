@@ -6,12 +6,12 @@
 #include <filesystem>
 
 #include "api/conditions.h"
+#include "kubelet/eviction/disk_limits.h"
 #include "kubelet/pods/actions.h"
 #include "kubelet/pods/backoff.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/container_runner.h"
 #include "kubelet/pods/environment.h"
-#include "kubelet/pods/eviction.h"
 #include "kubelet/pods/labels.h"
 #include "kubelet/pods/resources.h"
 #include "kubelet/pods/status.h"

@@ -107,7 +107,7 @@ void report_resize(const Pod& allocated, const RuntimePod& runtime, const Resize
                    api::corev1::PodStatus& status) {
   each_resizable(allocated, [&](const Container& container) {
     auto* own = const_cast<api::corev1::ContainerStatus*>(api::find_container_status(status, container.name));
-    if (own == nullptr) return;
+    if (own == nullptr || own->container_id.empty()) return;
     const cri::ContainerStatus* running = running_container(runtime, container.name);
     const auto has = running != nullptr ? state.applied.find(running->id) : state.applied.end();
     own->allocated_resources = container.resources.requests;

@@ -106,6 +106,14 @@ int64_t oom_score_adjust(const Pod& pod, const Container& container, uint64_t ca
   return std::clamp<int64_t>(score, 3, 999);
 }
 
+std::string huge_page_name(std::string_view resource) {
+  constexpr std::string_view kPrefix = "hugepages-";
+  if (!resource.starts_with(kPrefix)) return {};
+  const int64_t kib = Quantity::parse(resource.substr(kPrefix.size())).value_or({}).value() / 1024;
+  if (kib >= 1 << 20) return std::to_string(kib >> 20) + "GB";
+  return kib >= 1 << 10 ? std::to_string(kib >> 10) + "MB" : std::to_string(kib) + "KB";
+}
+
 cri::Resources container_resources(const Pod& pod, const Container& container, uint64_t capacity_bytes,
                                    bool cgroup_v2) {
   cri::Resources result;
@@ -117,15 +125,8 @@ cri::Resources container_resources(const Pod& pod, const Container& container, u
   result.memory_limit_bytes = effective_limit(pod, container, "memory");
   result.oom_score_adj = oom_score_adjust(pod, container, capacity_bytes);
   for (const auto& [name, quantity] : container.resources.limits) {
-    constexpr std::string_view kPrefix = "hugepages-";
-    if (!std::string_view(name).starts_with(kPrefix)) continue;
-    auto size = Quantity::parse(name.substr(kPrefix.size()));
-    if (!size.ok()) continue;
-    int64_t kib = size->value() / 1024;
-    std::string page = kib >= 1048576 ? std::to_string(kib / 1048576) + "GB"
-                       : kib >= 1024  ? std::to_string(kib / 1024) + "MB"
-                                      : std::to_string(kib) + "KB";
-    result.hugepage_limits[page] = static_cast<uint64_t>(quantity.value());
+    const std::string page = huge_page_name(name);
+    if (!page.empty()) result.hugepage_limits[page] = static_cast<uint64_t>(quantity.value());
   }
   // On v2 an OOM ends the whole container, not one process of it (upstream's singleProcessOOMKill=false).
   if (cgroup_v2 && result.memory_limit_bytes > 0) result.unified["memory.oom.group"] = "1";
@@ -141,6 +142,14 @@ std::string qos_cgroup(std::string_view cgroup_root, QosClass qos) {
 
 std::string pod_cgroup(std::string_view cgroup_root, const Pod& pod) {
   return qos_cgroup(cgroup_root, qos_class(pod)) + "/pod" + pod.metadata.uid;
+}
+
+std::string container_cgroup(const linux::Cgroups& cgroups, const std::string& pod_group,
+                             const std::string& container_id) {
+  for (const std::string& name : cgroups.children(pod_group)) {
+    if (name.find(container_id) != std::string::npos) return pod_group + "/" + name;
+  }
+  return pod_group + "/" + container_id;
 }
 
 int64_t pod_request(const Pod& pod, const std::string& resource) {

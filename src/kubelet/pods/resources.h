@@ -25,6 +25,9 @@ int64_t milli_cpu_to_quota(int64_t milli_cpu);
 /// `capacity_bytes` is the node's memory. Guaranteed -997, best-effort 1000, burstable between by its request.
 int64_t oom_score_adjust(const api::corev1::Pod& pod, const api::corev1::Container& container, uint64_t capacity_bytes);
 
+/// "2MB", as the kernel's controller names the pages of the resource "hugepages-2Mi"; empty for other resources.
+std::string huge_page_name(std::string_view resource);
+
 /// What a container's own group is given.
 cri::Resources container_resources(const api::corev1::Pod& pod, const api::corev1::Container& container,
                                    uint64_t capacity_bytes, bool cgroup_v2);
@@ -32,6 +35,9 @@ cri::Resources container_resources(const api::corev1::Pod& pod, const api::corev
 /// "/kubepods", "/kubepods/burstable" or "/kubepods/besteffort" below `cgroup_root`.
 std::string qos_cgroup(std::string_view cgroup_root, QosClass qos);
 std::string pod_cgroup(std::string_view cgroup_root, const api::corev1::Pod& pod);
+/// The group that the runtime has made for a container below its pod's, whatever it calls it; `pod_group` is a path.
+std::string container_cgroup(const linux::Cgroups& cgroups, const std::string& pod_group,
+                             const std::string& container_id);
 /// Limits of the pod's group: memory and CPU only where the pod or every container has a limit.
 linux::CgroupLimits pod_limits(const api::corev1::Pod& pod);
 

@@ -20,6 +20,7 @@ using api::corev1::Pod;
 using api::corev1::PodCondition;
 using api::corev1::PodStatus;
 
+constexpr std::string_view kTerminatedByKubelet = "TerminationByKubelet";
 constexpr int32_t kKilledExitCode = 137;
 constexpr size_t kMaxMessagesOfPod = 12 * 1024;  // the containers share it evenly
 
@@ -43,18 +44,29 @@ class StatusMaker {
     initialized_ = init_containers_done();
     make_container_statuses();
     status_.phase = phase();
-    status_.message = in_.failure ? in_.failure->message : old_.message;
+    status_.message = in_.failure ? in_.failure->status_message() : old_.message;
     status_.reason = in_.failure ? in_.failure->reason : old_.reason;
     status_.nominated_node_name = "";
     status_.qos_class = std::string(to_string(qos_class(pod_)));
     status_.start_time = old_.start_time ? old_.start_time : std::optional(api::Time(in_.now));
     status_.observed_generation = pod_.metadata.generation;
+    if (never_admitted()) {
+      // kubectl would show the state of a waiting container instead of the pod's reason.
+      status_.init_container_statuses.clear();
+      status_.container_statuses.clear();
+      return std::move(status_);
+    }
     add_addresses();
     add_conditions();
     return std::move(status_);
   }
 
  private:
+  bool never_admitted() const {
+    const bool was_rejected = old_.phase == "Failed" && old_.container_statuses.empty();
+    return in_.runtime.newest_sandbox() == nullptr && (was_rejected || (in_.failure && in_.failure->rejected));
+  }
+
   bool ran_before() const {
     for (const Container& container : pod_.spec.containers) {
       const cri::ContainerStatus* status = in_.runtime.latest(container.name);
@@ -140,11 +152,23 @@ class StatusMaker {
     }
   }
 
+  void add_mounts(const Container& container, ContainerStatus& status) const {
+    for (const auto& mount : container.volume_mounts) {
+      auto& entry = status.volume_mounts.emplace_back();
+      entry.name = mount.name;
+      entry.mount_path = mount.mount_path;
+      entry.read_only = mount.read_only;
+      const bool recursive = in_.recursive_read_only && mount.recursive_read_only.value_or("Disabled") != "Disabled";
+      if (mount.read_only) entry.recursive_read_only = recursive ? "Enabled" : "Disabled";
+    }
+  }
+
   ContainerStatus make_container_status(const Container& container, const ContainerStatus* old, Kind kind) const {
     ContainerStatus status;
     status.name = container.name;
     status.image = container.image;
     status.started = false;
+    add_mounts(container, status);
     const cri::ContainerStatus* latest = in_.runtime.latest(container.name);
     if (latest == nullptr) {
       make_without_container(container, old, kind, status);
@@ -152,6 +176,12 @@ class StatusMaker {
     }
     status.image = latest->image.empty() ? container.image : latest->image;
     status.image_id = latest->image_ref;
+    if (latest->user) {
+      auto& user = status.user.emplace().linux.emplace();
+      user.uid = latest->user->uid;
+      user.gid = latest->user->gid;
+      user.supplemental_groups = latest->user->supplemental_groups;
+    }
     status.container_id = reported_id(*latest);
     status.restart_count = static_cast<int32_t>(latest->attempt);
     const bool one_shot = kind == Kind::kInit && !is_restartable_init(container);
@@ -185,7 +215,9 @@ class StatusMaker {
       if (const cri::ContainerStatus* before = in_.runtime.previous(container.name)) {
         status.last_state = terminated(*before);
       } else if (old != nullptr && old->container_id == status.container_id) {
-        status.last_state = old->last_state;
+        // Its own end was the last state while it waited for a restart, which has not come.
+        const auto& last = old->last_state.terminated;
+        if (!last || last->container_id != status.container_id) status.last_state = old->last_state;
       } else if (old != nullptr && old->state.terminated && latest->attempt > 0) {
         status.last_state = old->state;
       }
@@ -257,7 +289,8 @@ class StatusMaker {
   }
 
   std::string phase() const {
-    if (in_.failure) return "Failed";
+    // Controllers replace a failed pod at once, so it is not reported as failed while it may still be writing.
+    if (in_.failure && !in_.runtime.any_running()) return "Failed";
     if (old_.phase == "Failed" || old_.phase == "Succeeded") return old_.phase;
     bool init_failed = false;
     for (const ContainerStatus& init : status_.init_container_statuses) {
@@ -378,6 +411,9 @@ class StatusMaker {
     } else {
       add_condition("PodScheduled", true);
     }
+    if (in_.failure && in_.failure->disruption) {
+      add_condition(api::corev1::kDisruptionTarget, true, std::string(kTerminatedByKubelet), in_.failure->message);
+    }
     for (const PodCondition& other : old_.conditions) {
       if (api::find_condition(status_.conditions, other.type) == nullptr) status_.conditions.push_back(other);
     }
@@ -437,7 +473,10 @@ bool container_ready(const Container& container, const cri::ContainerStatus& sta
 PodStatus make_pod_status(const StatusInputs& inputs) { return StatusMaker(inputs).make(); }
 
 PodStatus with_conditions_of_others(PodStatus own, const PodStatus& stored) {
-  const auto is_others = [](const PodCondition& condition) {
+  const PodCondition* disruption = api::find_condition(own.conditions, api::corev1::kDisruptionTarget);
+  const bool disrupts = disruption != nullptr && disruption->reason == kTerminatedByKubelet;
+  const auto is_others = [disrupts](const PodCondition& condition) {
+    if (disrupts && condition.type == api::corev1::kDisruptionTarget) return false;
     constexpr std::string_view kOwn[] = {
         "PodReadyToStartContainers",      "Initialized", "Ready", "ContainersReady", api::corev1::kPodResizePending,
         api::corev1::kPodResizeInProgress};

@@ -24,6 +24,15 @@ struct WaitingReason {
 struct PodFailure {
   std::string reason;
   std::string message;
+  bool disruption = false;  ///< It is not the pod's fault: the pod gets the condition DisruptionTarget.
+  std::optional<std::chrono::seconds> grace = std::nullopt;  ///< Shortens the pod's own grace period.
+  bool rejected = false;                                     ///< The node did not admit the pod.
+
+  static PodFailure rejection(std::string reason, std::string message) {
+    return {.reason = std::move(reason), .message = std::move(message), .rejected = true};
+  }
+  /// As the pod's status has it; events have `message`.
+  std::string status_message() const { return rejected ? "Pod was rejected: " + message : message; }
 };
 
 struct StatusInputs {
@@ -38,6 +47,7 @@ struct StatusInputs {
   bool terminal = false;  ///< Nothing of the pod will run again: the phase becomes Succeeded or Failed.
   std::optional<PodFailure> failure;
   WallTime now;
+  bool recursive_read_only = false;  ///< Whether the pod's runtime can make such mounts.
 };
 
 api::corev1::PodStatus make_pod_status(const StatusInputs& inputs);

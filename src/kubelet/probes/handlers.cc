@@ -48,9 +48,9 @@ int connect_within(const addrinfo& address, Duration timeout) {
       }
     }
   }
-  // No TIME_WAIT: a probe every second would collect thousands of them.
-  linger reset{1, 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+  // One second, as upstream: zero would end the connection with a reset, which servers log as an error.
+  const linger brief{1, 1};
+  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &brief, sizeof(brief));
   ::close(fd);
   return error;
 }
@@ -157,7 +157,7 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
     auto answer = http_get(url, headers, end - std::chrono::steady_clock::now());
     if (!answer.ok()) return {false, fmt::format("Get \"{}{}\": {}", url.base, url.target, answer.status().message())};
     if (answer->status < 200 || answer->status >= 400) {
-      return {false, fmt::format("HTTP probe failed with statuscode: {}", answer->status)};
+      return {.output = fmt::format("HTTP probe failed with statuscode: {}", answer->status), .answered = true};
     }
     if (answer->status < 300) return {true, clipped(std::move(answer->body))};
     HttpUrl next = is_redirect(answer->status) && !answer->location.empty() ? follow(url, answer->location) : HttpUrl();

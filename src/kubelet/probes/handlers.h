@@ -11,9 +11,10 @@ namespace trireme::kubelet {
 
 struct HandlerOutcome {
   bool success = false;
-  std::string output;    ///< At most 10 KiB: the command's output, the body, or what went wrong.
-  bool errored = false;  ///< It could not be carried out, which says nothing of the container.
-  bool warning = false;  ///< A success, but perhaps not the one that was meant.
+  std::string output;     ///< At most 10 KiB: the command's output, the body, or what went wrong.
+  bool errored = false;   ///< It could not be carried out, which says nothing of the container.
+  bool answered = false;  ///< An HTTP server has answered, with whatever status.
+  bool warning = false;   ///< A success, but perhaps not the one that was meant.
 };
 
 HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, const api::corev1::ExecAction& action,

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/metrics.h"
 #include "kubelet/images/image_manager.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/environment.h"
@@ -152,6 +153,7 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
   }
   const auto& handler = spec->probe_handler;
   std::chrono::seconds timeout = at_least_one(spec->timeout_seconds);
+  const Duration began = clock_->monotonic();
   HandlerOutcome outcome{false, "the probe has no handler"};
   if (handler.exec) {
     outcome = run_exec(*runtime_, id, *handler.exec, timeout);
@@ -162,16 +164,21 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
   } else if (handler.grpc) {
     outcome = run_grpc(*handler.grpc, host, timeout);
   }
-  conclude(key, generation, outcome);
+  conclude(key, generation, outcome, clock_->monotonic() - began);
 }
 
-void ProbeManager::conclude(const Key& key, uint64_t generation, const HandlerOutcome& outcome) {
+void ProbeManager::conclude(const Key& key, uint64_t generation, const HandlerOutcome& outcome, Duration took) {
   bool changed = false;
   {
     std::lock_guard lock(mutex_);
     auto entry = probes_.find(key);
     if (entry == probes_.end() || entry->second.generation != generation) return;
     Probe& probe = entry->second;
+    Tally& tally =
+        tallies_.try_emplace(key, Tally{probe.pod->metadata.namespace_, probe.pod->metadata.name}).first->second;
+    ++tally.results[outcome.errored ? "unknown" : outcome.success ? "successful" : "failed"];
+    ++tally.count;
+    tally.time += took;
     if (outcome.errored) {
       events_->warning(
           container_reference(*probe.pod, *probe.container), "Unhealthy",
@@ -218,6 +225,27 @@ void ProbeManager::remove_pod(const std::string& pod_uid) {
     results_.erase(entry->second.container_id, entry->first.kind);
     entry = probes_.erase(entry);
   }
+  std::erase_if(tallies_, [&](const auto& tally) { return tally.first.pod_uid == pod_uid; });
+}
+
+std::string ProbeManager::metrics_text() {
+  std::string totals, durations;
+  metrics::print_head(totals, "prober_probe_total", "counter", "Liveness, readiness and startup probes by result.");
+  metrics::print_head(durations, "prober_probe_duration_seconds", "summary", "Duration of probes.");
+  const std::lock_guard lock(mutex_);
+  for (const auto& [key, tally] : tallies_) {
+    const auto labels = [&, key = key, tally = &tally](const std::string& more) {
+      return metrics::label_text({"container", "namespace", "pod", "pod_uid", "probe_type"},
+                                 {key.container, tally->ns, tally->pod, key.pod_uid, std::string(name_of(key.kind))},
+                                 more);
+    };
+    for (const auto& [result, count] : tally.results) {
+      totals += fmt::format("prober_probe_total{} {}\n", labels(fmt::format("result=\"{}\"", result)), count);
+    }
+    durations += fmt::format("prober_probe_duration_seconds_sum{0} {1}\nprober_probe_duration_seconds_count{0} {2}\n",
+                             labels(""), std::chrono::duration<double>(tally.time).count(), tally.count);
+  }
+  return totals + durations;
 }
 
 void ProbeManager::stop() {

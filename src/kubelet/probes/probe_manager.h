@@ -31,6 +31,8 @@ class ProbeManager {
   void stop_liveness_and_startup(const std::string& pod_uid);
   void remove_pod(const std::string& pod_uid);
   void stop();
+  /// The body of /metrics/probes.
+  std::string metrics_text();
 
  private:
   struct Key {
@@ -52,9 +54,17 @@ class ProbeManager {
     std::unique_ptr<Clock::Timer> timer;
   };
 
+  struct Tally {
+    std::string ns;
+    std::string pod;
+    std::map<std::string_view, uint64_t> results;  ///< "successful", "failed", "unknown"
+    uint64_t count = 0;
+    Duration time{};
+  };
+
   void schedule(const Key& key, Probe& probe, Duration delay);
   void run(const Key& key, uint64_t generation);
-  void conclude(const Key& key, uint64_t generation, const struct HandlerOutcome& outcome);
+  void conclude(const Key& key, uint64_t generation, const struct HandlerOutcome& outcome, Duration took);
   void drop(const Key& key);
 
   const std::shared_ptr<cri::Runtime> runtime_;
@@ -65,6 +75,7 @@ class ProbeManager {
   const std::function<void(const std::string&)> on_change_;
   std::mutex mutex_;
   std::map<Key, Probe> probes_;
+  std::map<Key, Tally> tallies_;  ///< Outlast the restarts of a container.
   uint64_t last_generation_ = 0;
   bool stopped_ = false;
 };

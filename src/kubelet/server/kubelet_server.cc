@@ -6,9 +6,14 @@
 
 #include "api/codec.h"
 #include "base/log.h"
+#include "kubelet/config/config.h"
+#include "kubelet/server/access.h"
+#include "kubelet/server/container_metrics.h"
 #include "kubelet/server/log_streamer.h"
+#include "kubelet/server/node_metrics.h"
 #include "kubelet/server/runtime_streams.h"
 #include "kubelet/server/stats.h"
+#include "linux/file.h"
 #include "net/paced_writer.h"
 #include "net/server.h"
 
@@ -17,6 +22,9 @@ namespace {
 
 using net::Exchange;
 
+constexpr const char* kJsonType = "application/json";
+constexpr const char* kMetricsType = "text/plain; version=0.0.4; charset=utf-8";
+constexpr int kLongestCheckpointSeconds = 3600;
 constexpr size_t kMostSessions = 1000;  // logs that are followed, commands, forwarded ports
 
 std::vector<std::string> segments(std::string_view path) {
@@ -41,13 +49,17 @@ void respond_failure(Exchange& exchange, const Status& status) {
 class KubeletServerImpl final : public KubeletServer, public net::Handler {
  public:
   KubeletServerImpl(NodeServices& node, PodManager& pods)
-      : node_(node), pods_(pods), stats_(node, pods), streams_(node, pods, sessions_) {}
+      : node_(node),
+        pods_(pods),
+        access_(node.options, *node.client, node.clock),
+        stats_(node, pods),
+        streams_(node, pods, sessions_) {}
   ~KubeletServerImpl() override { stop(); }
 
   Status listen() {
     net::ServerOptions options;
     options.address = node_.options.address;
-    options.port = node_.options.port;
+    options.port = static_cast<uint16_t>(node_.options.port);
     options.workers = 2;
     options.tls = net::TlsServerOptions{node_.options.tls_cert_file, node_.options.tls_private_key_file,
                                         node_.options.client_ca_file};
@@ -64,51 +76,72 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     sessions_.shut_down();
   }
 
+  void open() override { open_ = true; }
+
   void handle(std::shared_ptr<Exchange> exchange) override {
+    const TaskPool::Waiting waiting;  // Reviews, drivers and the runtime may take long.
     const net::Request& request = exchange->request();
-    if (!request.peer.certificate) return respond_text(*exchange, 401, "Unauthorized");
-    if (!allowed(*request.peer.certificate)) {
-      return respond_text(*exchange, 403,
-                          fmt::format("Forbidden (user={}, verb={}, resource=nodes)",
-                                      request.peer.certificate->common_name, request.method));
-    }
     std::vector<std::string> path = segments(request.path());
-    if (streams_.serves(path)) return streams_.serve(exchange, path, stopped_.get_token());
-    if (request.method != "GET") return respond_text(*exchange, 405, "Method Not Allowed");
-    std::string first = path.empty() ? "" : path[0];
+    if (path.size() > 1 && path.back().empty()) path.pop_back();
+    const std::string first = path.empty() ? "" : path[0];
+    if (const Status allowed = access_.check(request, first); !allowed.ok()) return respond_failure(*exchange, allowed);
     if (first == "healthz") return respond_text(*exchange, 200, "ok");
-    if (first == "pods") return respond_pods(*exchange, false);
-    if (first == "runningpods") return respond_pods(*exchange, true);
+    if (!open_) return respond_text(*exchange, 503, "the kubelet is waiting for the container runtime");
+    if (!node_.options.enable_debugging_handlers &&
+        (is_stream(first) || first == "containerLogs" || first == "checkpoint")) {
+      return respond_text(*exchange, 405, "Debug endpoints are disabled.");
+    }
+    if (streams_.serves(path)) return streams_.serve(exchange, path, stopped_.get_token());
+    if (request.method != (first == "checkpoint" ? "POST" : "GET"))
+      return respond_text(*exchange, 405, "Method Not Allowed");
+    if (first == "checkpoint" && path.size() == 4)
+      return respond_generated(*exchange, kJsonType, checkpoint(path[1], path[2], path[3], request.query()));
     if (first == "containerLogs" && path.size() == 4) return respond_logs(exchange, path[1], path[2], path[3]);
-    if (first == "stats" && path.size() == 2 && path[1] == "summary") {
-      return respond_summary(exchange);
-    }
-    if (first == "metrics" && path.size() == 2 && path[1] == "resource") {
-      return respond_generated(*exchange, "text/plain; version=0.0.4; charset=utf-8", stats_.resource_metrics());
-    }
-    respond_text(*exchange, 404, "404 page not found\n");
+    respond_state(*exchange, fmt::format("{}", fmt::join(path, "/")));
   }
 
  private:
-  bool allowed(const net::CertificateSubject& subject) const {
-    const auto& names = node_.options.server_allowed_names;
-    const auto& groups = subject.organizations;
-    return std::find(groups.begin(), groups.end(), "system:masters") != groups.end() ||
-           std::find(names.begin(), names.end(), subject.common_name) != names.end();
+  void respond_state(Exchange& exchange, const std::string& path) {
+    if (path == "pods" || path == "runningpods") return respond_pods(exchange, path != "pods");
+    if (path == "configz") return respond_generated(exchange, kJsonType, configz(node_.options));
+    if (path == "metrics") return respond_generated(exchange, kMetricsType, node_metrics(node_, pods_, started_));
+    if (path == "metrics/cadvisor") return respond_generated(exchange, kMetricsType, cadvisor_metrics(node_, pods_));
+    if (path == "metrics/probes") return respond_generated(exchange, kMetricsType, node_.probes.metrics_text());
+    if (path == "metrics/resource") return respond_generated(exchange, kMetricsType, resource_metrics(node_, pods_));
+    if (path != "stats/summary") return respond_text(exchange, 404, "404 page not found\n");
+    const bool only_cpu_and_memory = exchange.request().query().find("only_cpu_and_memory=true") != std::string::npos;
+    respond_generated(exchange, kJsonType, stats_.summary(only_cpu_and_memory, stopped_.get_token()));
+  }
+
+  /// https://kubernetes.io/docs/reference/node/kubelet-checkpoint-api/
+  Result<std::string> checkpoint(const std::string& ns, const std::string& name, const std::string& container,
+                                 std::string_view query) {
+    const auto worker = pods_.find(ns, name);
+    if (!worker) return Status::not_found("pod does not exist");
+    TRY_ASSIGN(const RuntimePod runtime, node_.observer.observe(worker->pod()->metadata.uid));
+    const cri::ContainerStatus* status = runtime.latest(container);
+    if (status == nullptr || status->state != cri::ContainerState::kRunning)
+      return Status::not_found(fmt::format("container {} does not run", container));
+    std::chrono::seconds timeout{0};
+    for (const auto& [key, value] : net::parse_query(query)) {
+      if (key == "timeout")
+        timeout = std::chrono::seconds(std::clamp(std::atoi(value.c_str()), 0, kLongestCheckpointSeconds));
+    }
+    const std::string folder = node_.options.root_dir + "/checkpoints";
+    TRY(linux::make_dirs(folder, 0700));
+    const std::string file = fmt::format("{}/checkpoint-{}_{}-{}-{}.tar", folder, name, ns, container,
+                                         api::Time(node_.clock->now()).to_string());
+    const Status written = node_.runtime->checkpoint_container(status->id, file, timeout);
+    if (written.ok()) return api::to_json(api::Value::Map{{"items", api::Value::Array{file}}});
+    return Status::internal(fmt::format("checkpointing of {}/{}/{} failed ({})", ns, name, container,
+                                        written.is(Reason::kMethodNotAllowed)
+                                            ? "the runtime cannot: it takes containerd 2.0 and CRIU"
+                                            : written.message()));
   }
 
   void respond_generated(Exchange& exchange, const char* type, Result<std::string> body) {
     if (!body.ok()) return respond_failure(exchange, body.status());
     exchange.respond(200, {{"Content-Type", type}}, std::move(*body));
-  }
-
-  void respond_summary(const std::shared_ptr<Exchange>& exchange) {
-    const std::string query(exchange->request().query());
-    const bool only_cpu_and_memory = query.find("only_cpu_and_memory=true") != std::string::npos;
-    // It may have to wait for a second look.
-    node_.pool.post([this, exchange, only_cpu_and_memory] {
-      respond_generated(*exchange, "application/json", stats_.summary(only_cpu_and_memory, stopped_.get_token()));
-    });
   }
 
   void respond_pods(Exchange& exchange, bool running_only) {
@@ -188,6 +221,9 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
 
   NodeServices& node_;
   PodManager& pods_;
+  const WallTime started_ = node_.clock->now();
+  std::atomic<bool> open_ = false;
+  ServerAccess access_;
   StatsProvider stats_;
   TaskPool sessions_{kMostSessions, "node-sessions"};  // not the node's pool: pods must go on whatever people look at
   RuntimeStreams streams_;

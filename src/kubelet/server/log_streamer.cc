@@ -1,16 +1,16 @@
 #include "kubelet/server/log_streamer.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/inotify.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <thread>
 
 #include "kubelet/logs/cri_log.h"
+#include "kubelet/logs/log_files.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -18,23 +18,9 @@ namespace {
 
 constexpr size_t kChunk = 64 * 1024;
 constexpr int kCheckMilliseconds = 1000;
+/// containerd creates the next file a moment before it stops writing to the old one.
+constexpr std::chrono::milliseconds kSwitchWait{100};
 constexpr size_t kMaxRecord = 1 << 20;  // runtimes split lines at 16 KiB; anything longer is no log of theirs
-
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() { reset(-1); }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int get() const { return fd_; }
-  void reset(int fd) {
-    if (fd_ >= 0) ::close(fd_);
-    fd_ = fd;
-  }
-
- private:
-  int fd_;
-};
 
 Result<int64_t> to_number(std::string_view name, std::string_view text) {
   int64_t value = 0;
@@ -85,14 +71,63 @@ class Formatter {
   int64_t written_ = 0;
 };
 
-ino_t inode_of(int fd) {
-  struct stat info {};
-  return ::fstat(fd, &info) == 0 ? info.st_ino : 0;
+/// Passes the records of one file after the other to a client.
+class LogCopier {
+ public:
+  LogCopier(const LogOptions& options, const std::function<bool(std::string)>& out) : formatter_(options), out_(out) {}
+
+  /// Copies up to the present end of the file. False when the client wants no more.
+  Result<bool> copy(LogFile& file) {
+    while (true) {
+      TRY_ASSIGN(const size_t count, file.read(buffer_.data(), buffer_.size()));
+      if (count == 0) return true;
+      pending_.append(buffer_, 0, count);
+      std::string text;
+      bool more = true;
+      size_t start = 0;
+      for (size_t end; more && (end = pending_.find('\n', start)) != std::string::npos; start = end + 1) {
+        more = formatter_.add(std::string_view(pending_).substr(start, end - start), text);
+      }
+      pending_.erase(0, start);
+      if (pending_.size() > kMaxRecord) pending_.clear();
+      if ((!text.empty() && !out_(std::move(text))) || !more) return false;
+    }
+  }
+
+  Result<bool> copy(std::vector<LogFile>& files) {
+    for (LogFile& file : files) {
+      TRY_ASSIGN(const bool more, copy(file));
+      if (!more) return false;
+    }
+    return true;
+  }
+
+ private:
+  Formatter formatter_;
+  const std::function<bool(std::string)>& out_;
+  std::string pending_;  ///< The beginning of a record whose end is not written yet.
+  std::string buffer_ = std::string(kChunk, '\0');
+};
+
+/// Leaves the last `lines` records of the files.
+void keep_tail(std::vector<LogFile>& files, int64_t lines) {
+  auto first = files.end();
+  do {
+    lines -= (--first)->seek_tail(lines);
+  } while (lines > 0 && first != files.begin());
+  files.erase(files.begin(), first);
 }
 
-ino_t inode_at(const std::string& path) {
-  struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 ? info.st_ino : 0;
+/// The files that were written after `last`, which may have been rotated several times since.
+Result<std::vector<LogFile>> files_after(LogFile& last, const std::string& path) {
+  TRY_ASSIGN(std::vector<LogFile> files, open_log_files(path));
+  const std::string beginning = last.beginning();
+  for (auto file = files.begin(); file + 1 != files.end(); ++file) {
+    if (file->beginning() != beginning) continue;
+    files.erase(files.begin(), file + 1);
+    break;
+  }
+  return files;
 }
 
 }  // namespace
@@ -122,57 +157,27 @@ Result<LogOptions> parse_log_options(std::string_view query, WallTime now) {
 
 Status stream_log(const std::string& path, const LogOptions& options, const std::function<bool()>& running,
                   const std::function<bool(std::string)>& out) {
-  Descriptor watch(-1);
-  if (options.follow) {
-    watch.reset(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
-    std::string directory = path.substr(0, path.find_last_of('/'));
-    // The directory, so that the file made after a rotation is noticed.
-    if (watch.get() < 0 ||
-        ::inotify_add_watch(watch.get(), directory.c_str(), IN_MODIFY | IN_CREATE | IN_MOVED_TO) < 0) {
-      return linux::errno_status("watch", directory, errno);
-    }
-  }
-  Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (file.get() < 0) return linux::errno_status("open", path, errno);
-  if (options.tail_lines) {
-    struct stat info {};
-    ::fstat(file.get(), &info);
-    ::lseek(file.get(), tail_offset(file.get(), info.st_size, *options.tail_lines), SEEK_SET);
-  }
-
-  Formatter formatter(options);
-  std::string pending;  // the beginning of a record whose end is not written yet
-  std::string buffer(kChunk, '\0');
-  bool last_round = false;
-  while (true) {
-    ssize_t count = ::read(file.get(), buffer.data(), buffer.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return linux::errno_status("read", path, errno);
-    if (count > 0) {
-      pending.append(buffer, 0, static_cast<size_t>(count));
-      std::string text;
-      bool more = true;
-      size_t start = 0;
-      for (size_t end; more && (end = pending.find('\n', start)) != std::string::npos; start = end + 1) {
-        more = formatter.add(std::string_view(pending).substr(start, end - start), text);
-      }
-      pending.erase(0, start);
-      if (pending.size() > kMaxRecord) pending.clear();
-      if (!text.empty() && !out(std::move(text))) return {};
-      if (!more) return {};
-      continue;
-    }
-    if (!options.follow) return {};
-    if (ino_t now = inode_at(path); now != 0 && now != inode_of(file.get())) {
-      file.reset(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-      if (file.get() < 0) return linux::errno_status("open", path, errno);
-      pending.clear();
+  const linux::Descriptor watch(options.follow ? ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1);
+  // The directory, so that the file made after a rotation is noticed. Without inotify the file is polled.
+  if (watch.valid())
+    ::inotify_add_watch(watch.get(), path.substr(0, path.rfind('/')).c_str(), IN_MODIFY | IN_CREATE | IN_MOVED_TO);
+  TRY_ASSIGN(std::vector<LogFile> files, open_log_files(path));
+  if (options.tail_lines) keep_tail(files, *options.tail_lines);
+  LogCopier copier(options, out);
+  for (bool last_round = !options.follow;;) {
+    // Asked before copying, so that what the runtime wrote before it changed files is not missed.
+    const bool replaced = options.follow && files.back().is_replaced(path);
+    if (replaced) std::this_thread::sleep_for(kSwitchWait);
+    TRY_ASSIGN(const bool more, copier.copy(files));
+    if (!more) return {};
+    files.erase(files.begin(), files.end() - 1);
+    if (replaced) {
+      TRY_ASSIGN(files, files_after(files.back(), path));
       continue;
     }
     if (last_round) return {};
     pollfd waiting{watch.get(), POLLIN, 0};
-    int ready = ::poll(&waiting, 1, kCheckMilliseconds);
-    if (ready > 0) {
+    if (::poll(&waiting, 1, kCheckMilliseconds) > 0) {
       char events[4096];
       while (::read(watch.get(), events, sizeof(events)) > 0) {
       }

@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "api/pod_resources.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/pods/labels.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/server/network_usage.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -12,46 +14,69 @@ namespace {
 
 using api::Value;
 
-Value number(uint64_t value) { return Value(static_cast<int64_t>(value)); }
-
-std::string label(const cri::StringMap& labels, std::string_view name) {
-  auto entry = labels.find(std::string(name));
-  return entry == labels.end() ? std::string() : entry->second;
-}
+Value count_value(uint64_t value) { return Value(static_cast<int64_t>(value)); }
 
 Value filesystem_value(const FilesystemSpace& space, const std::string& time) {
   Value value;
   value["time"] = time;
-  value["availableBytes"] = number(space.available_bytes);
-  value["capacityBytes"] = number(space.capacity_bytes);
-  value["usedBytes"] = number(space.capacity_bytes - std::min(space.available_bytes, space.capacity_bytes));
-  value["inodesFree"] = number(space.inodes_free);
-  value["inodes"] = number(space.inodes);
-  value["inodesUsed"] = number(space.inodes - std::min(space.inodes_free, space.inodes));
+  value["availableBytes"] = count_value(space.available_bytes);
+  value["capacityBytes"] = count_value(space.capacity_bytes);
+  value["usedBytes"] = count_value(space.capacity_bytes - std::min(space.available_bytes, space.capacity_bytes));
+  value["inodesFree"] = count_value(space.inodes_free);
+  value["inodes"] = count_value(space.inodes);
+  value["inodesUsed"] = count_value(space.inodes - std::min(space.inodes_free, space.inodes));
   return value;
 }
 
 Value memory_value(const linux::CgroupUsage& usage, const std::string& time) {
   Value value;
   value["time"] = time;
-  value["usageBytes"] = number(usage.memory_usage_bytes);
-  value["workingSetBytes"] = number(usage.memory_working_set_bytes);
-  value["rssBytes"] = number(usage.memory_rss_bytes);
-  value["pageFaults"] = number(usage.page_faults);
-  value["majorPageFaults"] = number(usage.major_page_faults);
+  value["usageBytes"] = count_value(usage.memory_usage_bytes);
+  value["workingSetBytes"] = count_value(usage.memory_working_set_bytes);
+  value["rssBytes"] = count_value(usage.memory_rss_bytes);
+  value["pageFaults"] = count_value(usage.page_faults);
+  value["majorPageFaults"] = count_value(usage.major_page_faults);
   return value;
 }
 
-std::string escaped(std::string_view text) {
-  std::string result;
-  for (char c : text) {
-    if (c == '"' || c == '\\') result += '\\';
-    result += c;
+Value network_value(const NetworkUsage& network, const std::string& time) {
+  Value value = Value::Map{{"name", ""}};
+  Value::Array interfaces;
+  for (const auto& [name, usage] : network) {
+    interfaces.emplace_back(Value::Map{{"name", name},
+                                       {"rxBytes", count_value(usage.received.bytes)},
+                                       {"rxErrors", count_value(usage.received.errors)},
+                                       {"txBytes", count_value(usage.sent.bytes)},
+                                       {"txErrors", count_value(usage.sent.errors)}});
+    if (name == "eth0") value = interfaces.back();  // Upstream repeats this one at the top.
   }
-  return result;
+  value["time"] = time;
+  value["interfaces"] = std::move(interfaces);
+  return value;
+}
+
+Value volume_value(const VolumeUsage& usage, const std::string& ns, const std::string& time) {
+  Value value = filesystem_value({usage.capacity_bytes, usage.available_bytes, usage.inodes, usage.inodes_free}, time);
+  value["name"] = usage.name;
+  value["usedBytes"] = count_value(usage.used_bytes);
+  value["inodesUsed"] = count_value(usage.inodes_used);
+  if (!usage.claim.empty()) value["pvcRef"] = Value::Map{{"name", usage.claim}, {"namespace", ns}};
+  if (usage.problem) value["volumeHealthStats"]["abnormal"] = !usage.problem->empty();
+  return value;
 }
 
 }  // namespace
+
+void StatsProvider::add_pod_details(const api::corev1::Pod& pod, const std::string& time, Value& entry) const {
+  add_file_systems(pod, entry);
+  if (node_.cgroups)
+    entry["network"] =
+        network_value(pod_network_usage(*node_.cgroups, pod_cgroup(node_.options.cgroup_root, pod)), time);
+  Value::Array volumes;
+  for (const VolumeUsage& usage : node_.volumes.usage(pod, false))
+    volumes.push_back(volume_value(usage, pod.metadata.namespace_, time));
+  if (!volumes.empty()) entry["volume"] = std::move(volumes);
+}
 
 Result<StatsProvider::Look> StatsProvider::look() {
   Look out;
@@ -83,9 +108,9 @@ Result<StatsProvider::Look> StatsProvider::look() {
 Value StatsProvider::cpu_value(const std::string& key, uint64_t cpu_nanoseconds, const std::string& time) const {
   Value value;
   value["time"] = time;
-  value["usageCoreNanoSeconds"] = number(cpu_nanoseconds);
+  value["usageCoreNanoSeconds"] = count_value(cpu_nanoseconds);
   if (const auto rate = meters_.rate(key)) {
-    value["usageNanoCores"] = number(rate->nano_cores);
+    value["usageNanoCores"] = count_value(rate->nano_cores);
     value["usageWindow"] = api::GoDuration(rate->window).to_string();
   }
   return value;
@@ -97,12 +122,12 @@ Value StatsProvider::container_value(const cri::ContainerStats& stats) const {
   const std::string time = api::Time(wall_time(stats.timestamp)).to_string();
   container["cpu"] = cpu_value(stats.id, stats.cpu_usage_nanoseconds, time);
   container["memory"]["time"] = time;
-  container["memory"]["workingSetBytes"] = number(stats.memory_working_set_bytes);
-  container["memory"]["usageBytes"] = number(stats.memory_usage_bytes);
-  container["memory"]["rssBytes"] = number(stats.memory_rss_bytes);
+  container["memory"]["workingSetBytes"] = count_value(stats.memory_working_set_bytes);
+  container["memory"]["usageBytes"] = count_value(stats.memory_usage_bytes);
+  container["memory"]["rssBytes"] = count_value(stats.memory_rss_bytes);
   container["rootfs"]["time"] = time;
-  container["rootfs"]["usedBytes"] = number(stats.writable_layer_bytes);
-  container["rootfs"]["inodesUsed"] = number(stats.writable_layer_inodes);
+  container["rootfs"]["usedBytes"] = count_value(stats.writable_layer_bytes);
+  container["rootfs"]["inodesUsed"] = count_value(stats.writable_layer_inodes);
   return container;
 }
 
@@ -117,8 +142,8 @@ void StatsProvider::add_file_systems(const api::corev1::Pod& pod, Value& entry) 
   for (Value& container : entry["containers"].as_array()) {
     const linux::TreeUsage usage = linux::tree_usage(logs + "/" + container["name"].as_string());
     container["logs"]["time"] = container["rootfs"]["time"];
-    container["logs"]["usedBytes"] = number(usage.bytes);
-    container["logs"]["inodesUsed"] = number(usage.inodes);
+    container["logs"]["usedBytes"] = count_value(usage.bytes);
+    container["logs"]["inodesUsed"] = count_value(usage.inodes);
     count(usage);
     count({static_cast<uint64_t>(container["rootfs"]["usedBytes"].as_int()),
            static_cast<uint64_t>(container["rootfs"]["inodesUsed"].as_int())});
@@ -130,8 +155,8 @@ void StatsProvider::add_file_systems(const api::corev1::Pod& pod, Value& entry) 
     if (on_disk) count(linux::tree_usage(node_.volumes.volume_path(pod, volume)));
   }
   entry["ephemeral-storage"]["time"] = api::Time(node_.clock->now()).to_string();
-  entry["ephemeral-storage"]["usedBytes"] = number(disk.bytes);
-  entry["ephemeral-storage"]["inodesUsed"] = number(disk.inodes);
+  entry["ephemeral-storage"]["usedBytes"] = count_value(disk.bytes);
+  entry["ephemeral-storage"]["inodesUsed"] = count_value(disk.inodes);
 }
 
 void StatsProvider::add_node_file_systems(const std::string& time, Value& node) const {
@@ -139,8 +164,8 @@ void StatsProvider::add_node_file_systems(const std::string& time, Value& node) 
   auto filesystems = node_.runtime->image_filesystems();
   if (!filesystems.ok() || filesystems->empty()) return;
   Value image = filesystem_value(filesystem_space(filesystems->front().mountpoint), time);
-  image["usedBytes"] = number(filesystems->front().used_bytes);
-  image["inodesUsed"] = number(filesystems->front().inodes_used);
+  image["usedBytes"] = count_value(filesystems->front().used_bytes);
+  image["inodesUsed"] = count_value(filesystems->front().inodes_used);
   node["runtime"]["imageFs"] = std::move(image);
 }
 
@@ -158,12 +183,18 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
   if (now.node) {
     node["cpu"] = cpu_value("/", now.node->cpu_nanoseconds, time);
     node["memory"] = memory_value(*now.node, time);
-    node["memory"]["availableBytes"] = number(available_memory());
+    node["memory"]["availableBytes"] = count_value(available_memory());
   }
-  if (!only_cpu_and_memory) add_node_file_systems(time, node);
+  if (!only_cpu_and_memory) {
+    add_node_file_systems(time, node);
+    node["network"] = network_value(node_network_usage(), time);
+    const ProcessCounts processes = process_counts();
+    node["rlimit"] = Value::Map{
+        {"time", time}, {"maxpid", count_value(processes.limit)}, {"curproc", count_value(processes.running)}};
+  }
   std::map<std::string, std::vector<const cri::ContainerStats*>> by_pod;
   for (const cri::ContainerStats& stats : now.containers) {
-    by_pod[label(stats.labels, labels::kPodUid)].push_back(&stats);
+    by_pod[labels::value(stats.labels, labels::kPodUid)].push_back(&stats);
   }
   Value pod_list = Value::array();
   for (const api::corev1::Pod& pod : now.pods) {
@@ -173,64 +204,24 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     entry["podRef"]["uid"] = pod.metadata.uid;
     if (pod.status.start_time) entry["startTime"] = pod.status.start_time->to_string();
     Value container_list = Value::array();
-    for (const cri::ContainerStats* stats : by_pod[pod.metadata.uid]) container_list.push_back(container_value(*stats));
+    for (const cri::ContainerStats* stats : by_pod[pod.metadata.uid]) {
+      Value container = container_value(*stats);
+      const auto* status = api::find_container_status(pod.status, stats->name);
+      if (status != nullptr && status->state.running)
+        container["startTime"] = status->state.running->started_at.to_string();
+      container_list.push_back(std::move(container));
+    }
     entry["containers"] = std::move(container_list);
     if (const auto group = now.pod_groups.find(pod.metadata.uid); group != now.pod_groups.end()) {
       entry["cpu"] = cpu_value(pod.metadata.uid, group->second.cpu_nanoseconds, time);
       entry["memory"] = memory_value(group->second, time);
-      entry["process_stats"]["process_count"] = number(group->second.processes);
+      entry["process_stats"]["process_count"] = count_value(group->second.processes);
     }
-    if (!only_cpu_and_memory) add_file_systems(pod, entry);
+    if (!only_cpu_and_memory) add_pod_details(pod, time, entry);
     pod_list.push_back(std::move(entry));
   }
   summary["pods"] = std::move(pod_list);
   return api::to_json(summary);
-}
-
-Result<std::string> StatsProvider::resource_metrics() {
-  TRY_ASSIGN(auto containers, node_.runtime->container_stats({}));
-  int64_t now = std::chrono::duration_cast<std::chrono::milliseconds>(node_.clock->now().time_since_epoch()).count();
-  std::string cpu, memory, pod_cpu, pod_memory, node_cpu, node_memory;
-  for (const cri::ContainerStats& stats : containers) {
-    std::string labels = fmt::format("{{container=\"{}\",namespace=\"{}\",pod=\"{}\"}}", escaped(stats.name),
-                                     escaped(label(stats.labels, labels::kPodNamespace)),
-                                     escaped(label(stats.labels, labels::kPodName)));
-    int64_t at = stats.timestamp / 1'000'000;
-    cpu += fmt::format("container_cpu_usage_seconds_total{} {} {}\n", labels,
-                       static_cast<double>(stats.cpu_usage_nanoseconds) / 1e9, at);
-    memory += fmt::format("container_memory_working_set_bytes{} {} {}\n", labels, stats.memory_working_set_bytes, at);
-  }
-  if (node_.cgroups) {
-    for (const api::corev1::Pod& pod : pods_.pods()) {
-      auto usage = node_.cgroups->usage(pod_cgroup(node_.options.cgroup_root, pod));
-      if (!usage.ok()) continue;
-      std::string labels =
-          fmt::format("{{namespace=\"{}\",pod=\"{}\"}}", escaped(pod.metadata.namespace_), escaped(pod.metadata.name));
-      pod_cpu += fmt::format("pod_cpu_usage_seconds_total{} {} {}\n", labels,
-                             static_cast<double>(usage->cpu_nanoseconds) / 1e9, now);
-      pod_memory += fmt::format("pod_memory_working_set_bytes{} {} {}\n", labels, usage->memory_working_set_bytes, now);
-    }
-    if (auto usage = node_.cgroups->usage("/"); usage.ok()) {
-      node_cpu =
-          fmt::format("node_cpu_usage_seconds_total {} {}\n", static_cast<double>(usage->cpu_nanoseconds) / 1e9, now);
-      node_memory = fmt::format("node_memory_working_set_bytes {} {}\n", usage->memory_working_set_bytes, now);
-    }
-  }
-  std::string out;
-  auto family = [&](std::string_view name, std::string_view type, std::string_view help, const std::string& lines) {
-    if (!lines.empty()) out += fmt::format("# HELP {} [STABLE] {}\n# TYPE {} {}\n{}", name, help, name, type, lines);
-  };
-  family("container_cpu_usage_seconds_total", "counter",
-         "Cumulative cpu time consumed by the container in core-seconds", cpu);
-  family("container_memory_working_set_bytes", "gauge", "Current working set of the container in bytes", memory);
-  family("node_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed by the node in core-seconds",
-         node_cpu);
-  family("node_memory_working_set_bytes", "gauge", "Current working set of the node in bytes", node_memory);
-  family("pod_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed by the pod in core-seconds", pod_cpu);
-  family("pod_memory_working_set_bytes", "gauge", "Current working set of the pod in bytes", pod_memory);
-  family("resource_scrape_error", "gauge", "1 if there was an error while getting container metrics, 0 otherwise",
-         "resource_scrape_error 0\n");
-  return out;
 }
 
 }  // namespace trireme::kubelet

@@ -17,7 +17,7 @@
 
 namespace trireme::kubelet {
 
-/// What the node and its containers use: /stats/summary and /metrics/resource. Read when asked, and only then.
+/// What the node and its containers use: /stats/summary. Read when asked, and only then.
 ///
 /// A rate of cpu use takes two looks. Who asks again within a minute gets the rate since the look before; who asks for
 /// the first time waits a second for the second look. Thread-safe.
@@ -29,8 +29,6 @@ class StatsProvider {
   /// ("usageWindow"). May block for a second; ends early when `stop` is requested. `only_cpu_and_memory` leaves out
   /// file systems, which take long to look at.
   Result<std::string> summary(bool only_cpu_and_memory, std::stop_token stop = {});
-  /// Prometheus text of the resource metrics endpoint (KEP-727).
-  Result<std::string> resource_metrics();
 
  private:
   /// Everything at one time.
@@ -45,6 +43,7 @@ class StatsProvider {
   api::Value cpu_value(const std::string& key, uint64_t cpu_nanoseconds, const std::string& time) const;
   api::Value container_value(const cri::ContainerStats& stats) const;
   void add_file_systems(const api::corev1::Pod& pod, api::Value& entry) const;
+  void add_pod_details(const api::corev1::Pod& pod, const std::string& time, api::Value& entry) const;
   void add_node_file_systems(const std::string& time, api::Value& node) const;
 
   NodeServices& node_;

@@ -48,11 +48,7 @@ Result<VolumeObject> ClaimSource::find(const Pod& pod, const Volume& volume) {
   const std::string claim = api::claim_name(pod, volume);
   if (claim.empty()) return VolumeObject();
   const std::string& uid = pod.metadata.uid;
-  {
-    const std::lock_guard lock(mutex_);
-    const auto& known = found_[uid];
-    if (const auto found = known.find(volume.name); found != known.end()) return found->second;
-  }
+  if (VolumeObject found = known(uid, volume.name)) return found;
   Result<VolumeObject> found = ask(pod, volume, claim);
   if (!found.ok()) {
     return found.status().with_context(
@@ -63,6 +59,12 @@ Result<VolumeObject> ClaimSource::find(const Pod& pod, const Volume& volume) {
   const std::lock_guard lock(mutex_);
   found_[uid][volume.name] = *found;
   return found;
+}
+
+VolumeObject ClaimSource::known(const std::string& pod_uid, const std::string& volume) {
+  const std::lock_guard lock(mutex_);
+  const auto pod = found_.find(pod_uid);
+  return pod != found_.end() && pod->second.contains(volume) ? pod->second.at(volume) : nullptr;
 }
 
 void ClaimSource::release(const std::string& pod_uid) {

@@ -22,6 +22,8 @@ class ClaimSource {
 
   /// Null when the volume needs no claim. A failure's message is the text of upstream's FailedMount event.
   Result<VolumeObject> find(const api::corev1::Pod& pod, const api::corev1::Volume& volume);
+  /// What `find` has returned; null before that.
+  VolumeObject known(const std::string& pod_uid, const std::string& volume);
   void release(const std::string& pod_uid);
 
  private:

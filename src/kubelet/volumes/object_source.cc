@@ -1,5 +1,7 @@
 #include "kubelet/volumes/object_source.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 namespace trireme::kubelet {
@@ -69,7 +71,10 @@ Result<std::shared_ptr<const T>> ObjectSource::find(const std::string& pod_uid, 
     if (cached) return cached;
   }
   // Absent from the cache can also mean that it has just been made: ask.
-  TRY_ASSIGN(T object, client_.get<T>(key.ns, key.name));
+  Result<T> found = client_.get<T>(key.ns, key.name);
+  if (found.status().is(Reason::kNotFound))
+    return Status::not_found(fmt::format("{} \"{}\" not found", key.secret ? "secret" : "configmap", key.name));
+  TRY_ASSIGN(T object, std::move(found));
   {
     std::lock_guard lock(mutex_);
     if (auto entry = entries_.find(key); entry != entries_.end()) {

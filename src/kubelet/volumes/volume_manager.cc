@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <fts.h>
 #include <linux/openat2.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -11,13 +10,18 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "api/pod_resources.h"
 #include "api/volumes.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "kubelet/csi/csi_volumes.h"
+#include "kubelet/node/machine.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/volumes/ownership.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
+#include "linux/process.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -33,12 +37,8 @@ std::string_view plugin_directory(const Volume& volume) {
   if (source.secret) return "kubernetes.io~secret";
   if (source.downward_api) return "kubernetes.io~downward-api";
   if (source.projected) return "kubernetes.io~projected";
+  if (source.nfs) return "kubernetes.io~nfs";
   return {};
-}
-
-std::optional<gid_t> fs_group(const Pod& pod) {
-  if (!pod.spec.security_context || !pod.spec.security_context->fs_group) return std::nullopt;
-  return static_cast<gid_t>(*pod.spec.security_context->fs_group);
 }
 
 /// Holds secrets: kept in memory, never on disk.
@@ -48,32 +48,6 @@ bool wants_tmpfs(const Volume& volume) {
   if (!source.projected) return false;
   return std::any_of(source.projected->sources.begin(), source.projected->sources.end(),
                      [](const auto& part) { return part.secret || part.service_account_token; });
-}
-
-/// The group owns everything and may use it; new files inherit it.
-Status give_to_group(const std::string& directory, gid_t group) {
-  std::string copy = directory;
-  char* roots[] = {copy.data(), nullptr};
-  FTS* tree = ::fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, nullptr);
-  if (tree == nullptr) return errno_status("open", directory, errno);
-  Status failure;
-  while (FTSENT* entry = ::fts_read(tree)) {
-    if (entry->fts_info == FTS_DP || entry->fts_info == FTS_SL || entry->fts_statp == nullptr) continue;
-    bool is_directory = entry->fts_info == FTS_D;
-    mode_t mode = (entry->fts_statp->st_mode & 07777) | (is_directory ? 02770 : 0660);
-    if (::lchown(entry->fts_accpath, static_cast<uid_t>(-1), group) != 0 || ::chmod(entry->fts_accpath, mode) != 0) {
-      if (failure.ok()) failure = errno_status("give to the pod's group", entry->fts_path, errno);
-    }
-  }
-  ::fts_close(tree);
-  return failure;
-}
-
-/// Whether `give_to_group` has done its work on the directory itself, and so, presumably, on all below.
-bool belongs_to_group(const std::string& directory, gid_t group) {
-  struct stat info {};
-  constexpr mode_t kGroupMode = 02770;
-  return ::stat(directory.c_str(), &info) == 0 && info.st_gid == group && (info.st_mode & kGroupMode) == kGroupMode;
 }
 
 int open_beneath(int directory, const std::string& path, uint64_t flags) {
@@ -115,6 +89,67 @@ Status make_dirs_beneath(int root, const std::string& path) {
     ::close(fd);
     if (end == std::string::npos) return {};
   }
+}
+
+Status mount_nfs(const api::corev1::NFSVolumeSource& source, std::vector<std::string> options,
+                 const std::string& target) {
+  if (linux::is_mount_point(target)) return {};
+  if (!linux::find_program("mount.nfs", {"/sbin", "/usr/sbin"})) {
+    return Status::not_found("the node cannot mount NFS without mount.nfs; on Debian: apt-get install nfs-common");
+  }
+  TRY(linux::make_dirs(target, 0750));
+  if (source.read_only) options.emplace_back("ro");
+  const bool is_ipv6 = source.server.find(':') != std::string::npos && !source.server.starts_with('[');
+  std::vector<std::string> command = {"mount", "-t", "nfs"};
+  if (!options.empty()) command.insert(command.end(), {"-o", fmt::format("{}", fmt::join(options, ","))});
+  command.insert(command.end(),
+                 {"--", (is_ipv6 ? "[" + source.server + "]" : source.server) + ":" + source.path, target});
+  return linux::run_program(command).status();
+}
+
+/// The size of the pages of an emptyDir whose medium is "HugePages" or "HugePages-2Mi".
+Result<uint64_t> huge_page_bytes(const Pod& pod, std::string_view medium) {
+  constexpr std::string_view kResource = "hugepages-";
+  const std::string_view named = medium.substr(std::min(kResource.size(), medium.size()));
+  const int64_t wanted = Quantity::parse(named).value_or({}).value();
+  std::set<int64_t> requested;
+  for (const auto& [name, amount] : api::pod_requests(pod.spec)) {
+    if (name.starts_with(kResource))
+      requested.insert(Quantity::parse(name.substr(kResource.size())).value_or({}).value());
+  }
+  if (named.empty() ? requested.size() != 1 : !requested.contains(wanted)) {
+    return Status::bad_request(
+        fmt::format("medium {} does not match one size of huge pages that the pod requests", medium));
+  }
+  return static_cast<uint64_t>(named.empty() ? *requested.begin() : wanted);
+}
+
+bool is_used(const Pod& pod, const std::string& volume) {
+  const auto uses = [&](const auto& container) {
+    return std::ranges::count(container.volume_mounts, volume, &api::corev1::VolumeMount::name) > 0 ||
+           std::ranges::count(container.volume_devices, volume, &api::corev1::VolumeDevice::name) > 0;
+  };
+  return std::ranges::any_of(pod.spec.containers, uses) || std::ranges::any_of(pod.spec.init_containers, uses) ||
+         std::ranges::any_of(pod.spec.ephemeral_containers, uses,
+                             &api::corev1::EphemeralContainer::ephemeral_container_common);
+}
+
+void add_volume_group(const api::corev1::PersistentVolume& volume, PodVolumes& result) {
+  const auto group = Quantity::parse(volume.metadata.annotations.get("pv.beta.kubernetes.io/gid"));
+  if (group.ok()) result.groups.push_back(group->value());
+}
+
+bool is_block(const api::corev1::PersistentVolume& volume) {
+  return api::volume_mode(volume.spec.volume_mode) == api::corev1::kPersistentVolumeBlock;
+}
+
+/// `own_filesystem`: all that is used of the file system is the volume's.
+VolumeUsage directory_usage(const std::string& path, bool own_filesystem) {
+  const FilesystemSpace space = filesystem_space(path);
+  const linux::TreeUsage used =
+      own_filesystem ? linux::TreeUsage{space.used_bytes, space.inodes - space.inodes_free} : linux::tree_usage(path);
+  return {{},         {},           space.capacity_bytes, space.available_bytes,
+          used.bytes, space.inodes, space.inodes_free,    used.inodes};
 }
 
 cri::MountPropagation propagation(const Box<std::string>& mode) {
@@ -182,7 +217,7 @@ std::string VolumeManager::termination_log(const std::string& pod_uid, const std
   return fmt::format("{}/containers/{}/termination-{}", pod_dir(pod_uid), container, attempt);
 }
 
-Result<PodVolumes> VolumeManager::set_up(const Pod& pod, const DownwardContext& context) {
+Result<PodVolumes> VolumeManager::set_up(const Pod& pod, const DownwardContext& context, const std::stop_token& stop) {
   TRY(linux::make_dirs(pod_dir(pod.metadata.uid), 0750));
   PodVolumes result;
   PayloadSources sources;
@@ -198,7 +233,8 @@ Result<PodVolumes> VolumeManager::set_up(const Pod& pod, const DownwardContext& 
   };
   Status failure;
   for (const Volume& volume : pod.spec.volumes) {
-    Status status = set_up_any(pod, volume, sources, result);
+    if (!is_used(pod, volume.name)) continue;
+    Status status = set_up_any(pod, volume, sources, result, stop);
     if (failure.ok()) failure = std::move(status);
   }
   if (!failure.ok()) return failure;
@@ -206,11 +242,21 @@ Result<PodVolumes> VolumeManager::set_up(const Pod& pod, const DownwardContext& 
 }
 
 Status VolumeManager::set_up_any(const Pod& pod, const Volume& volume, const PayloadSources& sources,
-                                 PodVolumes& result) {
+                                 PodVolumes& result, const std::stop_token& stop) {
   VolumeObject persistent;
   if (claims_) {
     TRY_ASSIGN(persistent, claims_->find(pod, volume));
   }
+  if (persistent) add_volume_group(*persistent, result);
+  if (csi_ &&
+      (persistent ? persistent->spec.persistent_volume_source.csi.has_value() : volume.volume_source.csi.has_value())) {
+    TRY_ASSIGN(const auto published, csi_->set_up(pod, volume, persistent.get(), stop));
+    (persistent && is_block(*persistent) ? result.devices : result.paths)[volume.name] = published.path;
+    if (published.read_only) result.read_only.insert(volume.name);
+    result.wants_refresh |= published.wants_refresh;
+    return {};
+  }
+  if (is_projected_volume(volume) || is_read_only_claim(volume)) result.read_only.insert(volume.name);
   if (persistent) return set_up_persistent(pod, volume, *persistent, result);
   const Status status = set_up_volume(pod, volume, sources, result);
   if (status.ok()) return status;
@@ -225,6 +271,8 @@ Status VolumeManager::set_up_volume(const Pod& pod, const Volume& volume, const 
     TRY(prepare_host_path(path, source.host_path->type.value_or("")));
   } else if (source.empty_dir) {
     TRY(set_up_empty_dir(pod, *source.empty_dir, path, sources.downward.allocatable_memory));
+  } else if (source.nfs) {
+    TRY(mount_nfs(*source.nfs, {}, path));
   } else if (is_projected_volume(volume)) {
     TRY_ASSIGN(Payload payload, make_payload(pod, volume, sources));
     TRY(linux::make_dirs(path, 0755));
@@ -245,8 +293,22 @@ Status VolumeManager::set_up_persistent(const Pod& pod, const Volume& volume,
   const auto failed = [&](std::string_view step, const Status& why) {
     return why.with_context(fmt::format("MountVolume.{} failed for volume \"{}\" ", step, name));
   };
-  if (api::volume_mode(persistent.spec.volume_mode) == api::corev1::kPersistentVolumeBlock) {
-    return failed("SetUp", {Reason::kMethodNotAllowed, "this node does not support block volumes"});
+  if (is_block(persistent)) {
+    if (!source.local)
+      return failed("SetUp", {Reason::kMethodNotAllowed, "only local and CSI volumes can be block volumes"});
+    if (Status status = prepare_host_path(source.local->path, "BlockDevice"); !status.ok())
+      return failed("SetUp", status);
+    result.devices[volume.name] = source.local->path;
+    return {};
+  }
+  if (source.nfs) {
+    api::corev1::NFSVolumeSource nfs = *source.nfs;
+    nfs.read_only |= is_read_only_claim(volume);
+    const std::string target = persistent_path(pod, persistent);
+    if (Status status = mount_nfs(nfs, persistent.spec.mount_options, target); !status.ok())
+      return failed("SetUp", status);
+    result.paths[volume.name] = target;
+    return {};
   }
   if (source.host_path) {
     if (Status status = prepare_host_path(source.host_path->path, source.host_path->type.value_or("")); !status.ok()) {
@@ -263,19 +325,18 @@ Status VolumeManager::set_up_persistent(const Pod& pod, const Volume& volume,
       return failed("NewMounter initialization",
                     Status::not_found(fmt::format("path \"{}\" does not exist", source.local->path)));
     }
-    const std::string target = fmt::format("{}/volumes/kubernetes.io~local-volume/{}", pod_dir(pod.metadata.uid), name);
+    const std::string target = persistent_path(pod, persistent);
     Status status = set_up_local(pod, persistent, is_read_only_claim(volume), target);
     if (!status.ok()) return failed("SetUp", status);
     result.paths[volume.name] = target;
     return {};
   }
-  if (source.csi) {
-    return failed("MountDevice", Status::not_found(fmt::format("kubernetes.io/csi: attacher.MountDevice failed to "
-                                                               "create newCsiDriverClient: driver name {} not found in "
-                                                               "the list of registered CSI drivers",
-                                                               source.csi->driver)));
-  }
   return failed("SetUp", {Reason::kMethodNotAllowed, "this node does not support the volume's type"});
+}
+
+std::string VolumeManager::persistent_path(const Pod& pod, const api::corev1::PersistentVolume& persistent) const {
+  return fmt::format("{}/volumes/kubernetes.io~{}/{}", pod_dir(pod.metadata.uid),
+                     persistent.spec.persistent_volume_source.nfs ? "nfs" : "local-volume", persistent.metadata.name);
 }
 
 Status VolumeManager::set_up_local(const Pod& pod, const api::corev1::PersistentVolume& persistent, bool read_only,
@@ -283,11 +344,7 @@ Status VolumeManager::set_up_local(const Pod& pod, const api::corev1::Persistent
   if (linux::is_mount_point(target)) return {};
   TRY(linux::make_dirs(target, 0750));
   TRY(linux::bind_mount(persistent.spec.persistent_volume_source.local->path, target));
-  const auto group = fs_group(pod);
-  if (!group || read_only) return {};
-  const auto& policy = pod.spec.security_context->fs_group_change_policy;
-  if (policy == api::corev1::kFSGroupChangeOnRootMismatch && belongs_to_group(target, *group)) return {};
-  const Status given = give_to_group(target, *group);
+  const Status given = read_only ? Status() : give_to_fs_group(pod, target);
   if (!given.ok()) (void)linux::unmount(target);  // So that it is tried again.
   return given;
 }
@@ -301,13 +358,15 @@ Status VolumeManager::set_up_empty_dir(const Pod& pod, const api::corev1::EmptyD
       TRY(linux::mount_tmpfs(path, memory_volume_size(pod, source, allocatable_memory), 0777));
       fresh = true;
     }
+  } else if (source.medium.starts_with("HugePages")) {
+    TRY_ASSIGN(const uint64_t page_bytes, huge_page_bytes(pod, source.medium));
+    if (!linux::is_mount_point(path)) TRY(linux::mount_hugetlbfs(path, page_bytes));
   } else if (!source.medium.empty()) {
     return {Reason::kMethodNotAllowed, "emptyDir medium " + source.medium + " is not supported on this node"};
   }
   if (!fresh) return {};
   if (::chmod(path.c_str(), 0777) != 0) return errno_status("chmod", path, errno);
-  if (auto group = fs_group(pod)) TRY(give_to_group(path, *group));
-  return {};
+  return give_to_fs_group(pod, path);
 }
 
 Status VolumeManager::write_hosts_file(const Pod& pod, const std::string& content) {
@@ -353,7 +412,8 @@ Result<std::string> VolumeManager::bind_sub_path(const std::string& pod_uid, con
 
 Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, const Container& container,
                                                                 uint32_t attempt, const PodVolumes& volumes,
-                                                                const std::vector<cri::EnvVar>& environment) {
+                                                                const std::vector<cri::EnvVar>& environment,
+                                                                bool recursive_read_only) {
   std::vector<cri::Mount> mounts;
   std::map<std::string, std::string> variables;
   for (const cri::EnvVar& variable : environment) variables[variable.name] = variable.value;
@@ -361,7 +421,15 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
   for (size_t i = 0; i < container.volume_mounts.size(); ++i) {
     const auto& mount = container.volume_mounts[i];
     auto volume = volumes.paths.find(mount.name);
+    if (volumes.devices.contains(mount.name)) {
+      return Status::bad_request(
+          fmt::format("volume {} has volumeMode Block, but is specified in volumeMounts", mount.name));
+    }
     if (volume == volumes.paths.end()) return Status::not_found("no volume " + mount.name);
+    if (mount.recursive_read_only == "Enabled" && !recursive_read_only) {
+      return Status::bad_request(fmt::format(
+          "volume \"{}\" requested recursive read-only mode, but it is not supported by the runtime", mount.name));
+    }
     std::string path = volume->second;
     std::string sub_path = mount.sub_path;
     if (!mount.sub_path_expr.empty()) {
@@ -377,10 +445,9 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
     }
     std::string target = mount.mount_path.starts_with('/') ? mount.mount_path : "/" + mount.mount_path;
     own_hosts |= target == "/etc/hosts";
-    auto declared = std::find_if(pod.spec.volumes.begin(), pod.spec.volumes.end(),
-                                 [&](const Volume& candidate) { return candidate.name == mount.name; });
-    bool read_only = mount.read_only || is_projected_volume(*declared) || is_read_only_claim(*declared);
-    mounts.push_back({target, path, read_only, propagation(mount.mount_propagation)});
+    mounts.push_back({target, path, mount.read_only || volumes.read_only.contains(mount.name),
+                      propagation(mount.mount_propagation),
+                      recursive_read_only && mount.recursive_read_only.value_or("Disabled") != "Disabled"});
   }
   if (!own_hosts) mounts.push_back({"/etc/hosts", pod_dir(pod.metadata.uid) + "/etc-hosts", false, {}});
   if (!container.termination_message_path.empty()) {
@@ -393,7 +460,48 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
   return mounts;
 }
 
+Result<std::vector<cri::Device>> container_devices(const Container& container, const PodVolumes& volumes) {
+  std::vector<cri::Device> devices;
+  for (const auto& wanted : container.volume_devices) {
+    const auto device = volumes.devices.find(wanted.name);
+    if (device == volumes.devices.end()) {
+      return Status::bad_request(
+          fmt::format("volume {} has volumeMode Filesystem, but is specified in volumeDevices", wanted.name));
+    }
+    devices.push_back({wanted.device_path, device->second, volumes.read_only.contains(wanted.name) ? "r" : "mrw"});
+  }
+  return devices;
+}
+
+std::vector<VolumeUsage> VolumeManager::usage(const Pod& pod, bool persistent_only) const {
+  std::vector<VolumeUsage> all;
+  for (const Volume& volume : pod.spec.volumes) {
+    const VolumeObject persistent = claims_ ? claims_->known(pod.metadata.uid, volume.name) : nullptr;
+    if (persistent_only && !persistent) continue;
+    const bool of_driver =
+        persistent ? persistent->spec.persistent_volume_source.csi.has_value() : volume.volume_source.csi.has_value();
+    const std::string path = persistent ? persistent_path(pod, *persistent) : volume_path(pod, volume);
+    Result<VolumeUsage> usage = Status::not_found("the volume is not set up");
+    if (of_driver) {
+      if (csi_) usage = csi_->usage(pod.metadata.uid, persistent ? persistent->metadata.name : volume.name);
+    } else if ((persistent || !plugin_directory(volume).empty()) && linux::is_directory(path)) {
+      usage = directory_usage(path, persistent || volume.volume_source.nfs);
+    }
+    if (!usage.ok()) continue;
+    usage->name = volume.name;
+    usage->claim = api::claim_name(pod, volume);
+    all.push_back(std::move(*usage));
+  }
+  return all;
+}
+
 Status VolumeManager::tear_down(const std::string& pod_uid) {
+  if (csi_) {
+    // A mount of a subPath would keep the driver from unmounting its volume.
+    if (const std::string sub_paths = pod_dir(pod_uid) + "/volume-subpaths"; linux::exists(sub_paths))
+      TRY(linux::unmount_under(sub_paths));
+    TRY(csi_->tear_down(pod_uid));
+  }
   objects_.release(pod_uid);
   tokens_.forget_pod(pod_uid);
   if (claims_) claims_->release(pod_uid);

@@ -50,6 +50,7 @@ void NodeSuite::start_kubelet(kubelet::KubeletOptions options, std::shared_ptr<c
   options.container_logs_dir = "";
   options.container_runtime_endpoint = containerd_->endpoint();
   options.node_ip = {"127.0.0.1"};
+  options.eviction_hard = {};  // However full this machine is.
   options.cgroup_root = cgroup_root();
   auto kubelet = kubelet::Kubelet::start(std::move(options), {std::move(as), real_clock(), nullptr, {}});
   ASSERT_TRUE(kubelet.ok()) << kubelet.status().to_string();

@@ -1,4 +1,4 @@
-#include "kubelet/pods/eviction.h"
+#include "kubelet/eviction/disk_limits.h"
 
 #include <fmt/format.h>
 
@@ -13,14 +13,21 @@ using api::corev1::Pod;
 
 constexpr std::string_view kStorage = api::corev1::kResourceEphemeralStorage;
 
-/// What the limits are compared with; the rest is not looked at.
-DiskUse disk_use(NodeServices& node, const Pod& pod) {
+bool exceeds(uint64_t used, const Quantity& limit) {
+  return limit.sign() > 0 && used > static_cast<uint64_t>(limit.value());
+}
+
+}  // namespace
+
+DiskUse disk_use(NodeServices& node, const Pod& pod, bool everything) {
   DiskUse use;
-  const bool limited = !api::pod_limits(pod.spec).get(kStorage).is_zero();
+  const bool limited = everything || !api::pod_limits(pod.spec).get(kStorage).is_zero();
   for (const auto& volume : pod.spec.volumes) {
     const auto& source = volume.volume_source.empty_dir;
     if (!source || source->medium == "Memory" || !(limited || source->size_limit)) continue;
-    use.volumes[volume.name] = linux::tree_usage(node.volumes.volume_path(pod, volume)).bytes;
+    const linux::TreeUsage usage = linux::tree_usage(node.volumes.volume_path(pod, volume));
+    use.volumes[volume.name] = usage.bytes;
+    use.inodes += usage.inodes;
   }
   if (!limited) return use;
   const auto& metadata = pod.metadata;
@@ -30,15 +37,10 @@ DiskUse disk_use(NodeServices& node, const Pod& pod) {
   if (!running.ok()) return use;
   for (const cri::ContainerStats& stats : *running) {
     use.containers[stats.name] = stats.writable_layer_bytes + linux::tree_usage(logs + "/" + stats.name).bytes;
+    use.inodes += stats.writable_layer_inodes;
   }
   return use;
 }
-
-bool exceeds(uint64_t used, const Quantity& limit) {
-  return limit.sign() > 0 && used > static_cast<uint64_t>(limit.value());
-}
-
-}  // namespace
 
 std::optional<PodFailure> over_disk_limit(const Pod& pod, const DiskUse& use) {
   uint64_t total = 0;
@@ -73,9 +75,10 @@ void enforce_disk_limits(NodeServices& node, PodManager& pods) {
     if (pod.status.phase != "Running") continue;
     const auto worker = pods.find_uid(pod.metadata.uid);
     if (!worker || !worker->occupies()) continue;  // It has been told already, and is ending.
-    auto failure = over_disk_limit(pod, disk_use(node, pod));
+    auto failure = over_disk_limit(pod, disk_use(node, pod, false));
     if (!failure) continue;
     node.events->warning(pod, "Evicted", failure->message);
+    failure->grace = std::chrono::seconds(0);
     worker->fail(*failure);
   }
 }

@@ -18,7 +18,11 @@ void enforce_disk_limits(NodeServices& node, PodManager& pods);
 struct DiskUse {
   std::map<std::string, uint64_t> volumes;     ///< emptyDirs that are not in memory.
   std::map<std::string, uint64_t> containers;  ///< What they have written: into their own file systems, and as logs.
+  uint64_t inodes = 0;
 };
+
+/// Without `everything`, only what the pod has a limit for.
+DiskUse disk_use(NodeServices& node, const api::corev1::Pod& pod, bool everything);
 
 /// Which limit the pod is over, or nothing. Pure.
 std::optional<PodFailure> over_disk_limit(const api::corev1::Pod& pod, const DiskUse& use);

@@ -1,0 +1,73 @@
+#include "kubelet/cri/grpc_call.h"
+
+#include <grpcpp/grpcpp.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "linux/file.h"
+
+namespace trireme::kubelet::cri {
+namespace {
+
+constexpr int kMaxMessage = 32 << 20;  // an exec's output may be 16 MiB each for stdout and stderr
+
+}  // namespace
+
+std::shared_ptr<grpc::Channel> local_channel(const std::string& endpoint) {
+  grpc::ChannelArguments arguments;
+  arguments.SetMaxReceiveMessageSize(kMaxMessage);
+  // A Unix path is no valid :authority for Go servers.
+  arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, "localhost");
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 200);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);             // gRPC 1.51 aborts there on an answer without grpc-status.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);  // A new channel does not inherit a back-off.
+  arguments.SetServiceConfigJSON("{}");
+  return grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
+}
+
+Status status_of(const grpc::Status& status) {
+  if (status.ok()) return {};
+  switch (status.error_code()) {
+    case grpc::StatusCode::NOT_FOUND:
+      return Status::not_found(status.error_message());
+    case grpc::StatusCode::DEADLINE_EXCEEDED:
+      return Status::timeout(status.error_message());
+    case grpc::StatusCode::CANCELLED:
+      return Status::timeout(status.error_message());
+    case grpc::StatusCode::UNAVAILABLE:
+      return Status::unavailable(status.error_message());
+    case grpc::StatusCode::UNIMPLEMENTED:
+      return {Reason::kMethodNotAllowed, status.error_message()};
+    default:
+      return Status::internal(status.error_message().empty() ? "the peer gave no message" : status.error_message());
+  }
+}
+
+Status call_within(Duration timeout, const std::function<grpc::Status(grpc::ClientContext*)>& call) {
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() +
+                       std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
+  return status_of(call(&context));
+}
+
+Result<std::shared_ptr<grpc::Server>> serve_locally(const std::string& path, grpc::Service& service) {
+  if (path.size() >= sizeof sockaddr_un::sun_path) return Status::bad_request(path + " is too long for a socket");
+  TRY(linux::make_dirs(path.substr(0, path.rfind('/')), 0750));
+  ::unlink(path.c_str());
+  grpc::ServerBuilder builder;
+  builder.AddListeningPort("unix://" + path, grpc::InsecureServerCredentials());
+  builder.RegisterService(&service);
+  builder.SetSyncServerOption(grpc::ServerBuilder::MAX_POLLERS, 1);
+  std::unique_ptr<grpc::Server> server = builder.BuildAndStart();
+  if (!server) return Status::internal("cannot listen on " + path);
+  ::chmod(path.c_str(), 0660);
+  return std::shared_ptr<grpc::Server>(server.release(), [](grpc::Server* running) {
+    running->Shutdown(std::chrono::system_clock::now());
+    std::default_delete<grpc::Server>()(running);
+  });
+}
+
+}  // namespace trireme::kubelet::cri

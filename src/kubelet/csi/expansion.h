@@ -1,0 +1,16 @@
+#pragma once
+
+#include <functional>
+
+#include "api/types/corev1.h"
+#include "client/client.h"
+
+namespace trireme::kubelet {
+
+/// Finishes the expansion of a claim whose volume has grown: calls `expand` with the new size and records the outcome
+/// in the claim's status. Returns whether there was anything to do.
+/// https://kubernetes.io/docs/concepts/storage/persistent-volumes/#expanding-persistent-volumes-claims
+Result<bool> expand_on_node(client::Client& client, const api::corev1::ObjectReference& claim,
+                            const std::function<Status(int64_t bytes)>& expand);
+
+}  // namespace trireme::kubelet

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <functional>
+#include <thread>
+
+#include "kubelet/eviction/eviction_manager.h"
+#include "kubelet/images/image_gc.h"
+#include "kubelet/pods/pod_manager.h"
+
+namespace trireme::kubelet {
+
+/// The kubelet's periodic work, on one thread: every ten seconds eviction, log rotation, disk limits and CPU weights;
+/// every minute what former pods have left; every five minutes unused images.
+class Housekeeper {
+ public:
+  /// Checks for pressure once before it returns, so that pods are admitted by what holds. The arguments outlive it.
+  Housekeeper(NodeServices& node, PodManager& pods, std::function<void()> on_pressure);
+
+ private:
+  void run(const std::stop_token& stop);
+  void share_burstable_cpu();
+
+  NodeServices& node_;
+  PodManager& pods_;
+  ImageCollector images_;
+  EvictionManager evictions_;
+  uint64_t burstable_shares_ = 0;
+  std::jthread thread_;
+};
+
+}  // namespace trireme::kubelet

@@ -1,0 +1,400 @@
+// CSI drivers, device plugins and DRA drivers at a whole kubelet.
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <grpcpp/generic/async_generic_service.h>
+#include <grpcpp/grpcpp.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <thread>
+
+#include "api/codec.h"
+#include "api/types/resourcev1.h"
+#include "api/types/storagev1.h"
+#include "api/yaml.h"
+#include "client/csi_names.h"
+#include "csi.grpc.pb.h"
+#include "device_plugin.grpc.pb.h"
+#include "dra.pb.h"
+#include "kubelet/cri/grpc_call.h"
+#include "kubelet/cri/hollow_runtime.h"
+#include "kubelet/kubelet.h"
+#include "pod_resources.grpc.pb.h"
+#include "registration.grpc.pb.h"
+#include "support/in_process_api.h"
+#include "support/temp_folder.h"
+
+namespace trireme::kubelet {
+namespace {
+
+/// A gRPC server that answers every method with the bytes that a test has set, and notes the requests.
+class ScriptedPlugin {
+ public:
+  explicit ScriptedPlugin(std::string socket) : socket_(std::move(socket)) {}
+  ~ScriptedPlugin() { stop(); }
+
+  /// `method` is the last part of its name.
+  void answer(const std::string& method, const google::protobuf::MessageLite& response) {
+    const std::lock_guard lock(mutex_);
+    answers_[method] = response.SerializeAsString();
+  }
+  void introduce(const std::string& type, const std::string& name, const std::string& version) {
+    pluginregistration::PluginInfo info;
+    info.set_type(type);
+    info.set_name(name);
+    info.add_supported_versions(version);
+    answer("GetInfo", info);
+  }
+  void start() {
+    grpc::ServerBuilder builder;
+    builder.AddListeningPort("unix://" + socket_, grpc::InsecureServerCredentials());
+    builder.RegisterCallbackGenericService(&service_.emplace(*this));
+    server_ = builder.BuildAndStart();
+  }
+  void stop() {
+    if (server_) server_->Shutdown(std::chrono::system_clock::now());
+    server_.reset();
+    ::unlink(socket_.c_str());
+  }
+  size_t calls(const std::string& method) {
+    const std::lock_guard lock(mutex_);
+    return requests_[method].size();
+  }
+  template <typename Request>
+  Request last(const std::string& method) {
+    const std::lock_guard lock(mutex_);
+    Request request;
+    EXPECT_TRUE(!requests_[method].empty() && request.ParseFromString(requests_[method].back())) << method;
+    return request;
+  }
+
+ private:
+  class Call final : public grpc::ServerGenericBidiReactor {
+   public:
+    Call(ScriptedPlugin& plugin, const std::string& method)
+        : plugin_(plugin), method_(method.substr(method.rfind('/') + 1)) {
+      StartRead(&buffer_);
+    }
+    void OnReadDone(bool /*ok*/) override {
+      grpc::Slice request;
+      (void)buffer_.DumpToSingleSlice(&request);
+      std::unique_lock lock(plugin_.mutex_);
+      plugin_.requests_[method_].emplace_back(request.begin(), request.end());
+      const grpc::Slice response(plugin_.answers_[method_]);
+      lock.unlock();
+      buffer_ = grpc::ByteBuffer(&response, 1);
+      StartWrite(&buffer_);
+      if (method_ != "ListAndWatch") finish();
+    }
+    void OnCancel() override {
+      if (method_ == "ListAndWatch") finish();
+    }
+    void OnDone() override { delete this; }
+
+   private:
+    void finish() { Finish(grpc::Status::OK); }
+
+    ScriptedPlugin& plugin_;
+    const std::string method_;
+    grpc::ByteBuffer buffer_;
+  };
+  struct Service final : grpc::CallbackGenericService {
+    explicit Service(ScriptedPlugin& owner) : plugin(owner) {}
+    grpc::ServerGenericBidiReactor* CreateReactor(grpc::GenericCallbackServerContext* context) override {
+      return new Call(plugin, context->method());
+    }
+    ScriptedPlugin& plugin;
+  };
+
+  const std::string socket_;
+  std::mutex mutex_;
+  std::map<std::string, std::string> answers_;
+  std::map<std::string, std::vector<std::string>> requests_;
+  std::optional<Service> service_;
+  std::unique_ptr<grpc::Server> server_;
+};
+
+/// A whole kubelet on a hollow runtime, with the real API server and without controllers.
+class PluginsTest : public testing::Test {
+ protected:
+  using Node = api::corev1::Node;
+  using Pod = api::corev1::Pod;
+
+  PluginsTest() {
+    options_.node_name = "n1";
+    options_.root_dir = root_.path();
+    options_.pod_logs_dir = root_.path() + "/logs";
+    options_.container_logs_dir = "";
+    options_.node_ip = {"192.0.2.1"};
+    options_.cgroups_per_qos = options_.enable_server = false;
+    options_.eviction_hard = {};
+    runtime_->add_image("docker.io/library/app:1");
+    restart();
+  }
+  ~PluginsTest() override {
+    kubelet_.reset();
+    server_->begin_shutdown();
+  }
+
+  void restart() {
+    kubelet_.reset();
+    (void)linux::remove_tree(root_.path() + "/pod-resources");
+    kubelet_ = Kubelet::start(options_, {test::connect(*server_), real_clock(), runtime_, {}}).value();
+    EXPECT_TRUE(soon(
+        [&] { return linux::exists(root_.path() + "/pod-resources/kubelet.sock") && !node().metadata.uid.empty(); }));
+  }
+  static bool soon(const std::function<bool()>& holds) {
+    for (int i = 0; i < 4000 && !holds(); ++i) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    return holds();
+  }
+  Node node() { return client_.get<Node>("", "n1").value_or({}); }
+  template <typename T>
+  T create(const std::string& yaml, const char* ns = "") {
+    auto created = client_.create_in(ns, api::decode_json<T>(api::yaml_to_json(yaml).value()).value());
+    EXPECT_TRUE(created.ok()) << created.status().to_string();
+    return std::move(created).value_or({});
+  }
+  template <typename T>
+  void set_status(const char* ns, const std::string& name, const std::string& yaml) {
+    const Status patched =
+        client_.patch<T>(ns, name, client::PatchType::kMerge, api::yaml_to_json("status: " + yaml).value(), "status")
+            .status();
+    EXPECT_TRUE(patched.ok()) << patched.to_string();
+  }
+  /// Its container is called like the pod. `spec` and `container` are more members in YAML's flow style.
+  Pod create_pod(const std::string& name, const std::string& spec, const std::string& container) {
+    return create<Pod>(fmt::format("{{metadata: {{name: {0}}}, spec: {{nodeName: n1, containers: [{{name: {0}, image: "
+                                   "'app:1', {1}}}], {2}}}}}",
+                                   name, container, spec),
+                       "default");
+  }
+  bool runs(const std::string& name) {
+    return soon([&] { return client_.get<Pod>("default", name).value_or({}).status.phase == "Running"; });
+  }
+  bool deletes(const std::string& name) {
+    return client_.remove<Pod>("default", name).ok() && soon([&] { return !client_.get<Pod>("default", name).ok(); });
+  }
+  bool reports(const std::string& text) {
+    return soon([&] {
+      return api::encode_json(client_.list<api::corev1::Event, api::corev1::EventList>("").value()).find(text) !=
+             std::string::npos;
+    });
+  }
+  cri::ContainerConfig config_of(const std::string& name) { return runtime_->config_of(runtime_->container_id(name)); }
+
+  /// The driver "disk.example.com", and a bound claim "data" of its volume "v1".
+  void start_csi_driver(const std::string& driver_spec, const std::vector<::csi::v1::Rpc::Type>& abilities) {
+    create<api::storagev1::CSIDriver>("{metadata: {name: disk.example.com}, spec: " + driver_spec + "}");
+    const auto claim = create<api::corev1::PersistentVolumeClaim>(
+        "{metadata: {name: data}, spec: {volumeName: pv, accessModes: [ReadWriteOnce], resources: {requests: {storage: "
+        "2Gi}}}}",
+        "default");
+    create<api::corev1::PersistentVolume>(
+        "{metadata: {name: pv}, spec: {capacity: {storage: 2Gi}, accessModes: [ReadWriteOnce], mountOptions: "
+        "[noatime], "
+        "csi: {driver: disk.example.com, volumeHandle: v1}, claimRef: {namespace: default, name: data, uid: " +
+        claim.metadata.uid + "}}}");
+    set_status<api::corev1::PersistentVolumeClaim>("default", "data", "{phase: Bound, capacity: {storage: 1Gi}}");
+    plugin_.introduce("CSIPlugin", "disk.example.com", "1.0.0");
+    ::csi::v1::NodeInfo info;
+    info.set_node_id("id-1");
+    info.set_max_volumes_per_node(7);
+    (*info.mutable_accessible_topology()->mutable_segments())["example.com/rack"] = "r1";
+    plugin_.answer("NodeGetInfo", info);
+    ::csi::v1::Capabilities capabilities;
+    for (const auto type : abilities) capabilities.add_capabilities()->mutable_rpc()->set_type(type);
+    plugin_.answer("NodeGetCapabilities", capabilities);
+    plugin_.start();
+  }
+  Pod create_pod_with_claim(const std::string& name) {
+    return create_pod(name, "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]",
+                      "volumeMounts: [{name: v, mountPath: /data}]");
+  }
+
+  const test::TempFolder root_;
+  const std::unique_ptr<apiserver::ApiServer> server_ = test::start_api_server();
+  client::Client client_{test::connect(*server_)};
+  const std::shared_ptr<cri::HollowRuntime> runtime_ = std::make_shared<cri::HollowRuntime>(real_clock());
+  KubeletOptions options_;
+  ScriptedPlugin plugin_{root_.path() + "/plugins_registry/plugin.sock"};
+  std::unique_ptr<Kubelet> kubelet_;
+};
+
+TEST_F(PluginsTest, ACsiDriverIsAnnouncedWhileItIsRegistered) {
+  start_csi_driver("{}", {});
+  const auto drivers = [&] { return client_.get<api::storagev1::CSINode>("", "n1").value_or({}).spec.drivers; };
+  ASSERT_TRUE(soon([&] { return drivers().size() == 1; }));
+  EXPECT_EQ(
+      api::encode_json(drivers()[0]),
+      R"({"name":"disk.example.com","nodeID":"id-1","topologyKeys":["example.com/rack"],"allocatable":{"count":7}})");
+  EXPECT_EQ(node().metadata.labels.get("example.com/rack"), "r1");
+  plugin_.stop();
+  EXPECT_TRUE(soon([&] { return drivers().empty(); }));
+}
+
+TEST_F(PluginsTest, AVolumeIsStagedOnceAndUnstagedAfterItsLastPodEvenAcrossARestart) {
+  start_csi_driver("{attachRequired: false, podInfoOnMount: true}", {::csi::v1::Rpc::STAGE_UNSTAGE_VOLUME});
+  create_pod_with_claim("a");
+  create_pod_with_claim("b");
+  ASSERT_TRUE(runs("a") && runs("b"));
+  EXPECT_EQ(plugin_.calls("NodeStageVolume"), 1U);
+  const auto published = plugin_.last<::csi::v1::PublishRequest>("NodePublishVolume");
+  EXPECT_EQ(published.staging_target_path(),
+            plugin_.last<::csi::v1::StageRequest>("NodeStageVolume").staging_target_path());
+  EXPECT_EQ(published.volume_capability().mount().mount_flags(0), "noatime");
+  EXPECT_EQ(config_of(published.volume_context().at("csi.storage.k8s.io/pod.name")).mounts.at(0).host_path,
+            published.target_path());
+  ASSERT_TRUE(deletes("a"));
+  EXPECT_EQ(plugin_.calls("NodeUnstageVolume"), 0U);
+  kubelet_.reset();
+  ASSERT_TRUE(client_.remove<Pod>("default", "b").ok());
+  restart();
+  ASSERT_TRUE(soon([&] { return !client_.get<Pod>("default", "b").ok(); }));
+  EXPECT_EQ(plugin_.calls("NodeUnpublishVolume"), 2U);
+  EXPECT_EQ(plugin_.calls("NodeUnstageVolume"), 1U);
+}
+
+TEST_F(PluginsTest, AVolumeForOnePodWaitsForTheFirstPodsEnd) {
+  start_csi_driver("{attachRequired: false}", {});
+  ASSERT_TRUE(client_
+                  .patch<api::corev1::PersistentVolume>("", "pv", client::PatchType::kMerge,
+                                                        R"({"spec": {"accessModes": ["ReadWriteOncePod"]}})")
+                  .ok());
+  create_pod_with_claim("a");
+  ASSERT_TRUE(runs("a"));
+  create_pod_with_claim("b");
+  EXPECT_TRUE(reports("already in use by another pod"));
+  EXPECT_EQ(plugin_.calls("NodePublishVolume"), 1U);
+  EXPECT_TRUE(deletes("a") && runs("b"));
+}
+
+TEST_F(PluginsTest, AVolumeIsInUseFromBeforeItsMountUntilItsUnmount) {
+  start_csi_driver("{}", {});
+  create_pod_with_claim("a");
+  ASSERT_TRUE(soon([&] {
+    return node().status.volumes_in_use == std::vector<std::string>{"kubernetes.io/csi/disk.example.com^v1"};
+  }));
+  EXPECT_EQ(plugin_.calls("NodePublishVolume"), 0U);
+  const std::string name = client::attachment_name("v1", "disk.example.com", "n1");
+  create<api::storagev1::VolumeAttachment>(
+      "{metadata: {name: " + name +
+      "}, spec: {attacher: disk.example.com, nodeName: n1, source: {persistentVolumeName: pv}}}");
+  set_status<api::storagev1::VolumeAttachment>("", name, "{attached: true, attachmentMetadata: {lun: '3'}}");
+  set_status<Node>("", "n1", "{volumesAttached: [{name: 'kubernetes.io/csi/disk.example.com^v1'}]}");
+  ASSERT_TRUE(runs("a"));
+  EXPECT_EQ(plugin_.last<::csi::v1::PublishRequest>("NodePublishVolume").publish_context().at("lun"), "3");
+
+  plugin_.stop();
+  ASSERT_TRUE(client_.remove<Pod>("default", "a").ok());
+  EXPECT_TRUE(reports("UnmountVolume failed"));
+  EXPECT_EQ(node().status.volumes_in_use.size(), 1U);
+  plugin_.start();
+  EXPECT_TRUE(soon([&] { return node().status.volumes_in_use.empty() && !client_.get<Pod>("default", "a").ok(); }));
+}
+
+TEST_F(PluginsTest, AVolumeThatHasGrownIsExpandedOnTheNode) {
+  start_csi_driver("{attachRequired: false}", {::csi::v1::Rpc::EXPAND_VOLUME});
+  create_pod_with_claim("a");
+  ASSERT_TRUE(runs("a"));
+  EXPECT_EQ(plugin_.last<::csi::v1::ExpandRequest>("NodeExpandVolume").capacity_range().required_bytes(),
+            int64_t{2} << 30);
+  EXPECT_EQ(
+      client_.get<api::corev1::PersistentVolumeClaim>("default", "data")->status.capacity.get("storage").to_string(),
+      "2Gi");
+}
+
+TEST_F(PluginsTest, InlineVolumesNeedTheDriversConsent) {
+  start_csi_driver("{}", {});
+  create_pod("a", "volumes: [{name: v, csi: {driver: disk.example.com}}]", "volumeMounts: [{name: v, mountPath: /v}]");
+  EXPECT_TRUE(reports("not supported by driver disk.example.com"));
+  EXPECT_EQ(plugin_.calls("NodePublishVolume"), 0U);
+}
+
+TEST_F(PluginsTest, DevicesAreCountedAllocatedOnceAndRemembered) {
+  v1beta1::DeviceList list;
+  for (const char* health : {"Healthy", "Unhealthy"}) {
+    v1beta1::Device* device = list.add_devices();
+    device->set_id(std::string(health) + "-gpu");
+    device->set_health(health);
+  }
+  v1beta1::AllocateResponse allocation;
+  (*allocation.add_containers()->mutable_envs())["GPU"] = "0";
+  const auto start_plugin = [&] {
+    auto plugin = std::make_unique<ScriptedPlugin>(root_.path() + "/device-plugins/gpu.sock");
+    plugin->answer("ListAndWatch", list);
+    plugin->answer("Allocate", allocation);
+    plugin->start();
+    v1beta1::RegisterRequest request;
+    request.set_version("v1beta1");
+    request.set_endpoint("gpu.sock");
+    request.set_resource_name("example.com/gpu");
+    v1beta1::Empty empty;
+    const auto kubelet =
+        v1beta1::Registration::NewStub(cri::local_channel("unix://" + root_.path() + "/device-plugins/kubelet.sock"));
+    EXPECT_TRUE(cri::call_within(std::chrono::seconds(20), [&](auto* context) {
+                  return kubelet->Register(context, request, &empty);
+                }).ok());
+    return plugin;
+  };
+  const auto offers = [&](int64_t count) {
+    return soon([&] { return node().status.allocatable.get("example.com/gpu").value() == count; });
+  };
+  auto plugin = start_plugin();
+  ASSERT_TRUE(offers(1));
+  EXPECT_EQ(node().status.capacity.get("example.com/gpu").value(), 2);
+  create_pod("a", "", "resources: {limits: {example.com/gpu: 1}}");
+  ASSERT_TRUE(runs("a"));
+  EXPECT_EQ(plugin->last<v1beta1::DeviceIdLists>("Allocate").containers(0).ids(0), "Healthy-gpu");
+
+  plugin.reset();
+  EXPECT_TRUE(offers(0));
+  restart();
+  plugin = start_plugin();
+  const std::string first = runtime_->container_id("a");
+  runtime_->exit(first, 1);
+  ASSERT_TRUE(soon([&] { return runtime_->container_id("a") != first; }));
+  EXPECT_EQ(config_of("a").envs.at(0).name, "GPU");
+  EXPECT_EQ(plugin->calls("Allocate"), 0U);
+  ::v1::PodList pods;
+  const auto lister =
+      ::v1::PodResourcesLister::NewStub(cri::local_channel("unix://" + root_.path() + "/pod-resources/kubelet.sock"));
+  ASSERT_TRUE(
+      cri::call_within(std::chrono::seconds(20), [&](auto* context) { return lister->List(context, {}, &pods); }).ok());
+  EXPECT_EQ(pods.pods(0).containers(0).devices(0).ids(0), "Healthy-gpu");
+}
+
+TEST_F(PluginsTest, AResourceClaimIsPreparedUntilItsLastPodHasEnded) {
+  const auto claim = create<api::resourcev1::ResourceClaim>(
+      "{metadata: {name: gpu}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: c}}]}}}", "default");
+  std::vector<std::string> consumers;
+  for (const char* name : {"a", "b"}) {
+    const Pod pod =
+        create_pod(name, "resourceClaims: [{name: e, resourceClaimName: gpu}]", "resources: {claims: [{name: e}]}");
+    consumers.push_back(fmt::format("{{resource: pods, name: {}, uid: {}}}", name, pod.metadata.uid));
+  }
+  EXPECT_TRUE(reports("is not allowed to use ResourceClaim gpu"));
+  set_status<api::resourcev1::ResourceClaim>(
+      "default", "gpu",
+      fmt::format("{{allocation: {{devices: {{results: [{{request: r, driver: gpu.example.com, pool: p, device: "
+                  "d}}]}}}}, reservedFor: [{}]}}",
+                  fmt::join(consumers, ",")));
+  dra::PrepareResponse prepared;
+  (*prepared.mutable_claims())[claim.metadata.uid].add_devices()->add_cdi_device_ids("example.com/gpu=0");
+  dra::UnprepareResponse unprepared;
+  (*unprepared.mutable_claims())[claim.metadata.uid];
+  plugin_.introduce("DRAPlugin", "gpu.example.com", "v1.DRAPlugin");
+  plugin_.answer("NodePrepareResources", prepared);
+  plugin_.answer("NodeUnprepareResources", unprepared);
+  plugin_.start();
+  ASSERT_TRUE(runs("a") && runs("b"));
+  EXPECT_THAT(config_of("a").cdi_devices, testing::ElementsAre("example.com/gpu=0"));
+  restart();
+  ASSERT_TRUE(deletes("a"));
+  EXPECT_EQ(plugin_.calls("NodeUnprepareResources"), 0U);
+  ASSERT_TRUE(deletes("b"));
+  EXPECT_EQ(plugin_.last<dra::Request>("NodeUnprepareResources").claims(0).name(), "gpu");
+}
+
+}  // namespace
+}  // namespace trireme::kubelet

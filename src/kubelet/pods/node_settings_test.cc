@@ -1,0 +1,91 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "api/yaml.h"
+#include "kubelet/pods/container_config.h"
+#include "kubelet/pods/user_namespaces.h"
+#include "kubelet/server/network_usage.h"
+#include "kubelet/static/manifest.h"
+#include "linux/cgroup.h"
+#include "support/temp_folder.h"
+
+namespace trireme::kubelet {
+namespace {
+
+TEST(ResourcesOnNode, SwapIsSharedByRequestAndUnusedHugePagesAreDenied) {
+  api::corev1::Pod pod;
+  auto& container = pod.spec.containers.emplace_back();
+  container.resources.requests["memory"] = Quantity::of(100);
+  container.resources.limits["cpu"] = Quantity::of(1);
+  const NodeContext node{.memory_capacity = 1000,
+                         .cgroup_v2 = true,
+                         .cpu_quota = false,
+                         .limits_swap = true,
+                         .shared_swap_bytes = 500,
+                         .huge_pages = {"hugepages-1Gi"}};
+  cri::Resources resources = resources_on_node(pod, container, node);
+  EXPECT_EQ(resources.unified.at("memory.swap.max"), "50");
+  EXPECT_EQ(resources.hugepage_limits.at("1GB"), 0U);
+  EXPECT_EQ(resources.cpu_quota, 0);
+  container.resources.limits["memory"] = Quantity::of(100);
+  EXPECT_EQ(resources_on_node(pod, container, node).unified.at("memory.swap.max"), "0");
+}
+
+TEST(SandboxConfig, KeepsTheDefaultSeccompProfileAndTellsThePodsSize) {
+  api::corev1::Pod pod;
+  pod.spec.security_context.emplace().seccomp_profile.emplace().type = "Localhost";
+  pod.spec.containers.emplace_back().resources.limits["memory"] = Quantity::of(4096);
+  pod.spec.overhead["cpu"] = Quantity::of(1);
+  const cri::SandboxConfig config = make_sandbox_config(pod, 0, {});
+  EXPECT_EQ(config.security.seccomp.type, cri::SecurityProfile::Type::kRuntimeDefault);
+  EXPECT_EQ(config.resources.memory_limit_bytes, 4096);
+  EXPECT_EQ(config.overhead.cpu_shares, 1024);
+}
+
+TEST(UserNamespaces, RangesAreDistinctAcrossRestarts) {
+  const test::TempFolder root;
+  const char* const subuid = "alice:100000:65536\nkubelet:1048576:131072\n";
+  ASSERT_TRUE(UserNamespaces(root.path(), subuid).assign("a").ok());
+  UserNamespaces restarted(root.path(), subuid);
+  ASSERT_TRUE(restarted.assign("b").ok());
+  EXPECT_EQ(restarted.find("a")->host_id, 1048576U);
+  EXPECT_EQ(restarted.find("b")->host_id, 1114112U);
+  EXPECT_FALSE(restarted.assign("c").ok());
+  restarted.release("a");
+  EXPECT_TRUE(restarted.assign("c").ok());
+}
+
+TEST(SystemdSlices, AreNamedAsUpstreamNamesThem) {
+  EXPECT_EQ(linux::slice_path("/kubepods/burstable/pod1-2/cri-containerd-ab.scope"),
+            "/kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1_2.slice/cri-containerd-ab.scope");
+  EXPECT_EQ(linux::slice_path("/system.slice"), "/system.slice");
+  EXPECT_EQ(linux::slice_path("/"), "/");
+}
+
+TEST(NetworkUsage, LeavesOutLoopback) {
+  const NetworkUsage usage = parse_network_usage(
+      "Inter-| Receive | Transmit\n face |bytes packets\n    lo: 9 9 0 0 0 0 0 0 9 9 0 0 0 0 0 0\n  eth0:100 2 3 4 0 0 "
+      "0 0 500 6 7 8 0 0 0 0\n");
+  ASSERT_EQ(usage.size(), 1U);
+  EXPECT_EQ(usage.at("eth0").received.bytes, 100U);
+  EXPECT_EQ(usage.at("eth0").sent.dropped, 8U);
+}
+
+TEST(StaticPodManifest, TheUidFollowsTheMeaningOfTheFile) {
+  const auto uid = [](const std::string& text) {
+    const auto pod = parse_static_pod(text, "/m/web.yaml", "n1");
+    return pod.ok() ? pod->metadata.uid : pod.status().message();
+  };
+  const std::string web =
+      "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\nspec:\n  containers: [{name: a, image: nginx}]\n";
+  EXPECT_EQ(uid(web).size(), 32U);
+  EXPECT_EQ(uid("---\n# A comment.\n" + web), uid(web));
+  EXPECT_EQ(uid(api::yaml_to_json(web).value()), uid(web));
+  EXPECT_NE(uid(web + "  hostNetwork: true\n"), uid(web));
+  EXPECT_EQ(uid(web + "  serviceAccountName: a\n"), "static pods may not reference serviceaccounts");
+  EXPECT_THAT(uid(web + "  restartPolicy: Sometimes\n"), testing::HasSubstr("spec.restartPolicy: Unsupported value"));
+  EXPECT_EQ(uid(""), "expected kind: Pod and apiVersion: v1");
+}
+
+}  // namespace
+}  // namespace trireme::kubelet

@@ -1,0 +1,219 @@
+// The part of PodWorker that stops containers and removes what a pod leaves.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "kubelet/pods/pod_worker.h"
+#include "kubelet/pods/resources.h"
+#include "linux/file.h"
+#include "linux/process.h"
+
+namespace trireme::kubelet {
+namespace {
+
+using std::chrono::seconds;
+
+Status first_failure(const std::vector<Status>& results) {
+  const auto failed = std::ranges::find_if(results, [](const Status& status) { return !status.ok(); });
+  return failed == results.end() ? Status() : *failed;
+}
+
+}  // namespace
+
+Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>& kills, const RuntimePod& runtime) {
+  std::vector<Status> results(kills.size());
+  TaskGroup group(node_.pool);
+  for (size_t i = 0; i < kills.size(); ++i) {
+    group.post([&, i] {
+      const PodActions::Kill& kill = kills[i];
+      const seconds grace = kill.grace ? seconds(*kill.grace) : grace_of(pod);
+      results[i] = kill_container(node_, &pod, find_container(pod, kill.name), kill.container_id, grace, kill.message,
+                                  runtime.ips());
+    });
+  }
+  group.wait();
+  return first_failure(results);
+}
+
+/// Begins all preStop hooks at once. Stops the containers side by side, then the sidecars, the last one first, then the
+/// sandboxes. The grace period is for all of them together.
+Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds grace, const std::string& message) {
+  {
+    std::lock_guard lock(mutex_);
+    grace_ = grace;
+  }
+  auto running = [](const cri::ContainerStatus& container) {
+    return container.state == cri::ContainerState::kRunning || container.state == cri::ContainerState::kUnknown;
+  };
+  const auto& inits = pod.spec.init_containers;
+  auto turn_of = [&](const std::string& name) -> size_t {
+    for (size_t i = 0; i < inits.size(); ++i) {
+      if (inits[i].name == name && is_restartable_init(inits[i])) return inits.size() - i;
+    }
+    return 0;
+  };
+  const Duration began = node_.clock->monotonic();
+  std::vector<Status> results(runtime.containers.size());
+  std::map<std::string, TaskGroup> hooks;  // By container id.
+  for (const cri::ContainerStatus& container : runtime.containers) {
+    if (!running(container)) continue;
+    hooks.try_emplace(container.id, node_.pool).first->second.post([&] {
+      {
+        const std::lock_guard lock(mutex_);
+        being_stopped_.insert(container.id);
+      }
+      const auto spec = find_any_container(pod, container.name);
+      if (spec)
+        run_pre_stop(node_, pod, *spec, container.id, grace, fmt::format(fmt::runtime(message), container.name),
+                     runtime.ips());
+    });
+  }
+  const auto stop = [&](const std::string& id) {
+    hooks.at(id).wait();
+    std::unique_lock lock(mutex_);
+    const seconds left = grace_ - std::chrono::duration_cast<seconds>(node_.clock->monotonic() - began);
+    lock.unlock();
+    Status status = stop_container(node_, id, left);
+    lock.lock();
+    being_stopped_.erase(id);
+    return status;
+  };
+  for (size_t turn = 0; turn <= inits.size(); ++turn) {
+    TaskGroup group(node_.pool);
+    for (size_t i = 0; i < runtime.containers.size(); ++i) {
+      const cri::ContainerStatus& container = runtime.containers[i];
+      if (!running(container) || turn_of(container.name) != turn) continue;
+      group.post([&, i] { results[i] = stop(runtime.containers[i].id); });
+    }
+  }
+  for (const cri::SandboxStatus& sandbox : runtime.sandboxes) {
+    Status status = node_.runtime->stop_sandbox(sandbox.id);
+    if (!status.ok() && !status.is(Reason::kNotFound)) {
+      log::warning("Could not stop a pod's sandbox", {{"pod", pod.metadata.name}, {"error", status}});
+      results.push_back(std::move(status));
+    }
+  }
+  return first_failure(results);
+}
+
+/// Keeps the newest dead container of each name and the newest sandbox; the rest goes.
+void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
+  std::set<std::string> seen;
+  std::vector<std::string> gone;
+  std::map<std::string, int> dead;
+  for (const cri::ContainerStatus& container : runtime.containers) {
+    if (container.state != cri::ContainerState::kExited) continue;
+    // One dead container stays per name, for its logs and its last state.
+    if (++dead[container.name] <= 1) continue;
+    if (!node_.runtime->remove_container(container.id).ok()) continue;
+    gone.push_back(container.id);
+    std::string directory =
+        pod_log_directory(node_.options.pod_logs_dir, pod.metadata.namespace_, pod.metadata.name, uid_);
+    for (const std::string& name : linux::list_dir(directory + "/" + container.name)) {
+      // "3.log", and what rotation made of it
+      if (name.starts_with(fmt::format("{}.log", container.attempt))) {
+        (void)linux::remove_tree(directory + "/" + container.name + "/" + name);
+      }
+    }
+  }
+  for (size_t i = 1; i < runtime.sandboxes.size(); ++i) {
+    const cri::SandboxStatus& sandbox = runtime.sandboxes[i];
+    bool used = std::any_of(runtime.containers.begin(), runtime.containers.end(), [&](const auto& container) {
+      return container.sandbox_id == sandbox.id && std::find(gone.begin(), gone.end(), container.id) == gone.end();
+    });
+    if (used || sandbox.state == cri::SandboxState::kReady) continue;
+    if (node_.runtime->remove_sandbox(sandbox.id).ok()) gone.push_back(sandbox.id);
+  }
+  remove_log_links(node_.options, gone);
+  for (const std::string& id : gone) termination_messages_.erase(id);
+  node_.observer.forget(gone);
+}
+
+void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
+  auto runtime = observe(*pod);
+  if (!runtime) return;
+  node_.probes.sync(pod, *runtime);  // After a restart of the kubelet nobody has probed it yet.
+  node_.probes.stop_liveness_and_startup(uid_);
+  if (!runtime->ips().empty()) (void)admit_network(pod, runtime->newest_sandbox()->id, runtime->ips());
+  seconds grace = grace_of(*pod);
+  {
+    std::lock_guard lock(mutex_);
+    terminating_ = true;
+    if (failure_ && failure_->grace) grace = std::min(grace, *failure_->grace);
+    if (pod->metadata.deletion_timestamp) {
+      drain_ = std::make_shared<Drain>(Drain{*runtime, waiting_, termination_messages_});
+    }
+  }
+  report_drain();
+  const Status stopped = stop_all(*pod, *runtime, grace, "Stopping container {}");
+  {
+    std::lock_guard lock(mutex_);
+    drain_.reset();
+  }
+  if (!stopped.ok()) return retry_soon();
+  auto after = observe(*pod);
+  if (!after) return;
+  if (after->any_running()) {
+    retry_soon();
+    return;
+  }
+  node_.probes.remove_pod(uid_);
+  report(*after, true);
+  if (Status status = release_pod(node_, uid_); !status.ok()) {
+    node_.events->warning(*pod, "FailedUnmount", status.message());
+    if (failures_ == 0)
+      log::warning("Could not release a pod's volumes and devices; will try again",
+                   {{"pod", pod->metadata.name}, {"error", status}});
+    retry_soon();
+    return;
+  }
+  if (node_.cgroups) {
+    const std::string cgroup = pod_cgroup(node_.options.cgroup_root, *pod);
+    // A runtime that died while it started a container leaves processes that it no longer knows.
+    for (const pid_t pid : node_.cgroups->processes(cgroup)) linux::terminate_process(pid, {});
+    if (Status status = node_.cgroups->remove(cgroup); !status.ok()) {
+      log::debug("Could not remove a pod's cgroup; will try again", {{"pod", pod->metadata.name}, {"error", status}});
+      retry_soon();
+      return;
+    }
+  }
+  node_.restarts.forget_prefix(uid_ + "/");
+  node_.images.forget_pod(uid_);
+  stage_ = Stage::kStopped;
+  wake();  // deletion may have been asked for meanwhile
+}
+
+void PodWorker::clean_up(const std::shared_ptr<const Pod>& pod, bool in_api) {
+  if (in_api) {
+    node_.statuses.finish(this->pod());
+  } else {
+    node_.statuses.forget(uid_);
+    set_mirror(nullptr);
+  }
+  auto runtime = observe(*pod);
+  if (!runtime) return;
+  std::vector<std::string> gone;
+  for (const cri::ContainerStatus& container : runtime->containers) {
+    (void)node_.runtime->remove_container(container.id);
+    gone.push_back(container.id);
+  }
+  for (const cri::SandboxStatus& sandbox : runtime->sandboxes) {
+    Status status = node_.runtime->remove_sandbox(sandbox.id);
+    if (!status.ok() && !status.is(Reason::kNotFound)) {
+      retry_soon();
+      return;
+    }
+    gone.push_back(sandbox.id);
+  }
+  node_.observer.forget(gone);
+  (void)linux::remove_tree(
+      pod_log_directory(node_.options.pod_logs_dir, pod->metadata.namespace_, pod->metadata.name, uid_));
+  remove_log_links(node_.options, gone);
+  if (node_.network.forget) node_.network.forget(*pod);
+  stage_ = Stage::kGone;
+  on_gone_(uid_);
+}
+
+}  // namespace trireme::kubelet

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "api/types/corev1.h"
+#include "base/task_pool.h"
+#include "client/client.h"
+#include "kubelet/plugins/plugin_watcher.h"
+#include "kubelet/pods/pod_files.h"
+
+namespace trireme::kubelet {
+
+/// A ResourceClaim of a pod, as far as one driver serves it.
+struct PreparedClaim {
+  struct Device {
+    std::vector<std::string> requests;  ///< Empty: all of the claim's.
+    std::string pool;
+    std::string name;
+    std::vector<std::string> cdi_ids;
+  };
+  std::string entry;  ///< Its name in the pod's `spec.resourceClaims`.
+  std::string ns;
+  std::string name;
+  std::string uid;
+  std::string driver;
+  std::vector<Device> devices;
+};
+
+/// The node's side of dynamic resource allocation: has DRA drivers prepare the claims of a pod before it starts, and
+/// undo that when the last pod that uses a claim has ended. Thread-safe.
+/// https://kubernetes.io/docs/concepts/scheduling-eviction/dynamic-resource-allocation/
+class ResourceClaims final : public PluginHandler {
+ public:
+  ResourceClaims(const std::string& root_dir, std::string node_name, client::Client client,
+                 std::shared_ptr<Clock> clock, TaskPool& pool);
+
+  Status add(const Plugin& plugin) override;
+  /// Deletes the driver's ResourceSlices unless it comes back within half a minute.
+  void remove(const Plugin& plugin) override;
+
+  /// Does nothing for a pod whose claims this process has prepared.
+  Status prepare(const api::corev1::Pod& pod);
+  /// After a failure the claims stay recorded, for another call.
+  Status unprepare(const std::string& pod_uid);
+  /// The claims that a container refers to, each with the devices of the requests that it names.
+  std::vector<PreparedClaim> of(const std::string& pod_uid, const api::corev1::Container& container) const;
+
+ private:
+  struct PodClaims {
+    std::vector<PreparedClaim> claims;
+    bool prepared = false;
+  };
+  Result<std::vector<PreparedClaim>> find_claims(const api::corev1::Pod& pod);
+  Result<Plugin> driver(const std::string& name) const;
+  Status record(const std::string& pod_uid, PodClaims claims);
+  bool is_used_by_others(const PreparedClaim& claim, const std::string& pod_uid) const;
+  void delete_slices(const std::string& driver);
+
+  const std::string node_name_;
+  client::Client client_;
+  const std::shared_ptr<Clock> clock_;
+  TaskPool& pool_;
+  const PodFiles files_;
+  std::mutex calling_;  ///< Keeps a claim from being prepared and unprepared at once; taken before `mutex_`.
+  mutable std::mutex mutex_;
+  std::map<std::string, PodClaims> pods_;                       ///< By uid.
+  std::map<std::string, std::vector<Plugin>> drivers_;          ///< By name; two during a rolling update.
+  std::map<std::string, std::unique_ptr<Clock::Timer>> wipes_;  ///< By driver; the plugin watcher's own.
+};
+
+}  // namespace trireme::kubelet

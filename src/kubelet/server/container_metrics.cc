@@ -1,0 +1,219 @@
+#include "kubelet/server/container_metrics.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "kubelet/node/machine.h"
+#include "kubelet/pods/labels.h"
+#include "kubelet/pods/resources.h"
+#include "kubelet/server/metric_text.h"
+#include "kubelet/server/network_usage.h"
+
+namespace trireme::kubelet {
+namespace {
+
+/// What cAdvisor's labels say of a control group.
+struct Subject {
+  std::string group;
+  std::string container = {}, image = {}, name = {}, ns = {}, pod = {};
+};
+
+int64_t unix_milliseconds(WallTime time) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
+}
+
+/// "/dev/vda" for "254:0".
+std::string device_file(const std::string& number) {
+  std::error_code error;
+  const auto link = std::filesystem::read_symlink("/sys/dev/block/" + number, error);
+  return error ? number : "/dev/" + link.filename().string();
+}
+
+class CadvisorText {
+ public:
+  CadvisorText(const linux::Cgroups& cgroups, WallTime now) : cgroups_(cgroups), now_(now) {}
+
+  void add_group(const Subject& subject) {
+    const auto usage = cgroups_.usage(subject.group);
+    if (!usage.ok()) return;
+    const linux::CgroupDetails details = cgroups_.details(subject.group);
+    const std::string labels = labels_of(subject);
+    add_cpu(subject, *usage, details);
+    add_memory(subject, *usage, details);
+    out.add("container_threads", "Threads in the container.", labels, usage->processes);
+    out.add("container_last_seen", "When the container was last seen.", labels, unix_milliseconds(now_) / 1000);
+    if (!subject.container.empty())
+      out.add("container_processes", "Processes in the container.", labels, cgroups_.processes(subject.group).size());
+    for (const auto& [number, disk] : details.disks) {
+      const std::string of_disk = labels_of(subject, fmt::format("device=\"{}\"", device_file(number)));
+      out.add("container_fs_reads_total", "Completed reads.", of_disk, disk.reads);
+      out.add("container_fs_writes_total", "Completed writes.", of_disk, disk.writes);
+      out.add("container_fs_reads_bytes_total", "Bytes read.", of_disk, disk.read_bytes);
+      out.add("container_fs_writes_bytes_total", "Bytes written.", of_disk, disk.written_bytes);
+    }
+  }
+
+  void add_network(const Subject& subject, const NetworkUsage& network) {
+    for (const auto& [name, usage] : network) {
+      const std::string interface = metrics::label_text({"interface"}, {name});
+      const std::string labels = labels_of(subject, interface.substr(1, interface.size() - 2));
+      out.add("container_network_receive_bytes_total", "Bytes received.", labels, usage.received.bytes);
+      out.add("container_network_receive_packets_total", "Packets received.", labels, usage.received.packets);
+      out.add("container_network_receive_errors_total", "Errors while receiving.", labels, usage.received.errors);
+      out.add("container_network_receive_packets_dropped_total", "Packets dropped while receiving.", labels,
+              usage.received.dropped);
+      out.add("container_network_transmit_bytes_total", "Bytes sent.", labels, usage.sent.bytes);
+      out.add("container_network_transmit_packets_total", "Packets sent.", labels, usage.sent.packets);
+      out.add("container_network_transmit_errors_total", "Errors while sending.", labels, usage.sent.errors);
+      out.add("container_network_transmit_packets_dropped_total", "Packets dropped while sending.", labels,
+              usage.sent.dropped);
+    }
+  }
+
+  std::string labels_of(const Subject& subject, const std::string& more = {}) const {
+    return metrics::label_text(
+        {"container", "id", "image", "name", "namespace", "pod"},
+        {subject.container, cgroups_.folder_of(subject.group), subject.image, subject.name, subject.ns, subject.pod},
+        more);
+  }
+
+  MetricText out;
+
+ private:
+  void add_cpu(const Subject& subject, const linux::CgroupUsage& usage, const linux::CgroupDetails& details) {
+    const std::string labels = labels_of(subject);
+    out.add("container_cpu_usage_seconds_total", "CPU time used.", labels_of(subject, "cpu=\"total\""),
+            in_seconds(usage.cpu_nanoseconds));
+    out.add("container_cpu_user_seconds_total", "CPU time used in user mode.", labels,
+            in_seconds(details.user_nanoseconds));
+    out.add("container_cpu_system_seconds_total", "CPU time used in the kernel.", labels,
+            in_seconds(details.system_nanoseconds));
+    out.add("container_spec_cpu_shares", "CPU weight.", labels, details.cpu_shares);
+    out.add("container_spec_cpu_period", "Period of the CPU quota in microseconds.", labels, details.cpu_period_us);
+    if (details.cpu_quota_us == 0) return;
+    out.add("container_spec_cpu_quota", "CPU quota in microseconds of each period.", labels, details.cpu_quota_us);
+    out.add("container_cpu_cfs_periods_total", "Periods of the CPU quota that have passed.", labels,
+            details.cpu_periods);
+    out.add("container_cpu_cfs_throttled_periods_total", "Periods in which the container was throttled.", labels,
+            details.throttled_periods);
+    out.add("container_cpu_cfs_throttled_seconds_total", "Time for which it was throttled.", labels,
+            in_seconds(details.throttled_nanoseconds));
+  }
+
+  void add_memory(const Subject& subject, const linux::CgroupUsage& usage, const linux::CgroupDetails& details) {
+    const std::string labels = labels_of(subject);
+    out.add("container_memory_usage_bytes", "Memory in use, with all page cache.", labels, usage.memory_usage_bytes);
+    out.add("container_memory_working_set_bytes", "Memory in use, without inactive page cache.", labels,
+            usage.memory_working_set_bytes);
+    out.add("container_memory_rss", "Anonymous memory in bytes.", labels, usage.memory_rss_bytes);
+    out.add("container_memory_cache", "Page cache in bytes.", labels, details.memory_cache_bytes);
+    out.add("container_memory_mapped_file", "Mapped files in bytes.", labels, details.memory_mapped_bytes);
+    out.add("container_memory_swap", "Swap in use in bytes.", labels, details.swap_bytes);
+    out.add("container_memory_max_usage_bytes", "Most memory that was in use.", labels, details.memory_peak_bytes);
+    out.add("container_memory_failcnt", "How often the memory limit was reached.", labels, details.limit_hits);
+    out.add("container_oom_events_total", "Processes killed for lack of memory.", labels, details.oom_kills);
+    out.add("container_spec_memory_limit_bytes", "Memory limit; 0: none.", labels, details.memory_limit_bytes);
+    for (const auto& [type, count] :
+         {std::pair("pgfault", usage.page_faults), std::pair("pgmajfault", usage.major_page_faults)}) {
+      out.add("container_memory_failures_total", "Page faults.",
+              labels_of(subject, fmt::format("failure_type=\"{}\",scope=\"container\"", type)), count);
+    }
+  }
+
+  const linux::Cgroups& cgroups_;
+  const WallTime now_;
+};
+
+struct RunningContainer {
+  std::string id, name, image;
+  double started = 0;  ///< Seconds since the epoch.
+};
+
+std::vector<RunningContainer> running_containers(const api::corev1::Pod& pod) {
+  std::vector<RunningContainer> running;
+  const auto& status = pod.status;
+  for (const auto* list :
+       {&status.init_container_statuses, &status.container_statuses, &status.ephemeral_container_statuses}) {
+    for (const auto& container : *list) {
+      if (!container.state.running) continue;
+      running.push_back({container.container_id.substr(container.container_id.rfind('/') + 1), container.name,
+                         container.image,
+                         static_cast<double>(unix_milliseconds(container.state.running->started_at.wall())) / 1000});
+    }
+  }
+  return running;
+}
+
+Status no_cgroups() { return Status::unavailable("these metrics need cgroupsPerQOS"); }
+
+}  // namespace
+
+Result<std::string> cadvisor_metrics(NodeServices& node, PodManager& pods) {
+  if (!node.cgroups) return no_cgroups();
+  const linux::Cgroups& cgroups = *node.cgroups;
+  CadvisorText text(cgroups, node.clock->now());
+  text.out.add("machine_cpu_cores", "Logical CPUs.", "", ::sysconf(_SC_NPROCESSORS_ONLN));
+  text.out.add("machine_memory_bytes", "Memory installed.", "", node.node.memory_capacity);
+  text.add_group({"/"});
+  text.add_network({"/"}, node_network_usage());
+  for (const QosClass qos : {QosClass::kGuaranteed, QosClass::kBurstable, QosClass::kBestEffort})
+    text.add_group({qos_cgroup(node.options.cgroup_root, qos)});
+  for (const api::corev1::Pod& pod : pods.pods()) {
+    Subject subject{
+        .group = pod_cgroup(node.options.cgroup_root, pod), .ns = pod.metadata.namespace_, .pod = pod.metadata.name};
+    text.add_group(subject);
+    for (const RunningContainer& container : running_containers(pod)) {
+      const Subject own{container_cgroup(cgroups, subject.group, container.id),
+                        container.name,
+                        container.image,
+                        container.id,
+                        subject.ns,
+                        subject.pod};
+      text.add_group(own);
+      text.out.add("container_start_time_seconds", "When the container was started.", text.labels_of(own),
+                   container.started);
+    }
+    // cAdvisor counts the network with the pause container, and queries select it by image!="".
+    subject.image = node.features.sandbox_image.empty() ? "pause" : node.features.sandbox_image;
+    subject.name = pod.metadata.uid;
+    text.add_network(subject, pod_network_usage(cgroups, subject.group));
+  }
+  return text.out.text();
+}
+
+Result<std::string> resource_metrics(NodeServices& node, PodManager& pods) {
+  TRY_ASSIGN(const auto containers, node.runtime->container_stats({}));
+  MetricText out(fmt::format(" {}", unix_milliseconds(node.clock->now())));
+  const auto labels_of = [](const std::string& container, const std::string& ns, const std::string& pod) {
+    return metrics::label_text({"container", "namespace", "pod"}, {container, ns, pod});
+  };
+  for (const cri::ContainerStats& stats : containers) {
+    const std::string labels = labels_of(stats.name, labels::value(stats.labels, labels::kPodNamespace),
+                                         labels::value(stats.labels, labels::kPodName));
+    out.add("container_cpu_usage_seconds_total", "CPU time used by the container.", labels,
+            in_seconds(stats.cpu_usage_nanoseconds));
+    out.add("container_memory_working_set_bytes", "Working set of the container.", labels,
+            stats.memory_working_set_bytes);
+  }
+  for (const api::corev1::Pod& pod : pods.pods()) {
+    for (const RunningContainer& container : running_containers(pod)) {
+      out.add("container_start_time_seconds", "When the container was started.",
+              labels_of(container.name, pod.metadata.namespace_, pod.metadata.name), container.started);
+    }
+    const auto usage = node.cgroups ? node.cgroups->usage(pod_cgroup(node.options.cgroup_root, pod)) : no_cgroups();
+    if (!usage.ok()) continue;
+    const std::string labels = metrics::label_text({"namespace", "pod"}, {pod.metadata.namespace_, pod.metadata.name});
+    out.add("pod_cpu_usage_seconds_total", "CPU time used by the pod.", labels, in_seconds(usage->cpu_nanoseconds));
+    out.add("pod_memory_working_set_bytes", "Working set of the pod.", labels, usage->memory_working_set_bytes);
+  }
+  if (const auto usage = node.cgroups ? node.cgroups->usage("/") : no_cgroups(); usage.ok()) {
+    out.add("node_cpu_usage_seconds_total", "CPU time used by the node.", "", in_seconds(usage->cpu_nanoseconds));
+    out.add("node_memory_working_set_bytes", "Working set of the node.", "", usage->memory_working_set_bytes);
+  }
+  MetricText outcome;
+  outcome.add("resource_scrape_error", "1 if the containers' metrics could not be read.", "", 0);
+  return out.text() + outcome.text();
+}
+
+}  // namespace trireme::kubelet

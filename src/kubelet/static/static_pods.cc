@@ -1,0 +1,149 @@
+#include "kubelet/static/static_pods.h"
+
+#include <fmt/format.h>
+
+#include "base/log.h"
+#include "base/thread_name.h"
+#include "kubelet/node/node_status.h"
+#include "kubelet/static/manifest.h"
+#include "linux/file.h"
+#include "linux/folder_events.h"
+
+namespace trireme::kubelet {
+namespace {
+
+constexpr size_t kMostManifestBytes = size_t{3} << 20;
+constexpr std::chrono::seconds kMirrorRetry{2};
+
+std::vector<std::string> manifest_files(const std::string& path) {
+  if (!linux::is_directory(path)) return linux::exists(path) ? std::vector{path} : std::vector<std::string>();
+  std::vector<std::string> files;
+  for (const std::string& name : linux::list_dir(path)) {
+    const std::string file = fmt::format("{}/{}", path, name);
+    if (!name.starts_with('.') && !name.ends_with('~') && !linux::is_directory(file)) files.push_back(file);
+  }
+  return files;
+}
+
+std::string mirrored_uid(const api::corev1::Pod& pod) {
+  return pod.metadata.annotations.get(api::corev1::kMirrorPodAnnotationKey);
+}
+
+}  // namespace
+
+StaticPods::StaticPods(NodeServices& node, PodManager& manager) : node_(node), manager_(manager) {
+  read_manifests();
+  thread_ = named_thread("static-pods", [this](const std::stop_token& stop) { run(stop); });
+}
+
+void StaticPods::mirror_to(client::Informer<api::corev1::Pod>& pods) {
+  pods.add_handler([this](const PodPointer& before, const PodPointer& after) {
+    const bool comes_or_goes =
+        !before || !after || after->metadata.deletion_timestamp || before->metadata.uid != after->metadata.uid;
+    if (comes_or_goes && !mirrored_uid(after ? *after : *before).empty()) wake();
+  });
+  {
+    const std::lock_guard lock(mutex_);
+    informer_ = &pods;
+  }
+  wake();
+}
+
+void StaticPods::wake() {
+  const std::lock_guard lock(mutex_);
+  nap_.request_stop();
+}
+
+void StaticPods::run(const std::stop_token& stop) {
+  const std::stop_callback on_stop(stop, [this] { wake(); });
+  const std::string& path = node_.options.static_pod_path;
+  while (true) {
+    std::unique_lock lock(mutex_);
+    nap_ = std::stop_source();
+    const std::stop_token awake = nap_.get_token();
+    auto* const informer = informer_;
+    lock.unlock();
+    if (stop.stop_requested()) return;
+    // Watched again in each round, because the folder may be created or replaced.
+    const auto events =
+        linux::FolderEvents::watch({linux::is_directory(path) ? path : path.substr(0, path.rfind('/') + 1)});
+    read_manifests();
+    const Duration wait =
+        informer == nullptr || sync_mirrors(*informer) ? node_.options.file_check_frequency : kMirrorRetry;
+    if (events.ok()) {
+      (*events)->wait(wait, awake);
+    } else {
+      node_.clock->sleep_for(wait, awake);
+    }
+  }
+}
+
+void StaticPods::complain(const std::string& subject, const Status& problem) {
+  if (problem.ok()) {
+    problems_.erase(subject);
+  } else if (std::exchange(problems_[subject], problem.message()) != problem.message()) {
+    log::warning("Problem with a static pod", {{"subject", subject}, {"error", problem}});
+    node_.events->warning(node_reference(node_.options.node_name), "InvalidStaticPod",
+                          fmt::format("{}: {}", subject, problem.message()));
+  }
+}
+
+void StaticPods::read_manifests() {
+  std::map<std::string, PodPointer> by_file, wanted;
+  for (const std::string& file : manifest_files(node_.options.static_pod_path)) {
+    const auto text = linux::read_file(file, kMostManifestBytes);
+    auto parsed = text.ok() ? parse_static_pod(*text, file, node_.options.node_name) : text.status();
+    Status problem = parsed.status();
+    const PodPointer pod = parsed.ok() ? std::make_shared<const api::corev1::Pod>(std::move(*parsed)) : by_file_[file];
+    if (pod) by_file[file] = pod;
+    if (pod && !wanted.emplace(client::key_of(pod->metadata), pod).second) {
+      problem = Status::bad_request(fmt::format("ignored, because an earlier file defines pod {}", pod->metadata.name));
+    }
+    complain(file, problem);
+  }
+  for (const auto& [key, pod] : running_) {
+    if (!wanted.contains(key)) manager_.on_pod(pod, nullptr);
+  }
+  for (auto entry = wanted.begin(); entry != wanted.end();) {
+    const PodPointer before = running_[entry->first];
+    const bool is_new = !before || before->metadata.uid != entry->second->metadata.uid;
+    // A manifest that was taken away and put back has the uid of a pod that is still ending.
+    if (is_new && manager_.find_uid(entry->second->metadata.uid)) {
+      if (before) manager_.on_pod(before, nullptr);
+      entry = wanted.erase(entry);
+      node_.clock->sleep_for(std::chrono::milliseconds(200), {});
+      wake();
+      continue;
+    }
+    if (is_new) manager_.on_pod(before, entry->second);
+    ++entry;
+  }
+  by_file_ = std::move(by_file);
+  running_ = std::move(wanted);
+}
+
+bool StaticPods::sync_mirrors(client::Informer<api::corev1::Pod>& pods) {
+  bool complete = true;
+  for (const PodPointer& mirror : pods.list()) {
+    if (mirrored_uid(*mirror).empty()) continue;
+    const auto pod = running_.find(client::key_of(mirror->metadata));
+    const bool is_current = pod != running_.end() && pod->second->metadata.uid == mirrored_uid(*mirror);
+    if (is_current && !mirror->metadata.deletion_timestamp) continue;
+    const Status removed = node_.client->remove<api::corev1::Pod>(
+        mirror->metadata.namespace_, mirror->metadata.name, {.grace_period_seconds = 0, .uid = mirror->metadata.uid});
+    complete = complete && removed.ok();
+  }
+  const auto node = node_.own_node->get("", node_.options.node_name);
+  for (const auto& [key, pod] : running_) {
+    const PodPointer mirror = pods.get(key);
+    const auto worker = manager_.find_uid(pod->metadata.uid);
+    if (worker) worker->set_mirror(mirror && mirrored_uid(*mirror) == pod->metadata.uid ? mirror : nullptr);
+    if (mirror) continue;
+    const Status created = node ? node_.client->create(mirror_of(*pod, *node)).status() : Status();
+    if (!created.is(Reason::kAlreadyExists)) complain("mirror pod " + key, created);
+    complete = complete && node && created.ok();
+  }
+  return complete;
+}
+
+}  // namespace trireme::kubelet

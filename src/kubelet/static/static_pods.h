@@ -1,0 +1,47 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <stop_token>
+#include <string>
+#include <thread>
+
+#include "client/informer.h"
+#include "kubelet/pods/pod_manager.h"
+
+namespace trireme::kubelet {
+
+/// Runs the pods whose manifests are in `staticPodPath`, with or without an API server, and keeps a mirror pod for
+/// each. A manifest that becomes invalid leaves its pod running. One thread.
+class StaticPods {
+ public:
+  /// Returns after the manifests that exist have been handed to `manager`. The arguments outlive this.
+  StaticPods(NodeServices& node, PodManager& manager);
+
+  /// From now on the pods have mirrors. `pods` has synced, and stops before this is destroyed.
+  void mirror_to(client::Informer<api::corev1::Pod>& pods);
+
+ private:
+  using PodPointer = std::shared_ptr<const api::corev1::Pod>;
+
+  void run(const std::stop_token& stop);
+  void read_manifests();
+  void complain(const std::string& subject, const Status& problem);
+  /// Returns whether all mirrors are as they should be.
+  bool sync_mirrors(client::Informer<api::corev1::Pod>& pods);
+  void wake();
+
+  NodeServices& node_;
+  PodManager& manager_;
+  std::mutex mutex_;
+  client::Informer<api::corev1::Pod>* informer_ = nullptr;
+  std::stop_source nap_;  ///< Ends the wait for changes of the folder.
+  // The thread's own:
+  std::map<std::string, PodPointer> by_file_;
+  std::map<std::string, PodPointer> running_;    ///< By "namespace/name".
+  std::map<std::string, std::string> problems_;  ///< What was last logged of a file or a mirror.
+  std::jthread thread_;
+};
+
+}  // namespace trireme::kubelet

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstdlib>
+#include <string>
+
+#include "linux/file.h"
+#include "linux/mounts.h"
+
+namespace trireme::test {
+
+/// A new folder with a short path, which goes with all that is in it and mounted in it.
+class TempFolder {
+ public:
+  TempFolder() {
+    char name[] = "/tmp/trireme-XXXXXX";
+    path_ = ::mkdtemp(name);
+  }
+  ~TempFolder() {
+    if (linux::unmount_under(path_).ok()) (void)linux::remove_tree(path_);
+  }
+  TempFolder(const TempFolder&) = delete;
+  TempFolder& operator=(const TempFolder&) = delete;
+
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+};
+
+}  // namespace trireme::test
