@@ -40,6 +40,7 @@ LAYERS = {
     "node": {"cluster", "components", "join", "kubelet", "proxy", "policy", "overlay", "dns", "ingress", "client", "linux", "net", "api"},
     "recovery": {"controlplane", "cluster", "components", "join", "apiserver", "backup", "store", "client", "linux", "net", "api"},
     "machine": {"recovery", "controlplane", "node", "cluster", "components", "join", "ingress", "proxy", "policy", "client", "linux", "net", "api"},
+    "diagnosis": {"node", "cluster", "components", "kubelet", "client", "linux", "net", "api"},
     "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
 }
 ANYTHING = {"cmd"}

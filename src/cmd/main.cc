@@ -35,6 +35,8 @@ constexpr Command kCommands[] = {
     {"server", "run the control plane and a node that other machines can join", server},
     {"join", "make this machine a node of a cluster that runs elsewhere", join},
     {"token", "make, list and delete the tokens by which machines join", token},
+    {"why", "why a pod or workload does not run, and what to do", why},
+    {"doctor", "check this machine, before or after a start", doctor},
     {"backup", "write the cluster's state, certificates and settings into one file", backup_command},
     {"restore", "make this machine the control plane that a backup was made of", restore_command},
     {"rollback", "return to the state before the last upgrade of Trireme", rollback_command},

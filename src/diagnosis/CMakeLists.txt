@@ -1,0 +1,1 @@
+trireme_module(diagnosis SMALL DEPS trireme_node)

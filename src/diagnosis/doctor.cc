@@ -1,0 +1,242 @@
+#include "diagnosis/doctor.h"
+
+#include <fmt/format.h>
+#include <sys/timex.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "base/text.h"
+#include "client/client.h"
+#include "cluster/certificates.h"
+#include "components/connect.h"
+#include "diagnosis/listeners.h"
+#include "kubelet/config/amounts.h"
+#include "kubelet/node/machine.h"
+#include "kubelet/node/runtime_check.h"
+#include "linux/cgroup.h"
+#include "linux/file.h"
+#include "linux/process.h"
+#include "node/kubelet_setup.h"
+#include "node/network.h"
+
+namespace trireme::diagnosis {
+namespace {
+
+using Level = Finding::Level;
+
+constexpr std::pair kOldestKernel{5, 6};  // The first with openat2.
+constexpr std::chrono::seconds kApiPatience{5};
+
+std::string setting(const std::string& path) { return std::string(trimmed(linux::read_file(path).value_or(""))); }
+bool mentions(const std::string& path, std::string_view word) { return setting(path).find(word) != std::string::npos; }
+
+bool is_running(std::string_view program) {
+  return std::ranges::any_of(linux::all_processes(),
+                             [&](pid_t pid) { return setting(fmt::format("/proc/{}/comm", pid)) == program; });
+}
+
+class Doctor {
+ public:
+  Doctor(const cluster::ClusterOptions& options, WallTime now) : options_(options), now_(now) {}
+
+  std::vector<Finding> run() {
+    const auto kubelet = node::kubelet_options(options_);
+    if (!kubelet.ok()) add("settings", Level::kProblem, kubelet.status().message());
+    if (::geteuid() != 0)
+      add("user", Level::kWarning, "not root: a node needs root, and some checks see less without it");
+    check_kernel();
+    check_cgroups();
+    check_forwarding();
+    check_firewalls();
+    check_disk(kubelet.ok() ? *kubelet : kubelet::KubeletOptions());
+    check_clock();
+    check_ports();
+    check_certificates();
+    check_runtime();
+    if (started_) check_node();
+    return std::move(findings_);
+  }
+
+ private:
+  void add(std::string subject, Level level, std::string text) {
+    findings_.push_back({std::move(subject), level, std::move(text)});
+  }
+
+  /// Adds `text` as fine unless there is a finding about `subject` already.
+  void otherwise(const std::string& subject, std::string text) {
+    if (std::ranges::count(findings_, subject, &Finding::subject) == 0) add(subject, Level::kOk, std::move(text));
+  }
+
+  bool has_module(const std::string& name) const {
+    const std::string folder = "/lib/modules/" + machine_.kernel_version;
+    const std::string file = "/" + name + ".ko";
+    return linux::exists("/sys/module/" + name) || mentions(folder + "/modules.dep", file) ||
+           mentions(folder + "/modules.builtin", file);
+  }
+
+  void check_kernel() {
+    std::pair version{0, 0};
+    if (std::sscanf(machine_.kernel_version.c_str(), "%d.%d", &version.first, &version.second) == 2 &&
+        version < kOldestKernel) {
+      add("kernel", Level::kProblem, fmt::format("{} is too old: install 5.6 or newer", machine_.kernel_version));
+    }
+    if (!mentions("/proc/filesystems", "overlay") && !has_module("overlay")) {
+      add("kernel", Level::kProblem,
+          "there is no overlay file system for images: install the kernel's modules, or reboot after a kernel upgrade");
+    }
+    if (!linux::exists("/proc/sys/net/bridge") && !has_module("br_netfilter")) {
+      add("kernel", Level::kProblem,
+          "there is no br_netfilter, which services and policies need between pods of one node: install the kernel's "
+          "modules");
+    }
+    otherwise("kernel", machine_.kernel_version);
+  }
+
+  void check_cgroups() {
+    const auto cgroups = linux::Cgroups::detect();
+    if (!cgroups.ok() || (cgroups->v2() && !mentions("/sys/fs/cgroup/cgroup.controllers", "memory"))) {
+      return add("cgroups", Level::kProblem,
+                 "the memory controller is missing: add cgroup_enable=memory to the kernel's command line (Raspberry "
+                 "Pi: /boot/firmware/cmdline.txt) and reboot");
+    }
+    add("cgroups", Level::kOk, cgroups->v2() ? "version 2" : "version 1");
+  }
+
+  void check_forwarding() {
+    if (setting("/proc/sys/net/ipv4/ip_forward") == "1") return add("forwarding", Level::kOk, "on");
+    if (!started_ || options_.no_node)
+      return add("forwarding", Level::kOk, "off; a node switches it on when it starts");
+    add("forwarding", Level::kProblem,
+        "another program has switched it off, so pods reach nothing: sysctl -w net.ipv4.ip_forward=1");
+  }
+
+  void check_firewalls() {
+    const std::string_view pods = split(options_.cluster_cidr, ',').front();
+    if (mentions("/etc/ufw/ufw.conf", "\nENABLED=yes") && !mentions("/etc/ufw/user.rules", pods)) {
+      add("firewall", Level::kWarning, fmt::format("ufw is enabled and has no rule for pods: ufw allow from {}", pods));
+    }
+    if (is_running("firewalld") && !mentions("/etc/firewalld/zones/trusted.xml", pods)) {
+      add("firewall", Level::kWarning,
+          fmt::format("firewalld runs and does not trust pods: firewall-cmd --permanent --zone=trusted --add-source={}",
+                      pods));
+    }
+    otherwise("firewall", "neither ufw nor firewalld is in the pods' way");
+  }
+
+  void check_disk(const kubelet::KubeletOptions& kubelet) {
+    std::string path = options_.data_dir;
+    while (!linux::exists(path + "/")) path.resize(path.rfind('/'));
+    const kubelet::FilesystemSpace space = kubelet::filesystem_space(path + "/");
+    const uint64_t threshold = kubelet::amount_of(kubelet.eviction_hard, "nodefs.available", space.capacity_bytes);
+    const std::string free =
+        fmt::format("{:.1f} of {:.1f} GB free for {}", static_cast<double>(space.available_bytes) / 1e9,
+                    static_cast<double>(space.capacity_bytes) / 1e9, options_.data_dir);
+    if (space.available_bytes < threshold + threshold / 2) {
+      add("disk", space.available_bytes < threshold ? Level::kProblem : Level::kWarning,
+          fmt::format("{}, and pods are evicted below {:.1f} GB: free some, or lower --kubelet-arg eviction-hard", free,
+                      static_cast<double>(threshold) / 1e9));
+    }
+    if (space.inodes_free < kubelet::amount_of(kubelet.eviction_hard, "nodefs.inodesFree", space.inodes)) {
+      add("disk", Level::kProblem,
+          fmt::format("only {} inodes are free, so pods are evicted: delete small files", space.inodes_free));
+    }
+    otherwise("disk", free);
+  }
+
+  void check_clock() {
+    const auto is_from_the_future = [&](const cluster::KeptCertificate& each) { return each.info.not_before > now_; };
+    timex state{};
+    if (std::ranges::any_of(certificates_, is_from_the_future)) {
+      add("clock", Level::kProblem, "it is behind the time at which this machine's certificates were made: set it");
+    } else if (::adjtimex(&state) == TIME_ERROR) {
+      add("clock", Level::kWarning,
+          "it is not synchronized, and certificates and tokens depend on it: run systemd-timesyncd or chrony");
+    }
+    otherwise("clock", "synchronized");
+  }
+
+  void check_ports() {
+    std::vector<std::pair<int, const char*>> ports;
+    if (!linux::exists(options_.membership_file())) ports.emplace_back(options_.https_port, "--https-port");
+    if (!options_.no_node) ports.emplace_back(options_.kubelet_port, "--kubelet-port");
+    if (options_.ingress)
+      ports.insert(ports.end(), {{options_.ingress_http_port, "--ingress-http-port"},
+                                 {options_.ingress_https_port, "--ingress-https-port"}});
+    for (const auto& [port, flag] : started_ ? decltype(ports)() : ports) {
+      const std::string listener = port == 0 ? "" : listener_on(port);
+      if (!listener.empty())
+        add("ports", Level::kProblem,
+            fmt::format("{} is taken by {}: stop that, or choose another with {}", port, listener, flag));
+    }
+    otherwise("ports", started_ ? "held by the running Trireme" : "free");
+  }
+
+  void check_certificates() {
+    for (const cluster::KeptCertificate& each : cluster::ending_certificates(certificates_, now_)) {
+      const bool expired = each.info.not_after < now_;
+      add("certificates", expired ? Level::kProblem : Level::kWarning,
+          fmt::format("{} {} on {}: {}", each.name, expired ? "has expired" : "expires",
+                      api::Time(each.info.not_after).to_string(), cluster::remedy_for(each)));
+    }
+    otherwise("certificates",
+              certificates_.empty() ? "none yet" : fmt::format("{}, none about to expire", certificates_.size()));
+  }
+
+  void check_runtime() {
+    if (options_.no_node) return;
+    std::string endpoint = options_.container_runtime_endpoint;
+    if (endpoint.empty()) {
+      for (const char* program : {"containerd", "runc"}) {
+        if (!linux::find_program(program, {"/usr/sbin"}))
+          add("runtime", Level::kProblem, fmt::format("{0} is not installed: apt-get install {0}", program));
+      }
+      if (const auto plugins = node::cni_program_folder(options_.cni_bin_dir); !plugins.ok())
+        add("runtime", Level::kProblem, plugins.status().message());
+      if (!started_) return otherwise("runtime", "containerd, runc and the CNI plugins are installed");
+      endpoint = "unix://" + options_.containerd_folder() + "/containerd.sock";
+    }
+    const auto runtime = kubelet::check_runtime(*kubelet::cri::grpc_runtime(endpoint), endpoint);
+    if (!runtime.ok()) return add("runtime", Level::kProblem, runtime.status().message());
+    otherwise("runtime", fmt::format("{} {}", runtime->version.runtime_name, runtime->version.runtime_version));
+  }
+
+  void check_node() {
+    if (!linux::exists(options_.kubeconfig_file())) return;  // A node that has joined has none.
+    const auto raw = components::connect_by_kubeconfig(options_.kubeconfig_file(), "trireme-doctor", kApiPatience);
+    const auto nodes =
+        raw.ok() ? client::Client(*raw).list<api::corev1::Node, api::corev1::NodeList>("") : raw.status();
+    if (!nodes.ok())
+      return add("cluster", Level::kProblem, "the API server does not answer: " + nodes.status().message());
+    for (const api::corev1::Node& node : nodes->items) {
+      for (const auto& condition : node.status.conditions) {
+        const bool is_bad = condition.type == "Ready"
+                                ? condition.status != "True"
+                                : condition.type.ends_with("Pressure") && condition.status == "True";
+        if (is_bad) add("cluster", Level::kProblem, fmt::format("node {}: {}", node.metadata.name, condition.message));
+      }
+    }
+    otherwise("cluster", fmt::format("the API server answers; nodes ready: {}", nodes->items.size()));
+  }
+
+  bool is_started() const {
+    const pid_t pid = linux::read_pid_file(options_.data_dir + "/lock");
+    return pid != 0 && linux::executable_of(pid).value_or("").ends_with("trireme");
+  }
+
+  const cluster::ClusterOptions& options_;
+  const WallTime now_;
+  const bool started_ = is_started();
+  const kubelet::MachineInfo machine_ = kubelet::read_machine_info();
+  const std::vector<cluster::KeptCertificate> certificates_ = cluster::kept_certificates(options_.data_dir);
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+std::vector<Finding> examine(const cluster::ClusterOptions& options, WallTime now) {
+  return Doctor(options, now).run();
+}
+
+}  // namespace trireme::diagnosis
