@@ -50,7 +50,7 @@ class Unit:
     def command(self, environment):
         """ExecStart's. $NAME stands for as many words as there are in it, ${NAME} for a part of one."""
         words = []
-        for word in self.get("ExecStart").split():
+        for word in self.get("ExecStart").replace("%%", "%").split():
             if word.startswith("$") and not word.startswith("${"):
                 words += environment.get(word[1:], "").split()
                 continue
