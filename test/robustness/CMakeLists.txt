@@ -13,3 +13,7 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")
     --trireme $<TARGET_FILE:trireme> "${CMAKE_CURRENT_SOURCE_DIR}/misbehaving_client.py")
   set_tests_properties(robustness.misbehaving_client PROPERTIES TIMEOUT 300 LABELS robustness)
 endif()
+
+add_test(NAME robustness.node_soak COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/node_soak.py"
+  --trireme $<TARGET_FILE:trireme> --images "${CMAKE_SOURCE_DIR}/build/images" --pods 20 --no-kills)
+set_tests_properties(robustness.node_soak PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS robustness)

@@ -38,6 +38,8 @@ cgroupDriver: cgroupfs
 cgroupsPerQOS: false  # a test machine shares the control groups of the host
 enforceNodeAllocatable: []
 failSwapOn: false
+maxPods: 250
+evictionHard: {}
 containerRuntimeEndpoint: unix://$folder/containerd.sock
 authentication: {anonymous: {enabled: false}, webhook: {enabled: true}, x509: {clientCAFile: $folder/ca.crt}}
 authorization: {mode: Webhook}
