@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 
@@ -9,6 +10,7 @@
 #include "api/value.h"
 #include "base/log.h"
 #include "linux/file.h"
+#include "linux/project_quota.h"
 
 namespace trireme::kubelet {
 
@@ -23,6 +25,12 @@ Status LocalPaths::prepare(const PersistentVolume& volume) const {
   if (volume.spec.persistent_volume_source.local->path != path || linux::exists(path)) return {};
   TRY(linux::make_dirs(folder_, 0755));
   TRY(linux::make_dirs(path, 0777));
+  const Status limited =
+      linux::limit_directory(path, static_cast<uint64_t>(volume.spec.capacity.get("storage").value()));
+  if (!limited.ok() && !limited.is(Reason::kMethodNotAllowed)) {
+    ::rmdir(path.c_str());  // The next attempt would find it, and leave it without a limit.
+    return limited;
+  }
   // Any user in a container may write, as with other provisioners of directories; the umask may have said otherwise.
   return ::chmod(path.c_str(), 0777) == 0 ? Status() : linux::errno_status("chmod", path, errno);
 }
