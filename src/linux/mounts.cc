@@ -40,6 +40,22 @@ std::vector<std::string> mount_points() {
   return points;
 }
 
+bool is_in_shared_mount(const std::string& path) {
+  std::istringstream lines(read_file("/proc/self/mountinfo").value_or(""));
+  size_t longest = 0;
+  bool shared = false;
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream fields(line);
+    std::string id, parent, device, root, point, options, first_tag;
+    fields >> id >> parent >> device >> root >> point >> options >> first_tag;
+    point = unescape(point);
+    if (point.size() < longest || (point != "/" && !(path + "/").starts_with(point + "/"))) continue;
+    longest = point.size();
+    shared = first_tag.starts_with("shared:");
+  }
+  return shared;
+}
+
 /// As the kernel names it in its tables.
 std::string without_links(const std::string& path) {
   std::error_code error;
@@ -86,6 +102,8 @@ Status unmount(const std::string& target) {
 }
 
 Status make_shared_mount(const std::string& path) {
+  // A mount on itself below a shared one would be its peer, and every later mount would exist twice.
+  if (is_in_shared_mount(without_links(path))) return {};
   if (!is_mount_point(path)) TRY(bind_mount(path, path));
   if (::mount(nullptr, path.c_str(), nullptr, MS_SHARED | MS_REC, nullptr) != 0) {
     return errno_status("make shared", path, errno);

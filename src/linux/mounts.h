@@ -19,7 +19,7 @@ Status bind_mount(const std::string& source, const std::string& target);
 /// Unmounts; detaches a busy mount so that it goes when its last user does. OK when nothing is mounted there.
 Status unmount(const std::string& target);
 /// Makes the mount that holds `path` shared, so that Bidirectional volumes propagate; binds `path` onto itself first
-/// when it is no mount point.
+/// when it is no mount point. Does nothing if that mount is shared already, as under systemd.
 Status make_shared_mount(const std::string& path);
 
 /// Mount points at or below `path`, innermost first, by names without symbolic links.

@@ -24,6 +24,12 @@ constexpr const char* kKubeletEntries[] = {"pods", "plugins", "plugins_registry"
 
 std::string folders_file(const cluster::ClusterOptions& options) { return options.data_dir + "/kubelet-folders"; }
 
+/// Whether the folder `former` is mounted at `path`.
+bool shows(const std::string& path, const std::string& former) {
+  std::error_code error;
+  return path != former && std::filesystem::equivalent(path, former, error);
+}
+
 std::vector<std::string> ssh_ports() {
   std::vector<std::string> ports = {"22"}, files = {"/etc/ssh/sshd_config"};
   for (const std::string& name : linux::list_dir("/etc/ssh/sshd_config.d"))
@@ -177,7 +183,7 @@ Status remove_kubelet_folders(const cluster::ClusterOptions& options, bool keep_
   for (const std::string_view folder : folders) {
     const std::string path(folder);
     // A file system that the administrator has mounted for logs stays.
-    const bool is_own_mount = path.starts_with(root) || !linux::list_dir(options.data_dir + "/logs/pods").empty();
+    const bool is_own_mount = path.starts_with(root) || shows(path, options.data_dir + "/logs/pods");
     if (is_own_mount) TRY(linux::unmount_under(path));
     for (const std::string& entry : keep_data ? std::vector<std::string>() : linux::list_dir(path)) {
       // The folders of logs may be shared: a pod's entries have two underscores in their names.
@@ -186,7 +192,7 @@ Status remove_kubelet_folders(const cluster::ClusterOptions& options, bool keep_
     }
     ::rmdir(path.c_str());  // If it is empty.
   }
-  if (!linux::list_dir(options.kubelet_folder() + "/seccomp").empty()) TRY(linux::unmount(root + "/seccomp"));
+  if (shows(root + "/seccomp", options.kubelet_folder() + "/seccomp")) TRY(linux::unmount(root + "/seccomp"));
   if (linux::is_mounted_on_itself(root)) TRY(linux::unmount(root));
   ::rmdir(root.c_str());
   return {};
