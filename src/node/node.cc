@@ -183,6 +183,11 @@ Status Node::wait_ready(Duration timeout, const std::stop_token& stop) {
     }
     if (!clock_->sleep_for(kReadyPoll, stop)) return Status::timeout("stopped before the node was Ready");
   }
+  if (!options_.container_runtime_endpoint.empty() && lacks_only_a_network_plugin(cause)) {
+    cause +=
+        fmt::format("; set the CRI plugin's conf_dir to \"{}\" in /etc/containerd/config.toml and restart containerd",
+                    options_.cni_config_folder());
+  }
   return Status::timeout(fmt::format("node {} did not become Ready: {}", options_.node_name, cause));
 }
 
