@@ -116,7 +116,8 @@ Status parse_reserved_memory(std::string_view text, std::map<int, Amounts>& into
 void add_pairs_flag(FlagSet& flags, const Setting& setting, Setting::Pairs pairs) {
   const auto texts = [pairs] {
     std::vector<std::string> result;
-    for (const auto& [name, amount] : *pairs.amounts) result.push_back(name + pairs.separator + amount);
+    for (const auto& [name, amount] : *pairs.amounts)
+      result.push_back(fmt::format("{}{}{}", name, pairs.separator, amount));
     return result;
   };
   std::vector<std::string> defaults = texts();

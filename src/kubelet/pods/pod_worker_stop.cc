@@ -114,7 +114,7 @@ void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
     for (const std::string& name : linux::list_dir(directory + "/" + container.name)) {
       // "3.log", and what rotation made of it
       if (name.starts_with(fmt::format("{}.log", container.attempt))) {
-        (void)linux::remove_tree(directory + "/" + container.name + "/" + name);
+        (void)linux::remove_tree(fmt::format("{}/{}/{}", directory, container.name, name));
       }
     }
   }
