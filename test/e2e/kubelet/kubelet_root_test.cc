@@ -9,6 +9,8 @@
 
 #include "api/conditions.h"
 #include "api/types/corev1.h"
+#include "apiserver/authn/x509.h"
+#include "apiserver/authz/rbac.h"
 #include "kubelet/kubelet.h"
 #include "linux/file.h"
 #include "net/transport.h"
@@ -27,7 +29,10 @@ class KubeletRootTest : public test::NodeSuite {
   void SetUp() override {
     need_containerd();
     if (IsSkipped() || HasFatalFailure()) return;
-    start_server({});
+    apiserver::Options server;
+    server.authenticator = std::make_shared<apiserver::authn::X509Authenticator>();
+    server.authorizer = apiserver::authz::masters_authorizer();  // The kubelet asks it about its own clients.
+    start_server(std::move(server));
     start_kubelet();
     ASSERT_TRUE(eventually([&] {
       auto node = client_->get<api::corev1::Node>("", "test-node");
@@ -45,7 +50,7 @@ class KubeletRootTest : public test::NodeSuite {
     options.tls_cert_file = containerd_->directory() + "/server.crt";
     options.tls_private_key_file = containerd_->directory() + "/server.key";
     options.client_ca_file = containerd_->directory() + "/ca.crt";
-    NodeSuite::start_kubelet(std::move(options), raw("kubelet-test"));
+    NodeSuite::start_kubelet(std::move(options), raw("kubelet-test", {"system:masters"}));
   }
 
   void make_certificates() {
