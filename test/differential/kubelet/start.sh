@@ -5,6 +5,11 @@
 set -euo pipefail
 kubelet=$1 folder=$2 server=$3 token=$4 address=$5
 
+# The kubelet writes and cleans these whatever its flags say, and on the host they may be a real node's.
+for fixed in /var/log /var/lib/kubelet; do
+  mkdir -p "$fixed"
+  mount -t tmpfs tmpfs "$fixed"
+done
 for host in docker.io registry.k8s.io; do
   mkdir -p "$folder/registries/$host"
   printf 'server = "https://%s"\n[host."http://127.0.0.1:5000"]\n  capabilities = ["pull", "resolve"]\n' "$host" >"$folder/registries/$host/hosts.toml"
