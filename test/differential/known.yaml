@@ -97,6 +97,8 @@ meant:
 
 - at: 'deletion-options-in-body-and-query.case:9: GET'
   why: Upstream ignores the query of a deletion that has a body, and deletes for good where a dry run was asked for.
+- at: 'device-allocation.case* stored.metadata.managedFields'
+  why: Upstream's controller applies a pod's claim statuses under a name of its own, Trireme's writes them as kube-controller-manager.
 - at: 'customresourcedefinitions body.status'
   why: A definition is served when its creation is answered; upstream begins then.
 
