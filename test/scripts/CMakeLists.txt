@@ -16,6 +16,10 @@ endfunction()
 add_script_test(api with_cluster.py)
 add_script_test(node with_cluster.py ARGUMENTS --node --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK node)
 add_script_test(nodes with_nodes.py ARGUMENTS --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK machines)
+# These have a single node. They take turns with node/, whose queue is the shorter one.
+foreach(name confinement eviction kubelet why)
+  set_tests_properties(scripts.nodes.${name} PROPERTIES RESOURCE_LOCK node)
+endforeach()
 
 add_test(NAME scripts.envtest COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/envtest.py" $<TARGET_FILE:trireme>)
 set_tests_properties(scripts.envtest PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 LABELS "scripts;api")
