@@ -27,33 +27,31 @@ std::string unescape(const std::string& text) {
   return result;
 }
 
-std::vector<std::string> mount_points() {
-  std::vector<std::string> points;
-  Result<std::string> table = read_file("/proc/self/mountinfo");
-  if (!table.ok()) return points;
-  std::istringstream lines(*table);
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream fields(line);
-    std::string id, parent, device, root, point;
-    if (fields >> id >> parent >> device >> root >> point) points.push_back(unescape(point));
-  }
-  return points;
-}
-
-bool is_in_shared_mount(const std::string& path) {
-  std::istringstream lines(read_file("/proc/self/mountinfo").value_or(""));
-  size_t longest = 0;
+struct MountEntry {
+  std::string point;
   bool shared = false;
+};
+
+/// In the order in which they were mounted.
+std::vector<MountEntry> mount_table() {
+  std::vector<MountEntry> mounts;
+  std::istringstream lines(read_file("/proc/self/mountinfo").value_or(""));
   for (std::string line; std::getline(lines, line);) {
     std::istringstream fields(line);
     std::string id, parent, device, root, point, options, first_tag;
-    fields >> id >> parent >> device >> root >> point >> options >> first_tag;
-    point = unescape(point);
-    if (point.size() < longest || (point != "/" && !(path + "/").starts_with(point + "/"))) continue;
-    longest = point.size();
-    shared = first_tag.starts_with("shared:");
+    if (fields >> id >> parent >> device >> root >> point >> options >> first_tag)
+      mounts.push_back({unescape(point), first_tag.starts_with("shared:")});
   }
-  return shared;
+  return mounts;
+}
+
+bool is_in_shared_mount(const std::string& path) {
+  MountEntry innermost;
+  for (const MountEntry& mount : mount_table()) {
+    const bool holds_path = mount.point == "/" || (path + "/").starts_with(mount.point + "/");
+    if (holds_path && mount.point.size() >= innermost.point.size()) innermost = mount;
+  }
+  return innermost.shared;
 }
 
 /// As the kernel names it in its tables.
@@ -114,7 +112,7 @@ Status make_shared_mount(const std::string& path) {
 std::vector<std::string> mounts_under(const std::string& path) {
   const std::string prefix = without_links(path);
   std::vector<std::string> found;
-  for (std::string& point : mount_points()) {
+  for (auto& [point, shared] : mount_table()) {
     if (point == prefix || (point.size() > prefix.size() && point.starts_with(prefix) && point[prefix.size()] == '/')) {
       found.push_back(std::move(point));
     }
@@ -124,8 +122,7 @@ std::vector<std::string> mounts_under(const std::string& path) {
 }
 
 bool is_mount_point(const std::string& path) {
-  std::vector<std::string> points = mount_points();
-  return std::find(points.begin(), points.end(), without_links(path)) != points.end();
+  return std::ranges::count(mount_table(), without_links(path), &MountEntry::point) > 0;
 }
 
 bool is_mounted_on_itself(const std::string& path) {
