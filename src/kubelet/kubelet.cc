@@ -54,11 +54,11 @@ class KubeletImpl final : public Kubelet {
   KubeletImpl(KubeletOptions options, KubeletDependencies dependencies, MachineInfo machine)
       : options_(std::move(options)),
         machine_(std::move(machine)),
-        client_(measured_client(dependencies.client, metrics_)),
+        raw_client_(measured_client(dependencies.client, metrics_)),
         clock_(dependencies.clock),
         runtime_(dependencies.runtime ? dependencies.runtime
                                       : measured_runtime(options_.container_runtime_endpoint, metrics_)),
-        factory_(measured_client(dependencies.client, metrics_), clock_) {
+        factory_(raw_client_, clock_) {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
@@ -261,7 +261,8 @@ class KubeletImpl final : public Kubelet {
   const KubeletOptions options_;
   const MachineInfo machine_;
   const std::shared_ptr<KubeletMetrics> metrics_ = std::make_shared<KubeletMetrics>();
-  client::Client client_;
+  const std::shared_ptr<client::RawClient> raw_client_;
+  client::Client client_{raw_client_};
   const std::shared_ptr<Clock> clock_;
   const std::shared_ptr<cri::Runtime> runtime_;
   const std::vector<std::string> addresses_ = node_addresses(options_.node_ip);

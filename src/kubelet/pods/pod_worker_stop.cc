@@ -100,7 +100,6 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds gr
 
 /// Keeps the newest dead container of each name and the newest sandbox; the rest goes.
 void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
-  std::set<std::string> seen;
   std::vector<std::string> gone;
   std::map<std::string, int> dead;
   for (const cri::ContainerStatus& container : runtime.containers) {
@@ -134,7 +133,7 @@ void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
 void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
   auto runtime = observe(*pod);
   if (!runtime) return;
-  node_.probes.sync(pod, *runtime);  // After a restart of the kubelet nobody has probed it yet.
+  node_.probes.sync(pod, *runtime);  // A restarted kubelet has not started its probes yet.
   node_.probes.stop_liveness_and_startup(uid_);
   if (!runtime->ips().empty()) (void)admit_network(pod, runtime->newest_sandbox()->id, runtime->ips());
   seconds grace = grace_of(*pod);

@@ -8,6 +8,7 @@
 
 #include "api/local_path.h"
 #include "api/value.h"
+#include "api/volumes.h"
 #include "base/log.h"
 #include "linux/file.h"
 #include "linux/project_quota.h"
@@ -25,8 +26,7 @@ Status LocalPaths::prepare(const PersistentVolume& volume) const {
   if (volume.spec.persistent_volume_source.local->path != path || linux::exists(path)) return {};
   TRY(linux::make_dirs(folder_, 0755));
   TRY(linux::make_dirs(path, 0777));
-  const Status limited =
-      linux::limit_directory(path, static_cast<uint64_t>(volume.spec.capacity.get("storage").value()));
+  const Status limited = linux::limit_directory(path, static_cast<uint64_t>(api::storage_capacity(volume).value()));
   if (!limited.ok() && !limited.is(Reason::kMethodNotAllowed)) {
     ::rmdir(path.c_str());  // The next attempt would find it, and leave it without a limit.
     return limited;

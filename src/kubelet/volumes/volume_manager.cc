@@ -139,6 +139,10 @@ void add_volume_group(const api::corev1::PersistentVolume& volume, PodVolumes& r
   if (group.ok()) result.groups.push_back(group->value());
 }
 
+bool is_csi(const Volume& volume, const VolumeObject& persistent) {
+  return persistent ? persistent->spec.persistent_volume_source.csi.has_value() : volume.volume_source.csi.has_value();
+}
+
 bool is_block(const api::corev1::PersistentVolume& volume) {
   return api::volume_mode(volume.spec.volume_mode) == api::corev1::kPersistentVolumeBlock;
 }
@@ -248,8 +252,7 @@ Status VolumeManager::set_up_any(const Pod& pod, const Volume& volume, const Pay
     TRY_ASSIGN(persistent, claims_->find(pod, volume));
   }
   if (persistent) add_volume_group(*persistent, result);
-  if (csi_ &&
-      (persistent ? persistent->spec.persistent_volume_source.csi.has_value() : volume.volume_source.csi.has_value())) {
+  if (csi_ && is_csi(volume, persistent)) {
     TRY_ASSIGN(const auto published, csi_->set_up(pod, volume, persistent.get(), stop));
     (persistent && is_block(*persistent) ? result.devices : result.paths)[volume.name] = published.path;
     if (published.read_only) result.read_only.insert(volume.name);
@@ -478,11 +481,9 @@ std::vector<VolumeUsage> VolumeManager::usage(const Pod& pod, bool persistent_on
   for (const Volume& volume : pod.spec.volumes) {
     const VolumeObject persistent = claims_ ? claims_->known(pod.metadata.uid, volume.name) : nullptr;
     if (persistent_only && !persistent) continue;
-    const bool of_driver =
-        persistent ? persistent->spec.persistent_volume_source.csi.has_value() : volume.volume_source.csi.has_value();
     const std::string path = persistent ? persistent_path(pod, *persistent) : volume_path(pod, volume);
     Result<VolumeUsage> usage = Status::not_found("the volume is not set up");
-    if (of_driver) {
+    if (is_csi(volume, persistent)) {
       if (csi_) usage = csi_->usage(pod.metadata.uid, persistent ? persistent->metadata.name : volume.name);
     } else if ((persistent || !plugin_directory(volume).empty()) && linux::is_directory(path)) {
       usage = directory_usage(path, persistent || volume.volume_source.nfs);
