@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "kubelet/options.h"
 
-/// What a kubelet is told by its flags and by a KubeletConfiguration, as kubeadm writes it.
+/// The kubelet's settings from its flags and from a KubeletConfiguration, as kubeadm writes it.
 /// https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/
 namespace trireme::kubelet {
 

@@ -73,7 +73,7 @@ class Runtime {
                              const std::function<void(const std::string& id)>& on_change) = 0;
 };
 
-/// Is told of each call that has returned, by the name that it has in upstream's metrics: "run_podsandbox".
+/// The client calls this after each request, with the operation's name in upstream's metrics: "run_podsandbox".
 using CallObserver = std::function<void(const char* operation, Duration took, bool ok)>;
 
 /// The runtime behind a CRI v1 socket ("unix:///run/containerd/containerd.sock"). Connects lazily and reconnects.

@@ -31,7 +31,7 @@ class EvictionManager {
   ImageCollector& images_;
   const std::function<void()> on_pressure_;
   PressureTracker tracker_;
-  std::string image_folder_;           ///< Where the runtime keeps images; empty until it has told.
+  std::string image_folder_;           ///< Where the runtime keeps images; empty until ImageFsInfo has answered.
   std::shared_ptr<PodWorker> victim_;  ///< Until it has ended, the node does not know whether that was enough.
   Duration victim_deadline_{};
 };

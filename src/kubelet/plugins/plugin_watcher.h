@@ -24,7 +24,7 @@ struct Plugin {
 class PluginHandler {
  public:
   virtual ~PluginHandler() = default;
-  /// The plugin is told of a failure, and the watcher tries again later.
+  /// The watcher reports a failure to the plugin, and tries again later.
   virtual Status add(const Plugin& plugin) = 0;
   /// The plugin's socket is gone. A later plugin of its name may have been added meanwhile.
   virtual void remove(const Plugin& plugin) = 0;
