@@ -16,6 +16,8 @@ constexpr double kSpamPerSecond = 1.0 / 300;
 constexpr Duration kSeriesEnd = std::chrono::minutes(6);
 constexpr char kSeparator = '\x1f';
 
+constexpr std::hash<std::string> kKeyOf;
+
 std::string source_and_object(const api::corev1::Event& event) {
   const auto& about = event.involved_object;
   std::string key;
@@ -41,7 +43,7 @@ std::string series_key(const api::corev1::Event& event) {
 }  // namespace
 
 bool EventCorrelator::spam(const api::corev1::Event& event, Duration now) {
-  Bucket& bucket = buckets_[source_and_object(event)];
+  Bucket& bucket = buckets_[kKeyOf(source_and_object(event))];
   if (!bucket.used) {
     bucket = {true, kSpamBurst, now};
   } else {
@@ -63,7 +65,7 @@ std::string EventCorrelator::new_name(const api::corev1::Event& event, WallTime 
 
 EventCorrelator::Verdict EventCorrelator::correlate_series(api::corev1::Event event, Duration now, WallTime wall) {
   Verdict verdict;
-  verdict.cache_key = series_key(event);
+  verdict.cache_key = kKeyOf(series_key(event));
   Observed& seen = observed_[verdict.cache_key];
   if (now - seen.last > kSeriesEnd) seen.count = 0;
   seen.last = now;
@@ -86,15 +88,15 @@ EventCorrelator::Verdict EventCorrelator::correlate(api::corev1::Event event, Du
   if (event.event_time) return correlate_series(std::move(event), now, wall);
   Verdict verdict;
   const std::string group = source_and_object(event) + event.type + kSeparator + event.reason;
-  verdict.cache_key = group + kSeparator + event.message;
-  Similar& similar = similar_[group];
+  verdict.cache_key = kKeyOf(group + kSeparator + event.message);
+  Similar& similar = similar_[kKeyOf(group)];
   if (!similar.messages.empty() && now - similar.last > kSimilarWindow) similar.messages.clear();
-  similar.messages.insert(event.message);
+  if (std::ranges::count(similar.messages, verdict.cache_key) == 0) similar.messages.push_back(verdict.cache_key);
   similar.last = now;
   if (similar.messages.size() >= kSimilarLimit) {
     similar.messages.erase(similar.messages.begin());
     event.message = "(combined from similar events): " + event.message;
-    verdict.cache_key = group;
+    verdict.cache_key = kKeyOf(group);
   }
   verdict.drop = spam(event, now);
 
@@ -116,7 +118,7 @@ EventCorrelator::Verdict EventCorrelator::correlate(api::corev1::Event event, Du
   return verdict;
 }
 
-void EventCorrelator::written(const std::string& cache_key, const api::corev1::Event& event) {
+void EventCorrelator::written(Key cache_key, const api::corev1::Event& event) {
   Observed& seen = observed_[cache_key];
   seen.name = event.metadata.name;
   seen.count = event.series ? event.series->count : std::max(event.count, 1);

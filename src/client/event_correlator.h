@@ -1,8 +1,8 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
+#include <vector>
 
 #include "api/types/corev1.h"
 #include "base/clock.h"
@@ -21,22 +21,25 @@ namespace trireme::client {
 /// https://github.com/kubernetes/enhancements/tree/master/keps/sig-instrumentation/383-new-event-api-ga-graduation
 class EventCorrelator {
  public:
+  /// The hash of what makes events equal or similar. The texts themselves would take megabytes.
+  using Key = size_t;
+
   struct Verdict {
     bool drop = false;
     bool patch = false;        ///< The event exists by this name: only what tells of its repetition changed.
     api::corev1::Event event;  ///< With its name and count.
-    std::string cache_key;     ///< For `written` and `lost`.
+    Key cache_key = 0;         ///< For `written`.
   };
 
   /// `event` is complete but for name and count; its lastTimestamp or eventTime tells when it happened. `now` and
   /// `wall` are the present.
   Verdict correlate(api::corev1::Event event, Duration now, WallTime wall);
   /// The server has stored `event` so.
-  void written(const std::string& cache_key, const api::corev1::Event& event);
+  void written(Key cache_key, const api::corev1::Event& event);
 
  private:
   struct Similar {
-    std::set<std::string> messages;
+    std::vector<Key> messages;  ///< Different ones, the oldest first.
     Duration last{};
   };
   struct Observed {
@@ -56,9 +59,9 @@ class EventCorrelator {
   bool spam(const api::corev1::Event& event, Duration now);
   std::string new_name(const api::corev1::Event& event, WallTime wall);
 
-  LruMap<Similar> similar_{kRemembered};
-  LruMap<Observed> observed_{kRemembered};
-  LruMap<Bucket> buckets_{kRemembered};
+  LruMap<Similar, Key> similar_{kRemembered};
+  LruMap<Observed, Key> observed_{kRemembered};
+  LruMap<Bucket, Key> buckets_{kRemembered};
   int64_t last_name_ = 0;  ///< The nanoseconds in the newest name: no two events get the same.
 };
 

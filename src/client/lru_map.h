@@ -8,13 +8,13 @@
 namespace trireme::client {
 
 /// A map that forgets the entry used longest ago when it grows past `capacity`. Not synchronised.
-template <typename V>
+template <typename V, typename Key = std::string>
 class LruMap {
  public:
   explicit LruMap(size_t capacity) : capacity_(capacity) {}
 
   /// Finds or makes the entry, and counts as a use. The reference holds until the next call.
-  V& operator[](const std::string& key) {
+  V& operator[](const Key& key) {
     if (const auto found = places_.find(key); found != places_.end()) {
       entries_.splice(entries_.begin(), entries_, found->second);
       return entries_.front().second;
@@ -27,14 +27,14 @@ class LruMap {
     places_[key] = entries_.begin();
     return entries_.front().second;
   }
-  bool contains(const std::string& key) const { return places_.contains(key); }
+  bool contains(const Key& key) const { return places_.contains(key); }
   size_t size() const { return entries_.size(); }
 
  private:
-  using Entry = std::pair<std::string, V>;
+  using Entry = std::pair<Key, V>;
   size_t capacity_;
   std::list<Entry> entries_;
-  std::unordered_map<std::string, typename std::list<Entry>::iterator> places_;
+  std::unordered_map<Key, typename std::list<Entry>::iterator> places_;
 };
 
 }  // namespace trireme::client
