@@ -99,12 +99,19 @@ Status no_scale(const api::ResourceInfo& resource, const std::string& name) {
   return api::not_found({resource.group.empty() ? "autoscaling" : std::string_view(resource.group), scale}, name);
 }
 
-Result<api::Value> read_configuration(const std::string& body, std::vector<std::string>& repeated) {
+Result<api::Value> read_configuration(const RequestContext& context, const std::string& body,
+                                      std::vector<std::string>& repeated) {
   auto configuration = api::parse_yaml(body, &repeated);
   if (!configuration.ok()) {
     return Status::bad_request(fmt::format("error decoding YAML: {}", configuration.status().message()));
   }
   if (!configuration->is_object()) return Status::bad_request("error decoding YAML: the patch must be an object");
+  TRY_ASSIGN(const FieldValidation validation, field_validation(context.query));
+  if (validation == FieldValidation::kStrict && !repeated.empty()) {
+    return Status::bad_request(
+        fmt::format("error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
+                    fmt::join(repeated, "\n  ")));
+  }
   return configuration;
 }
 
@@ -170,14 +177,8 @@ Result<api::Object> Registry::apply_patch(RequestContext& context, const api::Re
 Result<Writer::Updated> Registry::apply(RequestContext& context, WriteRequest request, const std::string& body) {
   request.applies = true;
   std::vector<std::string> repeated;
-  const auto configuration = read_configuration(body, repeated);
+  const auto configuration = read_configuration(context, body, repeated);
   TRY(configuration.status());
-  TRY_ASSIGN(const FieldValidation validation, field_validation(context.query));
-  if (validation == FieldValidation::kStrict && !repeated.empty()) {
-    return Status::bad_request(
-        fmt::format("error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
-                    fmt::join(repeated, "\n  ")));
-  }
   const bool force = context.query.get("force") == "true";
   const api::TypeInfo& type = *request.resource.type;
   return writer_->update(request, [&](const CachedObject* stored) -> Result<api::Object> {
@@ -200,9 +201,9 @@ Result<api::Object> Registry::apply_scale(RequestContext& context, const WriteRe
                                           const CachedObject& stored, const std::string& body) {
   using api::autoscalingv1::Scale;
   std::vector<std::string> repeated;
-  TRY_ASSIGN(const api::Value given, read_configuration(body, repeated));
-  TRY_ASSIGN(const api::Object scale,
-             read_patched(context, api::type_info<Scale>(), api::to_json(given), {}, api::FirstFault::kOfDocument));
+  TRY_ASSIGN(const api::Value given, read_configuration(context, body, repeated));
+  TRY_ASSIGN(const api::Object scale, read_patched(context, api::type_info<Scale>(), api::to_json(given), repeated,
+                                                   api::FirstFault::kOfDocument));
   api::Value configuration;
   configuration["apiVersion"] = request.resource.type->api_version;
   configuration["kind"] = request.resource.type->kind;
