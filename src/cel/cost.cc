@@ -66,7 +66,7 @@ std::optional<Entries> largest(const std::optional<Entries>& a, const std::optio
 
 class Estimator {
  public:
-  explicit Estimator(const Type& root) : root_(root) {}
+  Estimator(const Type& root, bool sizes_entries) : root_(root), sizes_entries_(sizes_entries) {}
 
   Estimate visit(const Typed& typed) {
     Estimate estimate = of_node(typed);
@@ -90,6 +90,7 @@ class Estimator {
     const Type& type = *from.type;
     if (name == "@values" && !type.parameters.empty()) return {true, &type.parameters.back()};
     if (name == "@keys" && type.is("map")) return {true, &type.parameters.front()};
+    if (sizes_entries_ && type.is("map")) return {true, &type.parameters.back()};
     if (!type.fields || !type.fields->contains(name)) return {true};
     return {true, &type.fields->find(name)->second};
   }
@@ -295,6 +296,7 @@ class Estimator {
   }
 
   const Type& root_;
+  const bool sizes_entries_;
   std::vector<std::pair<std::string_view, Estimate>> locals_;  ///< The innermost last.
 };
 
@@ -304,6 +306,8 @@ uint64_t saturating_add(uint64_t a, uint64_t b) { return b > kUnbounded - a ? kU
 
 uint64_t saturating_multiply(uint64_t a, uint64_t b) { return a != 0 && b > kUnbounded / a ? kUnbounded : a * b; }
 
-uint64_t estimate_cost(const Typed& expression, const Type& self) { return Estimator(self).visit(expression).cost; }
+uint64_t estimate_cost(const Typed& expression, const Type& self, bool sizes_entries) {
+  return Estimator(self, sizes_entries).visit(expression).cost;
+}
 
 }  // namespace trireme::cel

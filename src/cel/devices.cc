@@ -5,6 +5,7 @@
 #include <map>
 
 #include "cel/checker.h"
+#include "cel/cost.h"
 #include "cel/evaluate.h"
 
 namespace trireme::cel {
@@ -47,6 +48,26 @@ Value attribute_value(const DeviceAttribute& attribute) {
   return Semver::parse(attribute.version.value_or("")).value_or(Semver());
 }
 
+Type sized(Type type, uint64_t max_size) {
+  type.max_size = max_size;
+  return type;
+}
+
+/// The type of `device`, with the sizes that validation allows a ResourceSlice.
+Type device_type() {
+  namespace dra = api::resourcev1;
+  const Type text = Type::parse("string");
+  const auto by_domain_and_name = [&](Type value) {
+    constexpr uint64_t kEntries = dra::kResourceSliceMaxAttributesAndCapacitiesPerDevice;
+    Type names = sized({"map", {sized(text, dra::kDeviceMaxIDLength), std::move(value)}}, kEntries);
+    return sized({"map", {sized(text, dra::kDeviceMaxDomainLength), std::move(names)}}, kEntries);
+  };
+  return Type::object("kubernetes.DRADevice",
+                      {{"driver", sized(text, dra::kDriverNameMaxLength)},
+                       {"attributes", by_domain_and_name(sized(Type(), dra::kDeviceAttributeMaxValueLength))},
+                       {"capacity", by_domain_and_name(Type::parse("kubernetes.Quantity"))}});
+}
+
 }  // namespace
 
 Result<DeviceSelector> DeviceSelector::compile(std::string_view text) {
@@ -58,13 +79,15 @@ Result<DeviceSelector> DeviceSelector::compile(std::string_view text) {
 }
 
 Status DeviceSelector::check(std::string_view text) {
-  const Type device = Type::parse(
-      "kubernetes.DRADevice{driver: string, attributes: map(string, map(string, dyn)), "
-      "capacity: map(string, map(string, kubernetes.Quantity))}");
-  const auto type = check_text(text, {{"device", device}});
-  if (!type.ok()) return type.status().with_context("compilation failed");
-  if (type->is("bool") || type->is("dyn")) return {};
-  return Status::bad_request("must evaluate to bool or the unknown type, not " + type->to_string());
+  TRY_ASSIGN(const DeviceSelector selector, compile(text));
+  const Type device = device_type();
+  const auto typed = cel::check(*selector.expression_, text, {{"device", device}});
+  if (!typed.ok()) return typed.status().with_context("compilation failed");
+  if (!typed->type.is("bool") && !typed->type.is("dyn"))
+    return Status::bad_request("must evaluate to bool or the unknown type, not " + typed->type.to_string());
+  if (estimate_cost(*typed, device, /*sizes_entries=*/true) > api::resourcev1::kCELSelectorExpressionMaxCost)
+    return {Reason::kForbidden, "too complex, exceeds cost limit"};
+  return {};
 }
 
 Result<bool> DeviceSelector::matches(std::string_view driver, const api::resourcev1::Device& device) const {

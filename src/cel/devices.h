@@ -13,7 +13,8 @@ struct Expression;
 /// A compiled selector of a DeviceClass or a ResourceClaim. Immutable; cheap to copy.
 class DeviceSelector {
  public:
-  /// BadRequest, in upstream's words, for a text that is no condition on `device`. New selectors must pass this.
+  /// BadRequest, in upstream's words, for a text that is no condition on `device`. Forbidden for one that may cost too
+  /// much. New selectors must pass this.
   static Status check(std::string_view text);
   /// Fails only for a text that is no expression.
   static Result<DeviceSelector> compile(std::string_view text);

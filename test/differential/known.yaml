@@ -282,6 +282,8 @@ meant:
 - at: 'resourceclaim* causes: *cel.expression: *compilation failed* / []'
   with: PATCH
   why: The same.
+- at: 'cannot be range of a comprehension* / '
+  why: A selector that iterates over an attribute fails when it runs.
 - at: 'webhookconfigurations body.protobuf*: [""] / (nothing)'
   with: '"caBundle": []'
   why: An empty byte string is none.

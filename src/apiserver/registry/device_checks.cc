@@ -20,8 +20,12 @@ void compile_selectors(const std::vector<dra::DeviceSelector>& selectors, const 
   for (size_t i = 0; i < selectors.size(); ++i) {
     if (!selectors[i].cel || selectors[i].cel->expression.size() > kLongest) continue;
     const std::string& text = selectors[i].cel->expression;
-    if (const Status checked = cel::DeviceSelector::check(text); !checked.ok()) {
-      errors.invalid(at.child("selectors").index(i).child("cel", "expression"), text, checked.message());
+    const Status checked = cel::DeviceSelector::check(text);
+    const Path path = at.child("selectors").index(i).child("cel", "expression");
+    if (checked.is(Reason::kForbidden)) {
+      errors.forbidden(path, checked.message());
+    } else if (!checked.ok()) {
+      errors.invalid(path, text, checked.message());
     }
   }
 }
