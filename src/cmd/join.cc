@@ -65,7 +65,7 @@ Result<JoinOptions> read_options(const std::vector<std::string>& words) {
         fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it", options.node.data_dir));
   }
   TRY(cluster::check_node_name(options.node.node_name));
-  TRY(node::kubelet_options(options.node).status());
+  TRY(node::kubelet_configuration(options.node).status());
   options.invitation.address = address;
   for (std::string& word : node::lasting_flags(words, address)) options.lasting_flags.push_back(std::move(word));
   return options;

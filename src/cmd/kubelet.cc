@@ -44,6 +44,7 @@ int kubelet(const std::vector<std::string>& words) {
   if (const auto code = components::parse(flags, words, given.common, "kubelet")) return *code;
   auto config = trireme::kubelet::read_configuration(given.config_file, given.config_folder);
   if (!config.ok()) return components::fail("kubelet", config.status());
+  trireme::kubelet::apply_to_log(*config);
   given.options = std::move(config->options);
   Status checked = kubelet_flags(given).parse(words).status();
   if (checked.ok()) checked = trireme::kubelet::validate(given.options);

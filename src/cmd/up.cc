@@ -33,7 +33,7 @@ int run_command(std::string usage, cluster::ClusterOptions options, const std::v
     status = Status::bad_request("unexpected argument \"" + arguments->front() + "\"");
   if (status.ok()) status = cluster::complete(options);
   if (status.ok() && !options.no_node) status = cluster::check_node_name(options.node_name);
-  if (status.ok() && !options.no_node) status = node::kubelet_options(options).status();
+  if (status.ok() && !options.no_node) status = node::kubelet_configuration(options).status();
   if (status.ok() && !options.no_node && ::geteuid() != 0) {
     status = Status(Reason::kForbidden, "a node needs root to start containers; run as root, or with --no-node");
   }

@@ -42,7 +42,7 @@ class Doctor {
   Doctor(const cluster::ClusterOptions& options, WallTime now) : options_(options), now_(now) {}
 
   std::vector<Finding> run() {
-    const auto kubelet = node::kubelet_options(options_);
+    const auto kubelet = node::kubelet_configuration(options_);
     if (!kubelet.ok()) add("settings", Level::kProblem, kubelet.status().message());
     if (::geteuid() != 0)
       add("user", Level::kWarning, "not root: a node needs root, and some checks see less without it");
@@ -50,7 +50,7 @@ class Doctor {
     check_cgroups();
     check_forwarding();
     check_firewalls();
-    check_disk(kubelet.ok() ? *kubelet : kubelet::KubeletOptions());
+    check_disk(kubelet.ok() ? kubelet->options : kubelet::KubeletOptions());
     check_clock();
     check_ports();
     check_certificates();

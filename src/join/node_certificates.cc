@@ -268,6 +268,17 @@ bool NodeCertificates::wait_serving(Duration timeout) {
   return changed_.wait_for(lock, timeout, [&] { return serving_held_ && serving_fits(addresses_); });
 }
 
+void NodeCertificates::print_metrics(std::string& out) const {
+  constexpr std::string_view kTtl = "kubelet_certificate_manager_client_ttl_seconds";
+  client_failures_.print(out);
+  serving_failures_.print(out);
+  const std::lock_guard lock(mutex_);
+  if (!client_held_) return;
+  metrics::print_head(out, kTtl, "gauge", "Time until the client certificate expires.");
+  out +=
+      fmt::format("{} {}\n", kTtl, std::chrono::duration<double>(client_held_->info.not_after - clock_->now()).count());
+}
+
 void NodeCertificates::run(std::stop_token stop) {
   Duration retry = kFirstRetry;
   while (!stop.stop_requested()) {
@@ -294,8 +305,10 @@ void NodeCertificates::run(std::stop_token stop) {
     }
     Status status;
     if (client_due) status = renew_client(stop);
+    if (!status.ok()) client_failures_.add({});
     if (serving_due && !stop.stop_requested()) {
       Status serving = renew_serving(addresses, interrupted);
+      if (!serving.ok() && !interrupted.stop_requested()) serving_failures_.add({});
       if (status.ok()) status = serving;
     }
     if (stop.stop_requested()) return;

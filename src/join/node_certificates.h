@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "base/result.h"
 #include "client/client.h"
 #include "join/cluster_info.h"
@@ -34,10 +35,10 @@ struct NodeCertificateOptions {
 /// change. When the cluster's authority is rotated, the node trusts both authorities (ca.crt in the folder) and asks
 /// for certificates of the new one. Who uses them need not be started again: the transport goes over to the new
 /// certificate, and TLS servers read their files again when they change. Thread-safe.
-class NodeCertificates {
+class NodeCertificates final : public metrics::Source {
  public:
   NodeCertificates(NodeCertificateOptions options, std::shared_ptr<Clock> clock);
-  ~NodeCertificates() { stop(); }
+  ~NodeCertificates() override { stop(); }
 
   /// Reads the client certificate that an earlier run has obtained. NotFound when there is none, Expired when its time
   /// is over (only a bootstrap token helps then).
@@ -65,6 +66,8 @@ class NodeCertificates {
   void set_addresses(std::vector<std::string> addresses);
   /// Until the cluster has issued a serving certificate for the present addresses; false after `timeout`.
   bool wait_serving(Duration timeout);
+  /// The client certificate's remaining time and the failed renewals, by the names of upstream's kubelet.
+  void print_metrics(std::string& out) const override;
 
  private:
   struct Held {
@@ -92,6 +95,10 @@ class NodeCertificates {
   const std::shared_ptr<Clock> clock_;
   std::shared_ptr<SwitchingTransport> transport_;
   std::optional<client::Client> client_;
+  metrics::Counters client_failures_{"kubelet_certificate_manager_client_expiration_renew_errors",
+                                     "Failed renewals of the client certificate."};
+  metrics::Counters serving_failures_{"kubelet_server_expiration_renew_errors",
+                                      "Failed renewals of the serving certificate."};
 
   mutable std::mutex mutex_;
   std::shared_ptr<net::FailoverTransport> servers_;  ///< What `transport_` leads to.

@@ -62,6 +62,7 @@ class KubeletImpl final : public Kubelet {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
+    metrics_->more = dependencies.more_metrics;
     node_.metrics = metrics_;
     node_.allocator = &allocator_;
     node_.claims = &resource_claims_;

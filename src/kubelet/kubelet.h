@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "base/result.h"
 #include "client/client.h"
 #include "kubelet/cri/runtime.h"
@@ -21,6 +22,7 @@ struct KubeletDependencies {
   NetworkHooks network = {};
   /// Called before a pod with a user namespace starts; may be empty.
   std::function<Status()> prepare_user_namespace = {};
+  const metrics::Source* more_metrics = nullptr;  ///< For /metrics. Outlives the kubelet; may be null.
 };
 
 /// The node's agent: registers the node, runs the pods that are bound to it and reports on them.

@@ -45,8 +45,10 @@ struct KubeletMetrics {
   metrics::Counters requests{"rest_client_requests_total", "Requests to the API server.", {"code", "method"}};
   metrics::Histograms request_durations{
       "rest_client_request_duration_seconds", "Duration of requests to the API server.", {"verb"}, short_bounds()};
+  const metrics::Source* more = nullptr;  ///< Set before the kubelet starts.
 
   void print(std::string& out) const {
+    if (more != nullptr) more->print_metrics(out);
     for (const auto* counters : {&runtime_calls, &runtime_errors, &evictions, &preemptions, &rejections, &requests})
       counters->print(out);
     for (const auto* histograms : {&runtime_durations, &pod_starts, &pod_syncs, &relists, &relist_intervals,

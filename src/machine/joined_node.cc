@@ -170,6 +170,7 @@ class JoinedNode {
     identity.transport = certificates_->transport();
     identity.serving_certificate_file = identity.serving_key_file = certificates_->serving_file();
     identity.client_ca_file = pki("ca.crt");
+    identity.certificate_metrics = &*certificates_;
     return node_.start(identity);
   }
 

@@ -220,6 +220,9 @@ TEST_F(JoinFlowTest, CertificatesAreObtainedAndRenewedWhileTheyAreInUse) {
   ASSERT_TRUE(within(seconds(40), [&] { return certificate_in(serving).serial != first.serial; }));
   ASSERT_TRUE(within(seconds(30), [&] { return clock_->now() > first_end; }));
   EXPECT_TRUE(client.get<Node>("", "n1").ok()) << "by the new certificate, through the same transport";
+  std::string metrics;
+  certificates.print_metrics(metrics);
+  EXPECT_NE(metrics.find("\nkubelet_certificate_manager_client_ttl_seconds "), std::string::npos) << metrics;
 
   // An address that comes later is in the certificate when the Node object has it.
   certificates.set_addresses({"192.0.2.1", "2001:db8::1"});

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <set>
 
+#include "api/node_labels.h"
 #include "base/text.h"
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
@@ -98,19 +99,14 @@ KubeletOptions default_kubelet_options(const cluster::ClusterOptions& options) {
 
 /// The admission plugin NodeRestriction would keep the node from registering.
 Status check_own_label(std::string_view key) {
-  const std::string prefix = "." + std::string(key.substr(0, key.find('/')));
-  const bool is_reserved =
-      key.find('/') != std::string_view::npos && (prefix.ends_with(".kubernetes.io") || prefix.ends_with(".k8s.io"));
-  const bool is_allowed = prefix.ends_with(".node.kubernetes.io") || prefix.ends_with(".kubelet.kubernetes.io") ||
-                          key == "topology.kubernetes.io/zone" || key == "topology.kubernetes.io/region";
-  if (!is_reserved || is_allowed) return {};
+  if (api::kubelet_may_set_label(key)) return {};
   return Status::bad_request(
       fmt::format("flag --node-labels: a node may not give itself the label {}; set it with kubectl label node", key));
 }
 
 }  // namespace
 
-Result<KubeletOptions> kubelet_options(const cluster::ClusterOptions& options) {
+Result<kubelet::Configuration> kubelet_configuration(const cluster::ClusterOptions& options) {
   const bool is_folder = linux::is_directory(options.kubelet_config);
   TRY_ASSIGN(kubelet::Configuration config,
              kubelet::read_configuration(is_folder ? "" : options.kubelet_config,
@@ -131,7 +127,7 @@ Result<KubeletOptions> kubelet_options(const cluster::ClusterOptions& options) {
   TRY(flags.parse(words).status().with_context("--kubelet-arg"));
   for (const auto& [key, value] : kubelet.node_labels) TRY(check_own_label(key));
   TRY(kubelet::validate(kubelet).with_context("the kubelet's settings"));
-  return std::move(kubelet);
+  return config;
 }
 
 Status prepare_kubelet_folders(const cluster::ClusterOptions& options, const KubeletOptions& kubelet) {

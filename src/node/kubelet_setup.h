@@ -2,13 +2,13 @@
 
 #include "base/result.h"
 #include "cluster/cluster_options.h"
-#include "kubelet/options.h"
+#include "kubelet/config/config.h"
 
 namespace trireme::node {
 
 /// The settings of the kubelet of `up`, `server` and `join`: what follows from the cluster's options, then
 /// --kubelet-config, then --kubelet-arg. BadRequest names what is wrong.
-Result<kubelet::KubeletOptions> kubelet_options(const cluster::ClusterOptions& options);
+Result<kubelet::Configuration> kubelet_configuration(const cluster::ClusterOptions& options);
 
 /// Records the kubelet's folders outside the data folder for `remove_kubelet_folders`. What an earlier release has kept
 /// in the data folder is mounted at its new place, so that running pods keep their volumes and logs.

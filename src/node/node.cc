@@ -110,7 +110,9 @@ Status Node::prepare_runtime(const std::string& cni_config_folder, const std::st
 }
 
 Status Node::start(const NodeIdentity& identity) {
-  TRY_ASSIGN(kubelet::KubeletOptions kubelet, kubelet_options(options_));
+  TRY_ASSIGN(kubelet::Configuration config, kubelet_configuration(options_));
+  kubelet::apply_to_log(config);
+  kubelet::KubeletOptions& kubelet = config.options;
   TRY(prepare_kubelet_folders(options_, kubelet));
   kubelet::protect_from_oom_killer(kubelet);
   kubelet.container_runtime_endpoint = endpoint_;
@@ -127,8 +129,8 @@ Status Node::start(const NodeIdentity& identity) {
   TRY_ASSIGN(announcer_, proxy::Announcer::start(options_.node_name, {*informers_, clock_, events_}));
   informers_->start();
   const auto open_way = [this] { return open_way_to_containers(options_); };
-  TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(std::move(kubelet),
-                                               {client_, clock_, nullptr, policy_hooks(*policies_), open_way}));
+  TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(std::move(kubelet), {client_, clock_, nullptr, policy_hooks(*policies_),
+                                                                    open_way, identity.certificate_metrics}));
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "base/result.h"
 #include "cluster/pki.h"
 #include "node/containerd.h"
@@ -52,6 +53,7 @@ struct NodeIdentity {
   std::string serving_certificate_file;
   std::string serving_key_file;
   std::string client_ca_file;
+  const metrics::Source* certificate_metrics = nullptr;  ///< Outlives the node's kubelet; may be null.
 };
 
 /// This machine as a node: its network, its containerd and its kubelet.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/node_labels.h"
 #include "api/status_convert.h"
 #include "api/types/authenticationv1.h"
 #include "api/types/coordinationv1.h"
@@ -26,31 +27,6 @@ using api::corev1::ServiceAccount;
 using api::storagev1::CSINode;
 using api::validation::semantic_equal;
 
-/// Labels that a kubelet may set or change on its own node although they lie in Kubernetes' name space.
-bool kubelet_may_set(std::string_view label) {
-  const size_t slash = label.find('/');
-  const std::string_view prefix = slash == std::string_view::npos ? std::string_view() : label.substr(0, slash);
-  const auto within = [&](std::string_view domain) {
-    return prefix == domain || (prefix.ends_with(domain) && prefix[prefix.size() - domain.size() - 1] == '.');
-  };
-  if (!within("kubernetes.io") && !within("k8s.io")) return true;
-  if (within("node-restriction.kubernetes.io")) return false;
-  if (within("kubelet.kubernetes.io") || within("node.kubernetes.io")) return true;
-  static constexpr std::string_view kAllowed[] = {
-      "kubernetes.io/hostname",
-      "kubernetes.io/os",
-      "kubernetes.io/arch",
-      "beta.kubernetes.io/os",
-      "beta.kubernetes.io/arch",
-      "beta.kubernetes.io/instance-type",
-      "failure-domain.beta.kubernetes.io/region",
-      "failure-domain.beta.kubernetes.io/zone",
-      "topology.kubernetes.io/region",
-      "topology.kubernetes.io/zone",
-  };
-  return std::ranges::find(kAllowed, label) != std::end(kAllowed);
-}
-
 /// The labels that differ and that a kubelet may not change, joined with ", ".
 std::string forbidden_labels(const api::Map<std::string>& before, const api::Map<std::string>& after) {
   std::set<std::string_view> changed;
@@ -61,7 +37,7 @@ std::string forbidden_labels(const api::Map<std::string>& before, const api::Map
   for (const auto& [label, value] : before) {
     if (!after.contains(label)) changed.insert(label);
   }
-  std::erase_if(changed, kubelet_may_set);
+  std::erase_if(changed, api::kubelet_may_set_label);
   return fmt::format("{}", fmt::join(changed, ", "));
 }
 

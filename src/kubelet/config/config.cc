@@ -292,10 +292,14 @@ Result<Configuration> read_configuration(const std::string& file, const std::str
   }
   auto config = parse_configuration(texts, std::move(defaults));
   if (!config.ok()) return config.status().with_context(fmt::format("{}", fmt::join(files, ", ")));
-  for (const std::string& field : config->without_effect) {
+  return config;
+}
+
+void apply_to_log(const Configuration& config) {
+  if (config.verbosity >= 2) log::set_level(log::Level::kDebug);
+  for (const std::string& field : config.without_effect) {
     log::info("A field of the kubelet's configuration has no effect here", {{"field", field}});
   }
-  return config;
 }
 
 std::string configz(KubeletOptions options) {

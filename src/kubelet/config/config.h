@@ -26,10 +26,12 @@ void add_flags(FlagSet& flags, KubeletOptions& options);
 /// duration of zero are as if absent. BadRequest lists everything that is wrong, with the fields' paths.
 Result<Configuration> parse_configuration(const std::vector<std::string>& texts, KubeletOptions defaults = {});
 
-/// `parse_configuration` of `file`, then of the *.conf files in `folder` by name. Either may be empty. Logs the fields
-/// that have no effect.
+/// `parse_configuration` of `file`, then of the *.conf files in `folder` by name. Either may be empty.
 Result<Configuration> read_configuration(const std::string& file, const std::string& folder,
                                          KubeletOptions defaults = {});
+
+/// Applies `logging.verbosity`, and logs the fields that have no effect.
+void apply_to_log(const Configuration& config);
 
 /// The body of /configz.
 std::string configz(KubeletOptions options);
