@@ -16,9 +16,11 @@ void print_process(std::string& out, WallTime started) {
   long pages_total = 0;
   long pages_resident = 0;
   std::ifstream("/proc/self/statm") >> pages_total >> pages_resident;
-  std::error_code error;
-  auto files = std::filesystem::directory_iterator("/proc/self/fd", error);
-  long descriptors = error ? 0 : std::distance(begin(files), end(files));
+  const auto entries_of = [](const char* folder) {
+    std::error_code error;
+    const auto entries = std::filesystem::directory_iterator(folder, error);
+    return static_cast<double>(std::distance(begin(entries), end(entries)));
+  };
   long page = sysconf(_SC_PAGESIZE);
   auto sink = std::back_inserter(out);
   auto gauge = [&](std::string_view name, std::string_view type, double value) {
@@ -27,7 +29,10 @@ void print_process(std::string& out, WallTime started) {
   gauge("process_cpu_seconds_total", "counter", seconds(usage.ru_utime) + seconds(usage.ru_stime));
   gauge("process_resident_memory_bytes", "gauge", static_cast<double>(pages_resident * page));
   gauge("process_virtual_memory_bytes", "gauge", static_cast<double>(pages_total * page));
-  gauge("process_open_fds", "gauge", static_cast<double>(descriptors));
+  gauge("process_open_fds", "gauge", entries_of("/proc/self/fd"));
+  // Dashboards show a component's concurrency by this name.
+  out += "# HELP go_goroutines Threads of this process, which is not written in Go.\n";
+  gauge("go_goroutines", "gauge", entries_of("/proc/self/task"));
   gauge("process_start_time_seconds", "gauge", std::chrono::duration<double>(started.time_since_epoch()).count());
 }
 

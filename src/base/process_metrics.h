@@ -6,7 +6,8 @@
 
 namespace trireme::metrics {
 
-/// Appends the process_* metrics that every Prometheus client has: CPU time, memory, descriptors, start time.
+/// Appends the process_* metrics that every Prometheus client has: CPU time, memory, descriptors, threads,
+/// start time.
 void print_process(std::string& out, WallTime started);
 
 }  // namespace trireme::metrics

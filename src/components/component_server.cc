@@ -9,6 +9,7 @@
 #include "api/types/corev1.h"
 #include "base/host_name.h"
 #include "base/log.h"
+#include "base/process_metrics.h"
 #include "components/connect.h"
 #include "components/self_signed.h"
 #include "linux/file.h"
@@ -29,6 +30,48 @@ void respond_text(net::Exchange& exchange, int code, std::string_view type, std:
 
 void respond_failure(net::Exchange& exchange, const Status& status) {
   respond_text(exchange, status.code(), kJson, api::status_json(status));
+}
+
+/// Answers a health check at "/healthz" or below it as upstream does: "ok", or with `?verbose` and after a failure a
+/// line for each of `checks`. False when the request's path is none of `endpoint`'s.
+bool respond_health(net::Exchange& exchange, std::string_view endpoint,
+                    const std::vector<std::pair<std::string, std::function<Status()>>>& checks,
+                    metrics::HealthOutcomes& outcomes) {
+  std::string_view path = exchange.request().path();
+  if (!path.starts_with('/') || !path.substr(1).starts_with(endpoint)) return false;
+  path.remove_prefix(1 + endpoint.size());
+  if (!path.empty() && !path.starts_with('/')) return false;
+  const std::string_view only = path.empty() ? path : path.substr(1);
+  const auto query = net::parse_query(exchange.request().query());
+  const auto asked = [&](std::string_view key, std::string_view value) {
+    return std::ranges::any_of(
+        query, [&](const auto& each) { return each.first == key && (value.empty() || each.second == value); });
+  };
+  std::string report;
+  bool healthy = true, found = only.empty();
+  const auto run = [&](const std::string& name, const std::function<Status()>& check) {
+    if (!only.empty() && only != name) return;
+    found = true;
+    if (asked("exclude", name)) {
+      report += fmt::format("[+]{} excluded: ok\n", name);
+      return;
+    }
+    const bool good = check().ok();
+    outcomes.count(name, endpoint, good);
+    healthy = healthy && good;
+    report += good ? fmt::format("[+]{} ok\n", name) : fmt::format("[-]{} failed: reason withheld\n", name);
+  };
+  run("ping", [] { return Status(); });
+  for (const auto& [name, check] : checks) run(name, check);
+  if (!found) return false;
+  if (!healthy) {
+    respond_text(exchange, 500, kText, fmt::format("{}{} check failed\n", report, endpoint));
+  } else if (only.empty() && asked("verbose", "")) {
+    respond_text(exchange, 200, kText, fmt::format("{}{} check passed\n", report, endpoint));
+  } else {
+    respond_text(exchange, 200, kText, "ok");
+  }
+  return true;
 }
 
 }  // namespace
@@ -162,13 +205,16 @@ void ComponentServer::serve(net::Exchange& exchange) {
     return respond_text(exchange, 405, kText, "Method Not Allowed\n");
   }
   for (const std::string_view endpoint : {"healthz", "livez", "readyz"}) {
-    if (respond_health(exchange, endpoint, content_.checks)) return;
+    if (respond_health(exchange, endpoint, content_.checks, health_)) return;
   }
   const std::string_view path = request.path();
   if (path == "/metrics") {
     const std::lock_guard lock(metrics_mutex_);
-    return respond_text(exchange, 200, kMetricsText, metrics_ ? metrics_() : std::string());
+    std::string text = metrics_ ? metrics_() : std::string();
+    metrics::print_process(text, started_);
+    return respond_text(exchange, 200, kMetricsText, std::move(text));
   }
+  if (path == "/metrics/slis") return respond_text(exchange, 200, kMetricsText, health_.text());
   if (path == "/configz" && content_.configz) return respond_text(exchange, 200, kJson, content_.configz());
   respond_text(exchange, 404, kText, "404 page not found\n");
 }
@@ -187,44 +233,6 @@ Result<std::unique_ptr<ComponentServer>> serve_component(const ServingOptions& o
                                 client::Client(std::move(rights)), clock);
 }
 
-bool respond_health(net::Exchange& exchange, std::string_view endpoint,
-                    const std::vector<std::pair<std::string, std::function<Status()>>>& checks) {
-  std::string_view path = exchange.request().path();
-  if (!path.starts_with('/') || !path.substr(1).starts_with(endpoint)) return false;
-  path.remove_prefix(1 + endpoint.size());
-  if (!path.empty() && !path.starts_with('/')) return false;
-  const std::string_view only = path.empty() ? path : path.substr(1);
-  const auto query = net::parse_query(exchange.request().query());
-  const auto asked = [&](std::string_view key, std::string_view value) {
-    return std::ranges::any_of(
-        query, [&](const auto& each) { return each.first == key && (value.empty() || each.second == value); });
-  };
-  std::string report;
-  bool healthy = true, found = only.empty();
-  const auto run = [&](const std::string& name, const std::function<Status()>& check) {
-    if (!only.empty() && only != name) return;
-    found = true;
-    if (asked("exclude", name)) {
-      report += fmt::format("[+]{} excluded: ok\n", name);
-      return;
-    }
-    const bool good = check().ok();
-    healthy = healthy && good;
-    report += good ? fmt::format("[+]{} ok\n", name) : fmt::format("[-]{} failed: reason withheld\n", name);
-  };
-  run("ping", [] { return Status(); });
-  for (const auto& [name, check] : checks) run(name, check);
-  if (!found) return false;
-  if (!healthy) {
-    respond_text(exchange, 500, kText, fmt::format("{}{} check failed\n", report, endpoint));
-  } else if (only.empty() && asked("verbose", "")) {
-    respond_text(exchange, 200, kText, fmt::format("{}{} check passed\n", report, endpoint));
-  } else {
-    respond_text(exchange, 200, kText, "ok");
-  }
-  return true;
-}
-
 Result<std::unique_ptr<HealthPort>> HealthPort::start(const std::string& address, uint16_t port) {
   auto made = std::make_unique<HealthPort>();
   net::ServerOptions options;
@@ -236,7 +244,7 @@ Result<std::unique_ptr<HealthPort>> HealthPort::start(const std::string& address
 }
 
 void HealthPort::handle(std::shared_ptr<net::Exchange> exchange) {
-  if (!respond_health(*exchange, "healthz", {})) respond_text(*exchange, 404, kText, "404 page not found\n");
+  if (!respond_health(*exchange, "healthz", {}, health_)) respond_text(*exchange, 404, kText, "404 page not found\n");
 }
 
 }  // namespace trireme::components

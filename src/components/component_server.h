@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/flags.h"
+#include "base/health_metrics.h"
 #include "base/result.h"
 #include "client/client.h"
 #include "client/delegated_access.h"
@@ -42,7 +43,8 @@ struct ServedContent {
   std::function<std::string()> configz;  ///< JSON.
 };
 
-/// A component's own HTTPS server: /healthz, /livez, /readyz, /metrics and /configz, for whom the API server allows it.
+/// A component's own HTTPS server: /healthz, /livez, /readyz, /metrics, /metrics/slis and /configz. The API server
+/// authorizes its callers.
 class ComponentServer final : public net::Handler {
  public:
   /// Serves at once. Null when the port is 0.
@@ -77,6 +79,8 @@ class ComponentServer final : public net::Handler {
   std::function<Status()> keep_certificate_;  ///< Null with a certificate of the operator's.
   std::function<Status()> keep_authorities_;  ///< Null unless the API server tells whose client certificates count.
   const std::shared_ptr<Clock> clock_;
+  const WallTime started_ = clock_->now();
+  metrics::HealthOutcomes health_;
   std::mutex metrics_mutex_;
   std::function<std::string()> metrics_;
   std::unique_ptr<net::Server> server_;
@@ -104,11 +108,6 @@ class ShownMetrics {
   ComponentServer* const server_;
 };
 
-/// Answers a health check at "/healthz" or below it as upstream does: "ok", or with `?verbose` and after a failure a
-/// line for each of `checks`. False when `path` is none of `endpoint`'s.
-bool respond_health(net::Exchange& exchange, std::string_view endpoint,
-                    const std::vector<std::pair<std::string, std::function<Status()>>>& checks);
-
 /// Plain HTTP with nothing but /healthz: the kubelet's --healthz-port.
 class HealthPort final : public net::Handler {
  public:
@@ -117,6 +116,7 @@ class HealthPort final : public net::Handler {
   void handle(std::shared_ptr<net::Exchange> exchange) override;
 
  private:
+  metrics::HealthOutcomes health_;
   std::unique_ptr<net::Server> server_;
 };
 

@@ -77,13 +77,6 @@ std::vector<Health::Check> Health::checks_of(std::string_view endpoint) const {
   return out;
 }
 
-void Health::count(const std::string& name, std::string_view endpoint, bool healthy) const {
-  const std::scoped_lock lock(mutex_);
-  Outcome& outcome = outcomes_[{name, std::string(endpoint)}];
-  outcome.healthy = healthy;
-  ++(healthy ? outcome.successes : outcome.errors);
-}
-
 bool Health::serve(RequestContext& context) const {
   std::string_view path = context.info.path;
   path.remove_prefix(1);
@@ -108,7 +101,7 @@ bool Health::serve(RequestContext& context) const {
       continue;
     }
     const bool passed = check.run().ok();
-    count(check.name, endpoint, passed);
+    outcomes_.count(check.name, endpoint, passed);
     healthy = healthy && passed;
     // The reason may tell too much to a caller who is not known; it is in the log of whoever noticed it.
     report +=
@@ -135,30 +128,6 @@ std::vector<std::string> Health::paths() const {
     for (const Check& check : checks_of(endpoint)) all.push_back(fmt::format("/{}/{}", endpoint, check.name));
   }
   return all;
-}
-
-std::string Health::metrics() const {
-  std::string now =
-      "# HELP kubernetes_healthcheck [STABLE] This metric records the result of a single healthcheck.\n"
-      "# TYPE kubernetes_healthcheck gauge\n";
-  std::string all =
-      "# HELP kubernetes_healthchecks_total [STABLE] This metric records the results of all healthcheck.\n"
-      "# TYPE kubernetes_healthchecks_total counter\n";
-  const std::scoped_lock lock(mutex_);
-  for (const auto& [key, outcome] : outcomes_) {
-    const std::string& name = std::get<0>(key);
-    const std::string& endpoint = std::get<1>(key);
-    now +=
-        fmt::format("kubernetes_healthcheck{{name=\"{}\",type=\"{}\"}} {}\n", name, endpoint, outcome.healthy ? 1 : 0);
-    const auto total = [&](std::string_view status, uint64_t count) {
-      if (count == 0) return;
-      all += fmt::format("kubernetes_healthchecks_total{{name=\"{}\",status=\"{}\",type=\"{}\"}} {}\n", name, status,
-                         endpoint, count);
-    };
-    total("error", outcome.errors);
-    total("success", outcome.successes);
-  }
-  return now + all;
 }
 
 }  // namespace trireme::apiserver

@@ -2,14 +2,12 @@
 
 #include <atomic>
 #include <functional>
-#include <map>
-#include <mutex>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "apiserver/http/context.h"
+#include "base/health_metrics.h"
 #include "base/status.h"
 
 namespace trireme::apiserver {
@@ -31,7 +29,7 @@ class Health {
   bool serve(RequestContext& context) const;
   std::vector<std::string> paths() const;
   /// The counts as Prometheus text.
-  std::string metrics() const;
+  std::string metrics() const { return outcomes_.text(); }
 
  private:
   struct Check {
@@ -39,19 +37,12 @@ class Health {
     std::function<Status()> run;
     Scope scope;
   };
-  struct Outcome {
-    bool healthy = false;  ///< The last time.
-    uint64_t successes = 0;
-    uint64_t errors = 0;
-  };
   /// The checks of "healthz", "livez" or "readyz", in the order of their lists.
   std::vector<Check> checks_of(std::string_view endpoint) const;
-  void count(const std::string& name, std::string_view endpoint, bool healthy) const;
 
   std::vector<Check> checks_;
   std::atomic<bool> shutting_down_ = false;
-  mutable std::mutex mutex_;
-  mutable std::map<std::tuple<std::string, std::string>, Outcome> outcomes_;  ///< By check and endpoint.
+  mutable trireme::metrics::HealthOutcomes outcomes_;
 };
 
 }  // namespace trireme::apiserver

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "base/health_metrics.h"
 #include "base/log.h"
 #include "kubelet/config/config.h"
 #include "kubelet/server/access.h"
@@ -85,7 +86,10 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     if (path.size() > 1 && path.back().empty()) path.pop_back();
     const std::string first = path.empty() ? "" : path[0];
     if (const Status allowed = access_.check(request, first); !allowed.ok()) return respond_failure(*exchange, allowed);
-    if (first == "healthz") return respond_text(*exchange, 200, "ok");
+    if (first == "healthz") {
+      health_.count("ping", "healthz", true);
+      return respond_text(*exchange, 200, "ok");
+    }
     if (!open_) return respond_text(*exchange, 503, "the kubelet is waiting for the container runtime");
     if (!node_.options.enable_debugging_handlers &&
         (is_stream(first) || first == "containerLogs" || first == "checkpoint")) {
@@ -106,6 +110,7 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     if (path == "configz") return respond_generated(exchange, kJsonType, configz(node_.options));
     if (path == "metrics") return respond_generated(exchange, kMetricsType, node_metrics(node_, pods_, started_));
     if (path == "metrics/cadvisor") return respond_generated(exchange, kMetricsType, cadvisor_metrics(node_, pods_));
+    if (path == "metrics/slis") return respond_generated(exchange, kMetricsType, health_.text());
     if (path == "metrics/probes") return respond_generated(exchange, kMetricsType, node_.probes.metrics_text());
     if (path == "metrics/resource") return respond_generated(exchange, kMetricsType, resource_metrics(node_, pods_));
     if (path != "stats/summary") return respond_text(exchange, 404, "404 page not found\n");
@@ -224,6 +229,7 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
   const WallTime started_ = node_.clock->now();
   std::atomic<bool> open_ = false;
   ServerAccess access_;
+  metrics::HealthOutcomes health_;
   StatsProvider stats_;
   TaskPool sessions_{kMostSessions, "node-sessions"};  // not the node's pool: pods must go on whatever people look at
   RuntimeStreams streams_;
