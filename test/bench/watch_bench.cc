@@ -24,11 +24,12 @@ constexpr int kPort = 22650;
 constexpr int kWatchers = 10'000;
 constexpr int kStreamsOfConnection = 100;
 constexpr int kChanges = 1000;
+constexpr size_t kWriters = 20;  // One writer would wait for each answer, and send fewer changes than are due.
 constexpr auto kBetweenChanges = std::chrono::milliseconds(10);
 
 /// When each change was sent, and how long its events took.
 struct Timeline {
-  std::array<std::atomic<Steady::time_point>, kChanges> sent;
+  std::array<Steady::time_point, kChanges> sent;
   std::vector<float> delays_ms;
   int answered = 0;  ///< Watches.
 };
@@ -163,17 +164,20 @@ void measure_watchers(Server server, size_t groups) {
   };
   receive_until([&] { return timeline.answered == kWatchers; });
   const Usage before = usage_of(server.ids);
-  const std::jthread writer([&, begun = Steady::now()] {
-    for (size_t i = 0; i < kChanges; ++i) {
-      // A change counts from when it is due, also when the one before it was answered late.
-      timeline.sent.at(i) = begun + kBetweenChanges * static_cast<int>(i);
-      std::this_thread::sleep_until(timeline.sent.at(i).load());
+  const auto begun = Steady::now();
+  // A change counts from when it is due, also when its writer is late.
+  for (size_t i = 0; i < kChanges; ++i) timeline.sent.at(i) = begun + kBetweenChanges * static_cast<int>(i);
+  const auto write_from = [&](size_t first) {
+    for (size_t i = first; i < kChanges; i += kWriters) {
+      std::this_thread::sleep_until(timeline.sent.at(i));
       expect(*server.transport,
              request("POST", std::string(kLeases),
                      fmt::format(R"({{"metadata":{{"name":"a{}","labels":{{"group":"{}"}}}}}})", i, i % groups)),
              201);
     }
-  });
+  };
+  std::list<std::jthread> writers;
+  for (size_t i = 0; i < kWriters; ++i) writers.emplace_back(write_from, i);
   receive_until([&] { return timeline.delays_ms.size() == events; });
   const Usage after = usage_of(server.ids);
   std::ranges::sort(timeline.delays_ms);
