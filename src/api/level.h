@@ -44,9 +44,13 @@ struct Level {
   static constexpr int kNewest = 34;
 
   int minor = kNewest;
+  bool image_volumes = false;  ///< The feature gate ImageVolume.
 
-  /// "1.33", or upstream's "kube=1.33"; the newest for an empty text. BadRequest names the releases that are possible.
-  static Result<Level> parse(std::string_view text);
+  /// `version` is "1.33", upstream's "kube=1.33", or empty for the newest. `gates` are the items of --feature-gates,
+  /// such as "ImageVolume=true". BadRequest names the flag and the values that are possible.
+  static Result<Level> parse(std::string_view version, const std::vector<std::string>& gates = {});
+  /// Logs those of `gates` that `parse` ignores.
+  static void log_fixed_gates(const std::vector<std::string>& gates);
 
   bool has(Feature feature) const { return minor >= static_cast<int>(feature); }
   bool serves(const ResourceInfo& resource, std::string_view subresource = {}) const;

@@ -148,6 +148,8 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
   flags.add("service-cluster-ip-range", &options.service_cidr,
             "addresses of services: a range, or one of each family with a comma between them");
   flags.add("emulated-version", &options.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
+  flags.add("feature-gates", &options.feature_gates,
+            "features to switch on or off: ImageVolume=true; others are fixed");
   flags.add("token-auth-file", &options.token_auth_file, "file with static bearer tokens");
   flags.add("enable-admission-plugins", &options.enable_admission_plugins,
             "admission plugins that run besides the default ones");
@@ -193,7 +195,7 @@ Status complete(ClusterOptions& options) {
     return Status::bad_request("flag --node-lease-duration-seconds: at least 1");
   }
   TRY(check_pod_ranges(options));
-  TRY(api::Level::parse(options.emulated_version).status());
+  TRY(api::Level::parse(options.emulated_version, options.feature_gates).status());
   TRY(first_address(options.service_cidr).status());
   for (const std::string& address : options.dns_addresses()) {
     if (!IpAddress::parse(address)) {

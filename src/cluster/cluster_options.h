@@ -51,6 +51,7 @@ struct ClusterOptions {
   std::string etcd_certificate_file;
   std::string etcd_key_file;
   std::string emulated_version;  ///< Empty: the newest.
+  std::vector<std::string> feature_gates;
   std::string token_auth_file;
   std::vector<std::string> enable_admission_plugins;
   std::vector<std::string> disable_admission_plugins;

@@ -36,6 +36,7 @@ struct ServerFlags {
   std::string kubelet_certificate_file;
   std::string kubelet_key_file;
   std::string emulated_version;
+  std::vector<std::string> feature_gates;
   std::string node_ports = "30000-32767";
   components::CommonOptions common;
 };
@@ -77,6 +78,7 @@ FlagSet server_flags(ServerFlags& given) {
   cluster::add_security_flags(flags, settings.security);
   flags.section("Cluster");
   flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
+  flags.add("feature-gates", &given.feature_gates, "features to switch on or off: ImageVolume=true; others are fixed");
   flags.add("service-cluster-ip-range", &settings.service_cidr, "addresses of services; one range a family");
   flags.add("service-node-port-range", &given.node_ports, "ports of services on nodes: FIRST-LAST");
   flags.add("event-ttl", &settings.event_ttl, "time for which events are kept");
@@ -162,7 +164,8 @@ Status complete(ServerFlags& given, Clock& clock) {
   if (given.issuers.empty()) return Status::bad_request("flag --service-account-issuer: a URL");
   settings.tokens.issuer = given.issuers.front();
   settings.tokens.accepted_issuers = {given.issuers.begin() + 1, given.issuers.end()};
-  TRY_ASSIGN(settings.level, api::Level::parse(given.emulated_version));
+  TRY_ASSIGN(settings.level, api::Level::parse(given.emulated_version, given.feature_gates));
+  api::Level::log_fixed_gates(given.feature_gates);
   return read_node_ports(given.node_ports, settings);
 }
 

@@ -18,7 +18,7 @@ constexpr Group kGroups[] = {
     {"*", false, "all metrics are always shown",
      "allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version"},
     {"*", false, "there is no profiler", "profiling? contention-profiling?"},
-    {"*", false, "all that this release can do is always on", "feature-gates"},
+    {"*", false, "components follow the API server's feature gates", "feature-gates"},
     {"*", false, "components follow what the API server serves", "emulated-version"},
     {"*", false, "a log line is text and is written at once",
      "log-flush-frequency log-json-info-buffer-size log-json-split-stream? log-text-info-buffer-size "

@@ -63,7 +63,8 @@ class InProcessControlPlane final : public ControlPlane {
                           options_.admission_control_config_file};
     settings.security = options_.security;
     if (!options_.security.authorization_webhook_file.empty()) settings.authorization.emplace_back("Webhook");
-    TRY_ASSIGN(settings.level, api::Level::parse(options_.emulated_version));
+    TRY_ASSIGN(settings.level, api::Level::parse(options_.emulated_version, options_.feature_gates));
+    api::Level::log_fixed_gates(options_.feature_gates);
     settings.service_cidr = options_.service_cidr;
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);

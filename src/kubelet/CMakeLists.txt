@@ -1,5 +1,6 @@
 # CRI's api.proto comes from the Debian package golang-github-kubernetes-cri-api-dev (installed, or unpacked for the
-# build); its Go-only gogo options are dropped, and the lite runtime keeps the executable small.
+# build); its Go-only gogo options are dropped, and the lite runtime keeps the executable small. Mount gets
+# the field image_sub_path, which is newer than that package.
 find_file(CRI_PROTO api.proto NO_DEFAULT_PATH REQUIRED
   PATHS "${CMAKE_SOURCE_DIR}/build/upstream/usr/share/gocode/src/k8s.io/cri-api/pkg/apis/runtime/v1"
         "/usr/share/gocode/src/k8s.io/cri-api/pkg/apis/runtime/v1")
@@ -8,7 +9,8 @@ set(proto_dir "${CMAKE_CURRENT_BINARY_DIR}/proto")
 file(MAKE_DIRECTORY "${proto_dir}")
 add_custom_command(
   OUTPUT "${proto_dir}/cri.proto"
-  COMMAND sed -e "/gogo/d" -e "s/^package runtime.v1;/&\\noption optimize_for = LITE_RUNTIME;/" "${CRI_PROTO}"
+  COMMAND sed -e "/gogo/d" -e "s/^package runtime.v1;/&\\noption optimize_for = LITE_RUNTIME;/"
+          -e "/string image_sub_path = 10/d" -e "s/ImageSpec image = 9;/&\\nstring image_sub_path = 10;/" "${CRI_PROTO}"
           > "${proto_dir}/cri.proto"
   DEPENDS "${CRI_PROTO}" VERBATIM)
 foreach(own cri/containerd_events.proto probes/health.proto plugins/registration.proto csi/csi.proto

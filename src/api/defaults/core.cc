@@ -142,6 +142,7 @@ bool has_source(const corev1::VolumeSource& source) {
 void default_volume(corev1::Volume& volume) {
   auto& source = volume.volume_source;
   if (!has_source(source)) source.empty_dir.emplace();
+  if (source.image) set(source.image->pull_policy, default_pull_policy(source.image->reference));
   if (source.secret) set(source.secret->default_mode, kFileMode);
   if (source.config_map) set(source.config_map->default_mode, kFileMode);
   if (source.downward_api) {

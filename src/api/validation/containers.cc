@@ -156,8 +156,7 @@ void check_mounts(const Container& container, const PodScope& scope, const Path&
     const auto& mount = container.volume_mounts[i];
     const Path path = at.index(i);
     if (mount.name.empty()) errors.required(path.child("name"));
-    const auto volume = scope.volumes.find(mount.name);
-    if (volume == scope.volumes.end()) errors.not_found(path.child("name"), mount.name);
+    if (!scope.volumes.contains(mount.name)) errors.not_found(path.child("name"), mount.name);
     if (mount.mount_path.empty()) errors.required(path.child("mountPath"));
     if (!mount_points.insert(mount.mount_path).second) {
       errors.invalid(path.child("mountPath"), mount.mount_path, "must be unique");
@@ -168,14 +167,6 @@ void check_mounts(const Container& container, const PodScope& scope, const Path&
     if (std::any_of(devices.begin(), devices.end(),
                     [&](const auto& device) { return device.device_path == mount.mount_path; })) {
       errors.invalid(path.child("mountPath"), mount.mount_path, "must not already exist as a path in volumeDevices");
-    }
-    if (volume != scope.volumes.end() && volume->second->image) {
-      if (!mount.sub_path.empty()) {
-        errors.invalid(path.child("subPath"), mount.sub_path, "not allowed in image volume sources");
-      }
-      if (!mount.sub_path_expr.empty()) {
-        errors.invalid(path.child("subPathExpr"), mount.sub_path_expr, "not allowed in image volume sources");
-      }
     }
     if (!mount.sub_path.empty()) check_descending_path(mount.sub_path, at.child("subPath"), errors);
     if (!mount.sub_path_expr.empty()) {

@@ -503,7 +503,7 @@ void check_volume_source(const corev1::VolumeSource& source, std::string_view vo
     }
   });
   one.add(source.image, "image", [&](const corev1::ImageVolumeSource& s, const Path& path) {
-    need(s.reference, path.child("reference"), errors);
+    if (!pod_name.empty()) need(s.reference, path.child("reference"), errors);  // A template may leave it open.
     errors.check_enum(path.child("pullPolicy"), s.pull_policy, {"Always", "IfNotPresent", "Never"});
   });
   check_shared_sources(source, {}, one, errors);

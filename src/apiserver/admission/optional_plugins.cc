@@ -33,6 +33,8 @@ class AlwaysPullImages final : public Plugin {
 
   Status admit(Attributes& attributes) override {
     each_new_image(attributes, [](auto& container) { container.image_pull_policy = core::kPullAlways; });
+    each_image_volume(attributes,
+                      [](core::Volume& volume) { volume.volume_source.image->pull_policy = core::kPullAlways; });
     return {};
   }
 
@@ -43,10 +45,24 @@ class AlwaysPullImages final : public Plugin {
       refusal =
           forbidden(attributes, fmt::format("container \"{}\" must have the imagePullPolicy Always", container.name));
     });
+    each_image_volume(attributes, [&](const core::Volume& volume) {
+      if (volume.volume_source.image->pull_policy == core::kPullAlways) return;
+      refusal = forbidden(attributes, fmt::format("volume \"{}\" must have the pullPolicy Always", volume.name));
+    });
     return refusal;
   }
 
  private:
+  /// Of a new pod only, because volumes are immutable.
+  template <typename Visit>
+  static void each_image_volume(const Attributes& attributes, const Visit& visit) {
+    auto* pod = attributes.object != nullptr ? attributes.object->as<core::Pod>() : nullptr;
+    if (pod == nullptr || attributes.old_object != nullptr) return;
+    for (core::Volume& volume : pod->spec.volumes) {
+      if (volume.volume_source.image) visit(volume);
+    }
+  }
+
   /// The containers whose image the stored pod does not have; those of `kubectl debug`, too.
   template <typename Visit>
   static void each_new_image(const Attributes& attributes, const Visit& visit) {

@@ -164,7 +164,7 @@ void drop_pod_fields(corev1::PodSpec& spec, const corev1::PodSpec* old, Level le
   if (level.has(Feature::kDroppedRestartPolicy)) drop(spec, old, kOwnRestartPolicy);
   drop(spec, old, kEnvFiles);
   drop_stop_signals(spec, old);
-  drop_image_volumes(spec, old);
+  if (!level.image_volumes) drop_image_volumes(spec, old);
 }
 
 void drop_pod_status_fields(corev1::PodStatus& status, const corev1::PodStatus* old, Level level) {

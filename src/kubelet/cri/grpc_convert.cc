@@ -159,6 +159,8 @@ void to_wire(const ContainerConfig& from, wire::ContainerConfig* to) {
     entry->set_readonly(mount.read_only);
     entry->set_propagation(static_cast<wire::MountPropagation>(mount.propagation));
     entry->set_recursive_read_only(mount.recursive_read_only);
+    if (!mount.image.empty()) entry->mutable_image()->set_image(mount.image);
+    entry->set_image_sub_path(mount.image_sub_path);
     if (const auto& users = from.security.namespaces.users) {
       to_wire(*users, entry->add_uidmappings());
       to_wire(*users, entry->add_gidmappings());

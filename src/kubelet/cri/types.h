@@ -126,6 +126,8 @@ struct Mount {
   bool read_only = false;
   MountPropagation propagation = MountPropagation::kPrivate;
   bool recursive_read_only = false;
+  std::string image = {};  ///< The id of an image that is mounted instead of a host path.
+  std::string image_sub_path = {};
 };
 
 struct Device {
@@ -285,6 +287,8 @@ struct RuntimeFeatures {
   std::map<std::string, HandlerFeatures> handlers;  ///< "" is the default one. containerd 1 lists none.
   bool supplemental_groups_policy = false;
   bool cdi = true;
+  bool image_volumes = true;
+  bool image_sub_paths = true;
   std::optional<bool> systemd_cgroups;  ///< Absent: the runtime does not tell.
   std::string sandbox_image;            ///< Empty: likewise.
 

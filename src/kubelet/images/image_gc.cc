@@ -6,9 +6,11 @@
 #include <set>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "kubelet/images/image_name.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/node_status.h"
+#include "kubelet/pods/labels.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -19,6 +21,8 @@ std::set<std::string> images_in_use(const std::vector<cri::Image>& images,
   for (const cri::Container& container : containers) {
     names.insert(container.image);
     names.insert(container.image_ref);
+    const std::string mounted = labels::value(container.annotations, labels::kMountedImages);
+    for (const std::string_view id : split_list(mounted)) names.emplace(id);
   }
   std::set<std::string> used;
   for (const cri::Image& image : images) {

@@ -26,6 +26,20 @@ api::corev1::ObjectReference container_reference(const Pod& pod, const Container
   return reference;
 }
 
+WantedImage image_of(const Pod& pod, const Container& container) {
+  return {container.image, container.image_pull_policy, container_reference(pod, container)};
+}
+
+std::map<std::string, WantedImage> volume_images_of(const Pod& pod, const Container& container) {
+  std::map<std::string, WantedImage> images;
+  for (const auto& volume : pod.spec.volumes) {
+    const auto& source = volume.volume_source.image;
+    if (source && std::ranges::count(container.volume_mounts, volume.name, &api::corev1::VolumeMount::name) > 0)
+      images[volume.name] = {source->reference, source->pull_policy, client::reference_to(pod)};
+  }
+  return images;
+}
+
 ImageOutcome ImageManager::failed(const std::string& reason, std::string message, Duration retry_after) {
   ImageOutcome outcome;
   outcome.failure = ImageFailure{reason, std::move(message), retry_after};
@@ -74,37 +88,34 @@ void ImageManager::forget_pod(const std::string& pod_uid) {
   std::erase_if(failed_with_, is_own);
 }
 
-ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
+ImageOutcome ImageManager::ensure(const WantedImage& wanted,
                                   const std::function<std::vector<api::corev1::Secret>()>& pull_secrets,
                                   const cri::SandboxConfig& sandbox, std::stop_token stop) {
-  auto reference = container_reference(pod, container);
-  auto name = parse_image_name(container.image);
+  const auto& reference = wanted.subject;
+  auto name = parse_image_name(wanted.name);
   if (!name.ok()) {
     events_->warning(reference, "InspectFailed", name.status().message());
     events_->warning(reference, "Failed", "Error: InvalidImageName");
     return failed("InvalidImageName", name.status().message());
   }
-  std::string policy = effective_pull_policy(container.image_pull_policy, *name);
+  std::string policy = effective_pull_policy(wanted.pull_policy, *name);
   const bool provided = folder_ != nullptr && folder_->provides(name->to_string());
   ImageOutcome outcome;
   auto present = runtime_->image_status(name->to_string());
   if (!present.ok() && !present.status().is(Reason::kNotFound)) {
-    std::string message =
-        fmt::format("Failed to inspect image \"{}\": {}", container.image, present.status().message());
+    std::string message = fmt::format("Failed to inspect image \"{}\": {}", wanted.name, present.status().message());
     events_->warning(reference, "InspectFailed", message);
     return failed("ImageInspectError", message, std::chrono::seconds(10));
   }
-  std::string key = fmt::format("{}/{}", pod.metadata.uid, container.image);
+  std::string key = fmt::format("{}/{}", reference.uid, wanted.name);
   if (present.ok() && (provided || policy != "Always")) {
-    events_->normal(reference, "Pulled",
-                    fmt::format("Container image \"{}\" already present on machine", container.image));
+    events_->normal(reference, "Pulled", fmt::format("Container image \"{}\" already present on machine", wanted.name));
     outcome.ref = present->id;
     outcome.image = std::move(*present);
     return outcome;
   }
   if (policy == "Never") {
-    std::string message =
-        fmt::format("Container image \"{}\" is not present with pull policy of Never", container.image);
+    std::string message = fmt::format("Container image \"{}\" is not present with pull policy of Never", wanted.name);
     events_->warning(reference, "ErrImageNeverPull", message);
     events_->warning(reference, "Failed", "Error: ErrImageNeverPull");
     return failed("ErrImageNeverPull", message, std::chrono::seconds(10));
@@ -116,22 +127,21 @@ ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
       std::string cause = failed_with_[key];
       lock.unlock();
       if (Duration wait = backoff_.remaining(key, since); wait > Duration::zero()) {
-        events_->normal(reference, "BackOff", fmt::format("Back-off pulling image \"{}\"", container.image));
-        return failed("ImagePullBackOff", fmt::format("Back-off pulling image \"{}\": {}", container.image, cause),
-                      wait);
+        events_->normal(reference, "BackOff", fmt::format("Back-off pulling image \"{}\"", wanted.name));
+        return failed("ImagePullBackOff", fmt::format("Back-off pulling image \"{}\": {}", wanted.name, cause), wait);
       }
     }
   }
-  events_->normal(reference, "Pulling", fmt::format("Pulling image \"{}\"", container.image));
+  events_->normal(reference, "Pulling", fmt::format("Pulling image \"{}\"", wanted.name));
   Duration started = clock_->monotonic();
   auto pulled = pull(*name, logins_for(*name, pull_secrets()), sandbox, stop);
   // No fault of the image's that would be worth an event.
   if (!pulled.ok() && stop.stop_requested()) return failed("ErrImagePull", pulled.status().message());
   if (!pulled.ok()) {
-    std::string message = fmt::format("failed to pull image \"{}\": {}", container.image, pulled.status().message());
+    std::string message = fmt::format("failed to pull image \"{}\": {}", wanted.name, pulled.status().message());
     backoff_.next(key, clock_->now());
     events_->warning(reference, "Failed",
-                     fmt::format("Failed to pull image \"{}\": {}", container.image, pulled.status().message()));
+                     fmt::format("Failed to pull image \"{}\": {}", wanted.name, pulled.status().message()));
     events_->warning(reference, "Failed", "Error: ErrImagePull");
     std::lock_guard lock(mutex_);
     failed_at_[key] = clock_->now();
@@ -152,7 +162,7 @@ ImageOutcome ImageManager::ensure(const Pod& pod, const Container& container,
   events_->normal(reference, "Pulled",
                   fmt::format("Successfully pulled image \"{}\" in {:.3f}s ({:.3f}s including waiting). Image size: {} "
                               "bytes.",
-                              container.image, seconds, seconds, image->size));
+                              wanted.name, seconds, seconds, image->size));
   outcome.ref = image->id;
   outcome.image = std::move(*image);
   return outcome;

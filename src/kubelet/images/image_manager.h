@@ -33,6 +33,13 @@ struct ImageOutcome {
   std::optional<ImageFailure> failure;
 };
 
+/// An image that a container runs or a volume shows.
+struct WantedImage {
+  std::string name;
+  std::string pull_policy;
+  api::corev1::ObjectReference subject;  ///< Of the events about it.
+};
+
 struct PullSettings {
   int max_parallel = 5;
   /// Docker's config.json for all pods of the node; the first that exists counts. Read for each pull.
@@ -53,8 +60,7 @@ class ImageManager {
         settings_(std::move(settings)),
         backoff_(clock, std::chrono::seconds(10), std::chrono::minutes(5)) {}
 
-  ImageOutcome ensure(const api::corev1::Pod& pod, const api::corev1::Container& container,
-                      const std::function<std::vector<api::corev1::Secret>()>& pull_secrets,
+  ImageOutcome ensure(const WantedImage& wanted, const std::function<std::vector<api::corev1::Secret>()>& pull_secrets,
                       const cri::SandboxConfig& sandbox, std::stop_token stop = {});
   void forget_pod(const std::string& pod_uid);
 
@@ -79,5 +85,10 @@ class ImageManager {
 
 /// What events about one container refer to: the pod, with the container's field path.
 api::corev1::ObjectReference container_reference(const api::corev1::Pod& pod, const api::corev1::Container& container);
+
+WantedImage image_of(const api::corev1::Pod& pod, const api::corev1::Container& container);
+/// The images of the volumes that `container` mounts, by volume name.
+std::map<std::string, WantedImage> volume_images_of(const api::corev1::Pod& pod,
+                                                    const api::corev1::Container& container);
 
 }  // namespace trireme::kubelet

@@ -2,9 +2,24 @@
 
 #include <fmt/format.h>
 
+#include <cstdlib>
+
+#include "base/text.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
+namespace {
+
+bool is_containerd_before(const cri::VersionInfo& runtime, int major, int minor) {
+  const auto parts = split(runtime.runtime_version, '.');
+  if (runtime.runtime_name != "containerd" || parts.size() < 2) return false;
+  const auto number = [](std::string_view text) {
+    return std::atoi(std::string(text.substr(text.starts_with('v'))).c_str());
+  };
+  return std::pair(number(parts[0]), number(parts[1])) < std::pair(major, minor);
+}
+
+}  // namespace
 
 Result<RuntimeInfo> check_runtime(cri::Runtime& runtime, const std::string& endpoint) {
   const auto version = runtime.version();
@@ -28,6 +43,9 @@ Result<RuntimeInfo> check_runtime(cri::Runtime& runtime, const std::string& endp
         "false in "
         "/etc/containerd/config.toml and restart containerd");
   }
+  // CRI has no feature flags for these, and an older runtime ignores the fields.
+  features.image_volumes = !is_containerd_before(*version, 2, 1);
+  features.image_sub_paths = !is_containerd_before(*version, 2, 2);
   return RuntimeInfo{*version, std::move(features)};
 }
 

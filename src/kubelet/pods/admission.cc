@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/containers.h"
 #include "api/node_matching.h"
 #include "api/pod_resources.h"
 #include "kubelet/pods/container_config.h"
@@ -121,6 +122,24 @@ std::optional<PodFailure> taken_port(const Pod& pod, std::span<const std::shared
   return std::nullopt;
 }
 
+std::optional<PodFailure> image_volume_refusal(const Pod& pod, const cri::RuntimeFeatures& features) {
+  constexpr const char* kReason = "ImageVolumesNotSupported";
+  for (const corev1::Volume& volume : pod.spec.volumes) {
+    if (!volume.volume_source.image) continue;
+    if (!features.image_volumes)
+      return PodFailure::rejection(kReason, "an image volume needs containerd 2.1 on the node");
+    const auto has_sub_path = [&](const corev1::VolumeMount& mount) {
+      return mount.name == volume.name && !(mount.sub_path.empty() && mount.sub_path_expr.empty());
+    };
+    bool refused = false;
+    api::each_container(pod.spec, [&](const auto& container) {
+      refused |= !features.image_sub_paths && std::ranges::any_of(container.volume_mounts, has_sub_path);
+    });
+    if (refused) return PodFailure::rejection(kReason, "a subPath of an image volume needs containerd 2.2 on the node");
+  }
+  return std::nullopt;
+}
+
 constexpr std::string_view kOperatingSystem = "linux";
 
 std::optional<PodFailure> other_system(const Pod& pod) {
@@ -167,6 +186,7 @@ std::optional<PodFailure> runtime_refusal(const Pod& pod, const cri::RuntimeFeat
     return PodFailure::rejection("ResourceClaimsNotSupported",
                                  "spec.resourceClaims needs containerd 2.0 on the node, or 1.7 with enable_cdi = true");
   }
+  if (auto refused = image_volume_refusal(pod, features)) return refused;
   const auto& context = pod.spec.security_context;
   if (context && context->supplemental_groups_policy == corev1::kSupplementalGroupsPolicyStrict &&
       !features.supplemental_groups_policy) {

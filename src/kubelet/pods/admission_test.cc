@@ -127,6 +127,22 @@ TEST(Refusal, ANoExecuteTaintMustBeTolerated) {
   EXPECT_EQ(reason(pod, {}, &node), "");
 }
 
+TEST(Refusal, ImageVolumesNeedARuntimeThatMountsThem) {
+  Pod pod;
+  auto& volume = pod.spec.volumes.emplace_back();
+  volume.name = "model";
+  volume.volume_source.image.emplace();
+  auto& mount = pod.spec.init_containers.emplace_back().volume_mounts.emplace_back();
+  mount.name = "model";
+  cri::RuntimeFeatures features;
+  features.image_sub_paths = false;
+  EXPECT_FALSE(runtime_refusal(pod, features));
+  mount.sub_path = "weights";
+  EXPECT_NE(runtime_refusal(pod, features).value().message.find("containerd 2.2"), std::string::npos);
+  features.image_volumes = false;
+  EXPECT_NE(runtime_refusal(pod, features).value().message.find("containerd 2.1"), std::string::npos);
+}
+
 TEST(Refusal, UnderPressure) {
   Pod best_effort, burstable = asking("cpu", "1"), critical;
   critical.spec.priority = kCriticalPriority;

@@ -476,6 +476,9 @@ Result<cri::ContainerConfig> make_container_config(const ContainerInputs& inputs
       {std::string(labels::kTerminationMessagePath), container.termination_message_path},
       {std::string(labels::kTerminationMessagePolicy), container.termination_message_policy},
   };
+  for (const cri::Mount& mount : config.mounts) {
+    if (!mount.image.empty()) config.annotations[std::string(labels::kMountedImages)] += mount.image + ",";
+  }
   if (pod.spec.termination_grace_period_seconds) {
     config.annotations[std::string(labels::kPodTerminationGrace)] =
         fmt::to_string(*pod.spec.termination_grace_period_seconds);

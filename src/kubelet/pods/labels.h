@@ -20,6 +20,8 @@ inline constexpr std::string_view kTerminationMessagePolicy = "io.kubernetes.con
 inline constexpr std::string_view kPodTerminationGrace = "io.kubernetes.pod.terminationGracePeriod";
 inline constexpr std::string_view kContainerPorts = "io.kubernetes.container.ports";
 inline constexpr std::string_view kPreStopHandler = "io.kubernetes.container.preStopHandler";
+/// Trireme's own: the ids of the images that a container mounts, each followed by a comma.
+inline constexpr std::string_view kMountedImages = "io.trireme.container.mountedImages";
 
 /// On pods: where a pod came from, and a static pod's twin in the API.
 inline constexpr std::string_view kConfigSource = "kubernetes.io/config.source";

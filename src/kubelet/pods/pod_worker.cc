@@ -598,6 +598,22 @@ Result<cri::SandboxConfig> PodWorker::sandbox_config(const Pod& pod, const PodAc
   return config;
 }
 
+void PodWorker::fetch_images(const Pod& pod, const std::vector<const Container*>& containers, TaskGroup& group,
+                             Prepared& prepared) {
+  const auto fetch = [&](WantedImage wanted, ImageOutcome& outcome) {
+    group.post([this, &pod, &outcome, &sandbox = prepared.sandbox, wanted = std::move(wanted)] {
+      outcome = node_.images.ensure(
+          wanted, [&] { return pull_secrets(node_, pod); }, sandbox, ending_.get_token());
+    });
+  };
+  std::map<std::string, WantedImage> of_volumes;
+  for (const Container* container : containers) {
+    fetch(image_of(pod, *container), prepared.images[container->name]);
+    of_volumes.merge(volume_images_of(pod, *container));
+  }
+  for (auto& [volume, wanted] : of_volumes) fetch(std::move(wanted), prepared.volume_images[volume]);
+}
+
 /// What must stand before containers can start. Independent things are done side by side: the sandbox (with its
 /// network), the volumes, and the images.
 bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions& actions, const RuntimePod& runtime,
@@ -642,18 +658,11 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
   }
   bool volumes_ready = false;
   Status sandbox_status;
-  const auto secrets = [&] { return pull_secrets(node_, *pod); };
   {
     TaskGroup group(node_.pool);
     // Its own copy: a new sandbox brings other addresses meanwhile.
     group.post([&, ips = prepared.ips] { volumes_ready = refresh_volumes(*pod, ips); });
-    for (const Container* container : due) prepared.images[container->name];
-    for (const Container* container : due) {
-      group.post([&, container] {
-        prepared.images[container->name] =
-            node_.images.ensure(*pod, *container, secrets, prepared.sandbox, ending_.get_token());
-      });
-    }
+    fetch_images(*pod, due, group, prepared);
     if (actions.create_sandbox) {
       sandbox_status = linux::make_dirs(prepared.sandbox.log_directory);
       if (sandbox_status.ok()) {
@@ -732,10 +741,15 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
     if (interrupted()) return;
     auto image = prepared.images.find(container->name);
     if (image == prepared.images.end()) continue;  // in back-off
-    if (image->second.failure) {
-      const ImageFailure& failure = *image->second.failure;
-      waiting_[container->name] = {failure.reason, failure.message};
-      wake_after(std::max<Duration>(failure.retry_after, seconds(1)));
+    std::optional<ImageFailure> missing = image->second.failure;
+    for (const auto& [volume, wanted] : volume_images_of(*pod, *container)) {
+      const ImageOutcome& outcome = prepared.volume_images.at(volume);
+      if (!missing) missing = outcome.failure;
+      volumes_.images[volume] = outcome.ref;
+    }
+    if (missing) {
+      waiting_[container->name] = {missing->reason, missing->message};
+      wake_after(std::max<Duration>(missing->retry_after, seconds(1)));
       continue;
     }
     const cri::ContainerStatus* last = runtime.latest(container->name);

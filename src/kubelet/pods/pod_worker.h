@@ -94,8 +94,12 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
     cri::SandboxConfig sandbox;
     std::string sandbox_id;
     std::vector<std::string> ips;
-    std::map<std::string, ImageOutcome> images;
+    std::map<std::string, ImageOutcome> images;         ///< By container.
+    std::map<std::string, ImageOutcome> volume_images;  ///< By volume.
   };
+  /// Posts one task to `group` for each image that the containers run or mount.
+  void fetch_images(const api::corev1::Pod& pod, const std::vector<const api::corev1::Container*>& containers,
+                    TaskGroup& group, Prepared& prepared);
   bool waits_for_predecessors();
   /// CPUs, memory, devices and claims. False after an event that tells why not.
   bool acquire_resources(const api::corev1::Pod& pod);

@@ -14,6 +14,7 @@
 #include "api/value.h"
 #include "kubelet/cri/hollow_runtime.h"
 #include "kubelet/eviction/disk_limits.h"
+#include "kubelet/images/image_gc.h"
 #include "kubelet/node/shutdown.h"
 #include "kubelet/pods/pod_manager.h"
 #include "kubelet/probes/handlers.h"
@@ -271,6 +272,31 @@ TEST_F(PodWorkerTest, ImagesAreTriedAgainWithBackOff) {
   EXPECT_EQ(pulls(), 2);
 }
 
+TEST_F(PodWorkerTest, ContainerWaitsForTheImageOfItsVolumeAndMountsIt) {
+  Pod pod = make_pod();
+  auto& volume = pod.spec.volumes.emplace_back();
+  volume.name = "model";
+  volume.volume_source.image.emplace().reference = "model:1";
+  auto& mount = pod.spec.containers[0].volume_mounts.emplace_back();
+  mount.name = "model";
+  mount.mount_path = "/model";
+  mount.sub_path = "weights/";
+  runtime_->set_registry({"docker.io/library/other:1"});
+  run(pod);
+  ASSERT_TRUE(waits_with("ErrImagePull"));
+  runtime_->set_registry({});
+  ASSERT_TRUE(passing_time([&] { return status().phase == "Running"; }));
+  const cri::Mount mounted = runtime_->config_of(runtime_->container_id("main")).mounts.at(0);
+  EXPECT_EQ(mounted.image, runtime_->image_status("docker.io/library/model:1")->id);
+  EXPECT_EQ(mounted.container_path, "/model");
+  EXPECT_EQ(mounted.image_sub_path, "weights");
+  EXPECT_TRUE(mounted.read_only);
+
+  options_.image_minimum_gc_age = {};
+  ImageCollector(*runtime_, options_, events_, "").remove_unused(clock_->now());
+  EXPECT_TRUE(runtime_->image_status("docker.io/library/model:1").ok());
+}
+
 TEST_F(PodWorkerTest, ImagesOfTheFolderAreNotPulledWhateverThePolicy) {
   const std::string folder = options_.root_dir + "/images";
   ASSERT_TRUE(linux::make_dirs(folder).ok());
@@ -285,11 +311,11 @@ TEST_F(PodWorkerTest, ImagesOfTheFolderAreNotPulledWhateverThePolicy) {
   container.image = "redis";
   container.image_pull_policy = "Always";
   const auto no_secrets = [] { return std::vector<api::corev1::Secret>(); };
-  EXPECT_FALSE(images.ensure(make_pod(), container, no_secrets, {}).failure);
+  EXPECT_FALSE(images.ensure(image_of(make_pod(), container), no_secrets, {}).failure);
   EXPECT_EQ(count("pull:docker.io/library/redis:latest"), 0);
   // Without its archive it is an image like any other.
   ASSERT_TRUE(linux::remove_tree(folder).ok());
-  EXPECT_FALSE(images.ensure(make_pod(), container, no_secrets, {}).failure);
+  EXPECT_FALSE(images.ensure(image_of(make_pod(), container), no_secrets, {}).failure);
   EXPECT_EQ(count("pull:docker.io/library/redis:latest"), 1);
 }
 

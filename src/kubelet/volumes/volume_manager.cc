@@ -237,7 +237,7 @@ Result<PodVolumes> VolumeManager::set_up(const Pod& pod, const DownwardContext& 
   };
   Status failure;
   for (const Volume& volume : pod.spec.volumes) {
-    if (!is_used(pod, volume.name)) continue;
+    if (!is_used(pod, volume.name) || volume.volume_source.image) continue;
     Status status = set_up_any(pod, volume, sources, result, stop);
     if (failure.ok()) failure = std::move(status);
   }
@@ -428,12 +428,13 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
       return Status::bad_request(
           fmt::format("volume {} has volumeMode Block, but is specified in volumeMounts", mount.name));
     }
-    if (volume == volumes.paths.end()) return Status::not_found("no volume " + mount.name);
+    const auto image = volumes.images.find(mount.name);
+    const bool is_image = image != volumes.images.end();
+    if (volume == volumes.paths.end() && !is_image) return Status::not_found("no volume " + mount.name);
     if (mount.recursive_read_only == "Enabled" && !recursive_read_only) {
       return Status::bad_request(fmt::format(
           "volume \"{}\" requested recursive read-only mode, but it is not supported by the runtime", mount.name));
     }
-    std::string path = volume->second;
     std::string sub_path = mount.sub_path;
     if (!mount.sub_path_expr.empty()) {
       sub_path = expand(mount.sub_path_expr, variables);
@@ -443,10 +444,19 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
       }
     }
     TRY_ASSIGN(sub_path, clean_sub_path(sub_path));
+    std::string target = mount.mount_path.starts_with('/') ? mount.mount_path : "/" + mount.mount_path;
+    if (is_image) {
+      mounts.push_back({.container_path = target,
+                        .host_path = {},
+                        .read_only = true,
+                        .image = image->second,
+                        .image_sub_path = sub_path});
+      continue;
+    }
+    std::string path = volume->second;
     if (!sub_path.empty()) {
       TRY_ASSIGN(path, bind_sub_path(pod.metadata.uid, container.name, i, mount.name, path, sub_path));
     }
-    std::string target = mount.mount_path.starts_with('/') ? mount.mount_path : "/" + mount.mount_path;
     own_hosts |= target == "/etc/hosts";
     mounts.push_back({target, path, mount.read_only || volumes.read_only.contains(mount.name),
                       propagation(mount.mount_propagation),

@@ -27,6 +27,7 @@ class CsiVolumes;
 struct PodVolumes {
   std::map<std::string, std::string> paths;    ///< Volume name to host path.
   std::map<std::string, std::string> devices;  ///< The same of block volumes.
+  std::map<std::string, std::string> images;   ///< Volume name to image id; the pod's worker adds them.
   std::set<std::string> read_only;             ///< Volumes that are, whatever a mount says.
   std::vector<int64_t> groups;                 ///< Supplemental groups that persistent volumes ask for.
   std::optional<WallTime> renew_at;            ///< When a token in one of them wants to be renewed.

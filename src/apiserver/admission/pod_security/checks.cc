@@ -370,7 +370,7 @@ Found all_capabilities(const Subject& subject) {
 
 /// The name of a volume's type if the restricted level forbids it; empty if not.
 std::string_view restricted_type(const VolumeSource& source) {
-  if (source.config_map || source.csi || source.downward_api || source.empty_dir || source.ephemeral ||
+  if (source.config_map || source.csi || source.downward_api || source.empty_dir || source.ephemeral || source.image ||
       source.persistent_volume_claim || source.projected || source.secret) {
     return {};
   }
