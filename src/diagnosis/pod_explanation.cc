@@ -207,6 +207,15 @@ class PodExplainer {
                        "Run `trireme doctor` on that machine; if it is gone for good, delete its Node object."};
   }
 
+  /// Times of events are whole seconds, so the order of the list does not tell whether a short pull has ended.
+  bool is_running_pull(const corev1::Event& pull) const {
+    return pull.reason == "Pulling" && newest([&](const corev1::Event& each) {
+                                         return each.reason == "Pulled" &&
+                                                each.involved_object.field_path == pull.involved_object.field_path &&
+                                                each.last_timestamp.wall() >= pull.last_timestamp.wall();
+                                       }) == nullptr;
+  }
+
   /// A container that has not been created: what the pod as a whole still lacks.
   Explanation preparing() const {
     // Images are pulled while volumes and network are set up, so a pull is what the pod waits for only after those.
@@ -215,7 +224,7 @@ class PodExplainer {
     const auto* event = newest([&](const corev1::Event& each) {
       const bool is_trouble = each.type == corev1::kEventTypeWarning && each.reason != "FailedScheduling" &&
                               each.reason != "DNSConfigForming";
-      return each.involved_object.kind == "Pod" && (is_trouble || (has_sandbox && each.reason == "Pulling"));
+      return each.involved_object.kind == "Pod" && (is_trouble || (has_sandbox && is_running_pull(each)));
     });
     if (event == nullptr)
       return {false, said("is being started on node {}; nothing has failed so far.", pod_.spec.node_name), {}};

@@ -650,11 +650,13 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
   for (const Container* container : actions.start) {
     if (!in_backoff(*pod, *container, runtime)) due.push_back(container);
   }
-  if (due.empty() && !actions.create_sandbox) {
-    // Other containers may run, and use them.
-    if (refresh_volumes(*pod, prepared.ips)) return true;
-    retry_soon();
-    return false;
+  // Running containers use the volumes, too. A pod that waits for a volume must not ask the registry at each retry.
+  if (!actions.create_sandbox && (due.empty() || !volumes_complete_)) {
+    if (!refresh_volumes(*pod, prepared.ips)) {
+      retry_soon();
+      return false;
+    }
+    if (due.empty()) return true;
   }
   bool volumes_ready = false;
   Status sandbox_status;

@@ -797,6 +797,18 @@ TEST_F(PodWorkerTest, InitContainersRunAgainWhenTheSandboxWasLost) {
   EXPECT_TRUE(passing_time([&] { return starts() == 2; }));
 }
 
+TEST_F(PodWorkerTest, PodThatWaitsForAVolumePullsItsImageOnce) {
+  Pod pod = make_pod();
+  pod.spec.containers[0].image_pull_policy = "Always";
+  auto& volume = pod.spec.volumes.emplace_back();
+  volume.name = pod.spec.containers[0].volume_mounts.emplace_back().name = "settings";
+  volume.volume_source.config_map.emplace().local_object_reference.name = "absent";
+  run(pod);
+  const auto& failed_mounts = services_.metrics->storage_calls.of({"volume_mount", "fail-unknown"});
+  ASSERT_TRUE(passing_time([&] { return failed_mounts.count() >= 4; }));
+  EXPECT_EQ(count("pull:docker.io/library/redis:7"), 1);
+}
+
 TEST_F(PodWorkerTest, AConfigMapThatIsGoneHoldsNothingElseUp) {
   Pod pod = make_pod();
   for (const char* name : {"gone", "kept"}) {
