@@ -284,6 +284,23 @@ meant:
   why: The same.
 - at: 'cannot be range of a comprehension* / '
   why: A selector that iterates over an attribute fails when it runs.
+- at: '[f:image].[f:pullPolicy]: (nothing) / {}'
+  why: An image volume gets its default before it is dropped; both servers keep the manager of the dropped volume.
+- at: 'claims may not be set for Resources at pod-level'
+  with: '"claims": []'
+  why: An empty list is none.
+- at: 'default: *rule compile error: compilation failed'
+  why: A rule that does not compile is reported at the rule, not at the default that it would check.
+- at: 'rule: [] / [*compilation failed'
+  with: '"default"'
+  why: The same.
+- at: 'events body*: [{*ClusterIPNotAllocated* / (nothing)'
+  why: Upstream's repair loop reports a service whose address it looked at during the creation.
+- at: 'flowschemas body.status.conditions: [{"type": "Dangling"* / (nothing)'
+  why: Both servers write the condition just after the creation; a read may come between.
+- at: 'status: 410 Expired* / 200'
+  with: resourceVersion=1
+  why: Old revisions are kept longer than upstream's five minutes.
 - at: 'webhookconfigurations body.protobuf*: [""] / (nothing)'
   with: '"caBundle": []'
   why: An empty byte string is none.

@@ -555,9 +555,6 @@ void check_containers(const corev1::PodSpec& spec, const PodScope& scope, const 
       if (container.readiness_probe) errors.forbidden(path.child("readinessProbe"), kNoInit);
       if (container.startup_probe) errors.forbidden(path.child("startupProbe"), kNoInit);
     }
-    if (!container.resize_policy.empty() && !sidecar) {
-      errors.invalid(path.child("resizePolicy"), BadValue::raw("[]"), "must not be set for init containers");
-    }
   }
   check_ephemeral(spec, scope, at.child("ephemeralContainers"), errors);
 }

@@ -97,6 +97,8 @@ void check_device_selectors(const std::vector<dra::DeviceSelector>& selectors, c
 RequestNames request_names(const dra::DeviceClaim& claim) {
   RequestNames names;
   for (const auto& request : claim.requests) {
+    // Of requests with one name the last counts. '0' is the character after '/'.
+    names.erase(names.lower_bound(request.name + '/'), names.lower_bound(request.name + '0'));
     names.insert(request.name);
     for (const auto& alternative : request.first_available)
       names.insert(fmt::format("{}/{}", request.name, alternative.name));
