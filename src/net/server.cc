@@ -11,6 +11,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -36,7 +37,8 @@ using Steady = std::chrono::steady_clock;
 constexpr size_t kReadBuffer = 64 * 1024;    // one for all connections: what is read is used or copied at once
 constexpr size_t kOutputTarget = 64 * 1024;  // taken from exchanges ahead of the socket
 constexpr size_t kTurn = 1024 * 1024;        // read or written before other connections have their turn
-constexpr Duration kLinger = std::chrono::seconds(2);  // for the peer to read a last answer
+constexpr Duration kLinger = std::chrono::seconds(2);         // for the peer to read a last answer
+constexpr Duration kWakeTurn = std::chrono::milliseconds(1);  // of serving wakes before the loop reads sockets again
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
 
 /// A peer that vanished ends its watches within a minute, whether something is on its way to it or not. But TCP counts
@@ -55,7 +57,7 @@ class Loop {
       : options(std::move(server_options)), timer_(io), workers_(workers) {}
 
   // On any thread.
-  void enqueue_wake(std::shared_ptr<Connection> connection, int32_t stream);
+  void enqueue_wake(Connection& connection, int32_t stream);
   /// Runs `work` on the loop, unless it has stopped.
   template <typename Work>
   bool post(Work work) {
@@ -67,7 +69,7 @@ class Loop {
   void stop() {
     std::lock_guard lock(mutex_);
     stopped_ = true;
-    wakes_.clear();
+    woken_.clear();
     io.stop();
   }
 
@@ -91,7 +93,8 @@ class Loop {
 
   std::mutex mutex_;
   bool stopped_ = false;
-  std::vector<std::pair<std::shared_ptr<Connection>, int32_t>> wakes_;
+  std::deque<std::shared_ptr<Connection>> woken_;  // each with its `woken_streams`
+  bool wakes_posted_ = false;
 
   // One timer for all deadlines, armed only while there are any.
   asio::steady_timer timer_;
@@ -125,17 +128,14 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     allow_pauses(false);  // that was for the answer before
     loop_->dispatch(std::move(exchange));
   }
-  void wake(int32_t stream) override { loop_->enqueue_wake(shared_from_this(), stream); }
+  void wake(int32_t stream) override { loop_->enqueue_wake(*this, stream); }
 
-  const std::shared_ptr<Loop>& loop() const { return loop_; }
-
-  /// A wake arrived on the loop; `pump` follows once for all wakes of a batch.
-  void deliver_wake(int32_t stream) {
-    if (session_ && !closed_) session_->wake(stream);
-    pump_due_ = true;
-  }
-  void pump_if_due() {
-    if (std::exchange(pump_due_, false)) pump();
+  /// The connection's turn among those that were woken.
+  void deliver_wakes(const std::vector<int32_t>& streams) {
+    for (const int32_t stream : streams) {
+      if (session_ && !closed_) session_->wake(stream);
+    }
+    pump();
   }
 
   void shut_down() {
@@ -173,6 +173,7 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
   // The loop's bookkeeping of deadlines.
   std::optional<Steady::time_point> deadline() const { return deadline_; }
   std::optional<Steady::time_point> scheduled;
+  std::vector<int32_t> woken_streams;  // guarded by the loop's mutex
 
  private:
   void set_deadline(std::optional<Steady::time_point> when) {
@@ -409,31 +410,36 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
   bool input_ended_ = false;
   bool lingering_ = false;
   bool pauses_ = false;  // the client may stop reading for any time
-  bool pump_due_ = false;
   bool closed_ = false;
   bool certificate_told_ = false;
   bool is_proxy_ = false;
 };
 
-void Loop::enqueue_wake(std::shared_ptr<Connection> connection, int32_t stream) {
-  const std::shared_ptr<Loop> self = connection->loop();  // the connection may be let go of before the post
+void Loop::enqueue_wake(Connection& connection, int32_t stream) {
   {
-    std::lock_guard lock(mutex_);
+    const std::lock_guard lock(mutex_);
     if (stopped_) return;
-    wakes_.emplace_back(std::move(connection), stream);
-    if (wakes_.size() > 1) return;
+    if (connection.woken_streams.empty()) woken_.push_back(connection.shared_from_this());
+    connection.woken_streams.push_back(stream);
+    if (std::exchange(wakes_posted_, true)) return;
   }
   asio::post(io, [this] { run_wakes(); });
 }
 
+/// A stream stays woken until its connection's turn, so the events of a busy server leave in batches.
 void Loop::run_wakes() {
-  std::vector<std::pair<std::shared_ptr<Connection>, int32_t>> wakes;
-  {
-    std::lock_guard lock(mutex_);
-    wakes.swap(wakes_);
-  }
-  for (const auto& [connection, stream] : wakes) connection->deliver_wake(stream);
-  for (const auto& [connection, stream] : wakes) connection->pump_if_due();
+  const Steady::time_point end = Steady::now() + kWakeTurn;
+  do {
+    std::unique_lock lock(mutex_);
+    wakes_posted_ = !woken_.empty();
+    if (!wakes_posted_) return;
+    const std::shared_ptr<Connection> connection = std::move(woken_.front());
+    woken_.pop_front();
+    const std::vector<int32_t> streams = std::exchange(connection->woken_streams, {});
+    lock.unlock();
+    connection->deliver_wakes(streams);
+  } while (Steady::now() < end);
+  asio::post(io, [this] { run_wakes(); });
 }
 
 void Loop::schedule(Connection& connection, Steady::time_point when) {

@@ -5,6 +5,10 @@
 #include <utility>
 
 namespace trireme::net {
+namespace {
+// An emptied queue keeps room for this many pieces, so that a watch does not allocate for each event.
+constexpr size_t kKeptQueue = 8;
+}  // namespace
 
 ServerExchange::ServerExchange(Request request, std::weak_ptr<Waker> connection, int32_t stream)
     : request_(std::move(request)), connection_(std::move(connection)), stream_(stream) {}
@@ -179,7 +183,8 @@ void ServerExchange::take(size_t count, OutputQueue& out) {
       offset_ = 0;
     }
     if (queued_ == 0) {
-      std::vector<SharedBytes>().swap(queue_);
+      queue_.clear();
+      if (queue_.capacity() > kKeptQueue) queue_.shrink_to_fit();
       first_ = 0;
     } else if (first_ > queue_.size() / 2) {
       queue_.erase(queue_.begin(), queue_.begin() + static_cast<ptrdiff_t>(first_));
