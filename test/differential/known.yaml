@@ -47,9 +47,6 @@ same:
 - text: 'error decoding from json: (?=illegal base64)'
   is: ''
   why: The same decoder.
-- text: '(<time>) UTC(?=: )'
-  is: '\1'
-  why: Go's way to print a time.
 - text: '(Duplicate value: )[\w.]*\{[\s\S]*\}$'
   is: '\1{…}'
   why: The first entry's reason.
@@ -301,6 +298,14 @@ meant:
 - at: 'status: 410 Expired* / 200'
   with: resourceVersion=1
   why: Old revisions are kept longer than upstream's five minutes.
+- at: 'fields are allowed at the root of the schema*"] / []'
+  with: ': {}'
+  why: An empty map is none.
+- at: 'statefulsets causes: spec.template.spec.volumes['
+  with: volumeClaimTemplates
+  why: Upstream numbers the volumes of claim templates in any order.
+- at: 'secrets causes: patch: *illegal base64*/ *wrong type'
+  why: Of several members of a map upstream decodes any first.
 - at: 'webhookconfigurations body.protobuf*: [""] / (nothing)'
   with: '"caBundle": []'
   why: An empty byte string is none.
@@ -395,6 +400,7 @@ emulated:
   - {text: ': (?:message|fieldPath) (?=must be )', is: ': ', why: The same.}
   - {text: 'missing from spec.versions; .*', is: 'must appear in spec.versions', why: A longer message.}
   - {text: ', and disabled by default in v1.33\+', is: '', why: The same.}
+  - {text: '(<time>) UTC(?=: )', is: '\1', why: Times are shown as JSON.}
   - {text: '0001-01-01 00:00:00 \+0000 UTC', is: '{…}', why: A missing time is null.}
   - {text: '"creationTimestamp": null, ', is: '', why: A missing time is left out of JSON.}
   - {text: 'allocatedResourceStatuses', is: allocatedResourceStatus, why: The path has the field's right name.}

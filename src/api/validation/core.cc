@@ -326,7 +326,7 @@ void event_update(const eventsv1::Event& updated, const eventsv1::Event& old, Er
     errors.invalid(Path("source"), BadValue::raw(encode_json(updated.deprecated_source)), kImmutable);
   }
   const auto check_time = [&](const auto& now, const auto& before, std::string_view field) {
-    check_immutable(now, before, Path(field), errors, BadValue::raw(now ? go_text(now) : "null"));
+    check_immutable(now, before, Path(field), errors, bad_time(now));
   };
   check_time(updated.deprecated_first_timestamp, old.deprecated_first_timestamp, "firstTimestamp");
   check_time(updated.deprecated_last_timestamp, old.deprecated_last_timestamp, "lastTimestamp");

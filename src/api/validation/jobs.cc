@@ -145,7 +145,7 @@ void check_times(const Job& updated, const Job& old, const Path& at, ErrorList& 
   const bool end_changed = now.completion_time != before.completion_time;
   const bool complete_changed = is_complete(updated) != is_complete(old);
   const Path end = at.child("completionTime");
-  const auto shown = [&] { return BadValue::raw(now.completion_time ? go_text(*now.completion_time) : "null"); };
+  const auto shown = [&] { return bad_time(now.completion_time.value_or(Time())); };
   if ((complete_changed || end_changed) && now.completion_time && !is_complete(updated)) {
     errors.invalid(end, shown(), "cannot set completionTime when there is no Complete=True condition");
   }

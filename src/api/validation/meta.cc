@@ -347,23 +347,6 @@ void check_object_meta(const metav1::ObjectMeta& meta, bool namespaced, NameRule
   check_short_finalizers(meta.finalizers, allowed, at.child("finalizers"), errors);
 }
 
-std::string go_text(const Time& time) {
-  std::string text = time.to_string();
-  if (!text.ends_with('Z')) return text;
-  text.replace(text.find('T'), 1, " ");
-  text.pop_back();
-  return text + " +0000 UTC";
-}
-
-std::string go_text(const MicroTime& time) {
-  std::string text = time.to_string();
-  if (!text.ends_with('Z')) return text;
-  text.replace(text.find('T'), 1, " ");
-  text.erase(text.find_last_not_of("0Z") + 1);
-  if (text.ends_with('.')) text.pop_back();
-  return text + " +0000 UTC";
-}
-
 void check_object_meta_update(const metav1::ObjectMeta& updated, const metav1::ObjectMeta& old, const Path& at,
                               ErrorList& errors, ShortFinalizers allowed) {
   if (old.deletion_timestamp) {
@@ -390,9 +373,9 @@ void check_object_meta_update(const metav1::ObjectMeta& updated, const metav1::O
   check_immutable(updated.namespace_, old.namespace_, at.child("namespace"), errors);
   check_immutable(updated.uid, old.uid, at.child("uid"), errors);
   check_immutable(updated.creation_timestamp, old.creation_timestamp, at.child("creationTimestamp"), errors,
-                  BadValue::raw(go_text(updated.creation_timestamp)));
+                  bad_time(updated.creation_timestamp));
   check_immutable(updated.deletion_timestamp, old.deletion_timestamp, at.child("deletionTimestamp"), errors,
-                  BadValue::raw(updated.deletion_timestamp ? go_text(*updated.deletion_timestamp) : "null"));
+                  bad_time(updated.deletion_timestamp.value_or(Time())));
   check_immutable(
       updated.deletion_grace_period_seconds, old.deletion_grace_period_seconds, at.child("deletionGracePeriodSeconds"),
       errors,

@@ -45,9 +45,11 @@ bool is_ipv6(std::string_view ip);
 void check_listed(std::string_view value, Supported supported, const Path& at, ErrorList& errors);
 /// Whether `list` has a "*".
 bool has_wildcard(const std::vector<std::string>& list);
-/// `time` as Go prints it ("2025-03-01 12:00:00 +0000 UTC"); empty when unset.
-std::string go_text(const Time& time);
-std::string go_text(const MicroTime& time);
+/// A Time or MicroTime as an error shows it: as in JSON.
+template <typename AnyTime>
+BadValue bad_time(const AnyTime& time) {
+  return time ? BadValue(time.to_string()) : BadValue::raw("null");
+}
 void check_not_negative(int64_t value, const Path& at, ErrorList& errors);
 void check_labels(const Map<std::string>& labels, const Path& at, ErrorList& errors);
 void check_annotations(const Map<std::string>& annotations, const Path& at, ErrorList& errors);

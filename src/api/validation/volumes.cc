@@ -492,9 +492,12 @@ void check_volume_source(const corev1::VolumeSource& source, std::string_view vo
   });
   one.add(source.ephemeral, "ephemeral", [&](const corev1::EphemeralVolumeSource& s, const Path& path) {
     const Path claim = path.child("volumeClaimTemplate");
-    if (!s.volume_claim_template) return errors.required(claim);
-    check_template_metadata(s.volume_claim_template->metadata, claim.child("metadata"), errors);
-    check_claim_spec(s.volume_claim_template->spec, claim.child("spec"), errors);
+    if (s.volume_claim_template) {
+      check_template_metadata(s.volume_claim_template->metadata, claim.child("metadata"), errors);
+      check_claim_spec(s.volume_claim_template->spec, claim.child("spec"), errors);
+    } else {
+      errors.required(claim);
+    }
     if (!pod_name.empty() && !volume_name.empty()) {
       const std::string claim_name = fmt::format("{}-{}", pod_name, volume_name);
       for (const auto& problem : name_problems(NameRule::kSubdomain, claim_name)) {
