@@ -35,25 +35,26 @@ void ObjectSource::end(const std::vector<std::shared_ptr<client::Reflector>>& re
 
 std::shared_ptr<client::Reflector> ObjectSource::reference(const std::string& pod_uid, const Key& key,
                                                            const api::ResourceInfo& resource) {
-  std::lock_guard lock(mutex_);
-  Entry& entry = entries_[key];
-  entry.pods.insert(pod_uid);
-  if (!entry.reflector) {
+  std::unique_lock lock(mutex_);
+  if (!entries_.contains(key)) {
+    lock.unlock();  // The handler takes this mutex under the reflector's, so the two are never taken the other way.
     client::Scope scope;
     scope.ns = key.ns;
     scope.field_selector = "metadata.name=" + key.name;
-    entry.reflector = std::make_shared<client::Reflector>(client_.raw_pointer(), clock_, resource, scope, nullptr);
-    entry.reflector->add_handler([this, key](const client::AnyPointer&, const client::AnyPointer& after) {
+    const auto reflector = std::make_shared<client::Reflector>(client_.raw_pointer(), clock_, resource, scope, nullptr);
+    reflector->add_handler([this, key](const client::AnyPointer&, const client::AnyPointer& after) {
       if (after == nullptr) return notify(key, "");
       notify(key, key.secret ? static_cast<const Secret*>(after.get())->metadata.resource_version
                              : static_cast<const ConfigMap*>(after.get())->metadata.resource_version);
     });
-    if (driver_) {
-      driver_->add(entry.reflector);
-    } else {
-      entry.reflector->start();
+    lock.lock();
+    if (const auto [entry, is_new] = entries_.try_emplace(key); is_new) {
+      entry->second.reflector = reflector;
+      driver_ ? driver_->add(reflector) : reflector->start();
     }
   }
+  Entry& entry = entries_.at(key);
+  entry.pods.insert(pod_uid);
   return entry.reflector;
 }
 
