@@ -134,7 +134,8 @@ def main():
             time.sleep(15)  # Idle threads end after ten seconds, and return memory.
             last = soak.weight()
             print(f"descriptors: {first[0]} after the first round, {last[0]} after the last; megabytes: {first[1]:.1f}, {last[1]:.1f}")
-            return int(last[0] > first[0])
+            # The number of idle connections to the API server varies by a few. A leak adds at least one for each pod.
+            return int(last[0] - first[0] >= AT_ONCE)
     return 0
 
 
