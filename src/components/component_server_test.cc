@@ -1,5 +1,6 @@
 #include "components/component_server.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "api/value.h"
@@ -103,9 +104,9 @@ TEST_F(ComponentServerTest, TheApiServerDecidesWhoMayReadMetrics) {
       << anonymous.body;
   EXPECT_EQ(get("/metrics", "bad").status, 401);
   EXPECT_EQ(get("/healthz", "bad").status, 401);
-  EXPECT_EQ(get("/metrics", "good").body, "");
+  EXPECT_THAT(get("/metrics", "good").body, testing::StartsWith("# TYPE process_cpu_seconds_total"));
   server_->set_metrics([] { return std::string("up 1\n"); });
-  EXPECT_EQ(get("/metrics", "good").body, "up 1\n");
+  EXPECT_THAT(get("/metrics", "good").body, testing::StartsWith("up 1\n# TYPE process_cpu_seconds_total"));
   server_->set_metrics(nullptr);
   EXPECT_EQ(get("/configz", "good").status, 403);
   authority_.may_all = true;
@@ -113,6 +114,9 @@ TEST_F(ComponentServerTest, TheApiServerDecidesWhoMayReadMetrics) {
   clock_->advance(seconds(11));
   EXPECT_EQ(get("/configz", "good").body, R"({"a":1})");
   EXPECT_EQ(get("/elsewhere", "good").status, 404);
+  EXPECT_EQ(get("/healthz/ping", "good").status, 200);
+  EXPECT_THAT(get("/metrics/slis", "good").body,
+              testing::HasSubstr(R"(kubernetes_healthcheck{name="ping",type="healthz"} 1)"));
 }
 
 TEST_F(ComponentServerTest, AnswersAreKeptForAWhile) {
