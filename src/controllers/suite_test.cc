@@ -284,7 +284,8 @@ TEST_F(ControllersSuite, ASilentNodeIsTaintedAndItsPodsGo) {
   set_ready("alive", "True");
   ASSERT_TRUE(nodes.until([&] {
     const auto alive = nodes.get("", "alive");
-    return alive && alive->status.conditions[0].last_heartbeat_time.unix_seconds() >= advanced;
+    return alive && !alive->status.conditions.empty() &&
+           alive->status.conditions[0].last_heartbeat_time.unix_seconds() >= advanced;
   }));
   ASSERT_TRUE(advance_until(
       nodes, seconds(6), [&] { return taints_of("silent").find("unreachable:NoExecute") != std::string::npos; },
