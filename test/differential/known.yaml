@@ -306,6 +306,8 @@ meant:
   why: Upstream numbers the volumes of claim templates in any order.
 - at: 'secrets causes: patch: *illegal base64*/ *wrong type'
   why: Of several members of a map upstream decodes any first.
+- at: 'helm-release.case*PATCH*body.metadata.annotations.[deployment.kubernetes.io/revision]'
+  why: The answer to a patch may come before the controller has counted the patch before it.
 - at: 'webhookconfigurations body.protobuf*: [""] / (nothing)'
   with: '"caBundle": []'
   why: An empty byte string is none.
@@ -432,6 +434,10 @@ emulated:
   - {at: 'ordered-namespace-deletion.case*kubectl get configmap a', why: Controllers are those of 1.34.}
   - {at: 'pod-level-resources.case*[f:requests].[f:memory]', why: A default is recorded before its switched-off field is dropped.}
   - {at: 'device-allocation.case*waited for', why: Neither server has the resource.}
+  - {at: 'event-fields.case*<time>: field is immutable / *fractions', why: Times are shown as JSON.}
+  - {at: 'unknown field *valueFrom.fileKeyRef', why: A field of 1.34 is dropped without a warning.}
+  - {at: 'Required value: cannot be empty / Required value', why: A shorter message.}
+  - {at: 'rare-fields.case*services/a*422 Invalid* / 200*generateName', why: An update does not check generateName again.}
   - {at: 'service-ranges.case*waited for', why: The same.}
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
