@@ -224,8 +224,8 @@ meant:
   why: An exponent is written as e+03, not with superscript digits.
 - at: 'apply-of-scale.case*managedFields[0].time: (nothing) /'
   why: The manager of an applied scale always has a time.
-- at: 'services status: 504 Timeout* / 422 Invalid: Service "" is invalid'
-  why: Upstream does not answer the creation of a service without a name.
+- at: 'services status: 504 Timeout* / 422 Invalid: Service * is invalid'
+  why: Upstream does not answer the creation of a service whose name is missing or invalid.
 - at: 'body.message: failed to create typed patch object* / failed to create typed patch object'
   why: One fault of an applied object is reported, in other words.
 - at: 'services body.spec.internalTrafficPolicy: * / (nothing)'
@@ -270,9 +270,6 @@ meant:
   why: The condition is written sooner.
 - at: 'flowschemas body*managedFields'
   why: The condition Dangling is written by an update, and sooner than upstream applies it.
-- at: 'endpointslices causes: endpoints[*].addresses: [] / *must be an IPv'
-  with: addressType
-  why: Addresses are also checked against an address type that cannot be changed.
 - at: 'resourceclaim* causes: *cel.expression: *compilation failed* / []'
   with: PUT
   why: The selectors of a specification that cannot be changed are not compiled again.
@@ -293,8 +290,12 @@ meant:
   why: The same.
 - at: 'events body*: [{*ClusterIPNotAllocated* / (nothing)'
   why: Upstream's repair loop reports a service whose address it looked at during the creation.
+- at: 'events body*: [{*"fresh.<event>"* / (nothing)'
+  why: The same event, where only its metadata is read.
+- at: 'flowschemas body.rows*.cells[5]: '
+  why: Both servers write the condition Dangling just after the creation; a read may come between.
 - at: 'flowschemas body.status.conditions: [{"type": "Dangling"* / (nothing)'
-  why: Both servers write the condition just after the creation; a read may come between.
+  why: The same.
 - at: 'status: 410 Expired* / 200'
   with: resourceVersion=1
   why: Old revisions are kept longer than upstream's five minutes.

@@ -143,7 +143,7 @@ LaterRules rules_kept_by(const std::vector<Webhook>& old, const std::vector<Webh
 void check_webhook_name(const std::string& name, const Path& at, ErrorList& errors) {
   if (name.empty()) return errors.required(at);
   const auto problems = name_problems(NameRule::kSubdomain, name);
-  if (!problems.empty()) return errors.invalid_each(at, name, problems);
+  if (!problems.empty()) return errors.invalid(at, name, fmt::format("{}", fmt::join(problems, ",")));
   if (std::ranges::count(name, '.') < 2) {
     errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
   }

@@ -14,6 +14,7 @@
 #include "api/validation/pod_parts.h"
 #include "api/validation/rules.h"
 #include "api/validation/workload.h"
+#include "base/text.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -26,12 +27,13 @@ void check_optional(const std::optional<int32_t>& value, const Path& at, ErrorLi
   if (value) check_not_negative(*value, at, errors);
 }
 
-/// Texts that are no percentage count as zero; they are refused anyway.
+/// A text that is neither a percentage nor a number counts as zero; it is refused anyway.
 bool is_zero(const std::optional<IntOrString>& value) {
   if (!value) return true;
   if (value->is_int()) return value->int_value() == 0;
-  return !check_percent(value->string_value()).empty() ||
-         value->string_value().find_first_not_of("0%") == std::string::npos;
+  std::string_view digits = value->string_value();
+  if (digits.ends_with('%')) digits.remove_suffix(1);
+  return !std::ranges::all_of(digits, is_digit) || digits.find_first_not_of('0') == std::string_view::npos;
 }
 
 struct Counter {
@@ -87,7 +89,7 @@ void replica_set_create(const appsv1::ReplicaSet& object, ErrorList& errors) {
 
 void replica_set_update(const appsv1::ReplicaSet& updated, const appsv1::ReplicaSet& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, kMeta, errors);
-  replica_set_create(updated, errors);
+  replica_set_spec(updated.spec, errors);
   check_same_selector(updated.spec.selector, old.spec.selector, kSpec.child("selector"), errors);
 }
 
@@ -324,7 +326,7 @@ void daemon_set_create(const appsv1::DaemonSet& object, ErrorList& errors) {
 
 void daemon_set_update(const appsv1::DaemonSet& updated, const appsv1::DaemonSet& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, kMeta, errors);
-  daemon_set_create(updated, errors);
+  daemon_set_spec(updated.spec, errors);
   check_same_selector(updated.spec.selector, old.spec.selector, kSpec.child("selector"), errors);
 }
 
@@ -358,7 +360,8 @@ void revision_create(const appsv1::ControllerRevision& object, ErrorList& errors
 void revision_update(const appsv1::ControllerRevision& updated, const appsv1::ControllerRevision& old,
                      ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, kMeta, errors);
-  revision_create(updated, errors);
+  check_object_meta(updated.metadata, true, NameRule::kSubdomain, kMeta, errors);
+  check_not_negative(updated.revision, Path("revision"), errors);
   check_immutable(updated.data, old.data, Path("data"), errors, BadValue::raw(updated.data.text));
 }
 

@@ -25,6 +25,7 @@ namespace {
 constexpr size_t kMaxCronJobName = 52;  // leaves room for the "-" and ten digits of its jobs' names
 constexpr int32_t kMaxParallelIndexed = 100000;
 constexpr size_t kMaxPolicyRules = 20;
+constexpr size_t kMaxManagedBy = 63;
 constexpr size_t kMaxExitCodes = 255;
 
 template <typename T>
@@ -179,7 +180,7 @@ void check_job_spec(const batchv1::JobSpec& spec, const Path& at, ErrorList& err
   if (spec.max_failed_indexes && !spec.backoff_limit_per_index) {
     errors.required(at.child("backoffLimitPerIndex"), "when maxFailedIndexes is specified");
   }
-  if (spec.managed_by) check_managed_by(*spec.managed_by, at.child("managedBy"), errors);
+  if (spec.managed_by) check_domain_prefixed_path(*spec.managed_by, kMaxManagedBy, at.child("managedBy"), errors);
   const bool indexed = spec.completion_mode.value_or("") == "Indexed";
   if (spec.completion_mode && !indexed && *spec.completion_mode != "NonIndexed") {
     errors.not_supported(at.child("completionMode"), *spec.completion_mode, {"NonIndexed", "Indexed"});
@@ -193,17 +194,17 @@ void check_job_spec(const batchv1::JobSpec& spec, const Path& at, ErrorList& err
     }
     check_failed_index_limits(spec, at, errors);
     check_success_policy(spec, at.child("successPolicy"), errors);
-  } else {
+  } else if (spec.success_policy) {
+    errors.invalid(at.child("successPolicy"), BadValue::raw(encode_json(*spec.success_policy)),
+                   "requires indexed completion mode");
+  }
+  if (spec.completion_mode.value_or("NonIndexed") == "NonIndexed") {
     if (spec.backoff_limit_per_index) {
       errors.invalid(at.child("backoffLimitPerIndex"), *spec.backoff_limit_per_index,
                      "requires indexed completion mode");
     }
     if (spec.max_failed_indexes) {
       errors.invalid(at.child("maxFailedIndexes"), *spec.max_failed_indexes, "requires indexed completion mode");
-    }
-    if (spec.success_policy) {
-      errors.invalid(at.child("successPolicy"), BadValue::raw(encode_json(*spec.success_policy)),
-                     "requires indexed completion mode");
     }
   }
   check_failure_policy(spec, at, errors);

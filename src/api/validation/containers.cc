@@ -441,7 +441,7 @@ void check_ephemeral(const corev1::PodSpec& spec, const PodScope& scope, const P
 void check_field_ref(const corev1::ObjectFieldSelector& ref, bool volume, const Path& at, ErrorList& errors) {
   if (ref.api_version.empty()) return errors.required(at.child("apiVersion"));
   if (ref.field_path.empty()) return errors.required(at.child("fieldPath"));
-  const std::string_view path = ref.field_path;
+  std::string_view path = ref.field_path;
   if (ref.api_version != "v1") {
     errors.invalid(at.child("fieldPath"), path,
                    fmt::format("error converting fieldPath: unsupported pod version: {}", ref.api_version));
@@ -464,11 +464,14 @@ void check_field_ref(const corev1::ObjectFieldSelector& ref, bool volume, const 
     } else if (base == "metadata.labels") {
       check_qualified_name(subscript, at, errors);
     } else {
-      errors.invalid(at.child("fieldPath"), path, "error converting fieldPath: field label does not support subscript");
+      errors.invalid(at.child("fieldPath"), path,
+                     fmt::format("error converting fieldPath: field label does not support subscript: {}", path));
     }
     return;
   }
-  const bool known = is_among(kEnv, path) || is_among(kVolume, path);
+  if (path == "spec.host") path = "spec.nodeName";  // The name of 2015, which v1 still accepts.
+  const bool known = is_among(kEnv, path) || is_among(kVolume, path) ||
+                     is_among({"spec.restartPolicy", "spec.schedulerName", "status.phase"}, path);
   if (!known) {
     errors.invalid(at.child("fieldPath"), path,
                    fmt::format("error converting fieldPath: field label not supported: {}", path));

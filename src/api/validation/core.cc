@@ -128,7 +128,7 @@ void config_map_create(const corev1::ConfigMap& object, ErrorList& errors) {
     check_config_key(key, Path("binaryData").key(key), errors);
     size += value.size();
   }
-  if (size > kMaxSecretSize) errors.too_long(Path(""), kMaxSecretSize);
+  if (size > kMaxSecretSize) errors.too_long(Path("[]"), kMaxSecretSize);
 }
 
 void config_map_update(const corev1::ConfigMap& updated, const corev1::ConfigMap& old, ErrorList& errors) {
@@ -407,7 +407,7 @@ void check_limit(const corev1::LimitRangeItem& limit, const Path& at, ErrorList&
       errors.invalid(ratio_path, BadValue::raw(ratio->to_string()),
                      fmt::format("ratio {} is less than 1", ratio->to_string()));
     }
-    if (ratio && low && high && low->sign() > 0 && ratio->to_double() > high->to_double() / low->to_double()) {
+    if (ratio && low && high && low->sign() != 0 && ratio->to_double() > high->to_double() / low->to_double()) {
       errors.invalid(ratio_path, BadValue::raw(ratio->to_string()),
                      fmt::format("ratio {} is greater than max/min = {:f}", ratio->to_string(),
                                  high->to_double() / low->to_double()));

@@ -97,6 +97,7 @@ void check_device_selectors(const std::vector<dra::DeviceSelector>& selectors, c
 RequestNames request_names(const dra::DeviceClaim& claim) {
   RequestNames names;
   for (const auto& request : claim.requests) {
+    if (request.name.find('/') != std::string::npos) continue;  // No reference can name it.
     // Of requests with one name the last counts. '0' is the character after '/'.
     names.erase(names.lower_bound(request.name + '/'), names.lower_bound(request.name + '0'));
     names.insert(request.name);
@@ -372,8 +373,7 @@ void check_slice_nodes(const dra::ResourceSliceSpec& spec, const Path& at, Error
                    fmt::format("{}, but multiple fields are set", kOneOf));
 }
 
-void resource_slice_create(const dra::ResourceSlice& slice, ErrorList& errors) {
-  check_object_meta(slice.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
+void check_resource_slice(const dra::ResourceSlice& slice, ErrorList& errors) {
   const Path at("spec");
   const dra::ResourcePool& pool = slice.spec.pool;
   check_csi_driver_name(slice.spec.driver, at.child("driver"), errors);
@@ -388,9 +388,14 @@ void resource_slice_create(const dra::ResourceSlice& slice, ErrorList& errors) {
   check_unique(slice.spec.devices, &dra::Device::name, "name", at.child("devices"), errors);
 }
 
+void resource_slice_create(const dra::ResourceSlice& slice, ErrorList& errors) {
+  check_object_meta(slice.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
+  check_resource_slice(slice, errors);
+}
+
 void resource_slice_update(const dra::ResourceSlice& updated, const dra::ResourceSlice& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
-  resource_slice_create(updated, errors);
+  check_resource_slice(updated, errors);
   check_immutable(updated.spec.pool.name, old.spec.pool.name, Path("spec.pool.name"), errors);
   check_immutable(updated.spec.driver, old.spec.driver, Path("spec.driver"), errors);
   const auto& node = updated.spec.node_name;

@@ -266,7 +266,7 @@ void priority_level_create(const PriorityLevelConfiguration& object, ErrorList& 
   const auto& spec = object.spec;
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
   if ((object.metadata.name == kExempt) != (spec.type == "Exempt")) {
-    errors.invalid(at.child("type"), spec.type, "type must be 'Exempt' if and only if name is 'exempt'");
+    errors.invalid(at.child("type"), spec.type, "must be 'Exempt' if and only if `name` is 'exempt'");
   }
   if (spec.type == "Exempt") {
     if (spec.limited) errors.forbidden(at.child("limited"), "must be nil if the type is not Limited");

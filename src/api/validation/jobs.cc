@@ -6,6 +6,7 @@
 #include <charconv>
 #include <set>
 
+#include "api/codec.h"
 #include "api/names.h"
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
@@ -118,14 +119,16 @@ void check_conditions(const Job& updated, const Job& old, const Path& at, ErrorL
   if ((complete_changed || changed(batchv1::kJobFailureTarget)) && complete && target) {
     refuse("cannot set Complete=True and FailureTarget=true conditions");
   }
-  if (failed_changed && failed && !target) {
+  if ((failed_changed || updated.status.failed_indexes != old.status.failed_indexes) && failed && !target) {
     refuse("cannot set Failed=True condition without the FailureTarget=true condition");
   }
-  if (complete_changed && complete && !met) {
+  if ((complete_changed || changed(batchv1::kJobSuccessCriteriaMet)) && complete && !met) {
     refuse("cannot set Complete=True condition without the SuccessCriteriaMet=true condition");
   }
   if (met && failed) refuse("cannot set SuccessCriteriaMet=True and Failed=true conditions");
   if (met && target) refuse("cannot set SuccessCriteriaMet=True and FailureTarget=true conditions");
+  if (updated.spec.success_policy && complete && !met)
+    refuse("cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True");
   for (const std::string_view type : {batchv1::kJobFailed, batchv1::kJobComplete, batchv1::kJobFailureTarget}) {
     if (is_true(old, type) && !is_true(updated, type)) {
       refuse(fmt::format("cannot disable the terminal {}=True condition", type));
@@ -159,7 +162,8 @@ void check_times(const Job& updated, const Job& old, const Path& at, ErrorList& 
   if (now.completion_time && before.completion_time && end_changed) {
     errors.invalid(end, shown(), "field is immutable");
   }
-  if ((is_ended(updated) != is_ended(old) || start_changed) && is_ended(updated) && !now.start_time) {
+  const bool never_starts = updated.spec.suspend.value_or(false) && updated.spec.completions == 0;
+  if ((is_ended(updated) != is_ended(old) || start_changed) && is_ended(updated) && !now.start_time && !never_starts) {
     errors.required(at.child("startTime"), "startTime is required for finished job");
   }
   // A job that is resumed starts anew.
@@ -220,28 +224,6 @@ Result<int32_t> count_indexes(std::string_view text, int32_t completions) {
   return total;
 }
 
-void check_managed_by(std::string_view name, const Path& at, ErrorList& errors) {
-  constexpr size_t kLongest = 63;
-  constexpr std::string_view kPathCharacters = "/-._~%!$&'()*+,;=:";
-  const size_t slash = name.find('/');
-  const std::string_view host = name.substr(0, slash);
-  const std::string_view path = slash == std::string_view::npos ? std::string_view() : name.substr(slash + 1);
-  if (name.empty()) {
-    errors.required(at);
-  } else if (host.empty() || path.empty()) {
-    errors.invalid(at, name, "must be a domain-prefixed path (such as \"acme.io/foo\")");
-  } else {
-    errors.invalid_each(at, host, check_dns1123_subdomain(host));
-    const bool fits = std::ranges::all_of(path, [&](unsigned char c) {
-      return std::isalnum(c) || kPathCharacters.find(static_cast<char>(c)) != std::string_view::npos;
-    });
-    if (!fits) {
-      errors.invalid(at, path, "Invalid path (regex used for validation is '[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+')");
-    }
-  }
-  if (name.size() > kLongest) errors.too_long(at, kLongest);
-}
-
 void check_job_status(const Job& updated, const Job& old, const Path& at, ErrorList& errors) {
   const auto& now = updated.status;
   const auto& before = old.status;
@@ -267,7 +249,8 @@ void check_job_status(const Job& updated, const Job& old, const Path& at, ErrorL
   }
   const auto& uncounted = now.uncounted_terminated_pods;
   if (end_changed && ended && uncounted && !(uncounted->succeeded.empty() && uncounted->failed.empty())) {
-    errors.invalid(at.child("uncountedTerminatedPods"), BadValue::not_shown(), "must be empty for finished job");
+    errors.invalid(at.child("uncountedTerminatedPods"), BadValue::raw(encode_json(*uncounted)),
+                   "must be empty for finished job");
   }
   if ((now.ready != before.ready || now.active != before.active) && now.ready && *now.ready > now.active) {
     errors.invalid(at.child("ready"), *now.ready, "cannot set more ready pods than active");

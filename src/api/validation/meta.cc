@@ -1,6 +1,5 @@
 #include "api/validation/meta.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -16,6 +15,7 @@ namespace trireme::api::validation {
 namespace {
 
 constexpr size_t kMaxAnnotationsSize = 256 * 1024;
+constexpr size_t kMaxConditionMessage = size_t{32} * 1024;
 constexpr size_t kMaxFieldManager = 128;
 constexpr size_t kMaxSubresource = 256;
 
@@ -43,7 +43,8 @@ void check_owner_references(const std::vector<metav1::OwnerReference>& owners, c
     const size_t slash = owner.api_version.find('/');
     const std::string_view version = slash == std::string::npos ? std::string_view(owner.api_version)
                                                                 : std::string_view(owner.api_version).substr(slash + 1);
-    if (version.empty()) errors.invalid(at.child("apiVersion"), owner.api_version, "version must not be empty");
+    if (version.empty() || version.find('/') != std::string_view::npos)
+      errors.invalid(at.child("apiVersion"), owner.api_version, "version must not be empty");
     if (owner.kind.empty()) errors.invalid(at.child("kind"), owner.kind, "must not be empty");
     if (owner.name.empty()) errors.invalid(at.child("name"), owner.name, "must not be empty");
     if (owner.uid.empty()) errors.invalid(at.child("uid"), owner.uid, "must not be empty");
@@ -108,23 +109,6 @@ void check_short_finalizers(const std::vector<std::string>& finalizers, ShortFin
                             ErrorList& errors) {
   if (allowed == ShortFinalizers::kAny) return;
   for (size_t i = 0; i < finalizers.size(); ++i) check_kube_finalizer(finalizers[i], at.index(i), errors);
-}
-
-struct ParsedIp {
-  bool valid = false;
-  bool v6 = false;
-  unsigned char bytes[16] = {};
-};
-
-ParsedIp parse_ip(std::string_view text) {
-  ParsedIp ip;
-  const std::string copy(text);
-  if (inet_pton(AF_INET, copy.c_str(), ip.bytes) == 1) {
-    ip.valid = true;
-  } else if (inet_pton(AF_INET6, copy.c_str(), ip.bytes) == 1) {
-    ip.valid = ip.v6 = true;
-  }
-  return ip;
 }
 
 }  // namespace
@@ -205,28 +189,43 @@ void check_cidr(std::string_view cidr, const Path& at, ErrorList& errors) {
 }
 
 void check_non_special_ip(std::string_view text, const Path& at, ErrorList& errors) {
-  const ParsedIp ip = parse_ip(text);
-  if (!ip.valid) {
-    errors.invalid(at, text, "must be a valid IP address");
-    return;
-  }
-  const unsigned char* b = ip.bytes;
-  const size_t length = ip.v6 ? 16 : 4;
-  const bool all_zero = std::all_of(b, b + length, [](unsigned char c) { return c == 0; });
-  const bool v6_loopback = ip.v6 && std::all_of(b, b + 15, [](unsigned char c) { return c == 0; }) && b[15] == 1;
-  if (all_zero) errors.invalid(at, text, fmt::format("may not be unspecified ({})", text));
-  if (ip.v6 ? v6_loopback : b[0] == 127) {
+  const auto ip = parse_legacy_ip(text);
+  if (!ip) return errors.invalid(at, text, "must be a valid IP address");
+  const auto is_in = [&](std::string_view v4, std::string_view v6) {
+    return IpPrefix::parse(ip->is_ipv6() ? v6 : v4)->contains(*ip);
+  };
+  if (is_in("0.0.0.0/32", "::/128")) errors.invalid(at, text, fmt::format("may not be unspecified ({})", text));
+  if (is_in("127.0.0.0/8", "::1/128"))
     errors.invalid(at, text, "may not be in the loopback range (127.0.0.0/8, ::1/128)");
-  }
-  if (ip.v6 ? b[0] == 0xfe && (b[1] & 0xc0) == 0x80 : b[0] == 169 && b[1] == 254) {
+  if (is_in("169.254.0.0/16", "fe80::/10"))
     errors.invalid(at, text, "may not be in the link-local range (169.254.0.0/16, fe80::/10)");
-  }
-  if (ip.v6 ? b[0] == 0xff && (b[1] & 0x0f) == 0x02 : b[0] == 224 && b[1] == 0 && b[2] == 0) {
+  const auto& b = ip->bytes;
+  if (ip->is_ipv6() ? b[0] == 0xff && (b[1] & 0x0f) == 0x02 : b[0] == 224 && b[1] == 0 && b[2] == 0)
     errors.invalid(at, text, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)");
-  }
 }
 
-bool is_ipv6(std::string_view ip) { return parse_ip(ip).v6; }
+bool is_ipv6(std::string_view ip) { return parse_legacy_ip(ip).value_or(IpAddress()).is_ipv6(); }
+
+void check_domain_prefixed_path(std::string_view name, size_t longest, const Path& at, ErrorList& errors) {
+  constexpr std::string_view kPathCharacters = "/-._~%!$&'()*+,;=:";
+  const size_t slash = name.find('/');
+  const std::string_view host = name.substr(0, slash);
+  const std::string_view path = slash == std::string_view::npos ? std::string_view() : name.substr(slash + 1);
+  if (name.empty()) {
+    errors.required(at);
+  } else if (host.empty() || path.empty()) {
+    errors.invalid(at, name, "must be a domain-prefixed path (such as \"acme.io/foo\")");
+  } else {
+    errors.invalid_each(at, host, check_dns1123_subdomain(host));
+    const bool fits = std::ranges::all_of(path, [&](unsigned char c) {
+      return std::isalnum(c) || kPathCharacters.find(static_cast<char>(c)) != std::string_view::npos;
+    });
+    if (!fits) {
+      errors.invalid(at, path, "Invalid path (regex used for validation is '[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+')");
+    }
+  }
+  if (name.size() > longest) errors.too_long(at, longest);
+}
 
 void check_listed(std::string_view value, Supported supported, const Path& at, ErrorList& errors) {
   if (!supported.contains(value)) errors.not_supported(at, value, supported);
@@ -311,6 +310,7 @@ void check_condition_list(const std::vector<metav1::Condition>& conditions, cons
     }
     if (condition.last_transition_time.is_zero()) errors.required(path.child("lastTransitionTime"));
     check_condition_reason(condition.reason, path.child("reason"), errors);
+    if (condition.message.size() > kMaxConditionMessage) errors.too_long(path.child("message"), kMaxConditionMessage);
   }
 }
 

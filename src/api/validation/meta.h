@@ -40,6 +40,8 @@ void check_cidr(std::string_view cidr, const Path& at, ErrorList& errors);
 /// Refuses unspecified, loopback and link-local addresses.
 void check_non_special_ip(std::string_view ip, const Path& at, ErrorList& errors);
 bool is_ipv6(std::string_view ip);
+/// "acme.io/foo", of at most `longest` bytes.
+void check_domain_prefixed_path(std::string_view name, size_t longest, const Path& at, ErrorList& errors);
 
 /// `Unsupported value` unless `value` is listed, also when it is empty (where ErrorList::check_enum says `required`).
 void check_listed(std::string_view value, Supported supported, const Path& at, ErrorList& errors);

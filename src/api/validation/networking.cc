@@ -7,9 +7,11 @@
 
 #include "api/codec.h"
 #include "api/ingress_class.h"
+#include "api/legacy_ip.h"
 #include "api/names.h"
 #include "api/types/discoveryv1.h"
 #include "api/types/networkingv1.h"
+#include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
 #include "api/validation/service.h"
@@ -262,17 +264,7 @@ void ingress_status(const networkingv1::Ingress& updated, const networkingv1::In
 void ingress_class_create(const networkingv1::IngressClass& object, ErrorList& errors) {
   const Path at("spec");
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
-  const std::string& controller = object.spec.controller;
-  const Path where = at.child("controller");
-  if (controller.size() > 250) errors.too_long(where, 250);
-  const size_t slash = controller.find('/');
-  if (controller.empty()) {
-    errors.required(where);
-  } else if (slash == std::string::npos || slash == 0 || slash + 1 == controller.size()) {
-    errors.invalid(where, controller, "must be a domain-prefixed path (such as \"acme.io/foo\")");
-  } else {
-    check_dns_subdomain(controller.substr(0, slash), where, errors);
-  }
+  check_domain_prefixed_path(object.spec.controller, 250, at.child("controller"), errors);
   const auto& parameters = object.spec.parameters;
   if (!parameters) return;
   const Path path = at.child("parameters");
@@ -332,10 +324,9 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
     const std::string& address = endpoint.addresses[i];
     const Path path = addresses.index(i);
     if (type == "IPv4" || type == "IPv6") {
-      if (!is_ip(address)) {
-        errors.invalid_each(path, address, api::check_ip(address));
-        continue;
-      }
+      const auto problems = type == "IPv6" ? strict_ip_problems(address) : api::check_ip(address);
+      errors.invalid_each(path, address, problems);
+      if (!problems.empty()) continue;
       errors.invalid_each(addresses, address, type == "IPv4" ? check_ipv4(address) : check_ipv6(address));
       check_non_special_ip(address, path, errors);
     } else if (type == "FQDN") {
@@ -368,17 +359,16 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
   }
 }
 
-void slice_create(const discoveryv1::EndpointSlice& object, ErrorList& errors) {
+void check_slice_endpoints(const discoveryv1::EndpointSlice& object, ErrorList& errors) {
+  const Path at("endpoints");
+  if (object.endpoints.size() > kMaxEndpoints) return errors.too_many(at, object.endpoints.size(), kMaxEndpoints);
+  for (size_t i = 0; i < object.endpoints.size(); ++i)
+    check_endpoint(object.endpoints[i], object.address_type, at.index(i), errors);
+}
+
+void check_slice_without_endpoints(const discoveryv1::EndpointSlice& object, ErrorList& errors) {
   check_object_meta(object.metadata, true, NameRule::kSubdomain, Path("metadata"), errors);
   errors.check_enum(Path("addressType"), object.address_type, {"FQDN", "IPv4", "IPv6"});
-  const Path endpoints("endpoints");
-  if (object.endpoints.size() > kMaxEndpoints) {
-    errors.too_many(endpoints, object.endpoints.size(), kMaxEndpoints);
-    return;
-  }
-  for (size_t i = 0; i < object.endpoints.size(); ++i) {
-    check_endpoint(object.endpoints[i], object.address_type, endpoints.index(i), errors);
-  }
   const Path ports("ports");
   if (object.ports.size() > kMaxSlicePorts) {
     errors.too_many(ports, object.ports.size(), kMaxSlicePorts);
@@ -400,9 +390,16 @@ void slice_create(const discoveryv1::EndpointSlice& object, ErrorList& errors) {
   }
 }
 
+void slice_create(const discoveryv1::EndpointSlice& object, ErrorList& errors) {
+  check_slice_without_endpoints(object, errors);
+  check_slice_endpoints(object, errors);
+}
+
 void slice_update(const discoveryv1::EndpointSlice& updated, const discoveryv1::EndpointSlice& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
-  slice_create(updated, errors);
+  check_slice_without_endpoints(updated, errors);
+  const auto same = [](const discoveryv1::Endpoint& a, const discoveryv1::Endpoint& b) { return semantic_equal(a, b); };
+  if (!std::ranges::equal(updated.endpoints, old.endpoints, same)) check_slice_endpoints(updated, errors);
   check_immutable(updated.address_type, old.address_type, Path("addressType"), errors);
 }
 

@@ -66,6 +66,8 @@ void node_create(const corev1::Node& node, ErrorList& errors) {
   check_object_meta(node.metadata, false, NameRule::kSubdomain, meta, errors);
   check_taints(node.spec.taints, meta.child("taints"), errors);
   check_node_resources(node, errors);
+  if (const auto& swap = node.status.node_info.swap; swap && swap->capacity.value_or(1) <= 0)
+    errors.invalid(meta.child("nodeSwapStatus", "capacity"), *swap->capacity, "must be greater than zero");
   check_pod_ranges(node.spec.pod_cidrs, errors);
 }
 

@@ -340,16 +340,9 @@ void check_transitions(const std::vector<corev1::ContainerStatus>& updated,
 
 /// The addresses of a status. Upstream looks for repetitions before the families in one list, and after in the other.
 template <typename Address>
-void check_addresses(const std::vector<Address>& addresses, bool repetitions_first, const Path& at, ErrorList& errors) {
+void check_addresses(const std::vector<Address>& addresses, const Path& at, ErrorList& errors) {
   for (size_t i = 0; i < addresses.size(); ++i) check_ip(addresses[i].ip, at.index(i), errors);
   if (addresses.size() < 2) return;
-  auto check_repetitions = [&] {
-    std::set<std::string_view> seen;
-    for (size_t i = 0; i < addresses.size(); ++i) {
-      if (!seen.insert(addresses[i].ip).second) errors.duplicate(at.index(i), BadValue::raw(encode_json(addresses[i])));
-    }
-  };
-  if (repetitions_first) check_repetitions();
   const auto broken =
       std::ranges::find_if(addresses, [](const Address& address) { return !api::check_ip(address.ip).empty(); });
   if (broken != addresses.end()) {
@@ -357,10 +350,9 @@ void check_addresses(const std::vector<Address>& addresses, bool repetitions_fir
                                     broken - addresses.begin(), broken->ip));
   }
   const auto v6 = std::ranges::count_if(addresses, [](const Address& address) { return is_ipv6(address.ip); });
-  if (addresses.size() > 2 || v6 != 1) {
+  if (addresses.size() > 2 || v6 != 1 || broken != addresses.end()) {
     errors.invalid(at, BadValue::raw("[]"), "may specify no more than one IP for each IP family");
   }
-  if (!repetitions_first) check_repetitions();
 }
 
 void check_observed(int64_t generation, const Path& at, ErrorList& errors) {
@@ -384,8 +376,9 @@ void check_claim_statuses(const corev1::Pod& pod, const Path& at, ErrorList& err
 }
 
 /// The user of a container's first process, as the kubelet reports it.
-void check_status_user(const corev1::ContainerStatus& status, const Path& at, ErrorList& errors) {
+void check_status_user(const corev1::ContainerStatus& status, bool windows, const Path& at, ErrorList& errors) {
   if (!status.user || !status.user->linux) return;
+  if (windows) return errors.forbidden(at.child("linux"), "cannot be set for a windows pod");
   const auto& user = *status.user->linux;
   auto check_id = [&](int64_t id, const Path& path) {
     if (id < 0 || id > kMaxInt32) errors.invalid(path, id, "must be between 0 and 2147483647, inclusive");
@@ -437,7 +430,9 @@ void check_container_reports(const corev1::Pod& pod, const Path& at, ErrorList& 
       {pod.status.init_container_statuses, &pod.spec.init_containers, at.child("initContainerStatuses")},
       {pod.status.ephemeral_container_statuses, nullptr, at.child("ephemeralContainerStatuses")}};
   for (const auto& [statuses, containers, path] : lists) {
-    for (size_t i = 0; i < statuses.size(); ++i) check_status_user(statuses[i], path.index(i), errors);
+    for (size_t i = 0; i < statuses.size(); ++i)
+      check_status_user(statuses[i], pod.spec.os && pod.spec.os->name == corev1::kWindows, path.index(i).child("user"),
+                        errors);
   }
   for (const auto& [statuses, containers, path] : lists) {
     for (size_t i = 0; i < statuses.size(); ++i) {
@@ -465,7 +460,12 @@ void check_pod_spec(const corev1::PodSpec& spec, const metav1::ObjectMeta* pod_m
   }
   check_volumes(spec.volumes, pod_meta ? std::string_view(pod_meta->name) : std::string_view(), at.child("volumes"),
                 scope, errors);
-  check_resource_claims(spec.resource_claims, at.child("resourceClaims"), errors);
+  if (!spec.resource_claims.empty() && pod_meta != nullptr &&
+      pod_meta->annotations.contains(corev1::kMirrorPodAnnotationKey)) {
+    errors.forbidden(Path("[]"), "static pods do not support resource claims");
+  } else {
+    check_resource_claims(spec.resource_claims, at.child("resourceClaims"), errors);
+  }
   check_containers(spec, scope, at, errors);
   check_pod_resources(spec, at.child("resources"), errors);
   check_host_network_ports(spec, pod_meta != nullptr, at, errors);
@@ -615,12 +615,12 @@ void check_pod_status_update(const corev1::Pod& updated, const corev1::Pod& old,
   check_transitions(updated.status.ephemeral_container_statuses, old.status.ephemeral_container_statuses, "Never",
                     nullptr, status.child("ephemeralContainerStatuses"), errors);
   check_claim_statuses(updated, status.child("resourceClaimStatuses"), errors);
-  check_addresses(updated.status.pod_ips, false, status.child("podIPs"), errors);
+  check_addresses(updated.status.pod_ips, status.child("podIPs"), errors);
   if (!updated.status.host_ips.empty() && updated.status.host_ip != updated.status.host_ips[0].ip) {
     errors.invalid(status.child("hostIPs").index(0).child("ip"), updated.status.host_ips[0].ip,
                    "must be equal to `hostIP`");
   }
-  check_addresses(updated.status.host_ips, true, status.child("hostIPs"), errors);
+  check_addresses(updated.status.host_ips, status.child("hostIPs"), errors);
   check_container_reports(updated, status, errors);
 }
 
@@ -631,7 +631,7 @@ void check_ephemeral_containers_update(const corev1::Pod& updated, const corev1:
   check_annotation_updates(updated, old, meta.child("annotations"), errors);
   if (old.metadata.annotations.count(std::string(corev1::kMirrorPodAnnotationKey)) > 0) {
     errors = ErrorList();
-    errors.forbidden(Path(""), "static pods do not support ephemeral containers");
+    errors.forbidden(Path("[]"), "static pods do not support ephemeral containers");
     return;
   }
   const Path path("spec.ephemeralContainers");
@@ -651,7 +651,7 @@ void check_ephemeral_containers_update(const corev1::Pod& updated, const corev1:
 
 void check_pod_resize(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors) {
   const auto refuse = [&](std::string_view pods) {
-    errors.forbidden(Path(""), fmt::format("{} cannot be resized", pods));
+    errors.forbidden(Path("[]"), fmt::format("{} cannot be resized", pods));
   };
   if (has_pod_level_resources(old.spec) || has_pod_level_resources(updated.spec)) {
     return refuse("pods with pod-level resources");

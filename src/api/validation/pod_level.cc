@@ -77,7 +77,7 @@ void check_pod_resources(const corev1::PodSpec& spec, const Path& at, ErrorList&
   for (size_t i = 0; i < spec.containers.size(); ++i) {
     for (const auto& [name, limit] : spec.containers[i].resources.limits) {
       const auto of_pod = own.limits.find(name);
-      if (is_hugepage_resource(name) || of_pod == own.limits.end() || limit <= of_pod->second) continue;
+      if (of_pod == own.limits.end() || limit <= of_pod->second) continue;
       errors.invalid(at.child("containers").index(i).key(name).child("limits"), limit.to_string(),
                      fmt::format("must be less than or equal to pod limits of {}", of_pod->second.to_string()));
     }

@@ -380,6 +380,9 @@ void request_status(const certificatesv1::CertificateSigningRequest& updated,
     if (condition.type.empty()) errors.required(path.child("type"));
     approved |= condition.type == certificatesv1::kCertificateApproved;
     denied |= condition.type == certificatesv1::kCertificateDenied;
+    if ((denied && condition.type == certificatesv1::kCertificateApproved) ||
+        (approved && condition.type == certificatesv1::kCertificateDenied))
+      errors.invalid(at, condition.type, "Approved and Denied conditions are mutually exclusive");
     const bool decision = condition.type == certificatesv1::kCertificateApproved ||
                           condition.type == certificatesv1::kCertificateDenied ||
                           condition.type == certificatesv1::kCertificateFailed;
@@ -392,7 +395,6 @@ void request_status(const certificatesv1::CertificateSigningRequest& updated,
     }
     if (!seen.insert(condition.type).second) errors.duplicate(path.child("type"), condition.type);
   }
-  if (approved && denied) errors.invalid(at, "Denied", "Approved and Denied conditions are mutually exclusive");
   for (const auto& before : old.status.conditions) {
     const bool decision = before.type == certificatesv1::kCertificateApproved ||
                           before.type == certificatesv1::kCertificateDenied ||
@@ -410,8 +412,11 @@ void check_signing_request_part(const certificatesv1::CertificateSigningRequest&
                                 ErrorList& errors) {
   const bool approval = subresource == "approval";
   for (std::string_view type : {certificatesv1::kCertificateApproved, certificatesv1::kCertificateDenied}) {
-    const bool added = find_condition(updated.status.conditions, type) && !find_condition(old.status.conditions, type);
-    if (added && !approval) {
+    const auto count = [&](const auto& request) {
+      return std::ranges::count(request.status.conditions, type,
+                                &certificatesv1::CertificateSigningRequestCondition::type);
+    };
+    if (count(updated) > count(old) && !approval) {
       errors.forbidden(Path("status.conditions"),
                        fmt::format("updates may not add a condition of type {}", go_quote(type)));
     }

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::string_view kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
 constexpr std::string_view kPreferred = "preferredDuringSchedulingIgnoredDuringExecution";
+constexpr std::string_view kInBoth = "exists in both matchLabelKeys and labelSelector";
 constexpr std::string_view kNoSelector = "must not be specified when labelSelector is not set";
 
 void check_requirement(const corev1::NodeSelectorRequirement& requirement, const Path& at, ErrorList& errors) {
@@ -60,25 +61,39 @@ void check_label_keys(const std::vector<std::string>& keys, bool has_selector, c
   for (size_t i = 0; i < keys.size(); ++i) check_qualified_name(keys[i], at.index(i), errors);
 }
 
+/// The strategy has already merged `keys` into the selector, so only a second mention is the user's.
+void check_merged_keys(const std::vector<std::string>& keys, const Box<metav1::LabelSelector>& selector, const Path& at,
+                       ErrorList& errors) {
+  check_label_keys(keys, selector.has_value(), at.child("matchLabelKeys"), errors);
+  if (!selector) return;
+  std::set<std::string_view> seen;
+  for (const auto& [key, value] : selector->match_labels) seen.insert(key);
+  for (const auto& expression : selector->match_expressions) {
+    const auto last = std::find(keys.rbegin(), keys.rend(), expression.key);
+    if (!seen.insert(expression.key).second && last != keys.rend())
+      errors.invalid(at.index(static_cast<size_t>(keys.rend() - last - 1)), expression.key, kInBoth);
+  }
+}
+
+/// Before 1.34 the keys of a spread constraint are not merged into its selector.
+void check_unmerged_keys(const std::vector<std::string>& keys, const Box<metav1::LabelSelector>& selector,
+                         const Path& at, ErrorList& errors) {
+  if (!keys.empty() && !selector) errors.forbidden(at, kNoSelector);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    check_qualified_name(keys[i], at.index(i), errors);
+    if (selector &&
+        (selector->match_labels.contains(keys[i]) ||
+         std::ranges::count(selector->match_expressions, keys[i], &metav1::LabelSelectorRequirement::key) > 0))
+      errors.invalid(at.index(i), keys[i], kInBoth);
+  }
+}
+
 void check_pod_term(const corev1::PodAffinityTerm& term, const Path& at, ErrorList& errors) {
   if (term.label_selector) check_selector(*term.label_selector, at.child("labelSelector"), errors);
   if (term.namespace_selector) check_selector(*term.namespace_selector, at.child("namespaceSelector"), errors);
   for (const auto& name : term.namespaces) check_name(NameRule::kLabel, name, at.child("namespace"), errors);
-  check_label_keys(term.match_label_keys, term.label_selector.has_value(), at.child("matchLabelKeys"), errors);
+  check_merged_keys(term.match_label_keys, term.label_selector, at, errors);
   check_label_keys(term.mismatch_label_keys, term.label_selector.has_value(), at.child("mismatchLabelKeys"), errors);
-  if (term.label_selector) {
-    // The strategy has already merged matchLabelKeys into the selector, so only a second mention is the user's.
-    std::set<std::string_view> seen;
-    for (const auto& [key, value] : term.label_selector->match_labels) seen.insert(key);
-    for (const auto& expression : term.label_selector->match_expressions) {
-      const auto found = std::find(term.match_label_keys.begin(), term.match_label_keys.end(), expression.key);
-      if (found != term.match_label_keys.end() && seen.count(expression.key) > 0) {
-        errors.invalid(at.index(static_cast<size_t>(found - term.match_label_keys.begin())), expression.key,
-                       "exists in both matchLabelKeys and labelSelector");
-      }
-      seen.insert(expression.key);
-    }
-  }
   for (size_t i = 0; i < term.match_label_keys.size(); ++i) {
     const auto& others = term.mismatch_label_keys;
     if (std::find(others.begin(), others.end(), term.match_label_keys[i]) != others.end()) {
@@ -218,27 +233,10 @@ void check_spread_constraints(const std::vector<corev1::TopologySpreadConstraint
     }
     check_policy(constraint.node_affinity_policy, path.child("nodeAffinityPolicy"));
     check_policy(constraint.node_taints_policy, path.child("nodeTaintsPolicy"));
-    if (!constraint.match_label_keys.empty()) {
-      const Path keys = path.child("matchLabelKeys");
-      std::set<std::string_view> selected;
-      if (constraint.label_selector) {
-        for (const auto& [key, value] : constraint.label_selector->match_labels) selected.insert(key);
-        // Where the strategy merges the keys into the selector, only a second mention is the user's.
-        const bool merged = errors.level().has(Feature::kSpreadSelectorMerge);
-        std::set<std::string_view> seen = merged ? std::exchange(selected, {}) : selected;
-        for (const auto& expression : constraint.label_selector->match_expressions) {
-          if (!seen.insert(expression.key).second || !merged) selected.insert(expression.key);
-        }
-      } else {
-        errors.forbidden(keys, kNoSelector);
-      }
-      for (size_t k = 0; k < constraint.match_label_keys.size(); ++k) {
-        check_qualified_name(constraint.match_label_keys[k], keys.index(k), errors);
-        if (selected.count(constraint.match_label_keys[k]) > 0) {
-          errors.invalid(keys.index(k), constraint.match_label_keys[k],
-                         "exists in both matchLabelKeys and labelSelector");
-        }
-      }
+    if (errors.level().has(Feature::kSpreadSelectorMerge)) {
+      check_merged_keys(constraint.match_label_keys, constraint.label_selector, path, errors);
+    } else {
+      check_unmerged_keys(constraint.match_label_keys, constraint.label_selector, path.child("matchLabelKeys"), errors);
     }
     if (constraint.label_selector) check_selector(*constraint.label_selector, path.child("labelSelector"), errors);
   }

@@ -389,8 +389,8 @@ void check_profiles_match(const Map<std::string>& annotations, const corev1::Pod
   const bool windows = spec.os && spec.os->name == "windows";
   visit_containers(spec, spec_path, [&](const auto& container, const Path& path) {
     const corev1::SeccompProfile* seccomp = nullptr;
-    // The pod's own profile may differ from a container's annotation, which wins over it.
-    const corev1::AppArmorProfile* apparmor = nullptr;
+    const corev1::AppArmorProfile* apparmor =
+        spec.security_context ? spec.security_context->app_armor_profile.get() : nullptr;
     if (container.security_context) {
       if (container.security_context->seccomp_profile) seccomp = &*container.security_context->seccomp_profile;
       if (container.security_context->app_armor_profile) apparmor = &*container.security_context->app_armor_profile;

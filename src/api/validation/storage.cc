@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <set>
 
@@ -105,7 +106,7 @@ void check_volume_spec(const corev1::PersistentVolumeSpec& spec, std::string_vie
   const bool has_affinity = spec.node_affinity.has_value() && !inline_in_attachment;
   check_persistent_volume_source(spec.persistent_volume_source, name, has_affinity, at, errors);
   if (const auto& host = spec.persistent_volume_source.host_path;
-      host && policy == "Recycle" && host->path.find_first_not_of('/') == std::string::npos) {
+      host && policy == "Recycle" && std::filesystem::path(host->path).lexically_normal() == "/") {
     errors.forbidden(policy_path, "may not be 'recycle' for a hostPath mount of '/'");
   }
   if (!spec.volume_attributes_class_name || inline_in_attachment) return;
@@ -174,6 +175,8 @@ void volume_update(const corev1::PersistentVolume& updated, const corev1::Persis
                    BadValue::raw(updated.spec.node_affinity ? encode_json(*updated.spec.node_affinity) : "null"),
                    "field is immutable, except for updating from beta label to GA");
   }
+  if (old.spec.volume_attributes_class_name && !updated.spec.volume_attributes_class_name)
+    errors.forbidden(Path("spec.volumeAttributesClassName"), "update from non-nil value to nil is forbidden");
 }
 
 void volume_status(const corev1::PersistentVolume& updated, const corev1::PersistentVolume& old, ErrorList& errors) {
@@ -267,8 +270,7 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   const Path allocated("status.allocatedResources");
   for (const auto& [name, quantity] : updated.status.allocated_resources) {
     if (!check_resized(name, allocated)) continue;
-    if (quantity.sign() < 0)
-      errors.invalid(allocated.key(name), quantity.to_string(), "must be a valid resource quantity");
+    if (quantity.sign() < 0) errors.invalid(allocated.key(name), quantity.value(), "must be a valid resource quantity");
   }
 }
 
@@ -487,10 +489,22 @@ void attachment_create(const storagev1::VolumeAttachment& object, ErrorList& err
   }
 }
 
+void check_attachment_status(const storagev1::VolumeAttachmentStatus& status, ErrorList& errors) {
+  constexpr size_t kMaxMessage = 1024;
+  size_t bytes = 0;
+  for (const auto& [key, value] : status.attachment_metadata) bytes += key.size() + value.size();
+  if (bytes > kMaxParameterBytes) errors.too_long(Path("status.attachmentMetadata"), kMaxParameterBytes);
+  if (status.attach_error && status.attach_error->message.size() > kMaxMessage)
+    errors.too_long(Path("status.attachError.message"), kMaxMessage);
+  if (status.detach_error && status.detach_error->message.size() > kMaxMessage)
+    errors.too_long(Path("status.detachError.message"), kMaxMessage);
+}
+
 void attachment_update(const storagev1::VolumeAttachment& updated, const storagev1::VolumeAttachment& old,
                        ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
   check_attachment(updated, errors);
+  check_attachment_status(updated.status, errors);
   if (!semantic_equal(updated.spec, old.spec)) {
     errors.invalid(Path("spec"), BadValue::raw(encode_json(updated.spec)), kImmutable);
   }

@@ -41,10 +41,14 @@ std::string annotation_of(const AppArmorProfile& profile) {
   return std::string(api::corev1::kDeprecatedAppArmorBetaProfileNamePrefix) + *profile.localhost_profile;
 }
 
-bool is_windows(const Pod& pod) { return pod.spec.os && pod.spec.os->name == api::corev1::kWindows; }
+std::string app_armor_annotation(std::string_view container) {
+  return std::string(api::corev1::kDeprecatedAppArmorBetaContainerAnnotationKeyPrefix) + std::string(container);
+}
 
-const AppArmorProfile* pod_profile(const Pod& pod) {
-  return pod.spec.security_context ? pod.spec.security_context->app_armor_profile.get() : nullptr;
+bool is_windows(const api::corev1::PodSpec& spec) { return spec.os && spec.os->name == api::corev1::kWindows; }
+
+const AppArmorProfile* pod_profile(const api::corev1::PodSpec& spec) {
+  return spec.security_context ? spec.security_context->app_armor_profile.get() : nullptr;
 }
 
 /// What a container's annotation adds to the pod's own profile; `known` is false when it cannot be read.
@@ -58,7 +62,7 @@ Profile added_by(std::string_view annotation, const AppArmorProfile* of_pod, boo
 template <typename Container>
 void sync_container(Pod& pod, Container& container, bool annotate) {
   const std::string key = app_armor_annotation(container.name);
-  const AppArmorProfile* of_pod = pod_profile(pod);
+  const AppArmorProfile* of_pod = pod_profile(pod.spec);
   auto& context = container.security_context;
   const AppArmorProfile* own = context ? context->app_armor_profile.get() : nullptr;
   const auto annotation = pod.metadata.annotations.find(key);
@@ -78,30 +82,27 @@ void sync_container(Pod& pod, Container& container, bool annotate) {
 
 }  // namespace
 
-std::string app_armor_annotation(std::string_view container) {
-  return std::string(api::corev1::kDeprecatedAppArmorBetaContainerAnnotationKeyPrefix) + std::string(container);
-}
-
 void sync_app_armor(Pod& pod, bool annotate) {
-  if (is_windows(pod)) return;
+  if (is_windows(pod.spec)) return;
   for (auto& container : pod.spec.init_containers) sync_container(pod, container, annotate);
   for (auto& container : pod.spec.containers) sync_container(pod, container, annotate);
   for (auto& container : pod.spec.ephemeral_containers)
     sync_container(pod, container.ephemeral_container_common, annotate);
 }
 
-std::vector<std::string> app_armor_warnings(const Pod& pod) {
+std::vector<std::string> app_armor_warnings(const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec,
+                                            const api::validation::Path& at) {
   std::vector<std::string> out;
-  if (is_windows(pod) || pod.metadata.annotations.empty()) return out;
-  api::validation::visit_containers(pod.spec, {}, [&](const auto& container, const api::validation::Path&) {
+  if (is_windows(spec) || metadata.annotations.empty()) return out;
+  api::validation::visit_containers(spec, {}, [&](const auto& container, const api::validation::Path&) {
     const std::string key = app_armor_annotation(container.name);
-    const auto annotation = pod.metadata.annotations.find(key);
+    const auto annotation = metadata.annotations.find(key);
     const auto& context = container.security_context;
-    if (annotation == pod.metadata.annotations.end() || (context && context->app_armor_profile)) return;
+    if (annotation == metadata.annotations.end() || (context && context->app_armor_profile)) return;
     bool known = false;
-    if (added_by(annotation->second, pod_profile(pod), known) || !known) {
-      out.push_back(fmt::format(
-          "metadata.annotations[{}]: deprecated since v1.30; use the \"appArmorProfile\" field instead", key));
+    if (added_by(annotation->second, pod_profile(spec), known) || !known) {
+      out.push_back(fmt::format("{}: deprecated since v1.30; use the \"appArmorProfile\" field instead",
+                                at.child("metadata", "annotations").key(key).str()));
     }
   });
   return out;

@@ -78,15 +78,12 @@ void update_volume_status(corev1::PersistentVolume& volume, const corev1::Persis
 
 /// dataSource and dataSourceRef name the same thing unless another namespace is meant (KEP-1495).
 void sync_data_sources(corev1::PersistentVolumeClaimSpec& spec) {
-  if (spec.data_source_ref && spec.data_source_ref->namespace_ && spec.data_source_ref->namespace_->empty()) {
-    spec.data_source_ref->namespace_.reset();
-  }
   if (spec.data_source && !spec.data_source_ref) {
     auto& reference = spec.data_source_ref.emplace();
     reference.api_group = spec.data_source->api_group;
     reference.kind = spec.data_source->kind;
     reference.name = spec.data_source->name;
-  } else if (spec.data_source_ref && !spec.data_source && !spec.data_source_ref->namespace_) {
+  } else if (spec.data_source_ref && !spec.data_source && spec.data_source_ref->namespace_.value_or("").empty()) {
     auto& source = spec.data_source.emplace();
     source.api_group = spec.data_source_ref->api_group;
     source.kind = spec.data_source_ref->kind;

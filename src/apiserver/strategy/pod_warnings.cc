@@ -9,9 +9,9 @@
 #include <tuple>
 
 #include "api/pod_resources.h"
+#include "api/validation/meta.h"
 #include "api/validation/pod_parts.h"
 #include "apiserver/strategy/address_warnings.h"
-#include "apiserver/strategy/app_armor.h"
 
 namespace trireme::apiserver::strategy {
 namespace {
@@ -39,6 +39,9 @@ constexpr Deprecated kNodeLabels[] = {
      "deprecated since v1.17; use \"topology.kubernetes.io/region\" instead"},
     {"failure-domain.beta.kubernetes.io/zone", "deprecated since v1.17; use \"topology.kubernetes.io/zone\" instead"},
     {"beta.kubernetes.io/instance-type", "deprecated since v1.17; use \"node.kubernetes.io/instance-type\" instead"},
+    {"app.kubernetes.io/created-by", "deprecated since v1.9"},
+    {"scheduler.alpha.kubernetes.io/preferAvoidPods", "deprecated since v1.22; use Taints and Tolerations instead"},
+    {"node-role.kubernetes.io/master", "use \"node-role.kubernetes.io/control-plane\" instead"},
 };
 
 constexpr Deprecated kPodAnnotations[] = {
@@ -70,7 +73,8 @@ void warn_placement(const PodSpec& spec, const Path& at, Warnings& out) {
     const auto& preferred = node.preferred_during_scheduling_ignored_during_execution;
     for (size_t i = 0; i < preferred.size(); ++i) {
       warn_node_term(preferred[i].preference,
-                     path.child("preferredDuringSchedulingIgnoredDuringExecution").index(i).child("preference"), out);
+                     path.child("preferredDuringSchedulingIgnoredDuringExecution").index(i).child("preference"), out,
+                     /*is_preference=*/true);
     }
   }
   for (size_t i = 0; i < spec.topology_spread_constraints.size(); ++i) {
@@ -226,17 +230,11 @@ void warn_env(const Env& env, const Path& at, Warnings& out) {
 
 void warn_containers(const api::metav1::ObjectMeta& metadata, const PodSpec& spec, const Path& at,
                      const Path& annotations, Warnings& out) {
-  const bool knows_app_armor = !(spec.security_context && spec.security_context->app_armor_profile) &&
-                               !(spec.os && spec.os->name == api::corev1::kWindows);
   api::validation::visit_containers(spec, at, [&](const auto& container, const Path& path) {
     const auto& context = container.security_context;
     const std::string seccomp = std::string(kSeccompContainer) + container.name;
     if (!(context && context->seccomp_profile) && metadata.annotations.contains(seccomp)) {
       warn(out, annotations.key(seccomp), kUseSeccompField);
-    }
-    const std::string app_armor = app_armor_annotation(container.name);
-    if (knows_app_armor && !(context && context->app_armor_profile) && metadata.annotations.contains(app_armor)) {
-      warn(out, annotations.key(app_armor), "deprecated since v1.30; use the \"appArmorProfile\" field instead");
     }
     for (const char* name : {"memory", "ephemeral-storage"}) {
       warn_fraction(container.resources.limits, name, path.child("resources", "limits"), out);
@@ -312,11 +310,17 @@ std::string_view deprecated_node_label(std::string_view label) {
   return found == std::end(kNodeLabels) ? std::string_view() : found->message;
 }
 
-void warn_node_term(const NodeSelectorTerm& term, const Path& at, Warnings& out) {
+void warn_node_term(const NodeSelectorTerm& term, const Path& at, Warnings& out, bool is_preference) {
   for (size_t i = 0; i < term.match_expressions.size(); ++i) {
     const std::string& key = term.match_expressions[i].key;
     if (const std::string_view message = deprecated_node_label(key); !message.empty()) {
       warn(out, at.child("matchExpressions").index(i).child("key"), fmt::format("{} is {}", key, message));
+    }
+    const auto& values = term.match_expressions[i].values;
+    for (size_t v = 0; is_preference && v < values.size(); ++v) {
+      for (const std::string& problem : api::validation::label_value_problems(values[v]))
+        warn(out, at.child("matchExpressions").index(i).child("values").index(v),
+             fmt::format("{} is invalid, {}", values[v], problem));
     }
   }
 }

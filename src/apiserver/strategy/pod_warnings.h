@@ -19,9 +19,9 @@ void warn(std::vector<std::string>& out, const api::validation::Path& at, std::s
 
 /// Why a node's label should not be used any more; empty for all but a few labels.
 std::string_view deprecated_node_label(std::string_view label);
-/// Adds a warning for each requirement on such a label.
+/// Adds a warning for each requirement on such a label, and for a preference's values that are no label values.
 void warn_node_term(const api::corev1::NodeSelectorTerm& term, const api::validation::Path& at,
-                    std::vector<std::string>& out);
+                    std::vector<std::string>& out, bool is_preference = false);
 /// Adds a warning for a claim whose size is no whole number of bytes.
 void warn_claim_size(const api::corev1::PersistentVolumeClaimSpec& spec, const api::validation::Path& at,
                      std::vector<std::string>& out);

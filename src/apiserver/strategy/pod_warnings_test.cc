@@ -83,8 +83,8 @@ TEST(AppArmor, FieldsAndAnnotationsFollowEachOther) {
       "initContainers":[{"name":"b"}],"containers":[{"name":"a"},{"name":"c","securityContext":{"appArmorProfile":
       {"type":"Unconfined"}}},{"name":"d"}]}})");
   const std::string advice = "]: deprecated since v1.30; use the \"appArmorProfile\" field instead";
-  EXPECT_THAT(app_armor_warnings(pod), ElementsAre("metadata.annotations[" + prefix + "a" + advice,
-                                                   "metadata.annotations[" + prefix + "d" + advice));
+  EXPECT_THAT(app_armor_warnings(pod.metadata, pod.spec), ElementsAre("metadata.annotations[" + prefix + "a" + advice,
+                                                                      "metadata.annotations[" + prefix + "d" + advice));
   sync_app_armor(pod, /*annotate=*/true);
   EXPECT_EQ(pod.spec.containers[0].security_context->app_armor_profile->type, "Localhost");
   EXPECT_EQ(*pod.spec.containers[0].security_context->app_armor_profile->localhost_profile, "x");
@@ -95,7 +95,7 @@ TEST(AppArmor, FieldsAndAnnotationsFollowEachOther) {
   api::corev1::Pod windows =
       pod_of(R"({"metadata":{"annotations":{")" + prefix +
              R"(a":"unconfined"}},"spec":{"os":{"name":"windows"},"containers":[{"name":"a"}]}})");
-  EXPECT_THAT(app_armor_warnings(windows), IsEmpty());
+  EXPECT_THAT(app_armor_warnings(windows.metadata, windows.spec), IsEmpty());
   sync_app_armor(windows, /*annotate=*/true);
   EXPECT_FALSE(windows.spec.containers[0].security_context);
 }

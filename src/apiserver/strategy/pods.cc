@@ -113,7 +113,6 @@ void prepare_resize(Pod& updated, const Pod& old) {
   Pod merged = stored_for(updated, old);
   take_resources(merged.spec.containers, updated.spec.containers);
   take_resources(merged.spec.init_containers, updated.spec.init_containers);
-  merged.spec.resources = updated.spec.resources;  // Validation refuses pod-level resources here.
   updated = std::move(merged);
 }
 

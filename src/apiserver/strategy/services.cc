@@ -16,6 +16,11 @@ bool may_have_node_ports(const ServiceSpec& spec) {
   return spec.type == api::corev1::kServiceTypeNodePort || spec.type == api::corev1::kServiceTypeLoadBalancer;
 }
 
+bool gets_node_ports(const ServiceSpec& spec) {
+  return spec.type == api::corev1::kServiceTypeNodePort ||
+         (spec.type == api::corev1::kServiceTypeLoadBalancer && spec.allocate_load_balancer_node_ports.value_or(true));
+}
+
 bool needs_health_port(const ServiceSpec& spec) {
   return spec.type == api::corev1::kServiceTypeLoadBalancer && spec.external_traffic_policy == "Local";
 }
@@ -57,7 +62,7 @@ void keep_allocated(ServiceSpec& spec, const ServiceSpec& old) {
       spec.cluster_ips = spec.cluster_ip == old.cluster_ip ? old.cluster_ips : std::vector{spec.cluster_ip};
     }
   }
-  if (may_have_node_ports(spec) && may_have_node_ports(old)) {
+  if (gets_node_ports(spec) && gets_node_ports(old)) {
     for (auto& port : spec.ports) {
       if (port.node_port != 0) continue;
       const auto before = std::ranges::find(old.ports, port.name, &ServicePort::name);

@@ -13,6 +13,7 @@
 #include "api/types/appsv1.h"
 #include "api/types/batchv1.h"
 #include "api/types/corev1.h"
+#include "api/types/discoveryv1.h"
 #include "api/types/networkingv1.h"
 #include "api/types/nodev1.h"
 #include "api/types/storagev1.h"
@@ -35,6 +36,7 @@ using Warnings = std::vector<std::string>;
 
 void warn_template(const corev1::PodTemplateSpec& pod_template, const Path& at, Warnings& out) {
   warn_pod(pod_template.metadata, pod_template.spec, at, out);
+  std::ranges::move(app_armor_warnings(pod_template.metadata, pod_template.spec, at), std::back_inserter(out));
 }
 
 void warn_job(const batchv1::JobSpec& spec, const Path& at, Warnings& out) {
@@ -207,10 +209,6 @@ void warn_contents(const Object& object, Warnings& out) {
     warn_template(daemon_set->spec.template_, at, out);
   } else if (const auto* stateful_set = object.as<appsv1::StatefulSet>()) {
     warn_template(stateful_set->spec.template_, at, out);
-    if (stateful_set->spec.revision_history_limit.value_or(0) < 0) {
-      warn(out, Path("spec.revisionHistoryLimit"),
-           "a negative value retains all historical revisions; a value >= 0 is recommended");
-    }
   } else if (const auto* job = object.as<batchv1::Job>()) {
     warn_job(job->spec, Path("spec"), out);
   } else if (const auto* cron_job = object.as<batchv1::CronJob>()) {
@@ -261,18 +259,23 @@ void warn_finalizers(const Object& object, const Object* old, Warnings& out) {
 }
 
 /// `field` is "Spec" in updates and empty before, which are the paths that upstream gives.
-void warn_claim_templates(const Object& object, std::string_view field, Warnings& out) {
+void warn_stateful_set(const Object& object, std::string_view field, Warnings& out) {
   const auto* stateful_set = object.as<appsv1::StatefulSet>();
   if (stateful_set == nullptr) return;
   for (size_t i = 0; i < stateful_set->spec.volume_claim_templates.size(); ++i) {
     const Path at = Path("spec.volumeClaimTemplates").index(i);
     warn_claim_size(stateful_set->spec.volume_claim_templates[i].spec, field.empty() ? at : at.child(field), out);
   }
+  if (stateful_set->spec.revision_history_limit.value_or(0) < 0) {
+    warn(out, Path("spec.revisionHistoryLimit"),
+         "a negative value retains all historical revisions; a value >= 0 is recommended");
+  }
 }
 
-void warn_service_account(const corev1::ServiceAccount& account, Warnings& out) {
+void warn_service_account(const Object& account, const Object* old, Warnings& out) {
   constexpr std::string_view kMountable = "kubernetes.io/enforce-mountable-secrets";
-  if (!account.metadata.annotations.contains(kMountable)) return;
+  if (account.as<corev1::ServiceAccount>() == nullptr || !account.metadata().annotations.contains(kMountable)) return;
+  if (old != nullptr && old->metadata().annotations.contains(kMountable)) return;
   warn(out, Path("metadata.annotations").key(kMountable),
        "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets");
 }
@@ -284,8 +287,9 @@ bool is_silent_update(const Object& updated, const Object& old) {
   if (const auto* daemon_set = updated.as<appsv1::DaemonSet>()) {
     return validation::semantic_equal(daemon_set->spec.template_, old.as<appsv1::DaemonSet>()->spec.template_);
   }
-  const int64_t generation = updated.metadata().generation;
-  return generation != 0 && generation == old.metadata().generation;
+  const bool has_template = !use_of_name(updated).empty() || updated.as<appsv1::StatefulSet>() != nullptr ||
+                            updated.as<corev1::PodTemplate>() != nullptr;
+  return has_template && updated.metadata().generation == old.metadata().generation;
 }
 
 void collect_unknown_formats(const apiextensionsv1::JSONSchemaProps& schema, std::set<std::string>& formats) {
@@ -323,7 +327,7 @@ void warn_formats(const Object& object, const Object* old, Warnings& out) {
 
 std::vector<std::string> warnings_before_create(const Object& object) {
   const auto* pod = object.as<corev1::Pod>();
-  return pod != nullptr ? app_armor_warnings(*pod) : Warnings();
+  return pod != nullptr ? app_armor_warnings(pod->metadata, pod->spec) : Warnings();
 }
 
 std::vector<std::string> warnings_on_create(const Object& object) {
@@ -332,8 +336,11 @@ std::vector<std::string> warnings_on_create(const Object& object) {
   warn_name(object, out);
   warn_formats(object, nullptr, out);
   warn_contents(object, out);
-  warn_claim_templates(object, "", out);
-  if (const auto* account = object.as<corev1::ServiceAccount>()) warn_service_account(*account, out);
+  warn_stateful_set(object, "", out);
+  warn_service_account(object, nullptr, out);
+  if (const auto* slice = object.as<api::discoveryv1::EndpointSlice>();
+      slice != nullptr && slice->address_type == "FQDN")
+    warn(out, Path("spec.addressType"), "FQDN endpoints are deprecated");
   return out;
 }
 
@@ -342,7 +349,8 @@ std::vector<std::string> warnings_on_update(const Object& updated, const Object&
   warn_finalizers(updated, &old, out);
   warn_formats(updated, &old, out);
   if (!is_silent_update(updated, old)) warn_contents(updated, out);
-  warn_claim_templates(updated, "Spec", out);
+  warn_stateful_set(updated, "Spec", out);
+  warn_service_account(updated, &old, out);
   return out;
 }
 

@@ -235,7 +235,7 @@ Result<std::string> field_value(const Pod& pod, std::string_view path, const Dow
   if (path == "metadata.uid") return metadata.uid;
   if (path == "metadata.labels") return format_map(metadata.labels);
   if (path == "metadata.annotations") return format_map(metadata.annotations);
-  if (path == "spec.nodeName") return pod.spec.node_name;
+  if (path == "spec.nodeName" || path == "spec.host") return pod.spec.node_name;
   if (path == "spec.serviceAccountName") return pod.spec.service_account_name;
   if (path == "status.hostIP") return context.host_ips.empty() ? std::string() : context.host_ips[0];
   if (path == "status.hostIPs") return joined(context.host_ips);
