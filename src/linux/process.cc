@@ -4,11 +4,13 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstdlib>
@@ -18,6 +20,7 @@
 #include <sstream>
 #include <thread>
 
+#include "linux/descriptor.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 
@@ -37,13 +40,16 @@ bool wait_for_end(int pidfd, Duration timeout) {
   return ::poll(&entry, 1, static_cast<int>(milliseconds)) > 0;
 }
 
-/// What a started program gets of this process's environment.
-std::vector<std::string> inherited_environment() {
+/// What a started program gets of this process's environment, and `added`.
+std::vector<std::string> environment_with(const Environment& added) {
   std::vector<std::string> result;
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view variable(*entry);
-    if (variable.substr(0, variable.find('=')) != kNotifySocket) result.emplace_back(variable);
+    const std::string_view name = variable.substr(0, variable.find('='));
+    if (name != kNotifySocket && std::ranges::count(added, name, &Environment::value_type::first) == 0)
+      result.emplace_back(variable);
   }
+  for (const auto& [name, value] : added) result.push_back(fmt::format("{}={}", name, value));
   return result;
 }
 
@@ -64,6 +70,35 @@ void keep_only_standard_streams() {
   for (int descriptor = STDERR_FILENO + 1; descriptor < kMost; ++descriptor) {
     ::fcntl(descriptor, F_SETFD, FD_CLOEXEC);
   }
+}
+
+/// What a program writes to two descriptors until it closes both.
+Result<std::array<std::string, 2>> read_to_end(std::array<int, 2> descriptors, std::optional<Duration> timeout) {
+  constexpr size_t kMostBytes = size_t{16} << 20;
+  const auto began = std::chrono::steady_clock::now();
+  std::array<std::string, 2> texts;
+  pollfd entries[2] = {{descriptors[0], POLLIN, 0}, {descriptors[1], POLLIN, 0}};
+  while (entries[0].fd >= 0 || entries[1].fd >= 0) {
+    int64_t milliseconds = -1;
+    if (timeout) {
+      milliseconds =
+          std::chrono::ceil<std::chrono::milliseconds>(*timeout - (std::chrono::steady_clock::now() - began)).count();
+      if (milliseconds <= 0) return Status::timeout("the program did not end in time");
+    }
+    if (::poll(entries, 2, static_cast<int>(milliseconds)) < 0) {
+      if (errno == EINTR) continue;
+      return system_error("poll");
+    }
+    for (size_t i = 0; i < texts.size(); ++i) {
+      if (entries[i].fd < 0 || entries[i].revents == 0) continue;
+      char buffer[4096];
+      const ssize_t got = ::read(entries[i].fd, buffer, sizeof buffer);
+      if (got <= 0) entries[i].fd = -1;
+      if (got > 0) texts[i].append(buffer, static_cast<size_t>(got));
+      if (texts[i].size() > kMostBytes) return Status::internal("the program wrote more than 16 MiB");
+    }
+  }
+  return texts;
 }
 
 struct Pipe {
@@ -92,8 +127,7 @@ Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
   std::vector<std::string> arguments = options.arguments;
   auto program = find_program(arguments.at(0));
   if (!program) return Status::not_found(fmt::format("program {} not found on PATH", arguments[0]));
-  std::vector<std::string> environment = inherited_environment();
-  for (const auto& [name, value] : options.environment) environment.push_back(name + "=" + value);
+  std::vector<std::string> environment = environment_with(options.environment);
   std::vector<char*> argument_pointers = pointers(arguments);
   std::vector<char*> environment_pointers = pointers(environment);
 
@@ -230,18 +264,23 @@ std::optional<std::string> find_program(const std::string& name, const std::vect
   return std::nullopt;
 }
 
-Result<std::string> run_program(const std::vector<std::string>& arguments) {
+Result<std::string> run_program(const std::vector<std::string>& arguments, const RunOptions& options) {
   auto program = find_program(arguments.at(0));
   if (!program) return Status::not_found(fmt::format("program {} not found on PATH", arguments[0]));
   std::vector<std::string> words = arguments;
   std::vector<char*> argument_pointers = pointers(words);
-  std::vector<std::string> environment = inherited_environment();
+  std::vector<std::string> environment = environment_with(options.environment);
   std::vector<char*> environment_pointers = pointers(environment);
+  // The input is a file in memory, because writing to a pipe would block if the program did not read it.
+  const Descriptor input(::memfd_create("input", MFD_CLOEXEC));
+  if (::pwrite(input.get(), options.input.data(), options.input.size(), 0) != std::ssize(options.input))
+    return system_error("memfd");
   Pipe output;
   Pipe errors;
   if (!output.open() || !errors.open()) return system_error("pipe");
   pid_t pid = ::fork();
   if (pid == 0) {
+    ::dup2(input.get(), STDIN_FILENO);
     ::dup2(output.write_end, STDOUT_FILENO);
     ::dup2(errors.write_end, STDERR_FILENO);
     keep_only_standard_streams();
@@ -251,29 +290,16 @@ Result<std::string> run_program(const std::vector<std::string>& arguments) {
   if (pid < 0) return system_error("fork");
   output.close_write();
   errors.close_write();
-  std::string texts[2];
-  pollfd entries[2] = {{output.read_end, POLLIN, 0}, {errors.read_end, POLLIN, 0}};
-  for (int open_ends = 2; open_ends > 0;) {
-    if (::poll(entries, 2, -1) < 0 && errno != EINTR) break;
-    for (int i = 0; i < 2; ++i) {
-      if (entries[i].fd < 0 || entries[i].revents == 0) continue;
-      char buffer[4096];
-      ssize_t got = ::read(entries[i].fd, buffer, sizeof buffer);
-      if (got > 0) {
-        texts[i].append(buffer, static_cast<size_t>(got));
-      } else {
-        entries[i].fd = -1;
-        --open_ends;
-      }
-    }
-  }
+  auto texts = read_to_end({output.read_end, errors.read_end}, options.timeout);
+  if (!texts.ok()) ::kill(pid, SIGKILL);
   int status = 0;
   ::waitpid(pid, &status, 0);
-  if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
-    while (!texts[1].empty() && texts[1].back() == '\n') texts[1].pop_back();
-    return Status::internal(fmt::format("{}: {}", fmt::join(arguments, " "), texts[1]));
-  }
-  return texts[0];
+  const std::string command = fmt::format("{}", fmt::join(arguments, " "));
+  if (!texts.ok()) return texts.status().with_context(command);
+  auto& [printed, complaints] = *texts;
+  if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return std::move(printed);
+  while (!complaints.empty() && complaints.back() == '\n') complaints.pop_back();
+  return Status::internal(fmt::format("{}: {}", command, complaints));
 }
 
 }  // namespace trireme::linux

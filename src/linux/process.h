@@ -14,9 +14,12 @@
 /// Programs that Trireme starts and minds.
 namespace trireme::linux {
 
+/// Variables that are added to this process's own, and replace those of the same name.
+using Environment = std::vector<std::pair<std::string, std::string>>;
+
 struct SpawnOptions {
-  std::vector<std::string> arguments;                            ///< arguments[0] is the program, searched on PATH.
-  std::vector<std::pair<std::string, std::string>> environment;  ///< Added to this process's own.
+  std::vector<std::string> arguments;  ///< arguments[0] is the program, searched on PATH.
+  Environment environment;
   std::string log_file;      ///< Appended with stdout and stderr, mode 0600; empty: this process's own streams.
   bool new_session = false;  ///< Not reached by the terminal's Ctrl-C, and outlives this process.
 };
@@ -60,7 +63,14 @@ std::vector<std::string> command_line_of(pid_t pid);
 /// The full path of a program on PATH or in one of `extra_folders`.
 std::optional<std::string> find_program(const std::string& name, const std::vector<std::string>& extra_folders = {});
 
-/// Runs a program to its end and returns its standard output; a non-zero exit is Internal with its standard error.
-Result<std::string> run_program(const std::vector<std::string>& arguments);
+struct RunOptions {
+  std::string input;  ///< The program's standard input.
+  Environment environment;
+  std::optional<Duration> timeout;
+};
+
+/// Runs a program to its end and returns its standard output; a non-zero exit is Internal with its standard error. A
+/// program that exceeds its timeout or writes more than 16 MiB is killed.
+Result<std::string> run_program(const std::vector<std::string>& arguments, const RunOptions& options = {});
 
 }  // namespace trireme::linux

@@ -21,6 +21,11 @@ using std::chrono::seconds;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
+TEST(Process, KillsAProgramThatTakesTooLongOrWritesWithoutEnd) {
+  EXPECT_TRUE(run_program({"sleep", "1000"}, {.timeout = std::chrono::milliseconds(10)}).status().is(Reason::kTimeout));
+  EXPECT_EQ(run_program({"yes"}).status().message(), "yes: the program wrote more than 16 MiB");
+}
+
 TEST(Process, RunsAProgramAndReturnsItsOutput) {
   auto output = run_program({"sh", "-c", "echo hello; echo noise >&2"});
   ASSERT_TRUE(output.ok()) << output.status().to_string();
