@@ -130,6 +130,12 @@ meant:
 - at: 'body.metadata.generation: 2 / 1'
   with: '"caBundle": ""'
   why: The same.
+- at: 'webhookconfigurations body.metadata.generation: 2 / 1'
+  with: '{}'
+  why: An empty map in place of an absent one is no change.
+- at: 'pods causes: spec: [] / [*only cpu and memory resources are mutable'
+  with: /resize
+  why: Upstream overlooks another resource that a resize adds to a container without any.
 - at: 'things body.metadata.managedFields: (nothing) / ['
   with: '"status": '
   why: Upstream records no manager when a status that it drops anyway does not fit the schema.
@@ -210,6 +216,12 @@ meant:
 - at: 'events body.items*: (nothing) / ['
   with: 'resourceVersion=0'
   why: A list from a cache ignores its limit; upstream has no cache of events.
+- at: 'events body.metadata.*: * / (nothing)'
+  with: 'resourceVersion=0&limit='
+  why: The same.
+- at: 'less than or equal to -9223372036854775808'
+  with: '9223372036854775808'
+  why: Upstream's conversion of a maximum beyond 64 bits overflows.
 - at: 'Invalid value: object: must be a scalar type if parent* / *must be a scalar type if parent'
   why: The key's own type is shown, where upstream shows that of the item.
 - at: 'Internal error: invalid PodCIDRs'
@@ -270,10 +282,10 @@ meant:
   why: The condition is written sooner.
 - at: 'flowschemas body*managedFields'
   why: The condition Dangling is written by an update, and sooner than upstream applies it.
-- at: 'resourceclaim* causes: *cel.expression: *compilation failed* / []'
+- at: 'resourceclaim* causes: *cel.expression: [* / []'
   with: PUT
   why: The selectors of a specification that cannot be changed are not compiled again.
-- at: 'resourceclaim* causes: *cel.expression: *compilation failed* / []'
+- at: 'resourceclaim* causes: *cel.expression: [* / []'
   with: PATCH
   why: The same.
 - at: 'cannot be range of a comprehension* / '
@@ -285,6 +297,8 @@ meant:
   why: An empty list is none.
 - at: 'default: *rule compile error: compilation failed'
   why: A rule that does not compile is reported at the rule, not at the default that it would check.
+- at: 'optionalOldSelf: [] / [*may not be set if oldSelf is not used'
+  why: The same.
 - at: 'rule: [] / [*compilation failed'
   with: '"default"'
   why: The same.

@@ -251,7 +251,10 @@ void check_only_deleted_gates(const corev1::PodSpec& updated, const corev1::PodS
     const std::string& name = updated.scheduling_gates[i].name;
     const bool known = std::any_of(old.scheduling_gates.begin(), old.scheduling_gates.end(),
                                    [&](const auto& gate) { return gate.name == name; });
-    if (!known) {
+    const bool repeats =
+        std::any_of(updated.scheduling_gates.begin() + static_cast<std::ptrdiff_t>(i) + 1,
+                    updated.scheduling_gates.end(), [&](const auto& gate) { return gate.name == name; });
+    if (!known && !repeats) {
       errors.forbidden(at.index(i).child("name"),
                        fmt::format("only deletion is allowed, but found new scheduling gate '{}'", name));
     }
@@ -390,59 +393,16 @@ void check_status_user(const corev1::ContainerStatus& status, bool windows, cons
   }
 }
 
-/// Whether the container asks for what its status names: a resource, "claim:NAME" or "claim:NAME/REQUEST".
-bool asks_for(const corev1::Container& container, std::string_view name) {
-  constexpr std::string_view kClaim = "claim:";
-  if (!name.starts_with(kClaim)) return container.resources.requests.contains(name);
-  name.remove_prefix(kClaim.size());
-  return std::ranges::any_of(container.resources.claims, [&](const corev1::ResourceClaim& claim) {
-    return name == (claim.request.empty() ? claim.name : claim.name + "/" + claim.request);
-  });
-}
-
-/// The health of devices.
-void check_allocated(const corev1::ContainerStatus& status, const std::vector<corev1::Container>& containers,
-                     const Path& at, ErrorList& errors) {
-  const auto container = std::ranges::find(containers, status.name, &corev1::Container::name);
-  for (size_t i = 0; i < status.allocated_resources_status.size(); ++i) {
-    const auto& resource = status.allocated_resources_status[i];
-    if (container != containers.end() && !asks_for(*container, resource.name)) {
-      errors.invalid(at.index(i).child("name"), BadValue::raw(resource.name),
-                     resource.name.starts_with("claim:")
-                         ? "must match one of the container's resource claims in a format "
-                           "'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty"
-                         : "must match one of the container's resource requests");
-    }
-    std::set<std::string_view> ids;
-    for (size_t r = 0; r < resource.resources.size(); ++r) {
-      const auto& device = resource.resources[r];
-      const Path path = at.index(i).child("resources").index(r);
-      check_listed(device.health, {"Healthy", "Unhealthy", "Unknown"}, path.child("health"), errors);
-      if (!ids.insert(device.resource_id).second) errors.duplicate(path.child("resourceID"), device.resource_id);
-    }
-  }
-}
-
 /// What kubelets report of containers, beside their states.
 void check_container_reports(const corev1::Pod& pod, const Path& at, ErrorList& errors) {
-  const std::tuple<const std::vector<corev1::ContainerStatus>&, const std::vector<corev1::Container>*, Path> lists[] = {
-      {pod.status.container_statuses, &pod.spec.containers, at.child("containerStatuses")},
-      {pod.status.init_container_statuses, &pod.spec.init_containers, at.child("initContainerStatuses")},
-      {pod.status.ephemeral_container_statuses, nullptr, at.child("ephemeralContainerStatuses")}};
-  for (const auto& [statuses, containers, path] : lists) {
+  const std::pair<const std::vector<corev1::ContainerStatus>&, Path> lists[] = {
+      {pod.status.container_statuses, at.child("containerStatuses")},
+      {pod.status.init_container_statuses, at.child("initContainerStatuses")},
+      {pod.status.ephemeral_container_statuses, at.child("ephemeralContainerStatuses")}};
+  for (const auto& [statuses, path] : lists) {
     for (size_t i = 0; i < statuses.size(); ++i)
       check_status_user(statuses[i], pod.spec.os && pod.spec.os->name == corev1::kWindows, path.index(i).child("user"),
                         errors);
-  }
-  for (const auto& [statuses, containers, path] : lists) {
-    for (size_t i = 0; i < statuses.size(); ++i) {
-      const Path allocated = path.index(i).child("allocatedResourcesStatus");
-      if (containers != nullptr) {
-        check_allocated(statuses[i], *containers, allocated, errors);
-      } else if (!statuses[i].allocated_resources_status.empty()) {
-        errors.forbidden(allocated, "must not be specified in container status");
-      }
-    }
   }
 }
 

@@ -89,7 +89,7 @@ class RuntimeClassPlugin final : public Plugin {
     if (!name) return std::shared_ptr<const RuntimeClass>();
     auto found = caches_->get<RuntimeClass>("", *name);
     if (!found.status().is(Reason::kNotFound)) return found;
-    return forbidden(attributes, fmt::format("pod rejected: RuntimeClass \"{}\" not found", *name));
+    return forbidden(attributes, fmt::format("pod rejected: RuntimeClass {} not found", api::go_quote(*name)));
   }
 
   std::shared_ptr<Caches> caches_;

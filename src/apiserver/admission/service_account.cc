@@ -99,9 +99,9 @@ class ServiceAccountPlugin final : public Plugin {
     if (!account.ok()) {
       const std::string& name = pod->spec.service_account_name;
       const api::NameErrors problems = api::check_path_segment(name);
-      const std::string reason =
-          problems.empty() ? fmt::format("serviceaccount \"{}\" not found", name)
-                           : fmt::format("invalid resource name \"{}\": [{}]", name, fmt::join(problems, " "));
+      const std::string reason = problems.empty() ? fmt::format("serviceaccount {} not found", api::go_quote(name))
+                                                  : fmt::format("invalid resource name {}: [{}]", api::go_quote(name),
+                                                                fmt::join(problems, " "));
       return forbidden(attributes,
                        fmt::format("error looking up service account {}/{}: {}", attributes.ns, name, reason));
     }

@@ -170,6 +170,10 @@ void drop_pod_fields(corev1::PodSpec& spec, const corev1::PodSpec* old, Level le
 void drop_pod_status_fields(corev1::PodStatus& status, const corev1::PodStatus* old, Level level) {
   if (!level.has(Feature::kPodObservedGeneration)) drop(status, old, kObservedGeneration);
   drop(status, old, kExtendedClaims);
+  for (auto* list :
+       {&status.container_statuses, &status.init_container_statuses, &status.ephemeral_container_statuses}) {
+    for (corev1::ContainerStatus& container : *list) container.allocated_resources_status.clear();
+  }
 }
 
 // Volumes

@@ -35,6 +35,7 @@ TEXT = [(re.compile(pattern, re.MULTILINE), kind) for pattern, kind in (
     (r"-[0-9a-f]{8,10}(-" + SUFFIX + r")?\b", "-<hash>"),
     (r"\b([\w.-]+)\.[0-9a-f]{16}\b", r"\1.<event>"),
     (r"-" + SUFFIX + r"\b", "-<generated>"),
+    (r"\bseed" + SUFFIX + r"\b", "seed<generated>"),
     (r"(?<=\(x\d over )\w+\)", "<age>)"),
     (r"(?<=ResourceVersion in record \()\d+", "<revision>"),
     (r"(?<=ResourceVersion in object meta: )\d+", "<revision>"),
