@@ -185,6 +185,15 @@ TEST_F(BinderSuite, ReclaimingWhatNobodyCanReclaimFails) {
   Volume recycled = volume("recycled", kGi, "b");
   recycled.spec.persistent_volume_reclaim_policy = "Recycle";
   create(recycled);
+  Volume of_driver = volume("of-driver", kGi, "c");
+  of_driver.spec.persistent_volume_reclaim_policy = "Delete";
+  auto& source = (of_driver.spec.persistent_volume_source = {}).csi.emplace();
+  source.driver = "csi.example.com";
+  source.volume_handle = "h";
+  create(of_driver);
+  create(claim("three", kGi, "c"));
+  ASSERT_TRUE(claim_is("three", "Bound"));
+  ASSERT_TRUE(remove<Claim>("default", "three").ok());
   create(claim("one", kGi, "a"));
   create(claim("two", kGi, "b"));
   ASSERT_TRUE(claim_is("one", "Bound"));
@@ -197,6 +206,7 @@ TEST_F(BinderSuite, ReclaimingWhatNobodyCanReclaimFails) {
   ASSERT_TRUE(volume_is("recycled", "Failed"));
   EXPECT_EQ(volumes_->get("", "recycled")->status.message, "No recycler plugin found for the volume!");
   EXPECT_TRUE(is_told("recycled", "VolumeFailedRecycle", "No recycler plugin found for the volume!"));
+  EXPECT_TRUE(volume_is("of-driver", "Released")) << "its driver deletes only a volume that is released";
 }
 
 TEST_F(BinderSuite, DelayedClaimsWaitForTheirPod) {

@@ -391,7 +391,8 @@ Status PersistentVolumeBinder::reclaim(const Volume& volume) {
   };
   if (policy == api::corev1::kPersistentVolumeReclaimDelete) {
     const std::string provisioner = volume.metadata.annotations.get(api::kProvisionedBy);
-    if (!provisioner.empty() && !provisioner.starts_with(kInTreePrefix)) return {};  // Its provisioner deletes it.
+    const bool is_external = !provisioner.empty() && !provisioner.starts_with(kInTreePrefix);
+    if (is_external || volume.spec.persistent_volume_source.csi) return {};  // Its provisioner deletes it.
     const auto& folder = volume.spec.persistent_volume_source.host_path;
     if (folder && folder->path.find("/tmp/") == std::string::npos) {
       return fail("VolumeFailedDelete",
