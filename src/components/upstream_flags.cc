@@ -109,7 +109,7 @@ constexpr Group kGroups[] = {
     {"kubelet", false, "the sandbox image is a setting of containerd", "pod-infra-container-image"},
     {"kubelet", false, "the server always authenticates and authorizes", "anonymous-auth? authorization-mode"},
     {"kubelet", false, "the default holds",
-     "application-metrics-count-limit boot-id-file bootstrap-kubeconfig cert-dir cloud-config cloud-provider "
+     "application-metrics-count-limit boot-id-file bootstrap-kubeconfig cert-dir cloud-config "
      "container-hints containerd containerd-namespace cpu-cfs-quota-period cpu-manager-reconcile-period "
      "enable-controller-attach-detach? enable-load-reader? event-burst event-qps event-storage-age-limit "
      "event-storage-event-limit exit-on-lock-contention? experimental-allocatable-ignore-eviction? "

@@ -44,6 +44,8 @@ struct KubeletOptions {
   std::map<std::string, std::string> node_labels;
   std::vector<std::string> register_with_taints;  ///< "key=value:Effect"
   std::string provider_id;
+  std::string cloud_provider;
+  bool has_cloud_controller() const { return cloud_provider == "external"; }
   std::vector<std::string> reserved_ports;  ///< "22/TCP": for the annotation of api/reserved_ports.h.
 
   int max_pods = 110;

@@ -13,6 +13,7 @@ std::vector<Setting> node_settings(KubeletOptions& o) {
       {"registerNode", "register-node", &o.register_node, "create the Node object"},
       {"", "register-with-taints", &o.register_with_taints, "taints of a new node: key=value:Effect"},
       {"providerID", "provider-id", &o.provider_id, "the machine's id at its provider, for spec.providerID"},
+      {"", "cloud-provider", &o.cloud_provider, "external: a cloud controller manager initializes the node"},
       {"", "reserved-ports", &o.reserved_ports, "ports that no LoadBalancer service may take (default: 22/TCP)"},
       {"nodeStatusUpdateFrequency", "node-status-update-frequency", &o.node_status_update_frequency,
        "how often the node's status is computed"},

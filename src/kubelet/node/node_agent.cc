@@ -155,6 +155,10 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
   TRY_ASSIGN(Node present, client_.get<Node>("", name_));
   uid_ = present.metadata.uid;
   reported_ = present.status;
+  if (const std::string& boot = present.status.node_info.boot_id; !boot.empty() && boot != machine_.boot_id) {
+    events_->warning(node_reference(name_), "Rebooted",
+                     fmt::format("Node {} has been rebooted, boot id: {}", name_, machine_.boot_id));
+  }
   api::Value missing = api::Value::object();
   for (const auto& [key, value] : node_labels(facts)) {
     if (present.metadata.labels.get(key) != value) missing["labels"][key] = value;
@@ -181,6 +185,7 @@ Status NodeAgent::report(const NodeFacts& facts, bool force) {
   api::Value replace = api::Value::object();
   replace["$patch"] = "replace";
   body["addresses"].push_back(std::move(replace));
+  if (options_.has_cloud_controller()) body.erase("addresses");  // After the registration they are the controller's.
   for (const char* name : {"volumesInUse", "runtimeHandlers", "features"})
     body[name];  // Null clears what is no longer so.
   {

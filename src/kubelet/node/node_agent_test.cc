@@ -44,10 +44,29 @@ class NodeAgentTest : public testing::Test {
   const std::shared_ptr<test::VirtualClock> clock_ = std::make_shared<test::VirtualClock>();
   client::EventBroadcaster broadcaster_{client_, clock_};
   client::EventRecorder events_ = broadcaster_.recorder("kubelet", "n1");
-  const KubeletOptions kubelet_ = options();
+  KubeletOptions kubelet_ = options();
   NodeAgent agent_{kubelet_, "n1",    machine(), {"192.0.2.1"}, client_, std::make_shared<cri::HollowRuntime>(clock_),
                    clock_,   &events_};
 };
+
+TEST_F(NodeAgentTest, CloudControllerInitializesTheNodeAndOwnsItsAddresses) {
+  kubelet_.cloud_provider = "external";
+  agent_.start(10250);
+  ASSERT_TRUE(until([&] { return client_.get<Node>("", "n1").ok(); }));
+  const auto changed = client_.patch<Node>(
+      "", "n1", client::PatchType::kMerge,
+      R"({"status":{"addresses":[{"type":"ExternalIP","address":"198.51.100.1"}],"nodeInfo":{"kernelVersion":""}}})",
+      "status");
+  ASSERT_TRUE(changed.ok());
+  EXPECT_EQ(changed->spec.taints.at(0).key, "node.cloudprovider.kubernetes.io/uninitialized");
+  Node node;
+  ASSERT_TRUE(until([&] {
+    node = client_.get<Node>("", "n1").value();
+    agent_.observe(node);
+    return node.status.node_info.kernel_version == "6.1";
+  }));
+  EXPECT_EQ(node.status.addresses.at(0).address, "198.51.100.1");
+}
 
 TEST_F(NodeAgentTest, WhatSomebodyWipedOffTheStatusIsReportedAtOnce) {
   agent_.start(10250);

@@ -178,6 +178,8 @@ std::map<std::string, std::string> node_annotations(const NodeFacts& facts) {
   if (const auto& ports = facts.options.reserved_ports; !ports.empty()) {
     annotations[std::string(api::kReservedPorts)] = fmt::format("{}", fmt::join(ports, ","));
   }
+  if (const auto& ips = facts.options.node_ip; facts.options.has_cloud_controller() && !ips.empty())
+    annotations["alpha.kubernetes.io/provided-node-ip"] = fmt::format("{}", fmt::join(ips, ","));
   return annotations;
 }
 
@@ -247,6 +249,8 @@ Node make_node(const NodeFacts& facts) {
   for (const auto& [key, value] : node_annotations(facts)) node.metadata.annotations[key] = value;
   node.spec.provider_id = facts.options.provider_id;
   for (const std::string& text : facts.options.register_with_taints) node.spec.taints.push_back(parse_taint(text));
+  if (facts.options.has_cloud_controller())
+    node.spec.taints.push_back(parse_taint("node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule"));
   node.status = make_node_status(facts, {});
   return node;
 }
