@@ -114,7 +114,7 @@ constexpr Group kGroups[] = {
      "enable-controller-attach-detach? enable-load-reader? event-burst event-qps event-storage-age-limit "
      "event-storage-event-limit exit-on-lock-contention? experimental-allocatable-ignore-eviction? "
      "experimental-mounter-path fail-cgroupv1? global-housekeeping-interval hairpin-mode housekeeping-interval "
-     "http-check-frequency image-credential-provider-bin-dir image-credential-provider-config image-service-endpoint "
+     "http-check-frequency image-service-endpoint "
      "kernel-memcg-notification? kubelet-cgroups local-storage-capacity-isolation? lock-file log-cadvisor-usage? "
      "machine-id-file make-iptables-util-chains? max-open-files maximum-dead-containers "
      "maximum-dead-containers-per-container minimum-container-ttl-duration pod-cidr protect-kernel-defaults? "

@@ -35,10 +35,11 @@ constexpr std::chrono::seconds kStartRetry{1};
 constexpr std::chrono::milliseconds kQuickStartRetry{100};
 constexpr int kQuickStartAttempts = 20;  // A runtime that is started together with the kubelet needs a moment.
 
-PullSettings pull_settings(const KubeletOptions& options) {
+PullSettings pull_settings(const KubeletOptions& options, CredentialProviders providers) {
   const char* const home = std::getenv("HOME");
   return {options.serialize_image_pulls ? 1 : options.max_parallel_image_pulls,
-          {options.root_dir + "/config.json", std::string(home != nullptr ? home : "/root") + "/.docker/config.json"}};
+          {options.root_dir + "/config.json", std::string(home != nullptr ? home : "/root") + "/.docker/config.json"},
+          std::move(providers)};
 }
 
 std::shared_ptr<cri::Runtime> measured_runtime(const std::string& endpoint, std::shared_ptr<KubeletMetrics> metrics) {
@@ -51,14 +52,17 @@ std::shared_ptr<cri::Runtime> measured_runtime(const std::string& endpoint, std:
 
 class KubeletImpl final : public Kubelet {
  public:
-  KubeletImpl(KubeletOptions options, KubeletDependencies dependencies, MachineInfo machine)
+  KubeletImpl(KubeletOptions options, KubeletDependencies dependencies, MachineInfo machine,
+              CredentialProviders providers)
       : options_(std::move(options)),
         machine_(std::move(machine)),
         raw_client_(measured_client(dependencies.client, metrics_)),
         clock_(dependencies.clock),
         runtime_(dependencies.runtime ? dependencies.runtime
                                       : measured_runtime(options_.container_runtime_endpoint, metrics_)),
-        factory_(raw_client_, clock_) {
+        factory_(raw_client_, clock_),
+        images_(runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
+                pull_settings(options_, std::move(providers))) {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
@@ -275,8 +279,7 @@ class KubeletImpl final : public Kubelet {
                         &events_, [this] { return report(); }};
   RuntimeObserver observer_{runtime_};
   ImageFolder image_folder_{options_.images_dir, runtime_, containerd_import(options_.container_runtime_endpoint)};
-  ImageManager images_{runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
-                       pull_settings(options_)};
+  ImageManager images_;
   ObjectSource objects_{client_, clock_, [this](const std::string& uid) { manager_.volumes_changed(uid); }};
   TokenSource tokens_{client_, clock_};
   ClaimSource claims_{client_};
@@ -323,7 +326,10 @@ Result<std::unique_ptr<Kubelet>> Kubelet::start(KubeletOptions options, KubeletD
   TRY(validate(options));
   MachineInfo machine = read_machine_info();
   if (options.node_name.empty()) options.node_name = machine.host_name;
-  auto kubelet = std::make_unique<KubeletImpl>(std::move(options), std::move(dependencies), std::move(machine));
+  TRY_ASSIGN(auto providers, read_credential_providers(options.image_credential_provider_config,
+                                                       options.image_credential_provider_bin_dir, dependencies.clock));
+  auto kubelet = std::make_unique<KubeletImpl>(std::move(options), std::move(dependencies), std::move(machine),
+                                               std::move(providers));
   TRY(kubelet->begin());
   return std::unique_ptr<Kubelet>(std::move(kubelet));
 }

@@ -109,6 +109,8 @@ struct KubeletOptions {
 
   uint64_t container_log_max_size = uint64_t{10} << 20;
   int container_log_max_files = 5;
+  std::string image_credential_provider_config;  ///< A CredentialProviderConfig, or a folder of them.
+  std::string image_credential_provider_bin_dir;
   bool serialize_image_pulls = false;
   int max_parallel_image_pulls = 5;
   int image_gc_high_threshold_percent = 85;

@@ -55,6 +55,10 @@ std::vector<Setting> pod_settings(KubeletOptions& o) {
 std::vector<Setting> image_settings(KubeletOptions& o) {
   return {
       {"", "images-dir", &o.images_dir, "folder of image archives to import, for machines without internet"},
+      {"", "image-credential-provider-config", &o.image_credential_provider_config,
+       "CredentialProviderConfig, or a folder of them"},
+      {"", "image-credential-provider-bin-dir", &o.image_credential_provider_bin_dir,
+       "folder of the providers' programs"},
       {"serializeImagePulls", "serialize-image-pulls", &o.serialize_image_pulls, "pull one image at a time"},
       {"maxParallelImagePulls", "", &o.max_parallel_image_pulls, ""},
       {"imageGCHighThresholdPercent", "image-gc-high-threshold", &o.image_gc_high_threshold_percent,

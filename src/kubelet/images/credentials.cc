@@ -42,6 +42,15 @@ void add_logins(const Value& logins, Logins& out) {
   }
 }
 
+std::vector<cri::AuthConfig> logins_matching(const Logins& logins, const ImageName& image) {
+  std::vector<cri::AuthConfig> result;
+  // Reverse order of keys: of two that match, the longer path is the more specific one.
+  for (const auto& [key, login] : logins) {
+    if (credential_matches(key, image)) result.push_back(login);
+  }
+  return result;
+}
+
 }  // namespace
 
 bool credential_matches(std::string_view key, const ImageName& image) {
@@ -83,12 +92,13 @@ std::vector<cri::AuthConfig> matching_credentials(const std::vector<api::corev1:
       if (config.ok()) add_logins(*config, logins);
     }
   }
-  std::vector<cri::AuthConfig> result;
-  // Reverse order of keys: of two that match, the longer path is the more specific one.
-  for (const auto& [key, login] : logins) {
-    if (credential_matches(key, image)) result.push_back(login);
-  }
-  return result;
+  return logins_matching(logins, image);
+}
+
+std::vector<cri::AuthConfig> matching_credentials(const Value& auths, const ImageName& image) {
+  Logins logins;
+  add_logins(auths, logins);
+  return logins_matching(logins, image);
 }
 
 }  // namespace trireme::kubelet

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/types/corev1.h"
+#include "api/value.h"
 #include "kubelet/cri/types.h"
 #include "kubelet/images/image_name.h"
 
@@ -16,6 +17,9 @@ namespace trireme::kubelet {
 /// Source: the page "Images", section "Interpretation of config.json" (globs per host part, prefixes per path).
 std::vector<cri::AuthConfig> matching_credentials(const std::vector<api::corev1::Secret>& secrets,
                                                   const ImageName& image);
+
+/// The same from an object like config.json's `auths`.
+std::vector<cri::AuthConfig> matching_credentials(const api::Value& auths, const ImageName& image);
 
 /// Whether a config.json key ("https://*.example.com/team") covers the image.
 bool credential_matches(std::string_view key, const ImageName& image);

@@ -46,8 +46,18 @@ ImageOutcome ImageManager::failed(const std::string& reason, std::string message
   return outcome;
 }
 
-Result<std::string> ImageManager::pull(const ImageName& name, const std::vector<cri::AuthConfig>& logins,
+Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::AuthConfig> logins,
                                        const cri::SandboxConfig& sandbox, const std::stop_token& stop) {
+  std::string provider_failures;
+  for (const auto& provider : settings_.providers) {
+    auto provided = provider->logins(name);
+    if (provided.ok()) {
+      std::ranges::move(*provided, std::back_inserter(logins));
+    } else {
+      log::warning("Pulling without the logins of a credential provider", {{"error", provided.status()}});
+      provider_failures += "; " + provided.status().message();
+    }
+  }
   std::unique_lock lock(mutex_);
   if (!pull_ended_.wait(lock, stop, [&] { return pulls_ < settings_.max_parallel; }))
     return Status::timeout("the pull was cancelled");
@@ -62,7 +72,8 @@ Result<std::string> ImageManager::pull(const ImageName& name, const std::vector<
   lock.lock();
   --pulls_;
   pull_ended_.notify_all();
-  return result;
+  if (result.ok()) return result;
+  return Status(result.status().reason(), result.status().message() + provider_failures);
 }
 
 std::vector<cri::AuthConfig> ImageManager::logins_for(const ImageName& name,

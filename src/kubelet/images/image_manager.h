@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "client/event_recorder.h"
 #include "kubelet/cri/runtime.h"
+#include "kubelet/images/credential_providers.h"
 #include "kubelet/images/image_folder.h"
 #include "kubelet/images/image_name.h"
 #include "kubelet/pods/backoff.h"
@@ -44,6 +45,7 @@ struct PullSettings {
   int max_parallel = 5;
   /// Docker's config.json for all pods of the node; the first that exists counts. Read for each pull.
   std::vector<std::string> credential_files;
+  CredentialProviders providers;
 };
 
 /// Makes sure that images are on the node, by pull policy and with back-off (10 s doubling to 5 min). Thread-safe;
@@ -65,7 +67,8 @@ class ImageManager {
   void forget_pod(const std::string& pod_uid);
 
  private:
-  Result<std::string> pull(const ImageName& name, const std::vector<cri::AuthConfig>& logins,
+  /// Tries `logins`, then those of the providers.
+  Result<std::string> pull(const ImageName& name, std::vector<cri::AuthConfig> logins,
                            const cri::SandboxConfig& sandbox, const std::stop_token& stop);
   std::vector<cri::AuthConfig> logins_for(const ImageName& name, const std::vector<api::corev1::Secret>& secrets) const;
   ImageOutcome failed(const std::string& reason, std::string message, Duration retry_after = {});
