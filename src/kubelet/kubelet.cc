@@ -4,6 +4,7 @@
 #include <mutex>
 #include <thread>
 
+#include "api/conditions.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
@@ -171,6 +172,13 @@ class KubeletImpl final : public Kubelet {
 
   void on_node(const api::corev1::Node* before, const api::corev1::Node& node) {
     node_agent_.observe(node);
+    const auto* ready = api::find_condition(node.status.conditions, api::corev1::kNodeReady);
+    const bool is_unreachable = ready != nullptr && ready->status == api::corev1::kConditionUnknown;
+    if (node_.is_unreachable.exchange(is_unreachable) && !is_unreachable) {
+      pool_.post([this] {
+        for (const auto& worker : manager_.workers()) worker->restore_readiness();
+      });
+    }
     if (before == nullptr || before->metadata.uid != node.metadata.uid) {
       pool_.post([this] {
         const Status created = csi_drivers_.create_csi_node();

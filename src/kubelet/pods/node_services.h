@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -84,6 +85,8 @@ struct NodeServices {
   ResourceClaims* claims = nullptr;
   UserNamespaces* user_namespaces = nullptr;
   std::function<Status()> prepare_user_namespace = {};  ///< May be empty.
+  /// The node controller has lost contact with this node, and keeps marking its pods as not ready.
+  std::atomic<bool> is_unreachable = false;
 };
 
 }  // namespace trireme::kubelet

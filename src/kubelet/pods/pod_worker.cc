@@ -112,6 +112,7 @@ void PodWorker::update(std::shared_ptr<const Pod> pod) {
     pod_ = std::move(pod);
     allocated_ = with_resources_of(pod_, *allocated_);
     if (pod_ == allocated_) resize_.pending.reset();
+    restore_readiness_locked();
     if (!relevant) return;
     volumes_stale_ = true;
     deleted = pod_->metadata.deletion_timestamp.has_value();
@@ -182,6 +183,17 @@ void PodWorker::set_mirror(std::shared_ptr<const Pod> mirror) {
   if (mirror_ && (is_new || !mirror)) node_.statuses.forget(mirror_->metadata.uid);
   mirror_ = std::move(mirror);
   if (is_new && status_) node_.statuses.set(mirror_, *status_);
+  if (!is_new) restore_readiness_locked();
+}
+
+void PodWorker::restore_readiness() {
+  const std::lock_guard lock(mutex_);
+  restore_readiness_locked();
+}
+
+void PodWorker::restore_readiness_locked() {
+  const std::shared_ptr<const Pod>& object = is_static(*pod_) ? mirror_ : pod_;
+  if (status_ && !removed_ && object && !node_.is_unreachable) node_.statuses.restore_readiness(object, *status_);
 }
 
 void PodWorker::stop() {

@@ -48,6 +48,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void wait_for(std::weak_ptr<PodWorker> predecessor);
   /// Of a static pod: the object in the API that shows its status; null while there is none.
   void set_mirror(std::shared_ptr<const api::corev1::Pod> mirror);
+  /// Corrects the Ready condition in the API, if the node controller has changed it.
+  void restore_readiness();
   /// No further runs; one that is under way returns as soon as it can.
   void stop();
 
@@ -87,6 +89,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void report_drain();
   api::corev1::PodStatus make_status(const RuntimePod& runtime, const std::map<std::string, WaitingReason>& waiting,
                                      const std::map<std::string, std::string>& messages, bool terminal) const;
+  void restore_readiness_locked();
   void publish_locked(api::corev1::PodStatus status);
   bool past_deadline(const api::corev1::Pod& pod);
 

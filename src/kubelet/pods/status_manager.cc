@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/conditions.h"
 #include "api/version_number.h"
 #include "base/log.h"
 #include "kubelet/pods/status.h"
@@ -30,6 +31,19 @@ void StatusManager::set(std::shared_ptr<const Pod> pod, PodStatus status) {
   entry.status = std::move(status);
   entry.dirty = true;
   kick(entry.base->metadata.uid, entry);
+}
+
+void StatusManager::restore_readiness(std::shared_ptr<const Pod> pod, const PodStatus& status) {
+  const auto* own = api::find_condition(status.conditions, api::corev1::kPodReady);
+  const auto* stored = api::find_condition(pod->status.conditions, api::corev1::kPodReady);
+  if (own == nullptr || (stored != nullptr && stored->status == own->status)) return;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto entry = entries_.find(pod->metadata.uid);
+    const bool is_superseded = entry != entries_.end() && !is_older(*entry->second.base, *pod);
+    if (is_superseded) return;
+  }
+  set(std::move(pod), status);
 }
 
 void StatusManager::finish(std::shared_ptr<const Pod> pod) {

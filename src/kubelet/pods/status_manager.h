@@ -23,6 +23,9 @@ class StatusManager {
 
   /// `pod` is the API's object as last seen; its status is replaced.
   void set(std::shared_ptr<const api::corev1::Pod> pod, api::corev1::PodStatus status);
+  /// Writes `status` again if `pod` is newer than the last write and has another readiness. The node controller marks
+  /// the pods of an unreachable node as not ready, and only the kubelet can undo that.
+  void restore_readiness(std::shared_ptr<const api::corev1::Pod> pod, const api::corev1::PodStatus& status);
   /// Everything of the pod is gone from the node: after the last status its object is deleted with grace 0.
   void finish(std::shared_ptr<const api::corev1::Pod> pod);
   void forget(const std::string& pod_uid);
