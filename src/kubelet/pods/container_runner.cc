@@ -58,12 +58,6 @@ HandlerOutcome run_hook(NodeServices& node, const api::corev1::LifecycleHandler&
   return {true, {}};
 }
 
-std::string host_of(const NodeServices& node, const Pod& pod, const std::vector<std::string>& pod_ips) {
-  if (!host_network(pod) && !pod_ips.empty()) return pod_ips[0];
-  const std::vector<std::string> addresses = node.host_ips.get();
-  return addresses.empty() ? "127.0.0.1" : addresses[0];
-}
-
 std::string hook_detail(const api::corev1::LifecycleHandler& handler) {
   return handler.exec ? fmt::format("Exec lifecycle hook ({})", fmt::join(handler.exec->command, " "))
                       : std::string("HTTP lifecycle hook");
@@ -182,6 +176,12 @@ void remove_leftover_logs(const KubeletOptions& options, const std::function<boo
   }
 }
 
+std::string address_of(const NodeServices& node, const Pod& pod, const std::vector<std::string>& pod_ips) {
+  if (!host_network(pod)) return pod_ips.empty() ? std::string() : pod_ips[0];
+  const std::vector<std::string> addresses = node.host_ips.get();
+  return addresses.empty() ? "127.0.0.1" : addresses[0];
+}
+
 std::vector<api::corev1::Secret> pull_secrets(NodeServices& node, const Pod& pod) {
   std::vector<api::corev1::Secret> secrets;
   for (const auto& reference : pod.spec.image_pull_secrets) {
@@ -262,7 +262,7 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
 
   if (container.lifecycle && container.lifecycle->post_start) {
     HandlerOutcome outcome = run_hook(node, *container.lifecycle->post_start, container, *id,
-                                      host_of(node, pod, request.pod_ips), seconds(0), request.ending);
+                                      address_of(node, pod, request.pod_ips), seconds(0), request.ending);
     // The container ends with its pod then, in as much time as that is given.
     if (!outcome.success && !request.ending.stop_requested()) {
       std::string message = fmt::format("{} for Container \"{}\" in Pod \"{}_{}({})\" failed - error: {}",
@@ -299,7 +299,7 @@ void run_pre_stop(NodeServices& node, const Pod& pod, const Container& container
   node.events->normal(container_reference(pod, container), "Killing", message);
   if (!container.lifecycle || !container.lifecycle->pre_stop) return;
   const HandlerOutcome outcome = run_hook(node, *container.lifecycle->pre_stop, container, container_id,
-                                          host_of(node, pod, pod_ips), std::max(grace, seconds(1)));
+                                          address_of(node, pod, pod_ips), std::max(grace, seconds(1)));
   if (!outcome.success)
     node.events->warning(container_reference(pod, container), "FailedPreStopHook", "PreStopHook failed");
 }

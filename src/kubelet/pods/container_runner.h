@@ -70,6 +70,9 @@ void remove_log_links(const KubeletOptions& options, const std::vector<std::stri
 /// Removes the logs of the pods for whose uid `is_left_over` holds, and links to logs that are gone.
 void remove_leftover_logs(const KubeletOptions& options, const std::function<bool(const std::string&)>& is_left_over);
 
+/// Where probes and hooks reach the pod.
+std::string address_of(const NodeServices& node, const api::corev1::Pod& pod, const std::vector<std::string>& pod_ips);
+
 /// The image pull secrets that exist.
 std::vector<api::corev1::Secret> pull_secrets(NodeServices& node, const api::corev1::Pod& pod);
 

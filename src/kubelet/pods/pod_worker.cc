@@ -338,6 +338,10 @@ void PodWorker::announce_oom_kill(const Pod& pod, const cri::ContainerStatus& co
                   peak > 0 ? ", the pod's peak use was " + text(peak) : ""));
 }
 
+void PodWorker::sync_probes(const std::shared_ptr<const Pod>& pod, const RuntimePod& runtime) {
+  node_.probes.sync(pod, runtime, address_of(node_, *pod, runtime.ips()));
+}
+
 void PodWorker::report(const RuntimePod& runtime, bool terminal) {
   PodStatus status = make_status(runtime, waiting_, termination_messages_, terminal);
   std::lock_guard lock(mutex_);
@@ -421,7 +425,7 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
     return;
   }
   resize(*pod, *runtime, actions);
-  node_.probes.sync(pod, *runtime);
+  sync_probes(pod, *runtime);
   // A container that runs again has nothing left to wait for.
   std::erase_if(waiting_, [&](const auto& entry) {
     const cri::ContainerStatus* status = runtime->latest(entry.first);
@@ -458,7 +462,7 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
   if (!acted) return;
   auto now = observe(*pod);
   if (!now) return;
-  node_.probes.sync(pod, *now);
+  sync_probes(pod, *now);
   report(*now, false);
   collect_dead(*pod, *now);
   // A finished init container, or one that ended at once, is the next step's beginning; nobody tells of it when it

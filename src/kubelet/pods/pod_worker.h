@@ -78,6 +78,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void recheck_exits(const RuntimePod& runtime);
   void read_termination_messages(const api::corev1::Pod& pod, const RuntimePod& runtime);
   void announce_oom_kill(const api::corev1::Pod& pod, const cri::ContainerStatus& container);
+  void sync_probes(const std::shared_ptr<const api::corev1::Pod>& pod, const RuntimePod& runtime);
   void report(const RuntimePod& runtime, bool terminal);
   /// What a status is made of, but for the probes' verdicts.
   struct Drain {

@@ -133,7 +133,7 @@ void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
 void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
   auto runtime = observe(*pod);
   if (!runtime) return;
-  node_.probes.sync(pod, *runtime);  // A restarted kubelet has not started its probes yet.
+  sync_probes(pod, *runtime);  // A restarted kubelet has not started its probes yet.
   node_.probes.stop_liveness_and_startup(uid_);
   if (!runtime->ips().empty()) (void)admit_network(pod, runtime->newest_sandbox()->id, runtime->ips());
   seconds grace = grace_of(*pod);

@@ -514,6 +514,7 @@ TEST(HttpProbe, FollowsRedirectsOnItsHostOnly) {
   }
   EXPECT_EQ(probe("/on?/bad").output, "HTTP probe failed with statuscode: 500");
   EXPECT_FALSE(probe("/circle").success);
+  EXPECT_TRUE(probe("/good?two words#fragment").success);
   const HandlerOutcome elsewhere = probe("/on?http://0.0.0.0/");
   EXPECT_TRUE(elsewhere.success && elsewhere.warning);
   EXPECT_EQ(elsewhere.output, "Probe terminated redirects, Response body: moved");

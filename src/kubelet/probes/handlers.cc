@@ -66,6 +66,14 @@ std::string host_name(const HttpUrl& url) {
   return authority.substr(0, authority.starts_with('[') ? authority.find(']') + 1 : authority.find(':'));
 }
 
+/// A probe's path as it is sent: without a fragment, with spaces and non-ASCII bytes escaped.
+std::string request_target(std::string_view path) {
+  std::string target = path.starts_with('/') ? "" : "/";
+  for (const char each : path.substr(0, path.find('#')))
+    target += each > ' ' && each <= '~' ? std::string(1, each) : net::percent_encode({&each, 1});
+  return target;
+}
+
 bool is_redirect(int status) {
   return status == 301 || status == 302 || status == 303 || status == 307 || status == 308;
 }
@@ -145,11 +153,14 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
   if (!valid_port(port)) return {false, "invalid port number: " + action.port.to_string()};
   const std::string host = action.host.empty() ? default_host : action.host;
   HttpUrl url{fmt::format("{}://{}", action.scheme == "HTTPS" ? "https" : "http", host_port(host, port)),
-              action.path.starts_with('/') ? action.path : "/" + action.path};
+              request_target(action.path)};
   net::Headers headers;
   for (const auto& header : action.http_headers) headers.add(header.name, header.value);
   if (!headers.has("User-Agent")) headers.add("User-Agent", user_agent);
   if (!headers.has("Accept")) headers.add("Accept", "*/*");
+  for (const char* name : {"User-Agent", "Accept"}) {
+    if (headers.get(name).empty()) headers.remove(name);
+  }
   if (!headers.has("Connection")) headers.add("Connection", "close");
   const std::string first_host = host_name(url);
   const auto end = std::chrono::steady_clock::now() + timeout;

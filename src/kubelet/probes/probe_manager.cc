@@ -72,14 +72,10 @@ void ProbeManager::drop(const Key& key) {
   probes_.erase(entry);
 }
 
-void ProbeManager::sync(const std::shared_ptr<const Pod>& pod, const RuntimePod& runtime) {
+void ProbeManager::sync(const std::shared_ptr<const Pod>& pod, const RuntimePod& runtime, const std::string& host) {
   std::lock_guard lock(mutex_);
   if (stopped_) return;
   const std::string& uid = pod->metadata.uid;
-  std::vector<std::string> ips = runtime.ips();
-  std::string host = host_network(*pod) ? (pod->status.host_ip.empty() ? "127.0.0.1" : pod->status.host_ip)
-                     : ips.empty()      ? std::string()
-                                        : ips[0];
   auto visit = [&](const Container& container) {
     const cri::ContainerStatus* status = runtime.latest(container.name);
     bool running = status != nullptr && status->state == cri::ContainerState::kRunning;
@@ -179,11 +175,13 @@ void ProbeManager::conclude(const Key& key, uint64_t generation, const HandlerOu
     ++tally.results[outcome.errored ? "unknown" : outcome.success ? "successful" : "failed"];
     ++tally.count;
     tally.time += took;
+    // The period runs from start to start, so a probe that times out is not slower to reach its threshold.
+    const Duration pause = std::max<Duration>(at_least_one(probe.spec->period_seconds) - took, Duration::zero());
     if (outcome.errored) {
       events_->warning(
           container_reference(*probe.pod, *probe.container), "Unhealthy",
           fmt::format("{} probe errored and resulted in unknown state: {}", name_of(key.kind), outcome.output));
-      return schedule(key, probe, at_least_one(probe.spec->period_seconds));
+      return schedule(key, probe, pause);
     }
     probe.successes = outcome.success ? probe.successes + 1 : 0;
     probe.failures = outcome.success ? 0 : probe.failures + 1;
@@ -202,7 +200,7 @@ void ProbeManager::conclude(const Key& key, uint64_t generation, const HandlerOu
     }
     // A container that is to be replaced, or has started up, is not probed again for it.
     bool over = probe.decided || (key.kind == ProbeKind::kStartup && changed);
-    if (!over) schedule(key, probe, at_least_one(probe.spec->period_seconds));
+    if (!over) schedule(key, probe, pause);
   }
   if (changed) on_change_(key.pod_uid);
 }

@@ -25,8 +25,9 @@ class ProbeManager {
                client::EventRecorder* events, ProbeResults& results, std::function<void(const std::string&)> on_change);
   ~ProbeManager() { stop(); }
 
-  /// Probes exactly the containers of the pod that run now. Called after each look at the runtime.
-  void sync(const std::shared_ptr<const api::corev1::Pod>& pod, const RuntimePod& runtime);
+  /// Probes exactly the containers of the pod that run now. Called after each look at the runtime. `host` is the
+  /// pod's address.
+  void sync(const std::shared_ptr<const api::corev1::Pod>& pod, const RuntimePod& runtime, const std::string& host);
   /// For a pod that ends: only its readiness is still probed, so that it can serve while it drains.
   void stop_liveness_and_startup(const std::string& pod_uid);
   void remove_pod(const std::string& pod_uid);
