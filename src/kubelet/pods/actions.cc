@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/pod_resources.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/environment.h"
 #include "kubelet/pods/labels.h"
@@ -20,6 +21,18 @@ bool sandbox_usable(const Pod& pod, const cri::SandboxStatus* sandbox) {
   bool host = sandbox->network == cri::NamespaceMode::kNode;
   if (host != host_network(pod)) return false;
   return host || !sandbox->ips.empty();
+}
+
+/// The exit code of a container's newest run; none if it runs or has never run. The pod's status answers for a
+/// container that the runtime has lost, so that a job does not run twice after the runtime's state was wiped.
+std::optional<int32_t> last_exit_code(const Pod& pod, const RuntimePod& runtime, const std::string& name) {
+  if (const cri::ContainerStatus* latest = runtime.latest(name))
+    return latest->state == cri::ContainerState::kExited ? std::optional(latest->exit_code) : std::nullopt;
+  const auto* reported = api::find_container_status(pod.status, name);
+  if (reported == nullptr) return std::nullopt;
+  if (reported->state.running) return kKilledExitCode;
+  const auto& ended = reported->state.terminated ? reported->state.terminated : reported->last_state.terminated;
+  return ended ? std::optional(ended->exit_code) : std::nullopt;
 }
 
 std::optional<int64_t> probe_grace(const Box<api::corev1::Probe>& probe) {
@@ -63,11 +76,8 @@ bool reconcile(const Pod& pod, const Container& container, bool init, const Runt
   const cri::ContainerStatus* status = runtime.latest(container.name);
   if (status == nullptr || status->sandbox_id != sandbox_id) {
     // What an init container did for an earlier sandbox is done again for a new one.
-    const bool done_before = init && status != nullptr && status->exit_code == 0;
-    if (status != nullptr && status->state == cri::ContainerState::kExited && !done_before &&
-        !should_restart(pod, container, init, status->exit_code)) {
-      return false;
-    }
+    const std::optional<int32_t> exit_code = last_exit_code(pod, runtime, container.name);
+    if (exit_code && !(init && *exit_code == 0) && !should_restart(pod, container, init, *exit_code)) return false;
     actions.start.push_back(&container);
     return true;
   }
@@ -127,7 +137,7 @@ bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const std::
     }
     if (initialized) continue;
     if (current && status->state == cri::ContainerState::kExited && status->exit_code == 0) continue;
-    if (current && status->state == cri::ContainerState::kExited && pod.spec.restart_policy == "Never") {
+    if (last_exit_code(pod, runtime, container.name).value_or(0) != 0 && pod.spec.restart_policy == "Never") {
       actions.finished = true;
       return false;
     }
@@ -175,15 +185,10 @@ PodActions compute_actions(const Pod& pod, const RuntimePod& runtime, const Prob
     actions.finished = !any;
   } else if (!usable) {
     // Without a sandbox nothing runs: a pod whose containers have all ended for good must not start over.
-    bool any = false;
-    bool seen = false;
-    for (const Container& container : pod.spec.containers) {
-      const cri::ContainerStatus* status = runtime.latest(container.name);
-      seen |= status != nullptr;
-      any |= status == nullptr || status->state != cri::ContainerState::kExited ||
-             should_restart(pod, container, false, status->exit_code);
-    }
-    actions.finished = seen && !any;
+    actions.finished = std::ranges::all_of(pod.spec.containers, [&](const Container& container) {
+      const std::optional<int32_t> exit_code = last_exit_code(pod, runtime, container.name);
+      return exit_code && !should_restart(pod, container, false, *exit_code);
+    });
   }
   if (actions.finished) {
     actions.kill.clear();

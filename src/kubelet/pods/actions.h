@@ -11,6 +11,8 @@
 
 namespace trireme::kubelet {
 
+constexpr int32_t kKilledExitCode = 137;
+
 /// What brings the runtime from what it has of a pod to what the pod's spec wants.
 struct PodActions {
   struct Kill {

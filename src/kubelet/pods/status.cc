@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "api/conditions.h"
+#include "kubelet/pods/actions.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/environment.h"
 #include "kubelet/pods/resources.h"
@@ -21,7 +22,6 @@ using api::corev1::PodCondition;
 using api::corev1::PodStatus;
 
 constexpr std::string_view kTerminatedByKubelet = "TerminationByKubelet";
-constexpr int32_t kKilledExitCode = 137;
 constexpr size_t kMaxMessagesOfPod = 12 * 1024;  // the containers share it evenly
 
 api::Time time_of(int64_t nanoseconds) { return nanoseconds <= 0 ? api::Time() : api::Time(wall_time(nanoseconds)); }
@@ -218,36 +218,41 @@ class StatusMaker {
         // Its own end was the last state while it waited for a restart, which has not come.
         const auto& last = old->last_state.terminated;
         if (!last || last->container_id != status.container_id) status.last_state = old->last_state;
-      } else if (old != nullptr && old->state.terminated && latest->attempt > 0) {
-        status.last_state = old->state;
+      } else if (old != nullptr && latest->attempt > 0) {
+        status.last_state = old->state.terminated ? old->state : old->last_state;
       }
     }
     return status;
+  }
+
+  bool stays_ended(const Container& container, Kind kind, int32_t exit_code) const {
+    const bool init = kind == Kind::kInit;
+    if (is_over(kind) || (init && initialized_ && !is_restartable_init(container))) return true;
+    return !should_restart(pod_, container, init, exit_code);
   }
 
   /// The runtime has no trace of the container: either it was never made, or it was removed behind our back.
   void make_without_container(const Container& container, const ContainerStatus* old, Kind kind,
                               ContainerStatus& status) const {
     if (old != nullptr) {
+      ContainerStatus lost = *old;
+      if (old->state.running) {
+        lost.ready = false;
+        lost.started = false;
+        lost.state = ContainerState();
+        auto& ended = lost.state.terminated.emplace();
+        ended.reason = "ContainerStatusUnknown";
+        ended.message = "The container could not be located when the pod was deleted. The container used to be Running";
+        ended.exit_code = kKilledExitCode;
+        ended.container_id = old->container_id;
+      }
+      if (lost.state.terminated && stays_ended(container, kind, lost.state.terminated->exit_code)) {
+        status = std::move(lost);
+        return;
+      }
+      status.container_id = old->container_id;  // The next run counts as a restart.
       status.restart_count = old->restart_count;
-      status.last_state = old->last_state;
-      bool one_shot = kind == Kind::kInit && !is_restartable_init(container);
-      if (old->state.terminated && (is_over(kind) || (one_shot && initialized_))) {
-        status = *old;
-        return;
-      }
-      if (old->state.running && is_over(kind)) {
-        status = *old;
-        status.ready = false;
-        status.started = false;
-        status.state = ContainerState();
-        auto& lost = status.state.terminated.emplace();
-        lost.reason = "ContainerStatusUnknown";
-        lost.message = "The container could not be located when the pod was deleted. The container used to be Running";
-        lost.exit_code = kKilledExitCode;
-        lost.container_id = old->container_id;
-        return;
-      }
+      status.last_state = lost.state.terminated ? lost.state : old->last_state;
     }
     if (kind == Kind::kInit && initialized_ && !is_restartable_init(container)) {
       // Collected after the pod was initialized: what it reported last stays true.
@@ -320,6 +325,7 @@ class StatusMaker {
     if (waiting > 0) return "Pending";
     if (running > 0) return "Running";
     if (stopped == 0) return "Pending";
+    if (in_.runtime.any_running()) return "Running";  // Sidecars are still ending.
     if (pod_.spec.restart_policy == "Always") return "Running";
     if (stopped == succeeded) return "Succeeded";
     return pod_.spec.restart_policy == "Never" ? "Failed" : "Running";
