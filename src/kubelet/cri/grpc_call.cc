@@ -39,6 +39,13 @@ Status status_of(const grpc::Status& status) {
       return Status::timeout(status.error_message());
     case grpc::StatusCode::UNAVAILABLE:
       return Status::unavailable(status.error_message());
+    case grpc::StatusCode::ABORTED:
+      return {Reason::kConflict, status.error_message()};
+    case grpc::StatusCode::RESOURCE_EXHAUSTED:
+      return {Reason::kTooManyRequests, status.error_message()};
+    case grpc::StatusCode::INVALID_ARGUMENT:
+    case grpc::StatusCode::OUT_OF_RANGE:
+      return Status::bad_request(status.error_message());
     case grpc::StatusCode::UNIMPLEMENTED:
       return {Reason::kMethodNotAllowed, status.error_message()};
     default:

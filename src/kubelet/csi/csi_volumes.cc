@@ -151,20 +151,22 @@ Result<CsiVolumes::Published> CsiVolumes::set_up(const api::corev1::Pod& pod, co
   }
   const std::shared_ptr<std::mutex> volume_lock = lock_of(now);
   const std::lock_guard turn(*volume_lock);
-  if (const Status staged = before.published ? Status() : stage(mounting); !staged.ok())
+  if (const Status staged = before.published ? Status() : stage(mounting); !staged.ok()) {
+    const std::lock_guard lock(mutex_);
+    records_[mounting.key].stage_refused = is_final(staged);
     return failed("MountDevice", staged);
+  }
   if (const Status published = publishes ? publish(mounting) : Status(); !published.ok())
     return failed("SetUp", published);
   if (!before.published && mounting.kubelet_applies_fs_group()) {
     if (const Status given = give_to_fs_group(pod, now.target_path); !given.ok()) return failed("SetUp", given);
   }
   now.published = true;
-  {
-    const std::lock_guard lock(mutex_);
-    records_[mounting.key] = now;
-  }
+  now.size = before.size;
   const bool may_grow = persistent != nullptr && now.capabilities.expands && !read_only;
   if (may_grow) expand(mounting);
+  const std::lock_guard lock(mutex_);
+  records_[mounting.key] = now;
   return Published{now.target_path, read_only, now.republishes || may_grow};
 }
 
@@ -312,10 +314,11 @@ Status CsiVolumes::publish(const Mounting& mounting) {
 }
 
 /// A failure is an event and no more: the pod can use the volume at its old size.
-void CsiVolumes::expand(const Mounting& mounting) {
+void CsiVolumes::expand(Mounting& mounting) {
   if (!mounting.persistent->spec.claim_ref) return;
-  const auto expanded =
-      expand_on_node(with_.client, *mounting.persistent->spec.claim_ref, [&](int64_t bytes) -> Status {
+  const auto expanded = expand_on_node(
+      with_.client, *mounting.persistent->spec.claim_ref, with_.clock->now(), mounting.record.size,
+      [&](int64_t bytes) -> Status {
         CsiRequest request = mounting.request;
         TRY_ASSIGN(const auto volume, with_.client.get<api::corev1::PersistentVolume>("", mounting.key.second));
         TRY_ASSIGN(request.secrets, secret_data(volume.spec.persistent_volume_source.csi->node_expand_secret_ref));
@@ -337,7 +340,9 @@ Status CsiVolumes::release(const Key& key, const Record& record) {
   const std::shared_ptr<std::mutex> volume_lock = lock_of(record);
   const std::lock_guard turn(*volume_lock);
   const auto unless_absent = [](const Status& status) { return status.is(Reason::kNotFound) ? Status() : status; };
-  TRY(unless_absent(driver->unpublish(record.volume_id, record.target_path)));
+  // A driver that refused to stage the volume may refuse to unstage it, too, and the pod could then never be deleted.
+  const bool was_set_up = !record.stage_refused || linux::exists(record.target_path);
+  if (was_set_up) TRY(unless_absent(driver->unpublish(record.volume_id, record.target_path)));
   TRY(remove_empty(record.target_path));
   (void)remove_empty(parent_of(record.target_path));  // A block volume's, which other pods may still use.
   bool unstages = !record.staging_path.empty();
@@ -349,7 +354,7 @@ Status CsiVolumes::release(const Key& key, const Record& record) {
                });
   }
   if (unstages) {
-    TRY(unless_absent(driver->unstage(record.volume_id, record.staging_path)));
+    if (was_set_up) TRY(unless_absent(driver->unstage(record.volume_id, record.staging_path)));
     (void)remove_empty(record.staging_path);
     if (record.staging_path.ends_with("/globalmount")) (void)remove_empty(parent_of(record.staging_path));
   }

@@ -60,6 +60,8 @@ class CsiVolumes {
     // Not on disk:
     bool published = false;
     bool republishes = false;
+    bool stage_refused = false;  ///< The last NodeStageVolume failed for certain.
+    Quantity size;               ///< Of the volume as this node knows it; zero before the first look.
     CsiDriver::Capabilities capabilities;
   };
   struct Mounting;
@@ -76,7 +78,7 @@ class CsiVolumes {
   Status wait_for_attachment(Mounting& mounting, const std::stop_token& stop);
   Status stage(const Mounting& mounting);
   Status publish(const Mounting& mounting);
-  void expand(const Mounting& mounting);
+  void expand(Mounting& mounting);
   Result<cri::StringMap> pod_context(const Mounting& mounting);
   Result<cri::StringMap> secret_data(const Box<api::corev1::SecretReference>& reference);
   Status release(const Key& key, const Record& record);

@@ -67,6 +67,11 @@ csi::VolumeAt volume_at(const std::string& volume_id, const std::string& path) {
 
 }  // namespace
 
+bool is_final(const Status& failure) {
+  return !failure.is(Reason::kTimeout) && !failure.is(Reason::kServiceUnavailable) && !failure.is(Reason::kConflict) &&
+         !failure.is(Reason::kTooManyRequests);
+}
+
 Result<CsiDriver::Info> CsiDriver::info() const {
   TRY_ASSIGN(const auto info, call_csi(socket_, &csi::Node::Stub::NodeGetInfo, csi::Empty()));
   Info result{info.node_id(), info.max_volumes_per_node(), {}};

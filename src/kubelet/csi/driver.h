@@ -12,6 +12,9 @@
 
 namespace trireme::kubelet {
 
+/// Whether a failed call has certainly ended. After the other errors the driver may still be working on it.
+bool is_final(const Status& failure);
+
 /// One volume, with all that the calls for it need.
 struct CsiRequest {
   std::string volume_id;

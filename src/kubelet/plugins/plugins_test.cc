@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "api/codec.h"
+#include "api/conditions.h"
 #include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "api/yaml.h"
@@ -38,6 +39,10 @@ class ScriptedPlugin {
   void answer(const std::string& method, const google::protobuf::MessageLite& response) {
     const std::lock_guard lock(mutex_);
     answers_[method] = response.SerializeAsString();
+  }
+  void refuse(const std::string& method, grpc::StatusCode code) {
+    const std::lock_guard lock(mutex_);
+    refusals_[method] = code;
   }
   void introduce(const std::string& type, const std::string& name, const std::string& version) {
     pluginregistration::PluginInfo info;
@@ -82,7 +87,9 @@ class ScriptedPlugin {
       std::unique_lock lock(plugin_.mutex_);
       plugin_.requests_[method_].emplace_back(request.begin(), request.end());
       const grpc::Slice response(plugin_.answers_[method_]);
+      const grpc::StatusCode code = plugin_.refusals_[method_];
       lock.unlock();
+      if (code != grpc::StatusCode::OK) return Finish(grpc::Status(code, "refused by the test"));
       buffer_ = grpc::ByteBuffer(&response, 1);
       StartWrite(&buffer_);
       if (method_ != "ListAndWatch") finish();
@@ -110,6 +117,7 @@ class ScriptedPlugin {
   const std::string socket_;
   std::mutex mutex_;
   std::map<std::string, std::string> answers_;
+  std::map<std::string, grpc::StatusCode> refusals_;
   std::map<std::string, std::vector<std::string>> requests_;
   std::optional<Service> service_;
   std::unique_ptr<grpc::Server> server_;
@@ -304,6 +312,27 @@ TEST_F(PluginsTest, AVolumeThatHasGrownIsExpandedOnTheNode) {
       "2Gi");
 }
 
+TEST_F(PluginsTest, SizeThatTheDriverRejectsMakesTheExpansionInfeasible) {
+  using Claim = api::corev1::PersistentVolumeClaim;
+  plugin_.refuse("NodeExpandVolume", grpc::StatusCode::OUT_OF_RANGE);
+  start_csi_driver("{attachRequired: false}", {::csi::v1::Rpc::EXPAND_VOLUME});
+  set_status<Claim>("default", "data", "{allocatedResourceStatuses: {storage: NodeResizePending}}");
+  create_pod_with_claim("a");
+  ASSERT_TRUE(runs("a"));
+  const auto status = client_.get<Claim>("default", "data")->status;
+  EXPECT_EQ(status.allocated_resource_statuses.get("storage"), "NodeResizeInfeasible");
+  EXPECT_TRUE(api::is_condition_true(status.conditions, "NodeResizeError"));
+}
+
+TEST_F(PluginsTest, VolumeThatTheDriverRefusedToStageIsNotUnstaged) {
+  plugin_.refuse("NodeStageVolume", grpc::StatusCode::INVALID_ARGUMENT);
+  start_csi_driver("{attachRequired: false}", {::csi::v1::Rpc::STAGE_UNSTAGE_VOLUME});
+  create_pod_with_claim("a");
+  ASSERT_TRUE(reports("refused by the test"));
+  ASSERT_TRUE(deletes("a"));
+  EXPECT_EQ(plugin_.calls("NodeUnstageVolume"), 0U);
+}
+
 TEST_F(PluginsTest, InlineVolumesNeedTheDriversConsent) {
   start_csi_driver("{}", {});
   create_pod("a", "volumes: [{name: v, csi: {driver: disk.example.com}}]", "volumeMounts: [{name: v, mountPath: /v}]");
@@ -364,29 +393,70 @@ TEST_F(PluginsTest, DevicesAreCountedAllocatedOnceAndRemembered) {
   EXPECT_EQ(pods.pods(0).containers(0).devices(0).ids(0), "Healthy-gpu");
 }
 
-TEST_F(PluginsTest, AResourceClaimIsPreparedUntilItsLastPodHasEnded) {
-  const auto claim = create<api::resourcev1::ResourceClaim>(
-      "{metadata: {name: gpu}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: c}}]}}}", "default");
-  std::vector<std::string> consumers;
-  for (const char* name : {"a", "b"}) {
-    const Pod pod =
-        create_pod(name, "resourceClaims: [{name: e, resourceClaimName: gpu}]", "resources: {claims: [{name: e}]}");
-    consumers.push_back(fmt::format("{{resource: pods, name: {}, uid: {}}}", name, pod.metadata.uid));
+TEST_F(PluginsTest, PodIsReadyAgainAfterTheNodeControllerMarkedItNotReady) {
+  create_pod("a", "restartPolicy: Always", "tty: false");
+  const auto is_ready = [&] {
+    const Pod pod = client_.get<Pod>("default", "a").value();
+    const auto* ready = api::find_condition(pod.status.conditions, "Ready");
+    return ready != nullptr && ready->status == "True";
+  };
+  ASSERT_TRUE(soon(is_ready));
+  set_status<Pod>("default", "a", "{conditions: [{type: Ready, status: 'False'}]}");
+  EXPECT_TRUE(soon(is_ready));
+}
+
+class ClaimsTest : public PluginsTest {
+ protected:
+  using ResourceClaim = api::resourcev1::ResourceClaim;
+
+  ClaimsTest() {
+    plugin_.introduce("DRAPlugin", "gpu.example.com", "v1.DRAPlugin");
+    plugin_.start();
   }
-  EXPECT_TRUE(reports("is not allowed to use ResourceClaim gpu"));
-  set_status<api::resourcev1::ResourceClaim>(
-      "default", "gpu",
-      fmt::format("{{allocation: {{devices: {{results: [{{request: r, driver: gpu.example.com, pool: p, device: "
-                  "d}}]}}}}, reservedFor: [{}]}}",
-                  fmt::join(consumers, ",")));
-  dra::PrepareResponse prepared;
-  (*prepared.mutable_claims())[claim.metadata.uid].add_devices()->add_cdi_device_ids("example.com/gpu=0");
-  dra::UnprepareResponse unprepared;
-  (*unprepared.mutable_claims())[claim.metadata.uid];
-  plugin_.introduce("DRAPlugin", "gpu.example.com", "v1.DRAPlugin");
-  plugin_.answer("NodePrepareResources", prepared);
-  plugin_.answer("NodeUnprepareResources", unprepared);
-  plugin_.start();
+  /// Creates the claim "gpu" and pods that use it, and allocates it after the kubelet has waited for that.
+  std::string create_claim_for(const std::vector<std::string>& pods) {
+    const auto claim = create<ResourceClaim>(
+        "{metadata: {name: gpu}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: c}}]}}}", "default");
+    dra::PrepareResponse prepared;
+    (*prepared.mutable_claims())[claim.metadata.uid].add_devices()->add_cdi_device_ids("example.com/gpu=0");
+    plugin_.answer("NodePrepareResources", prepared);
+    std::vector<std::string> consumers;
+    for (const std::string& name : pods) {
+      const Pod pod =
+          create_pod(name, "resourceClaims: [{name: e, resourceClaimName: gpu}]", "resources: {claims: [{name: e}]}");
+      consumers.push_back(fmt::format("{{resource: pods, name: {}, uid: {}}}", name, pod.metadata.uid));
+    }
+    EXPECT_TRUE(reports("is not allowed to use ResourceClaim gpu"));
+    set_status<ResourceClaim>(
+        "default", "gpu",
+        fmt::format("{{allocation: {{devices: {{results: [{{request: r, driver: gpu.example.com, pool: p, device: "
+                    "d}}]}}}}, reservedFor: [{}]}}",
+                    fmt::join(consumers, ",")));
+    return claim.metadata.uid;
+  }
+  void allow_unprepare(const std::string& claim_uid) {
+    dra::UnprepareResponse unprepared;
+    (*unprepared.mutable_claims())[claim_uid];
+    plugin_.answer("NodeUnprepareResources", unprepared);
+  }
+};
+
+TEST_F(ClaimsTest, DevicesAreNotReusedWhileTheDriverStillHoldsThem) {
+  const std::string first = create_claim_for({"a"});
+  ASSERT_TRUE(runs("a"));
+  ASSERT_TRUE(client_.remove<Pod>("default", "a").ok());
+  ASSERT_TRUE(reports("FailedUnprepareDynamicResources"));
+  EXPECT_EQ(client_.get<Pod>("default", "a")->status.phase, "Running");
+
+  ASSERT_TRUE(client_.remove<ResourceClaim>("default", "gpu").ok());
+  create_claim_for({"b"});
+  EXPECT_TRUE(reports("old ResourceClaim with same name gpu"));
+  allow_unprepare(first);
+  EXPECT_TRUE(runs("b"));
+}
+
+TEST_F(ClaimsTest, AResourceClaimIsPreparedUntilItsLastPodHasEnded) {
+  allow_unprepare(create_claim_for({"a", "b"}));
   ASSERT_TRUE(runs("a") && runs("b"));
   EXPECT_THAT(config_of("a").cdi_devices, testing::ElementsAre("example.com/gpu=0"));
   restart();

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "kubelet/pods/pod_worker.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/resources/resource_claims.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
@@ -159,6 +160,11 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
     return;
   }
   node_.probes.remove_pod(uid_);
+  // The controller hands a claim's devices to the next pod when this one is reported as ended.
+  if (Status status = node_.claims != nullptr ? node_.claims->unprepare(uid_) : Status(); !status.ok()) {
+    node_.events->warning(*pod, "FailedUnprepareDynamicResources", status.message());
+    return retry_soon();
+  }
   report(*after, true);
   if (Status status = release_pod(node_, uid_); !status.ok()) {
     node_.events->warning(*pod, "FailedUnmount", status.message());

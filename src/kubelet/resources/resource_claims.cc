@@ -174,6 +174,20 @@ Status ResourceClaims::record(const std::string& pod_uid, PodClaims claims) {
   return {};
 }
 
+Status ResourceClaims::check_no_predecessor(const PreparedClaim& claim) const {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [uid, pod] : pods_) {
+    for (const PreparedClaim& other : pod.claims) {
+      if (other.ns != claim.ns || other.name != claim.name || other.uid == claim.uid) continue;
+      return Status::unavailable(
+          fmt::format("old ResourceClaim with same name {} and different UID {} still exists (previous pod "
+                      "force-deleted?!)",
+                      claim.name, other.uid));
+    }
+  }
+  return {};
+}
+
 Status ResourceClaims::prepare(const api::corev1::Pod& pod) {
   if (pod.spec.resource_claims.empty()) return {};
   const std::string& uid = pod.metadata.uid;
@@ -189,6 +203,7 @@ Status ResourceClaims::prepare(const api::corev1::Pod& pod) {
   // A driver that was never called must not keep the pod from being deleted.
   for (const PreparedClaim& claim : claims) TRY(driver(claim.driver).status());
   const std::lock_guard turn(calling_);
+  for (const PreparedClaim& claim : claims) TRY(check_no_predecessor(claim));
   TRY(record(uid, {claims, false}));  // First, so that a call whose outcome is unknown is undone, too.
   for (PreparedClaim& claim : claims) {
     TRY_ASSIGN(const Plugin plugin, driver(claim.driver));

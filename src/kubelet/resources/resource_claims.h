@@ -57,6 +57,8 @@ class ResourceClaims final : public PluginHandler {
   Result<std::vector<PreparedClaim>> find_claims(const api::corev1::Pod& pod);
   Result<Plugin> driver(const std::string& name) const;
   Status record(const std::string& pod_uid, PodClaims claims);
+  /// Fails while an earlier claim of the same name is prepared: it probably holds the same devices.
+  Status check_no_predecessor(const PreparedClaim& claim) const;
   bool is_used_by_others(const PreparedClaim& claim, const std::string& pod_uid) const;
   void delete_slices(const std::string& driver);
 
