@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/pod_resources.h"
+#include "kubelet/pods/admission.h"
 #include "kubelet/pods/labels.h"
 #include "linux/file.h"
 
@@ -72,7 +73,7 @@ std::optional<PodFailure> over_disk_limit(const Pod& pod, const DiskUse& use) {
 
 void enforce_disk_limits(NodeServices& node, PodManager& pods) {
   for (const Pod& pod : pods.pods()) {
-    if (pod.status.phase != "Running") continue;
+    if (pod.status.phase != "Running" || is_critical(pod)) continue;
     const auto worker = pods.find_uid(pod.metadata.uid);
     if (!worker || !worker->occupies()) continue;  // It has been told already, and is ending.
     auto failure = over_disk_limit(pod, disk_use(node, pod, false));

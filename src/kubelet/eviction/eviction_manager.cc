@@ -73,6 +73,12 @@ Consumer EvictionManager::consumption(std::shared_ptr<const api::corev1::Pod> po
   return consumer;
 }
 
+bool EvictionManager::discard_finished_pods() {
+  bool any = false;
+  for (const auto& worker : pods_.workers()) any |= worker->discard_containers();
+  return any;
+}
+
 bool EvictionManager::check() {
   const Duration now = node_.clock->monotonic();
   const std::optional<Breach> breach = tracker_.observe(observe(), now);
@@ -88,7 +94,7 @@ bool EvictionManager::check() {
   node_.events->warning(node_reference(node_.options.node_name), "EvictionThresholdMet",
                         fmt::format("Attempting to reclaim {}", resource));
   const bool of_disk = resource == "ephemeral-storage" || resource == "inodes";
-  if (of_disk && images_.remove_unused(node_.clock->now()) > 0) return true;
+  if (of_disk && (discard_finished_pods() || images_.remove_unused(node_.clock->now()) > 0)) return true;
   evict(*breach);
   return victim_ != nullptr;
 }

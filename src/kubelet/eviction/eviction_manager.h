@@ -24,6 +24,8 @@ class EvictionManager {
  private:
   Observations observe();
   Consumer consumption(std::shared_ptr<const api::corev1::Pod> pod, std::string_view resource);
+  /// Whether an ended pod still had containers, which are now being removed.
+  bool discard_finished_pods();
   void evict(const Breach& breach);
 
   NodeServices& node_;

@@ -163,6 +163,15 @@ void PodWorker::fail(PodFailure failure) {
   wake();
 }
 
+bool PodWorker::discard_containers() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!has_ended() || std::exchange(discards_, true)) return false;
+  }
+  wake();
+  return true;
+}
+
 void PodWorker::wait_for(std::weak_ptr<PodWorker> predecessor) {
   const std::lock_guard lock(mutex_);
   predecessors_.push_back(std::move(predecessor));
@@ -240,7 +249,7 @@ bool PodWorker::interrupted() const {
 void PodWorker::run() {
   while (true) {
     std::shared_ptr<const Pod> pod;
-    bool removed, failed;
+    bool removed, failed, discards;
     {
       std::lock_guard lock(mutex_);
       if (stopping_) return;
@@ -248,6 +257,7 @@ void PodWorker::run() {
       pod = allocated_;
       removed = removed_;
       failed = failure_.has_value();
+      discards = discards_;
     }
     bool deleted = removed || pod->metadata.deletion_timestamp.has_value();
     if (stage_ == Stage::kRunning) {
@@ -257,6 +267,7 @@ void PodWorker::run() {
       node_.metrics->pod_syncs.observe({ends ? "kill" : "sync"}, node_.clock->monotonic() - began);
     }
     if (stage_ == Stage::kStopped && deleted) clean_up(pod, !removed);
+    if (stage_ == Stage::kStopped && discards && !deleted) (void)remove_containers(*pod);
     std::lock_guard lock(mutex_);
     if (again_ && stage_ != Stage::kGone && !stopping_) continue;
     scheduled_ = false;

@@ -44,6 +44,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void exited(const std::string& id);
   /// Ends the pod from the node's side (eviction); the status becomes Failed.
   void fail(PodFailure failure);
+  /// Frees the disk space of a pod that has ended: its containers and logs. False if it runs, or was asked before.
+  bool discard_containers();
   /// Nothing of the pod starts before this other one has ended: a pod that it preempts or replaces.
   void wait_for(std::weak_ptr<PodWorker> predecessor);
   /// Of a static pod: the object in the API that shows its status; null while there is none.
@@ -73,6 +75,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void sync(const std::shared_ptr<const api::corev1::Pod>& pod);
   void terminate(const std::shared_ptr<const api::corev1::Pod>& pod);
   void clean_up(const std::shared_ptr<const api::corev1::Pod>& pod, bool in_api);
+  /// Removes the pod's containers, sandboxes and logs. False if it has to be tried again.
+  bool remove_containers(const api::corev1::Pod& pod);
 
   std::optional<RuntimePod> observe(const api::corev1::Pod& pod);
   void recheck_exits(const RuntimePod& runtime);
@@ -145,6 +149,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   bool volumes_stale_ = true;
   bool stopping_ = false;
   bool terminating_ = false;
+  bool discards_ = false;                ///< The containers are to be removed although the pod stays in the API.
   std::chrono::seconds grace_{0};        ///< Of the termination under way.
   std::set<std::string> being_stopped_;  ///< Containers that the termination waits for.
   std::map<std::string, int> pending_exits_;

@@ -184,21 +184,17 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
       return;
     }
   }
+  // An eviction frees no disk space while the writable layers and logs are kept.
+  if (pod_with_status().status.reason == "Evicted" && !remove_containers(*pod)) return;
   node_.restarts.forget_prefix(uid_ + "/");
   node_.images.forget_pod(uid_);
   stage_ = Stage::kStopped;
   wake();  // deletion may have been asked for meanwhile
 }
 
-void PodWorker::clean_up(const std::shared_ptr<const Pod>& pod, bool in_api) {
-  if (in_api) {
-    node_.statuses.finish(this->pod());
-  } else {
-    node_.statuses.forget(uid_);
-    set_mirror(nullptr);
-  }
-  auto runtime = observe(*pod);
-  if (!runtime) return;
+bool PodWorker::remove_containers(const Pod& pod) {
+  auto runtime = observe(pod);
+  if (!runtime) return false;
   std::vector<std::string> gone;
   for (const cri::ContainerStatus& container : runtime->containers) {
     (void)node_.runtime->remove_container(container.id);
@@ -208,14 +204,25 @@ void PodWorker::clean_up(const std::shared_ptr<const Pod>& pod, bool in_api) {
     Status status = node_.runtime->remove_sandbox(sandbox.id);
     if (!status.ok() && !status.is(Reason::kNotFound)) {
       retry_soon();
-      return;
+      return false;
     }
     gone.push_back(sandbox.id);
   }
   node_.observer.forget(gone);
   (void)linux::remove_tree(
-      pod_log_directory(node_.options.pod_logs_dir, pod->metadata.namespace_, pod->metadata.name, uid_));
+      pod_log_directory(node_.options.pod_logs_dir, pod.metadata.namespace_, pod.metadata.name, uid_));
   remove_log_links(node_.options, gone);
+  return true;
+}
+
+void PodWorker::clean_up(const std::shared_ptr<const Pod>& pod, bool in_api) {
+  if (in_api) {
+    node_.statuses.finish(this->pod());
+  } else {
+    node_.statuses.forget(uid_);
+    set_mirror(nullptr);
+  }
+  if (!remove_containers(*pod)) return;
   if (node_.network.forget) node_.network.forget(*pod);
   stage_ = Stage::kGone;
   on_gone_(uid_);

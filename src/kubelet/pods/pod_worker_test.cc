@@ -254,6 +254,35 @@ TEST_F(PodWorkerTest, AJobSucceedsAndStays) {
   EXPECT_EQ(starts(), 1);
   EXPECT_FALSE(gone_);
   EXPECT_FALSE(runtime_->container_id("main").empty());
+
+  EXPECT_TRUE(eventually([&] { return worker_->discard_containers(); }));
+  EXPECT_FALSE(worker_->discard_containers());
+  EXPECT_TRUE(eventually([&] { return runtime_->list_containers({})->empty(); }));
+  EXPECT_EQ(status().container_statuses.at(0).state.terminated->exit_code, 0);
+}
+
+/// A pod whose status shows a running container of which the runtime knows nothing.
+Pod with_lost_container(Pod pod) {
+  pod.status.phase = "Running";
+  auto& before = pod.status.container_statuses.emplace_back();
+  before.name = "main";
+  before.container_id = "hollow://lost";
+  before.restart_count = 3;
+  before.state.running.emplace();
+  return pod;
+}
+
+TEST_F(PodWorkerTest, LostContainerOfAJobDoesNotRunAgain) {
+  run(with_lost_container(make_pod("Never")));
+  EXPECT_TRUE(phase_is("Failed"));
+  EXPECT_EQ(starts(), 0);
+}
+
+TEST_F(PodWorkerTest, LostContainerCountsAsARestart) {
+  run(with_lost_container(make_pod()));
+  ASSERT_TRUE(eventually([&] { return status().container_statuses.at(0).restart_count == 4; }));
+  const auto last = status().container_statuses.at(0).last_state.terminated;
+  EXPECT_TRUE(last && last->reason == "ContainerStatusUnknown");
 }
 
 TEST_F(PodWorkerTest, ImagesAreTriedAgainWithBackOff) {
@@ -453,6 +482,9 @@ TEST_F(PodWorkerTest, APodThatLogsMoreThanItMayIsEvicted) {
   enforce_disk_limits(services_, manager);
   EXPECT_TRUE(eventually([&] { return phase() == "Failed"; }));
   EXPECT_EQ(worker->pod_with_status().status.reason, "Evicted");
+  EXPECT_TRUE(eventually([&] { return worker->has_ended(); }));
+  EXPECT_FALSE(linux::exists(log));
+  EXPECT_TRUE(runtime_->list_containers({})->empty());
   manager.on_pod(pod, nullptr);
   EXPECT_TRUE(passing_time([&] { return manager.count() == 0; }));
 }

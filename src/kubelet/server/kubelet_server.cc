@@ -188,7 +188,10 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
       for (const auto* list : {&merged.status.container_statuses, &merged.status.init_container_statuses,
                                &merged.status.ephemeral_container_statuses}) {
         for (const auto& entry : *list) {
-          if (entry.name == container && entry.state.waiting) reason = entry.state.waiting->reason;
+          if (entry.name != container) continue;
+          if (entry.state.terminated)
+            return Status::bad_request(fmt::format("container \"{}\" in pod \"{}\" is terminated", container, name));
+          if (entry.state.waiting) reason = entry.state.waiting->reason;
         }
       }
       return Status::bad_request(
