@@ -3,7 +3,8 @@
 
     kubelet_bench.py --trireme PATH --images DIR --kubelet PATH
 
-Trireme's process also holds proxy, overlay, DNS and policies; upstream's kubelet is alone, and makes no control groups for pods.
+Trireme's process also holds proxy, overlay, DNS and policies; upstream's kubelet makes no control groups for pods. The kube-proxy
+that lies beside it is measured last, on its own.
 Times end when a watch of the API server shows the change.
 """
 
@@ -111,6 +112,7 @@ def main():
         _, members = nodes.attach(os.environ[nodes.STATE])
         measure(members["node-2"].machine, "trireme")
         measure(members["node-3"].machine, "kubelet")
+        print(f"{'kube-proxy':41} {idle(members['node-3'].machine, 'kube-proxy')}")
         return 0
     parser = argparse.ArgumentParser()
     for name in ("--trireme", "--images", "--kubelet"):
@@ -126,6 +128,8 @@ def main():
         (folder / "ca.crt").write_bytes((cluster.server.data_dir / "pki/ca.crt").read_bytes())
         machine.spawn([START_KUBELET, options.kubelet, folder, words[1], words[words.index("--token") + 1], machine.address], folder / "start.log")
         wait_until(lambda: cluster.run(["kubectl", "wait", "--for=condition=Ready", "node/node-3"], capture_output=True).returncode == 0, 60, 1)
+        machine.spawn([pathlib.Path(options.kubelet).with_name("kube-proxy"), f"--kubeconfig={cluster.folder / 'kubeconfig'}", "--proxy-mode=nftables",
+                       "--conntrack-max-per-core=0", "--oom-score-adj=0"], folder / "kube-proxy.log")
         code = cluster.run([sys.executable, __file__, "--inside"]).returncode
     for group in nodes.folders_of_group("k8s.io"):  # containerd's own, when the kubelet names none
         nodes.remove_group(group)
