@@ -276,7 +276,7 @@ TEST(Payload, ATokenBelongsToTheOneUserOfAllContainers) {
   auto& volume = pod.spec.volumes.emplace_back();
   auto& projected = volume.volume_source.projected.emplace();
   projected.default_mode = 0444;
-  projected.sources.emplace_back().service_account_token.emplace().path = "token";
+  projected.sources.emplace_back().service_account_token.emplace().path = "./token";
   for (const char* name : {"a", "b"}) pod.spec.containers.emplace_back().name = name;
   PayloadSources sources;
   sources.token = [](const std::string&, int64_t) -> Result<std::string> { return std::string("secret"); };

@@ -150,6 +150,10 @@ class KubeletImpl final : public Kubelet {
     context.cpu_quota = options_.cpu_cfs_quota;
     context.shared_swap_bytes = options_.swap_behavior == "LimitedSwap" ? machine_.swap_bytes : 0;
     for (const auto& [name, bytes] : machine_.huge_pages) context.huge_pages.push_back(name);
+    for (const std::string& cpu : linux::list_dir("/sys/devices/system/cpu")) {
+      std::string folder = fmt::format("/sys/devices/system/cpu/{}/thermal_throttle", cpu);
+      if (linux::exists(folder)) context.thermal_folders.push_back(std::move(folder));
+    }
   }
 
   NodeReport report() const {

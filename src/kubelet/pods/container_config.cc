@@ -25,17 +25,10 @@ constexpr size_t kMaxFullHostName = 64;  // the kernel's
 constexpr std::string_view kAppArmorAnnotation = api::corev1::kDeprecatedAppArmorBetaContainerAnnotationKeyPrefix;
 
 // What a container must not see of the kernel unless procMount is Unmasked (KEP-4265's default list).
-constexpr const char* kMaskedPaths[] = {"/proc/asound",
-                                        "/proc/acpi",
-                                        "/proc/kcore",
-                                        "/proc/keys",
-                                        "/proc/latency_stats",
-                                        "/proc/timer_list",
-                                        "/proc/timer_stats",
-                                        "/proc/sched_debug",
-                                        "/proc/scsi",
-                                        "/sys/firmware",
-                                        "/sys/devices/virtual/powercap"};
+constexpr const char* kMaskedPaths[] = {"/proc/asound",     "/proc/acpi",        "/proc/interrupts",
+                                        "/proc/kcore",      "/proc/keys",        "/proc/latency_stats",
+                                        "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
+                                        "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
 constexpr const char* kReadOnlyPaths[] = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"};
 
 void append_unique(std::vector<std::string>& list, const std::vector<std::string>& more) {
@@ -174,6 +167,7 @@ Result<cri::ContainerSecurity> container_security(const ContainerInputs& inputs,
   }
   if (!unmasked && !security.privileged) {
     security.masked_paths.assign(std::begin(kMaskedPaths), std::end(kMaskedPaths));
+    append_unique(security.masked_paths, node.thermal_folders);
     security.read_only_paths.assign(std::begin(kReadOnlyPaths), std::end(kReadOnlyPaths));
   }
   return security;
@@ -264,10 +258,10 @@ cri::DnsConfig parse_resolv_conf(std::string_view text) {
     if (key == "nameserver" && !values.empty()) config.servers.push_back(values[0]);
     if (key == "search" || key == "domain") {
       config.searches.clear();
-      // "." alone means: no path at all but the root's; it is kept. Elsewhere the last dot says nothing.
+      // systemd-resolved writes "search ." for an empty list. In a pod that entry breaks the resolver of older musl.
       for (std::string& value : values) {
-        if (value.size() > 1 && value.ends_with('.')) value.pop_back();
-        config.searches.push_back(std::move(value));
+        if (value.ends_with('.')) value.pop_back();
+        if (!value.empty()) config.searches.push_back(std::move(value));
       }
     }
     if (key == "options") append_unique(config.options, values);
@@ -312,6 +306,7 @@ cri::DnsConfig pod_dns(const Pod& pod, const NodeContext& node, std::vector<DnsW
                       "svc." + node.cluster_domain, node.cluster_domain};
     }
     append_unique(dns.searches, node.host_dns.searches);
+    std::erase(dns.searches, ".");
     dns.options = {"ndots:5"};
   } else if (policy == "Default") {
     dns = node.host_dns;

@@ -26,10 +26,11 @@ struct NodeContext {
   bool cgroup_v2 = false;
   bool cpu_quota = true;  ///< Whether CPU limits are enforced.
   bool seccomp_default = false;
-  bool limits_swap = false;             ///< The node has swap, and the kernel can limit its use.
-  uint64_t shared_swap_bytes = 0;       ///< What burstable pods share; 0 with the behavior NoSwap.
-  std::vector<std::string> huge_pages;  ///< The node's sizes, as resources: "hugepages-2Mi".
-  std::optional<cri::IdMapping> users;  ///< The pod's user namespace.
+  bool limits_swap = false;                  ///< The node has swap, and the kernel can limit its use.
+  uint64_t shared_swap_bytes = 0;            ///< What burstable pods share; 0 with the behavior NoSwap.
+  std::vector<std::string> huge_pages;       ///< The node's sizes, as resources: "hugepages-2Mi".
+  std::vector<std::string> thermal_folders;  ///< The CPUs' throttle counters, a side channel between containers.
+  std::optional<cri::IdMapping> users;       ///< The pod's user namespace.
 };
 
 /// `container_resources` under the node's settings for CPU quotas, swap and huge pages.

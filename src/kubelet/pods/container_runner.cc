@@ -185,6 +185,7 @@ std::string address_of(const NodeServices& node, const Pod& pod, const std::vect
 std::vector<api::corev1::Secret> pull_secrets(NodeServices& node, const Pod& pod) {
   std::vector<api::corev1::Secret> secrets;
   for (const auto& reference : pod.spec.image_pull_secrets) {
+    if (reference.name.empty()) continue;  // Charts render an unset secret like this.
     auto secret = node.objects.secret(pod.metadata.uid, pod.metadata.namespace_, reference.name);
     if (secret.ok()) {
       secrets.push_back(**secret);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 
+#include "api/status_convert.h"
 #include "base/host_port.h"
 
 namespace trireme::kubelet {
@@ -34,30 +35,7 @@ std::string format_map(const api::Map<std::string>& map) {
   std::string result;
   for (const auto& [key, value] : map) {
     if (!result.empty()) result += '\n';
-    result += key;
-    result += "=\"";
-    for (char c : value) {
-      switch (c) {
-        case '"':
-          result += "\\\"";
-          break;
-        case '\\':
-          result += "\\\\";
-          break;
-        case '\n':
-          result += "\\n";
-          break;
-        case '\t':
-          result += "\\t";
-          break;
-        case '\r':
-          result += "\\r";
-          break;
-        default:
-          result += c;
-      }
-    }
-    result += '"';
+    result += key + "=" + api::go_quote(value);
   }
   return result;
 }
@@ -253,7 +231,7 @@ Result<std::string> resource_value(const Container& container, const api::corev1
   std::string name = path.substr(dot + 1);
   const auto& list = limits ? container.resources.limits : container.resources.requests;
   auto entry = list.find(name);
-  bool set = entry != list.end();
+  const bool set = entry != list.end() && !entry->second.is_zero();
   if (name == "cpu") {
     int64_t milli = set ? entry->second.milli_value() : (limits ? context.allocatable_milli_cpu : 0);
     int64_t divisor = selector.divisor.milli_value();

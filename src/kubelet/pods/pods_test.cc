@@ -142,6 +142,10 @@ TEST(Resources, QosClassAndKernelNumbers) {
   resources.requests["memory"] = quantity("50Mi");
   EXPECT_EQ(qos_class(pod), QosClass::kBurstable);
   EXPECT_EQ(oom_score_adjust(pod, pod.spec.containers[0], uint64_t{200} << 20), 750);
+  EXPECT_EQ(oom_score_adjust(pod, pod.spec.containers[0], uint64_t{300} << 20), 834);  // The share is rounded down.
+  api::corev1::Container sidecar;
+  sidecar.restart_policy = "Always";
+  EXPECT_EQ(oom_score_adjust(pod, sidecar, uint64_t{200} << 20), 750);
   cri::Resources made = container_resources(pod, pod.spec.containers[0], uint64_t{1} << 30, true);
   EXPECT_EQ(made.cpu_shares, 256);
   EXPECT_EQ(made.cpu_quota, 50'000);
@@ -263,7 +267,7 @@ TEST(Dns, LimitsAreKeptAndTold) {
 
 TEST(Dns, ReadsResolvConf) {
   const auto dns = parse_resolv_conf("search a.example. b.example .\nnameserver 1.1.1.1 # x\n");
-  EXPECT_THAT(dns.searches, ElementsAre("a.example", "b.example", "."));
+  EXPECT_THAT(dns.searches, ElementsAre("a.example", "b.example"));
   EXPECT_THAT(dns.servers, ElementsAre("1.1.1.1"));
 }
 
@@ -316,7 +320,7 @@ TEST(ContainerConfig, SecurityContextsMerge) {
   EXPECT_THAT(config->security.supplemental_groups, ElementsAre(2000));
   EXPECT_TRUE(config->security.no_new_privileges);
   EXPECT_THAT(config->security.drop_capabilities, ElementsAre("ALL"));
-  EXPECT_FALSE(config->security.masked_paths.empty());
+  EXPECT_THAT(config->security.masked_paths, testing::Contains("/proc/interrupts"));
   EXPECT_THAT(config->command, ElementsAre("run", "y"));
   EXPECT_EQ(config->log_path, "main/2.log");
   EXPECT_EQ(config->annotations[std::string(labels::kRestartCount)], "2");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "api/containers.h"
 #include "api/pod_resources.h"
 
 namespace trireme::kubelet {
@@ -100,10 +101,14 @@ int64_t oom_score_adjust(const Pod& pod, const Container& container, uint64_t ca
       break;
   }
   int64_t request = memory_share(pod, container);
-  int64_t capacity = std::max<int64_t>(static_cast<int64_t>(capacity_bytes), 1);
-  auto score = static_cast<int64_t>(1000 - static_cast<double>(request) * 1000.0 / static_cast<double>(capacity));
+  // The kernel should not kill a sidecar before any of the containers that it serves.
+  if (api::is_sidecar(container) && !pod.spec.containers.empty()) {
+    const auto share = [&](const Container& each) { return memory_share(pod, each); };
+    request = std::max(request, share(*std::ranges::min_element(pod.spec.containers, {}, share)));
+  }
+  const int64_t capacity = std::max<int64_t>(static_cast<int64_t>(capacity_bytes), 1);
   // Burstable stays killable after guaranteed and before best-effort.
-  return std::clamp<int64_t>(score, 3, 999);
+  return std::clamp<int64_t>(1000 - 1000 * std::min(request, capacity) / capacity, 3, 999);
 }
 
 std::string huge_page_name(std::string_view resource) {

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+
 namespace trireme::kubelet {
 namespace {
 
@@ -80,7 +82,16 @@ class PayloadMaker {
     return {};
   }
 
-  Payload take() { return std::move(payload_); }
+  /// The files by their normal paths, because the API accepts "./name" and "a//b".
+  Payload take() {
+    Payload files;
+    for (auto& [path, file] : payload_) {
+      std::string normal = std::filesystem::path(path).lexically_normal();
+      if (normal.ends_with('/')) normal.pop_back();
+      files[normal] = std::move(file);
+    }
+    return files;
+  }
 
  private:
   static Status missing(const Status& status, bool optional) {

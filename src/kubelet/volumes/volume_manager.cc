@@ -420,6 +420,8 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
   std::vector<cri::Mount> mounts;
   std::map<std::string, std::string> variables;
   for (const cri::EnvVar& variable : environment) variables[variable.name] = variable.value;
+  // An empty value in a subPathExpr would mount the parent folder, which may hold the data of other pods.
+  std::erase_if(variables, [](const auto& variable) { return variable.second.empty(); });
   bool own_hosts = false;
   for (size_t i = 0; i < container.volume_mounts.size(); ++i) {
     const auto& mount = container.volume_mounts[i];
@@ -440,7 +442,7 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
       sub_path = expand(mount.sub_path_expr, variables);
       if (sub_path.find("$(") != std::string::npos) {
         return Status::bad_request(
-            fmt::format("subPathExpr \"{}\" refers to an unknown variable", mount.sub_path_expr));
+            fmt::format("subPathExpr \"{}\" refers to an unknown or empty variable", mount.sub_path_expr));
       }
     }
     TRY_ASSIGN(sub_path, clean_sub_path(sub_path));
