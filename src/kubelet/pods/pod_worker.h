@@ -130,6 +130,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   Status kill_some(const api::corev1::Pod& pod, const std::vector<PodActions::Kill>& kills, const RuntimePod& runtime);
   Status stop_all(const api::corev1::Pod& pod, const RuntimePod& runtime, std::chrono::seconds grace,
                   const std::string& message);
+  void forget_containers(const std::vector<std::string>& ids);
   void collect_dead(const api::corev1::Pod& pod, const RuntimePod& runtime);
   bool interrupted() const;
   void wake_after(Duration delay);

@@ -99,6 +99,14 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds gr
   return first_failure(results);
 }
 
+void PodWorker::forget_containers(const std::vector<std::string>& ids) {
+  for (const std::string& id : ids) {
+    termination_messages_.erase(id);
+    node_.probe_results.erase(id, ProbeKind::kStartup);  // This result outlives its probe.
+  }
+  node_.observer.forget(ids);
+}
+
 /// Keeps the newest dead container of each name and the newest sandbox; the rest goes.
 void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
   std::vector<std::string> gone;
@@ -127,8 +135,7 @@ void PodWorker::collect_dead(const Pod& pod, const RuntimePod& runtime) {
     if (node_.runtime->remove_sandbox(sandbox.id).ok()) gone.push_back(sandbox.id);
   }
   remove_log_links(node_.options, gone);
-  for (const std::string& id : gone) termination_messages_.erase(id);
-  node_.observer.forget(gone);
+  forget_containers(gone);
 }
 
 void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
@@ -208,7 +215,7 @@ bool PodWorker::remove_containers(const Pod& pod) {
     }
     gone.push_back(sandbox.id);
   }
-  node_.observer.forget(gone);
+  forget_containers(gone);
   (void)linux::remove_tree(
       pod_log_directory(node_.options.pod_logs_dir, pod.metadata.namespace_, pod.metadata.name, uid_));
   remove_log_links(node_.options, gone);

@@ -691,6 +691,16 @@ TEST_F(PodWorkerTest, AShutdownEndsCriticalPodsLast) {
   EXPECT_TRUE(passing_time([&] { return manager.count() == 0; }));
 }
 
+TEST_F(PodWorkerTest, StartupResultIsForgottenWithItsContainer) {
+  Pod pod = make_pod();
+  pod.spec.containers[0].startup_probe = probe();
+  run(pod);
+  ASSERT_TRUE(passing_time([&] { return ready(); }));
+  const std::string id = runtime_->container_id("main");
+  end();
+  EXPECT_FALSE(results_.get(id, ProbeKind::kStartup).has_value());
+}
+
 TEST_F(PodWorkerTest, ADeadlineEndsThePod) {
   Pod pod = make_pod();
   pod.spec.active_deadline_seconds = 30;
