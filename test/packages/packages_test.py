@@ -117,7 +117,7 @@ class Debian:
         others = ("./var/cache/", "./var/log/", "./var/lib/dpkg/", "./var/lib/apt/", "./var/lib/systemd/", "./var/lib/containerd", "./run/")
         files = self.machine.shell(f"cd {self.root} && find . -xdev").stdout.splitlines()
         mounts = self.machine.shell("cut -d' ' -f5 /proc/self/mountinfo | sort").stdout
-        processes = self.machine.shell("ps -e -o comm= | sort -u").stdout
+        processes = self.machine.shell("ps -e -o comm=").stdout
         groups = "\n".join(map(str, control_groups()))
         return "\n".join([*sorted(file for file in files if not file.startswith(others)), mounts, processes, groups,
                           machines.picture(self.machine)])
