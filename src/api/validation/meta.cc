@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <set>
 
@@ -191,14 +192,14 @@ void check_cidr(std::string_view cidr, const Path& at, ErrorList& errors) {
 void check_non_special_ip(std::string_view text, const Path& at, ErrorList& errors) {
   const auto ip = parse_legacy_ip(text);
   if (!ip) return errors.invalid(at, text, "must be a valid IP address");
-  const auto is_in = [&](std::string_view v4, std::string_view v6) {
-    return IpPrefix::parse(ip->is_ipv6() ? v6 : v4)->contains(*ip);
-  };
-  if (is_in("0.0.0.0/32", "::/128")) errors.invalid(at, text, fmt::format("may not be unspecified ({})", text));
-  if (is_in("127.0.0.0/8", "::1/128"))
-    errors.invalid(at, text, "may not be in the loopback range (127.0.0.0/8, ::1/128)");
-  if (is_in("169.254.0.0/16", "fe80::/10"))
-    errors.invalid(at, text, "may not be in the link-local range (169.254.0.0/16, fe80::/10)");
+  using Ranges = std::array<IpPrefix, 2>;  // IPv4, IPv6
+  static const Ranges kUnspecified = {*IpPrefix::parse("0.0.0.0/32"), *IpPrefix::parse("::/128")};
+  static const Ranges kLoopback = {*IpPrefix::parse("127.0.0.0/8"), *IpPrefix::parse("::1/128")};
+  static const Ranges kLinkLocal = {*IpPrefix::parse("169.254.0.0/16"), *IpPrefix::parse("fe80::/10")};
+  const auto is_in = [&](const Ranges& ranges) { return ranges[ip->is_ipv6() ? 1 : 0].contains(*ip); };
+  if (is_in(kUnspecified)) errors.invalid(at, text, fmt::format("may not be unspecified ({})", text));
+  if (is_in(kLoopback)) errors.invalid(at, text, "may not be in the loopback range (127.0.0.0/8, ::1/128)");
+  if (is_in(kLinkLocal)) errors.invalid(at, text, "may not be in the link-local range (169.254.0.0/16, fe80::/10)");
   const auto& b = ip->bytes;
   if (ip->is_ipv6() ? b[0] == 0xff && (b[1] & 0x0f) == 0x02 : b[0] == 224 && b[1] == 0 && b[2] == 0)
     errors.invalid(at, text, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)");
