@@ -17,9 +17,11 @@ constexpr int kRoundsPerImageCollection = 30;
 
 }  // namespace
 
-Housekeeper::Housekeeper(NodeServices& node, PodManager& pods, std::function<void()> on_pressure)
+Housekeeper::Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_volumes,
+                         std::function<void()> on_pressure)
     : node_(node),
       pods_(pods),
+      csi_volumes_(csi_volumes),
       images_(*node.runtime, node.options, *node.events, node.features.sandbox_image),
       evictions_(node, pods, images_, std::move(on_pressure)) {
   images_.collect(node.clock->now());
@@ -40,6 +42,8 @@ void Housekeeper::run(const std::stop_token& stop) {
       node_.allocator->update_shared_cpus();
     }
     share_burstable_cpu();
+    if (csi_volumes_.has_abandoned() && unstaging_.waiting() == 0)
+      unstaging_.post([this] { csi_volumes_.retry_unstaging(); });
     if (++round % kRoundsPerLeftoverCheck == 0) pods_.remove_leftovers();
     if (round % kRoundsPerImageCollection == 0) images_.collect(clock.now());
     next_round = clock.monotonic() + kRound;

@@ -3,18 +3,19 @@
 #include <functional>
 #include <thread>
 
+#include "kubelet/csi/csi_volumes.h"
 #include "kubelet/eviction/eviction_manager.h"
 #include "kubelet/images/image_gc.h"
 #include "kubelet/pods/pod_manager.h"
 
 namespace trireme::kubelet {
 
-/// The kubelet's periodic work, on one thread: every ten seconds eviction, log rotation, disk limits and CPU weights;
-/// every minute what former pods have left; every five minutes unused images.
+/// The kubelet's periodic work, on one thread: every ten seconds eviction, log rotation, disk limits, CPU weights and
+/// volumes that are still staged; every minute what former pods have left; every five minutes unused images.
 class Housekeeper {
  public:
   /// Checks for pressure once before it returns, so that pods are admitted by what holds. The arguments outlive it.
-  Housekeeper(NodeServices& node, PodManager& pods, std::function<void()> on_pressure);
+  Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_volumes, std::function<void()> on_pressure);
 
  private:
   void run(const std::stop_token& stop);
@@ -22,6 +23,8 @@ class Housekeeper {
 
   NodeServices& node_;
   PodManager& pods_;
+  CsiVolumes& csi_volumes_;
+  TaskChain unstaging_{node_.pool};  ///< A driver may take minutes to answer, and eviction must not wait for it.
   ImageCollector images_;
   EvictionManager evictions_;
   uint64_t burstable_shares_ = 0;

@@ -250,7 +250,7 @@ class KubeletImpl final : public Kubelet {
       set_start_problem(connected.message());
       if (!clock_->sleep_for(kStartRetry, stop)) return;
     }
-    housekeeper_.emplace(node_, manager_, [this] { node_agent_.report_now(); });
+    housekeeper_.emplace(node_, manager_, csi_volumes_, [this] { node_agent_.report_now(); });
     if (server_) server_->open();
     set_start_problem({});
     if (!is_late) node_agent_.start(port());

@@ -22,6 +22,7 @@ namespace {
 constexpr std::chrono::seconds kAttachPatience{30};
 constexpr std::chrono::milliseconds kAttachCheck{50};
 constexpr int64_t kDefaultTokenSeconds = 3600;
+constexpr char kNoPod[] = "";
 
 std::string parent_of(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
@@ -29,6 +30,13 @@ std::string parent_of(const std::string& path) { return path.substr(0, path.rfin
 Status remove_empty(const std::string& path) {
   if (::remove(path.c_str()) == 0 || errno == ENOENT) return {};
   return linux::errno_status("remove", path, errno);
+}
+
+Status unless_absent(const Status& status) { return status.is(Reason::kNotFound) ? Status() : status; }
+
+void remove_staging_folder(const std::string& path) {
+  (void)remove_empty(path);
+  if (path.ends_with("/globalmount")) (void)remove_empty(parent_of(path));
 }
 
 api::corev1::CSIPersistentVolumeSource inline_source(const api::corev1::Pod& pod, const api::corev1::Volume& volume) {
@@ -71,7 +79,9 @@ struct CsiVolumes::Mounting {
 
 CsiVolumes::CsiVolumes(const std::string& root_dir, std::string node_name, Dependencies dependencies)
     : root_dir_(root_dir), node_name_(std::move(node_name)), with_(std::move(dependencies)) {
-  for (const std::string& uid : linux::list_dir(root_dir + "/pods")) {
+  std::vector<std::string> uids = linux::list_dir(root_dir + "/pods");
+  uids.emplace_back(kNoPod);
+  for (const std::string& uid : uids) {
     for (const std::string& name : linux::list_dir(parent_of(folder_of({uid, ""})))) {
       const std::string folder = folder_of({uid, name});
       const api::Value data = api::parse_value(linux::read_file(folder + "/vol_data.json").value_or("")).value_or({});
@@ -85,7 +95,13 @@ CsiVolumes::CsiVolumes(const std::string& root_dir, std::string node_name, Depen
   }
 }
 
+/// Not by the name of the persistent volume, which may be deleted and reused meanwhile.
+CsiVolumes::Key CsiVolumes::abandoned_key(const Record& record) {
+  return {kNoPod, net::sha256_hex(record.staging_path)};
+}
+
 std::string CsiVolumes::folder_of(const Key& key) const {
+  if (key.first == kNoPod) return fmt::format("{}/csi-abandoned/{}", root_dir_, key.second);
   return fmt::format("{}/pods/{}/volumes/kubernetes.io~csi/{}", root_dir_, key.first, key.second);
 }
 
@@ -335,45 +351,78 @@ void CsiVolumes::expand(Mounting& mounting) {
   }
 }
 
-Status CsiVolumes::release(const Key& key, const Record& record) {
-  TRY_ASSIGN(const auto driver, with_.drivers.find(record.driver));
-  const std::shared_ptr<std::mutex> volume_lock = lock_of(record);
-  const std::lock_guard turn(*volume_lock);
-  const auto unless_absent = [](const Status& status) { return status.is(Reason::kNotFound) ? Status() : status; };
-  // A driver that refused to stage the volume may refuse to unstage it, too, and the pod could then never be deleted.
-  const bool was_set_up = !record.stage_refused || linux::exists(record.target_path);
-  if (was_set_up) TRY(unless_absent(driver->unpublish(record.volume_id, record.target_path)));
-  TRY(remove_empty(record.target_path));
-  (void)remove_empty(parent_of(record.target_path));  // A block volume's, which other pods may still use.
-  bool unstages = !record.staging_path.empty();
-  {
-    const std::lock_guard lock(mutex_);
-    records_[key].published = false;
-    unstages = unstages && std::ranges::none_of(records_, [&](const auto& other) {
-                 return other.first != key && other.second.staging_path == record.staging_path;
-               });
-  }
-  if (unstages) {
-    if (was_set_up) TRY(unless_absent(driver->unstage(record.volume_id, record.staging_path)));
-    (void)remove_empty(record.staging_path);
-    if (record.staging_path.ends_with("/globalmount")) (void)remove_empty(parent_of(record.staging_path));
-  }
+std::vector<std::pair<CsiVolumes::Key, CsiVolumes::Record>> CsiVolumes::records_of(const std::string& pod_uid) const {
+  std::vector<std::pair<Key, Record>> found;
+  const std::lock_guard lock(mutex_);
+  for (auto each = records_.lower_bound({pod_uid, ""}); each != records_.end() && each->first.first == pod_uid; ++each)
+    found.emplace_back(*each);
+  return found;
+}
+
+bool CsiVolumes::is_staged_for_other_pod(const Key& key, const Record& record) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(records_, [&](const auto& other) {
+    return other.first != key && other.first.first != kNoPod && other.second.staging_path == record.staging_path;
+  });
+}
+
+Status CsiVolumes::erase_record(const Key& key) {
   TRY(remove_empty(folder_of(key) + "/vol_data.json"));
+  (void)remove_empty(folder_of(key));
   const std::lock_guard lock(mutex_);
   records_.erase(key);
   return {};
 }
 
-Status CsiVolumes::tear_down(const std::string& pod_uid) {
-  std::vector<std::pair<Key, Record>> own;
+Status CsiVolumes::unstage(const Record& record) {
+  TRY_ASSIGN(const auto driver, with_.drivers.find(record.driver));
+  TRY(unless_absent(driver->unstage(record.volume_id, record.staging_path)));
+  remove_staging_folder(record.staging_path);
+  return erase_record(abandoned_key(record));
+}
+
+Status CsiVolumes::release(const Key& key, const Record& record) {
+  TRY_ASSIGN(const auto driver, with_.drivers.find(record.driver));
+  const std::shared_ptr<std::mutex> volume_lock = lock_of(record);
+  const std::lock_guard turn(*volume_lock);
+  // A driver that refused to stage the volume may refuse to unstage it, too, and the volume would never be detached.
+  const bool was_set_up = !record.stage_refused || linux::exists(record.target_path);
+  if (was_set_up) TRY(unless_absent(driver->unpublish(record.volume_id, record.target_path)));
+  TRY(remove_empty(record.target_path));
+  (void)remove_empty(parent_of(record.target_path));  // A block volume's, which other pods may still use.
   {
     const std::lock_guard lock(mutex_);
-    for (auto each = records_.lower_bound({pod_uid, ""}); each != records_.end() && each->first.first == pod_uid;
-         ++each)
-      own.emplace_back(*each);
+    records_[key].published = false;
   }
+  if (record.staging_path.empty() || is_staged_for_other_pod(key, record)) return erase_record(key);
+  if (!was_set_up) {
+    remove_staging_folder(record.staging_path);
+  } else if (const Status unstaged = unstage(record); !unstaged.ok()) {
+    log::warning("Could not unstage a volume; will try again", {{"volume", key.second}, {"error", unstaged}});
+    TRY(write_record(abandoned_key(record),
+                     {record.driver, record.volume_id, record.staging_path, "", record.attached}));
+  }
+  return erase_record(key);
+}
+
+bool CsiVolumes::has_abandoned() const { return !records_of(kNoPod).empty(); }
+
+void CsiVolumes::retry_unstaging() {
+  for (const auto& [key, abandoned] : records_of(kNoPod)) {
+    const std::shared_ptr<std::mutex> volume_lock = lock_of(abandoned);
+    const std::lock_guard turn(*volume_lock);
+    if (!record(key) || is_staged_for_other_pod(key, abandoned)) continue;
+    if (const Status unstaged = unstage(abandoned); !unstaged.ok()) {
+      log::debug("Could not unstage a volume; will try again", {{"handle", abandoned.volume_id}, {"error", unstaged}});
+    } else if (abandoned.attached) {
+      with_.on_use_changed();
+    }
+  }
+}
+
+Status CsiVolumes::tear_down(const std::string& pod_uid) {
   Status failure;
-  for (const auto& [key, record] : own) {
+  for (const auto& [key, record] : records_of(pod_uid)) {
     const Status released = release(key, record);
     if (failure.ok())
       failure = released.with_context(fmt::format("UnmountVolume failed for volume \"{}\" ", key.second));

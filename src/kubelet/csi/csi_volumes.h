@@ -42,7 +42,12 @@ class CsiVolumes {
   Result<Published> set_up(const api::corev1::Pod& pod, const api::corev1::Volume& volume,
                            const api::corev1::PersistentVolume* persistent, const std::stop_token& stop);
   /// Unpublishes the pod's volumes, and unstages those that no other pod uses. After a failure it may be called again.
+  /// A failure to unstage is not returned, because the pod holds nothing any more: `retry_unstaging` takes over.
   Status tear_down(const std::string& pod_uid);
+  /// Whether a volume is still staged although its last pod has ended.
+  bool has_abandoned() const;
+  /// Tries once to unstage each such volume, unless a new pod uses it.
+  void retry_unstaging();
 
   /// For `status.volumesInUse`, which keeps the controller from detaching them.
   std::vector<std::string> in_use() const;
@@ -50,7 +55,7 @@ class CsiVolumes {
   Result<VolumeUsage> usage(const std::string& pod_uid, const std::string& name) const;
 
  private:
-  /// One volume of one pod.
+  /// One volume of one pod, or an abandoned volume: one that is staged for no pod.
   struct Record {
     std::string driver;
     std::string volume_id;
@@ -65,8 +70,9 @@ class CsiVolumes {
     CsiDriver::Capabilities capabilities;
   };
   struct Mounting;
-  using Key = std::pair<std::string, std::string>;  ///< Pod uid and name of the volume's folder.
+  using Key = std::pair<std::string, std::string>;  ///< Pod uid (empty: abandoned) and name of the volume's folder.
 
+  static Key abandoned_key(const Record& record);
   std::string folder_of(const Key& key) const;
   std::optional<Record> record(const Key& key) const;
   Status write_record(const Key& key, const Record& record);
@@ -81,7 +87,12 @@ class CsiVolumes {
   void expand(Mounting& mounting);
   Result<cri::StringMap> pod_context(const Mounting& mounting);
   Result<cri::StringMap> secret_data(const Box<api::corev1::SecretReference>& reference);
+  std::vector<std::pair<Key, Record>> records_of(const std::string& pod_uid) const;
+  bool is_staged_for_other_pod(const Key& key, const Record& record) const;
   Status release(const Key& key, const Record& record);
+  /// Also forgets that the volume was abandoned. The caller holds the volume's lock.
+  Status unstage(const Record& record);
+  Status erase_record(const Key& key);
 
   const std::string root_dir_;
   const std::string node_name_;

@@ -215,6 +215,15 @@ class PluginsTest : public testing::Test {
     plugin_.answer("NodeGetCapabilities", capabilities);
     plugin_.start();
   }
+  /// Does what the attach controller and the driver's attacher would.
+  void attach_volume() {
+    const std::string name = client::attachment_name("v1", "disk.example.com", "n1");
+    create<api::storagev1::VolumeAttachment>(
+        "{metadata: {name: " + name +
+        "}, spec: {attacher: disk.example.com, nodeName: n1, source: {persistentVolumeName: pv}}}");
+    set_status<api::storagev1::VolumeAttachment>("", name, "{attached: true, attachmentMetadata: {lun: '3'}}");
+    set_status<Node>("", "n1", "{volumesAttached: [{name: 'kubernetes.io/csi/disk.example.com^v1'}]}");
+  }
   Pod create_pod_with_claim(const std::string& name) {
     return create_pod(name, "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]",
                       "volumeMounts: [{name: v, mountPath: /data}]");
@@ -284,12 +293,7 @@ TEST_F(PluginsTest, AVolumeIsInUseFromBeforeItsMountUntilItsUnmount) {
     return node().status.volumes_in_use == std::vector<std::string>{"kubernetes.io/csi/disk.example.com^v1"};
   }));
   EXPECT_EQ(plugin_.calls("NodePublishVolume"), 0U);
-  const std::string name = client::attachment_name("v1", "disk.example.com", "n1");
-  create<api::storagev1::VolumeAttachment>(
-      "{metadata: {name: " + name +
-      "}, spec: {attacher: disk.example.com, nodeName: n1, source: {persistentVolumeName: pv}}}");
-  set_status<api::storagev1::VolumeAttachment>("", name, "{attached: true, attachmentMetadata: {lun: '3'}}");
-  set_status<Node>("", "n1", "{volumesAttached: [{name: 'kubernetes.io/csi/disk.example.com^v1'}]}");
+  attach_volume();
   ASSERT_TRUE(runs("a"));
   EXPECT_EQ(plugin_.last<::csi::v1::PublishRequest>("NodePublishVolume").publish_context().at("lun"), "3");
 
@@ -331,6 +335,33 @@ TEST_F(PluginsTest, VolumeThatTheDriverRefusedToStageIsNotUnstaged) {
   ASSERT_TRUE(reports("refused by the test"));
   ASSERT_TRUE(deletes("a"));
   EXPECT_EQ(plugin_.calls("NodeUnstageVolume"), 0U);
+}
+
+TEST_F(PluginsTest, PodEndsAlthoughUnstagingFailsAndTheNextPodStagesAgain) {
+  plugin_.refuse("NodeUnstageVolume", grpc::StatusCode::DEADLINE_EXCEEDED);
+  start_csi_driver("{attachRequired: false}", {::csi::v1::Rpc::STAGE_UNSTAGE_VOLUME});
+  create_pod_with_claim("a");
+  ASSERT_TRUE(runs("a") && deletes("a"));
+  create_pod_with_claim("b");
+  ASSERT_TRUE(runs("b"));
+  EXPECT_EQ(plugin_.calls("NodeStageVolume"), 2U);
+  plugin_.refuse("NodeUnstageVolume", grpc::StatusCode::OK);
+  ASSERT_TRUE(deletes("b"));
+  EXPECT_THAT(linux::list_dir(root_.path() + "/csi-abandoned"), testing::IsEmpty());
+}
+
+TEST_F(PluginsTest, VolumeStaysInUseAcrossARestartUntilUnstagingSucceeds) {
+  plugin_.refuse("NodeUnstageVolume", grpc::StatusCode::INTERNAL);
+  start_csi_driver("{}", {::csi::v1::Rpc::STAGE_UNSTAGE_VOLUME});
+  attach_volume();
+  create_pod_with_claim("a");
+  ASSERT_TRUE(runs("a") && deletes("a"));
+  restart();
+  EXPECT_EQ(node().status.volumes_in_use.size(), 1U);
+  const size_t refused = plugin_.calls("NodeUnstageVolume");
+  plugin_.refuse("NodeUnstageVolume", grpc::StatusCode::OK);
+  EXPECT_TRUE(soon([&] { return node().status.volumes_in_use.empty(); }));
+  EXPECT_EQ(plugin_.calls("NodeUnstageVolume"), refused + 1);
 }
 
 TEST_F(PluginsTest, InlineVolumesNeedTheDriversConsent) {
