@@ -25,6 +25,7 @@ inline constexpr std::string_view kSelectedNode = "volume.kubernetes.io/selected
 inline constexpr std::string_view kStorageProvisioner = "volume.kubernetes.io/storage-provisioner";
 inline constexpr std::string_view kBetaStorageProvisioner = "volume.beta.kubernetes.io/storage-provisioner";
 inline constexpr std::string_view kBetaStorageClass = "volume.beta.kubernetes.io/storage-class";
+inline constexpr std::string_view kBetaMountOptions = "volume.beta.kubernetes.io/mount-options";
 inline constexpr std::string_view kIsDefaultClass = "storageclass.kubernetes.io/is-default-class";
 inline constexpr std::string_view kBetaIsDefaultClass = "storageclass.beta.kubernetes.io/is-default-class";
 /// On a node: volumes are attached to it by the controller, not by its kubelet.

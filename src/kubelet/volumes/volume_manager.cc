@@ -18,10 +18,10 @@
 #include "kubelet/node/machine.h"
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/resources.h"
+#include "kubelet/volumes/file_systems.h"
 #include "kubelet/volumes/ownership.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
-#include "linux/process.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -91,20 +91,11 @@ Status make_dirs_beneath(int root, const std::string& path) {
   }
 }
 
-Status mount_nfs(const api::corev1::NFSVolumeSource& source, std::vector<std::string> options,
-                 const std::string& target) {
+Status set_up_nfs(const api::corev1::NFSVolumeSource& source, std::vector<std::string> options,
+                  const std::string& target) {
   if (linux::is_mount_point(target)) return {};
-  if (!linux::find_program("mount.nfs", {"/sbin", "/usr/sbin"})) {
-    return Status::not_found("the node cannot mount NFS without mount.nfs; on Debian: apt-get install nfs-common");
-  }
   TRY(linux::make_dirs(target, 0750));
-  if (source.read_only) options.emplace_back("ro");
-  const bool is_ipv6 = source.server.find(':') != std::string::npos && !source.server.starts_with('[');
-  std::vector<std::string> command = {"mount", "-t", "nfs"};
-  if (!options.empty()) command.insert(command.end(), {"-o", fmt::format("{}", fmt::join(options, ","))});
-  command.insert(command.end(),
-                 {"--", (is_ipv6 ? "[" + source.server + "]" : source.server) + ":" + source.path, target});
-  return linux::run_program(command).status();
+  return mount_nfs(source, std::move(options), target);
 }
 
 /// The size of the pages of an emptyDir whose medium is "HugePages" or "HugePages-2Mi".
@@ -275,7 +266,7 @@ Status VolumeManager::set_up_volume(const Pod& pod, const Volume& volume, const 
   } else if (source.empty_dir) {
     TRY(set_up_empty_dir(pod, *source.empty_dir, path, sources.downward.allocatable_memory));
   } else if (source.nfs) {
-    TRY(mount_nfs(*source.nfs, {}, path));
+    TRY(set_up_nfs(*source.nfs, {}, path));
   } else if (is_projected_volume(volume)) {
     TRY_ASSIGN(Payload payload, make_payload(pod, volume, sources));
     TRY(linux::make_dirs(path, 0755));
@@ -308,7 +299,7 @@ Status VolumeManager::set_up_persistent(const Pod& pod, const Volume& volume,
     api::corev1::NFSVolumeSource nfs = *source.nfs;
     nfs.read_only |= is_read_only_claim(volume);
     const std::string target = persistent_path(pod, persistent);
-    if (Status status = mount_nfs(nfs, persistent.spec.mount_options, target); !status.ok())
+    if (Status status = set_up_nfs(nfs, mount_options(persistent), target); !status.ok())
       return failed("SetUp", status);
     result.paths[volume.name] = target;
     return {};
@@ -346,7 +337,7 @@ Status VolumeManager::set_up_local(const Pod& pod, const api::corev1::Persistent
                                    const std::string& target) {
   if (linux::is_mount_point(target)) return {};
   TRY(linux::make_dirs(target, 0750));
-  TRY(linux::bind_mount(persistent.spec.persistent_volume_source.local->path, target));
+  TRY(mount_local(*persistent.spec.persistent_volume_source.local, mount_options(persistent), read_only, target));
   const Status given = read_only ? Status() : give_to_fs_group(pod, target);
   if (!given.ok()) (void)linux::unmount(target);  // So that it is tried again.
   return given;
