@@ -390,15 +390,13 @@ void print_event_view(const EventView& event, Row& row) {
   }
   const std::string object =
       event.about.name.empty() ? lowered(event.about.kind) : lowered(event.about.kind) + "/" + event.about.name;
-  std::string message = event.message;
-  while (!message.empty() && std::isspace(static_cast<unsigned char>(message.back()))) message.pop_back();
   row.text(last)
       .text(event.type)
       .text(event.reason)
       .text(object)
       .text(event.about.field_path)
       .text(event.source)
-      .text(message)
+      .text(trimmed(event.message))
       .text(first)
       .number(count)
       .text(event.meta.name);
@@ -505,7 +503,7 @@ void print_quota(const corev1::ResourceQuota& object, Row& row) {
   std::string requests;
   std::string limits;
   for (const auto& [name, hard] : object.status.hard) {
-    std::string& out = name.starts_with("limits") ? limits : requests;
+    std::string& out = name.starts_with("limits.") ? limits : requests;
     if (!out.empty()) out += ", ";
     out += fmt::format("{}: {}/{}", name, object.status.used.get(name).to_string(), hard.to_string());
   }

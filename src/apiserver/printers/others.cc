@@ -44,7 +44,9 @@ constexpr Column kIngressColumns[] = {
 
 void print_ingress(const networkingv1::Ingress& object, Row& row) {
   std::vector<std::string> hosts;
+  bool has_more = false;  // Upstream then counts rules, with or without a host.
   for (const auto& rule : object.spec.rules) {
+    has_more = hosts.size() >= 3;
     if (!rule.host.empty()) hosts.push_back(rule.host);
   }
   std::vector<std::string> addresses;
@@ -53,7 +55,7 @@ void print_ingress(const networkingv1::Ingress& object, Row& row) {
   }
   row.text(object.metadata.name)
       .text(object.spec.ingress_class_name.value_or("<none>"))
-      .text(hosts.empty() ? "*" : first_three(hosts, hosts.size()))
+      .text(hosts.empty() ? "*" : first_three(hosts, has_more ? object.spec.rules.size() : 0))
       .text(load_balancer_addresses(addresses))
       .text(object.spec.tls.empty() ? "80" : "80, 443")
       .age(object.metadata);
@@ -435,9 +437,7 @@ constexpr Column kAttributesClassColumns[] = {
     {"Name"}, {"DriverName", "string", 0, "The CSI driver that applies the attributes."}, {"Age"}};
 
 void print_attributes_class(const storagev1::VolumeAttributesClass& object, Row& row) {
-  const bool is_default =
-      object.metadata.annotations.get("volumeattributesclass.alpha.kubernetes.io/is-default-class") == "true";
-  row.text(object.metadata.name + (is_default ? " (default)" : "")).text(object.driver_name).age(object.metadata);
+  row.text(object.metadata.name).text(object.driver_name).age(object.metadata);
 }
 
 // API services
@@ -454,7 +454,7 @@ void print_api_service(const apiregistrationv1::APIService& object, Row& row) {
   for (const auto& condition : object.status.conditions) {
     if (condition.type != "Available") continue;
     available = condition.status;
-    if (condition.status != "True") available += " (" + condition.reason + ")";
+    if (condition.status != "True" && !condition.reason.empty()) available += " (" + condition.reason + ")";
   }
   row.text(object.metadata.name)
       .text(service ? service->namespace_ + "/" + service->name : "Local")

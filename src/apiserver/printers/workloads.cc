@@ -147,6 +147,7 @@ void print_job(const batchv1::Job& object, Row& row) {
                                 : object.metadata.deletion_timestamp ? "Terminating"
                                 : has("Suspended")                   ? "Suspended"
                                 : has("FailureTarget")               ? "FailureTarget"
+                                : has("SuccessCriteriaMet")          ? "SuccessCriteriaMet"
                                                                      : "Running";
   row.text(object.metadata.name)
       .text(word)

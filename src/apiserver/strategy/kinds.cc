@@ -162,6 +162,10 @@ void update_daemon_set_status(appsv1::DaemonSet& daemon_set, const appsv1::Daemo
 }
 
 /// Jobs always have the labels of their pods, if none of their own.
+void update_job(batchv1::Job& job, const batchv1::Job&, WallTime) {
+  if (job.metadata.labels.empty()) job.metadata.labels = job.spec.template_.metadata.labels;
+}
+
 void update_job_status(batchv1::Job& job, const batchv1::Job& old, WallTime) {
   if (job.metadata.labels.empty()) job.metadata.labels = old.spec.template_.metadata.labels;
 }
@@ -282,7 +286,7 @@ std::span<const KindHooks> kind_hooks() {
       hooks<discoveryv1::EndpointSlice, nullptr, update_endpoint_slice>(),
       hooks<appsv1::Deployment, nullptr, update_deployment, update_deployment_status>(),
       hooks<appsv1::DaemonSet, create_daemon_set, update_daemon_set, update_daemon_set_status>(),
-      hooks<batchv1::Job, create_job, nullptr, update_job_status>(),
+      hooks<batchv1::Job, create_job, update_job, update_job_status>(),
       hooks<certificatesv1::CertificateSigningRequest, nullptr, update_signing_request,
             update_signing_request_status>(),
       hooks<apiextensionsv1::CustomResourceDefinition, create_definition, update_definition>(),
