@@ -71,6 +71,7 @@ class Answer:
         self.status = status
         self.headers = headers
         self.data = data
+        self.name = None  # of the object that a generated request has created
         if data.startswith(protobuf.MAGIC):
             self.body = protobuf.decode(data)
             return

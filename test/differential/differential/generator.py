@@ -51,6 +51,8 @@ class Request:
     def send(self, cluster, upstream):
         """The answer, without the random end of a generated name."""
         answer = self._send(cluster, upstream)
+        if answer.status == 201 and isinstance(answer.body, dict):
+            answer.name = answer.body.get("metadata", {}).get("name")
         metadata = self.body.get("metadata") if self.method == "POST" and isinstance(self.body, dict) else None
         prefix = metadata.get("generateName") if isinstance(metadata, dict) else None
         if prefix and isinstance(prefix, str):

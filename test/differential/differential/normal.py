@@ -32,6 +32,7 @@ TEXT = [(re.compile(pattern, re.MULTILINE), kind) for pattern, kind in (
     (r"(resourceVersion|Resource Version)(\W+)\d+", r"\1\2<revision>"),
     (r"(pod-template-hash|controller-revision-hash)=\w+", r"\1=<hash>"),
     (r"(?<=[: ])3\d{4}/(TCP|UDP|SCTP)\b", r"<node port>/\1"),
+    (r"(?<=Duplicate value: )3[0-2]\d{3}$", "<node port>"),
     (r"-[0-9a-f]{8,10}(-" + SUFFIX + r")?\b", "-<hash>"),
     (r"\b([\w.-]+)\.[0-9a-f]{16}\b", r"\1.<event>"),
     (r"-" + SUFFIX + r"\b", "-<generated>"),

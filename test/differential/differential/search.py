@@ -4,6 +4,7 @@ import concurrent.futures
 import re
 import sys
 import time
+import urllib.parse
 
 from . import generator, normal
 from .case import Difference, headers_of
@@ -122,7 +123,9 @@ class Search:
                 if answers[-1].status >= 400:
                     break
             if cleanup:
-                generator.remove(cluster, cleanup)
+                # A change of the metadata may have asked for a generated name.
+                name = answers[0].name if requests[0].method == "POST" else None
+                generator.remove(cluster, f"{cleanup.rpartition('/')[0]}/{urllib.parse.quote(name)}" if name else cleanup)
             return answers
 
         self.sent += len(requests)
