@@ -107,6 +107,12 @@ meant:
   why: A list that is null is an empty one.
 - at: 'causes: patch: *illegal base64 data at input byte* / *illegal base64 data at input byte'
   why: Of several members of a map upstream decodes any first.
+- at: 'causes: patch: *wrong type* / *illegal base64 data at input byte'
+  why: The same.
+- at: 'causes: patch: *illegal base64 data at input byte* / *wrong type'
+  why: The same.
+- at: 'unable to convert structural schema to CEL declarations* / *rules need a schema with a type'
+  why: Rules on a schema without a type are refused with their reason, not as an internal error.
 - at: 'expressionWarnings*invalid JSONPath'
   why: The type checker's warnings are stored as they are written.
 - at: 'apiservices body.status.conditions*: * / Local'
@@ -115,9 +121,9 @@ meant:
   why: The same.
 - at: 'provided port is not in the valid range'
   why: A dry run refuses the port that the same request without dry run is refused for.
-- at: 'endpoints body*: (nothing) / [{*"kubernetes'
+- at: 'endpoints body*: * / [{*"kubernetes'
   why: Upstream's API server is started without endpoints of its own, because it refuses loopback addresses there.
-- at: 'endpointslices body*: (nothing) / [{*"kubernetes'
+- at: 'endpointslices body*: * / [{*"kubernetes'
   why: The same.
 - at: 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
   why: Upstream warns of the template before the update.
@@ -136,6 +142,13 @@ meant:
 - at: 'pods causes: spec: [] / [*only cpu and memory resources are mutable'
   with: /resize
   why: Upstream overlooks another resource that a resize adds to a container without any.
+- at: 'result of resizing"] / [*only cpu and memory resources are mutable*result of resizing"]'
+  with: /resize
+  why: The same.
+- at: 'rare-rules.case*initContainers[*].ports[1].hostPort'
+  why: The init container with a duplicate port is named by its own index, where upstream always names the first.
+- at: 'rare-rules.case*PodTemplate "tolerations-annotation"* / 201'
+  why: Annotations that stood for tolerations, taints and init containers until 1.8 have no effect, so they are plain text.
 - at: 'things body.metadata.managedFields: (nothing) / ['
   with: '"status": '
   why: Upstream records no manager when a status that it drops anyway does not fit the schema.
@@ -217,7 +230,7 @@ meant:
   with: 'resourceVersion=0'
   why: A list from a cache ignores its limit; upstream has no cache of events.
 - at: 'events body.metadata.*: * / (nothing)'
-  with: 'resourceVersion=0&limit='
+  with: 'resourceVersion=0'
   why: The same.
 - at: 'less than or equal to -9223372036854775808'
   with: '9223372036854775808'

@@ -6,8 +6,11 @@
 #include <cmath>
 #include <set>
 
+#include "api/codec.h"
+#include "api/flow_defaults.h"
 #include "api/names.h"
 #include "api/types/flowcontrolv1.h"
+#include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
 
@@ -138,10 +141,30 @@ void check_resource_rule(const flowcontrolv1::ResourcePolicyRule& rule, const Pa
   }
 }
 
+template <typename Object>
+void check_fixed_spec(const Object& object, std::vector<Object> (*defaults)(), ErrorList& errors) {
+  const std::string& name = object.metadata.name;
+  if (!flowcontrolv1::is_mandatory(name)) return;
+  for (Object& fixed : defaults()) {
+    if (fixed.metadata.name != name) continue;
+    std::string_view exception;
+    if constexpr (requires { fixed.spec.exempt; }) {
+      if (name == kExempt) {
+        fixed.spec.exempt = object.spec.exempt;
+        exception = " except the 'spec.exempt' field";
+      }
+    }
+    if (semantic_equal(object.spec, fixed.spec)) return;
+    errors.invalid(Path("spec"), BadValue::raw(encode_json(object.spec)),
+                   fmt::format("spec of '{}'{} must equal the fixed value", name, exception));
+  }
+}
+
 void flow_schema_create(const FlowSchema& object, ErrorList& errors) {
   const Path at("spec");
   const auto& spec = object.spec;
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
+  check_fixed_spec(object, flowcontrolv1::default_schemas, errors);
   const Path precedence = at.child("matchingPrecedence");
   if (spec.matching_precedence <= 0) errors.invalid(precedence, spec.matching_precedence, "must be a positive value");
   if (spec.matching_precedence > 10000) {
@@ -265,6 +288,7 @@ void priority_level_create(const PriorityLevelConfiguration& object, ErrorList& 
   const Path at("spec");
   const auto& spec = object.spec;
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
+  check_fixed_spec(object, flowcontrolv1::default_levels, errors);
   if ((object.metadata.name == kExempt) != (spec.type == "Exempt")) {
     errors.invalid(at.child("type"), spec.type, "must be 'Exempt' if and only if `name` is 'exempt'");
   }

@@ -124,6 +124,15 @@ void check_volume_spec(const corev1::PersistentVolumeSpec& spec, std::string_vie
 void volume_create(const corev1::PersistentVolume& object, ErrorList& errors) {
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
   check_volume_spec(object.spec, object.metadata.name, false, Path("spec"), errors);
+  const auto& source = object.spec.persistent_volume_source;
+  const bool takes_annotation = source.gce_persistent_disk || source.aws_elastic_block_store || source.glusterfs ||
+                                source.nfs || source.rbd || source.quobyte || source.iscsi || source.cinder ||
+                                source.cephfs || source.azure_file || source.vsphere_volume || source.azure_disk ||
+                                source.photon_persistent_disk;
+  if (!takes_annotation && object.metadata.annotations.contains(kBetaMountOptions)) {
+    errors.forbidden(Path("metadata.annotations").child(kBetaMountOptions),
+                     "may not specify mount options for this volume type");
+  }
 }
 
 /// The label that took the place of a beta one; empty for other labels.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "api/flow_defaults.h"
 #include "apiserver/authn/service_account.h"
 
 namespace trireme::apiserver::fairness {
@@ -48,7 +49,7 @@ bool applies(const flowcontrol::PolicyRulesWithSubjects& rule, const RequestInfo
 template <typename T>
 void enforce_mandatory(std::vector<std::shared_ptr<const T>>& stored, std::vector<T> defaults) {
   for (T& each : defaults) {
-    if (!is_mandatory(each.metadata.name)) continue;
+    if (!flowcontrol::is_mandatory(each.metadata.name)) continue;
     std::erase_if(stored, [&](const auto& other) {
       if (other->metadata.name == each.metadata.name) each.metadata.uid = other->metadata.uid;
       return other->metadata.name == each.metadata.name;
@@ -79,8 +80,8 @@ Level level_of(const flowcontrol::PriorityLevelConfiguration& object, int seats,
 Classifier::Classifier(std::vector<std::shared_ptr<const flowcontrol::FlowSchema>> schemas,
                        std::vector<std::shared_ptr<const flowcontrol::PriorityLevelConfiguration>> levels, int seats)
     : schemas_(std::move(schemas)) {
-  enforce_mandatory(schemas_, default_schemas());
-  enforce_mandatory(levels, default_levels());
+  enforce_mandatory(schemas_, flowcontrol::default_schemas());
+  enforce_mandatory(levels, flowcontrol::default_levels());
   double all_shares = 0;
   for (const auto& each : levels)
     all_shares += each->spec.limited ? each->spec.limited->nominal_concurrency_shares.value_or(0) : 0;
@@ -99,7 +100,7 @@ Classifier Classifier::of_defaults(int seats) {
     for (T& each : objects) pointers.push_back(std::make_shared<const T>(std::move(each)));
     return pointers;
   };
-  return {shared(default_schemas()), shared(default_levels()), seats};
+  return {shared(flowcontrol::default_schemas()), shared(flowcontrol::default_levels()), seats};
 }
 
 Flow Classifier::classify(const RequestInfo& info, const authn::UserInfo& user) const {

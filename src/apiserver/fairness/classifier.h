@@ -5,11 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "api/types/flowcontrolv1.h"
 #include "apiserver/authn/authn.h"
-#include "apiserver/fairness/defaults.h"
 #include "apiserver/http/request_info.h"
 
+/// API priority and fairness. https://kubernetes.io/docs/concepts/cluster-administration/flow-control/
 namespace trireme::apiserver::fairness {
+
+namespace flowcontrol = api::flowcontrolv1;
 
 /// What a priority level allows. A request holds one seat while it is executed.
 struct Level {

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "api/conditions.h"
+#include "api/flow_defaults.h"
 #include "api/validation/equal.h"
 #include "apiserver/authn/server_itself.h"
-#include "apiserver/fairness/defaults.h"
 
 namespace trireme::apiserver {
 namespace {
@@ -28,8 +28,8 @@ Status keep_default(Writer& writer, const T& wanted) {
   if (stored.status().is(Reason::kNotFound))
     return unless_raced(writer.create(request, api::Object::of(T(wanted))).status());
   TRY(stored.status());
-  const bool resets = fairness::is_mandatory(wanted.metadata.name) ||
-                      (*stored)->metadata.annotations.get(fairness::kAutoUpdate) == "true";
+  const bool resets = api::flowcontrolv1::is_mandatory(wanted.metadata.name) ||
+                      (*stored)->metadata.annotations.get(api::flowcontrolv1::kAutoUpdate) == "true";
   if (!resets || api::validation::semantic_equal((*stored)->spec, wanted.spec)) return {};
   T reset = **stored;
   reset.spec = wanted.spec;
@@ -41,8 +41,8 @@ Status keep_default(Writer& writer, const T& wanted) {
 }  // namespace
 
 Status keep_default_flow_objects(Writer& writer) {
-  for (const auto& level : fairness::default_levels()) TRY(keep_default(writer, level));
-  for (const auto& schema : fairness::default_schemas()) TRY(keep_default(writer, schema));
+  for (const auto& level : api::flowcontrolv1::default_levels()) TRY(keep_default(writer, level));
+  for (const auto& schema : api::flowcontrolv1::default_schemas()) TRY(keep_default(writer, schema));
   return {};
 }
 

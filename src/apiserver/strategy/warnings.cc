@@ -20,6 +20,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/field.h"
 #include "api/validation/meta.h"
+#include "api/volumes.h"
 #include "apiserver/strategy/address_warnings.h"
 #include "apiserver/strategy/app_armor.h"
 #include "apiserver/strategy/certificate_texts.h"
@@ -105,12 +106,11 @@ void warn_claim(const corev1::PersistentVolumeClaim& claim, Warnings& out) {
 }
 
 void warn_volume(const corev1::PersistentVolume& volume, Warnings& out) {
-  constexpr std::string_view kMountOptions = "volume.beta.kubernetes.io/mount-options";
   const auto& annotations = volume.metadata.annotations;
   const Path at("metadata.annotations");
   if (annotations.contains(kClassAnnotation)) warn(out, at.key(kClassAnnotation), kUseClassField);
-  if (annotations.contains(kMountOptions)) {
-    warn(out, at.key(kMountOptions), "deprecated since v1.31; use \"mountOptions\" attribute instead");
+  if (annotations.contains(api::kBetaMountOptions)) {
+    warn(out, at.key(api::kBetaMountOptions), "deprecated since v1.31; use \"mountOptions\" attribute instead");
   }
   if (volume.spec.persistent_volume_reclaim_policy == corev1::kPersistentVolumeReclaimRecycle) {
     warn(out, Path("spec.persistentVolumeReclaimPolicy"),
@@ -213,9 +213,6 @@ void warn_contents(const Object& object, Warnings& out) {
     warn_job(job->spec, Path("spec"), out);
   } else if (const auto* cron_job = object.as<batchv1::CronJob>()) {
     warn_job(cron_job->spec.job_template.spec, Path("spec.jobTemplate.spec"), out);
-    if (cron_job->spec.schedule.find("TZ") != std::string::npos) {
-      out.push_back(fmt::format("{} contains TZ or CRON_TZ, which is not supported", cron_job->spec.schedule));
-    }
   } else if (const auto* service = object.as<corev1::Service>()) {
     warn_service(*service, out);
   } else if (const auto* secret = object.as<corev1::Secret>()) {
@@ -349,6 +346,12 @@ std::vector<std::string> warnings_on_update(const Object& updated, const Object&
   warn_finalizers(updated, &old, out);
   warn_formats(updated, &old, out);
   if (!is_silent_update(updated, old)) warn_contents(updated, out);
+  if (const auto* cron_job = updated.as<batchv1::CronJob>();
+      cron_job != nullptr && cron_job->spec.schedule.find("TZ") != std::string::npos) {
+    out.emplace_back(
+        "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see "
+        "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details");
+  }
   warn_stateful_set(updated, "Spec", out);
   warn_service_account(updated, &old, out);
   return out;

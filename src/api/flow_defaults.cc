@@ -1,8 +1,8 @@
-#include "apiserver/fairness/defaults.h"
+#include "api/flow_defaults.h"
 
 #include "base/text.h"
 
-namespace trireme::apiserver::fairness {
+namespace trireme::api::flowcontrolv1 {
 namespace {
 
 /// A level without queues rejects excess requests.
@@ -38,8 +38,8 @@ constexpr DefaultSchema kDefaultSchemas[] = {
     {"catch-all", "catch-all", 10000, "ByUser", kEverybody},
 };
 
-flowcontrol::Subject subject_of(std::string_view text) {
-  flowcontrol::Subject subject;
+Subject subject_of(std::string_view text) {
+  Subject subject;
   subject.kind = text.substr(0, text.find(':'));
   const std::string_view name = text.substr(subject.kind.size() + 1);
   if (subject.kind == "User") subject.user.ensure().name = name;
@@ -51,10 +51,10 @@ flowcontrol::Subject subject_of(std::string_view text) {
   return subject;
 }
 
-void add_requests(std::string_view schema, flowcontrol::PolicyRulesWithSubjects& rule) {
+void add_requests(std::string_view schema, PolicyRulesWithSubjects& rule) {
   using Words = std::vector<std::string>;
   const auto add_resources = [&](Words verbs, const char* group, Words resources, bool cluster_scope) {
-    flowcontrol::ResourcePolicyRule& added = rule.resource_rules.emplace_back();
+    ResourcePolicyRule& added = rule.resource_rules.emplace_back();
     added.verbs = std::move(verbs);
     added.api_groups = {group};
     added.resources = std::move(resources);
@@ -86,35 +86,35 @@ T& add_named(std::vector<T>& all, std::string_view name) {
 
 }  // namespace
 
-std::vector<flowcontrol::FlowSchema> default_schemas() {
-  std::vector<flowcontrol::FlowSchema> schemas;
+std::vector<FlowSchema> default_schemas() {
+  std::vector<FlowSchema> schemas;
   for (const DefaultSchema& each : kDefaultSchemas) {
-    flowcontrol::FlowSchemaSpec& spec = add_named(schemas, each.name).spec;
+    FlowSchemaSpec& spec = add_named(schemas, each.name).spec;
     spec.priority_level_configuration.name = each.level;
     spec.matching_precedence = each.precedence;
     if (!each.distinguisher.empty()) spec.distinguisher_method.ensure().type = each.distinguisher;
-    flowcontrol::PolicyRulesWithSubjects& rule = spec.rules.emplace_back();
+    PolicyRulesWithSubjects& rule = spec.rules.emplace_back();
     for (const std::string_view subject : split_list(each.subjects)) rule.subjects.push_back(subject_of(subject));
     add_requests(each.name, rule);
   }
   return schemas;
 }
 
-std::vector<flowcontrol::PriorityLevelConfiguration> default_levels() {
+std::vector<PriorityLevelConfiguration> default_levels() {
   constexpr int32_t kQueueLength = 50;
-  std::vector<flowcontrol::PriorityLevelConfiguration> levels;
-  flowcontrol::PriorityLevelConfigurationSpec& exempt = add_named(levels, "exempt").spec;
+  std::vector<PriorityLevelConfiguration> levels;
+  PriorityLevelConfigurationSpec& exempt = add_named(levels, "exempt").spec;
   exempt.type = "Exempt";
   exempt.exempt.ensure().nominal_concurrency_shares = 0;
   exempt.exempt->lendable_percent = 0;
   for (const DefaultLevel& each : kDefaultLevels) {
-    flowcontrol::PriorityLevelConfigurationSpec& spec = add_named(levels, each.name).spec;
+    PriorityLevelConfigurationSpec& spec = add_named(levels, each.name).spec;
     spec.type = "Limited";
     spec.limited.ensure().nominal_concurrency_shares = each.shares;
     spec.limited->lendable_percent = each.lendable_percent;
     spec.limited->limit_response.type = each.queues > 0 ? "Queue" : "Reject";
     if (each.queues == 0) continue;
-    flowcontrol::QueuingConfiguration& queuing = spec.limited->limit_response.queuing.ensure();
+    QueuingConfiguration& queuing = spec.limited->limit_response.queuing.ensure();
     queuing.queues = each.queues;
     queuing.hand_size = each.hand_size;
     queuing.queue_length_limit = kQueueLength;
@@ -122,4 +122,4 @@ std::vector<flowcontrol::PriorityLevelConfiguration> default_levels() {
   return levels;
 }
 
-}  // namespace trireme::apiserver::fairness
+}  // namespace trireme::api::flowcontrolv1
