@@ -113,6 +113,14 @@ meant:
   why: The same.
 - at: 'unable to convert structural schema to CEL declarations* / *rules need a schema with a type'
   why: Rules on a schema without a type are refused with their reason, not as an internal error.
+- at: '.default*: rule compile error: '
+  why: A rule that does not compile is reported at the rule, not at a default that it applies to.
+- at: 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: {…}: '
+  with: '"default": '
+  why: The same.
+- at: 'body.metadata.managedFields: (nothing) / ['
+  with: '"managedFields": [{"fieldsV1": '
+  why: Upstream gives up noting managers where a template has managed fields that are no object.
 - at: 'expressionWarnings*invalid JSONPath'
   why: The type checker's warnings are stored as they are written.
 - at: 'apiservices body.status.conditions*: * / Local'

@@ -59,7 +59,11 @@ class RuleChecker {
     const auto schema = api::structural::compile(props);
     if (!schema.ok()) return;
     visit(props, **schema, {.at = at, .is_root = true});
-    if (total_cost_ <= kMaxSchemaCost) return;
+    if (total_cost_ <= kMaxSchemaCost) {
+      const auto rules = errors_.empty() ? Rules::compile(props, *schema) : nullptr;
+      if (rules) rules->check_defaults(at, errors_);
+      return;
+    }
     constexpr size_t kNamed = 4;
     std::ranges::stable_sort(expensive_, std::greater(), &std::pair<uint64_t, Path>::first);
     for (size_t i = 0; i < std::min(kNamed, expensive_.size()); ++i) {

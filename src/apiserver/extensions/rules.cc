@@ -95,6 +95,21 @@ void Rules::check(const Value& object, const Value* old, ErrorList& errors) cons
   check_level(root_, object, old, Path(), run);
 }
 
+void Rules::check_defaults(const Path& at, ErrorList& errors) const {
+  Run run{errors};
+  check_defaults(root_, at, run);
+}
+
+void Rules::check_defaults(const Level& level, const Path& at, Run& run) {
+  if (const Value* value = level.schema->default_value.get()) {
+    // A default has to pass when an object is created, and when an update keeps it.
+    check_level(level, *value, nullptr, at.child("default"), run);
+    check_level(level, *value, value, at.child("default"), run);
+  }
+  if (level.items) check_defaults(*level.items, at.child("items"), run);
+  for (const auto& [name, below] : level.properties) check_defaults(below, at.child("properties").key(name), run);
+}
+
 void Rules::check_level(const Level& level, const Value& value, const Value* old, const Path& at, Run& run) {
   if (value.is_null()) return;
   check_rules(level, value, old, at, run);

@@ -30,6 +30,8 @@ class Rules {
   /// Adds an error for each rule that the object breaks. `old` is null for creates. A rule about a part that an update
   /// leaves as it was is not checked, unless it compares the part with its old value.
   void check(const api::Value& object, const api::Value* old, api::validation::ErrorList& errors) const;
+  /// Adds an error for each rule that a default of the schema breaks. `at` is the schema's place in its definition.
+  void check_defaults(const api::validation::Path& at, api::validation::ErrorList& errors) const;
 
  private:
   struct Rule {
@@ -52,6 +54,7 @@ class Rules {
   static Level compile_level(const api::apiextensionsv1::JSONSchemaProps& props, const api::structural::Schema& schema);
   static void check_level(const Level& level, const api::Value& value, const api::Value* old,
                           const api::validation::Path& at, Run& run);
+  static void check_defaults(const Level& level, const api::validation::Path& at, Run& run);
   static void check_rules(const Level& level, const api::Value& value, const api::Value* old,
                           const api::validation::Path& at, Run& run);
 
