@@ -51,6 +51,8 @@ class Http2Session final : public Session {
     nghttp2_option* options = nullptr;
     nghttp2_option_new(&options);
     nghttp2_option_set_no_closed_streams(options, 1);
+    // Go's clients send values with blanks around them as they are, and answer a reset with retries for a minute.
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);
     nghttp2_option_set_stream_reset_rate_limit(options, kResetBurst, kResetRate);
     const int created = nghttp2_session_server_new2(&session_, callbacks, this, options);
     nghttp2_option_del(options);

@@ -187,6 +187,13 @@ TEST_P(Http2Server, AnswersRequests) {
   EXPECT_EQ(client.wait(head).headers.get("content-length"), "13");
 }
 
+TEST(Http2Headers, ValuesMayEndWithABlank) {
+  FunctionHandler handler(echo_back);
+  const auto server = start_server(handler, {});
+  Http2Client client(*server);
+  EXPECT_EQ(client.wait(client.submit("GET", "/", {}, {{"user-agent", "a test "}})).status, 200);
+}
+
 TEST_P(Http2Server, BigBodiesBothWays) {
   const TestCertificates test;
   const TemporaryDirectory directory;
