@@ -289,7 +289,7 @@ meant:
 - at: 'fields are allowed at the root of the schema*"] / []'
   with: ': []'
   why: An empty list is none.
-- at: 'unknown field *attributes.$patch* / *.$patch'
+- at: 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
   why: The path of an unknown field has the key of its map.
 - at: 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
   why: The same.

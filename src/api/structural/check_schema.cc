@@ -590,6 +590,13 @@ void check_root_with_status(const JSONSchemaProps& schema, const Path& at, Error
       "enabled");
 }
 
+ErrorList structure_errors(const JSONSchemaProps& schema, const Path& at) {
+  ErrorList errors;
+  StructureChecker(errors).check(schema, StructureChecker::Level::kRoot, at);
+  if (errors.empty()) DefaultChecker(errors).check(schema, true, {}, at);
+  return errors;
+}
+
 }  // namespace
 
 void check_schema(const JSONSchemaProps& schema, bool has_status, const Path& at, ErrorList& errors) {
@@ -599,16 +606,21 @@ void check_schema(const JSONSchemaProps& schema, bool has_status, const Path& at
   ErrorList of_levels;
   if (!LevelChecker(of_levels).check(schema, at, true, {})) return errors.append(std::move(of_levels));
   const std::string_view unsupported = unsupported_part(schema);
-  if (unsupported.empty()) {
-    ErrorList of_structure;
-    StructureChecker(of_structure).check(schema, StructureChecker::Level::kRoot, at);
-    if (of_structure.empty()) DefaultChecker(of_structure).check(schema, true, {}, at);
-    errors.append(std::move(of_structure));
-  }
+  if (unsupported.empty()) errors.append(structure_errors(schema, at));
   errors.append(std::move(of_levels));
   if (errors.size() == before && !unsupported.empty()) {
     errors.invalid(at, "", fmt::format("OpenAPIV3Schema '{}' is not supported", unsupported));
   }
+}
+
+std::optional<std::vector<std::string>> faulty_paths(const JSONSchemaProps& schema, const Path& at) {
+  ErrorList errors;
+  const bool is_structural = LevelChecker(errors).check(schema, at, true, {}) && unsupported_part(schema).empty() &&
+                             structure_errors(schema, at).empty();
+  if (!is_structural) return std::nullopt;
+  std::vector<std::string> paths;
+  for (StatusCause& each : errors.take()) paths.push_back(std::move(each.field));
+  return paths;
 }
 
 bool has_defaults(const JSONSchemaProps& schema) {

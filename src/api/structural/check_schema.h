@@ -1,5 +1,9 @@
 #pragma once
 
+#include <optional>
+#include <string>
+#include <vector>
+
 #include "api/types/apiextensionsv1.h"
 #include "api/validation/field.h"
 
@@ -11,6 +15,11 @@ namespace trireme::api::structural {
 /// https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#specifying-a-structural-schema
 void check_schema(const apiextensionsv1::JSONSchemaProps& schema, bool has_status, const validation::Path& at,
                   validation::ErrorList& errors);
+
+/// The paths of what `check_schema` finds wrong with single levels of a structural schema. Null if the schema is not
+/// structural, or has a wrong default.
+std::optional<std::vector<std::string>> faulty_paths(const apiextensionsv1::JSONSchemaProps& schema,
+                                                     const validation::Path& at);
 
 /// Whether some level has a default.
 bool has_defaults(const apiextensionsv1::JSONSchemaProps& schema);

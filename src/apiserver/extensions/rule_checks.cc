@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "api/structural/check_schema.h"
 #include "api/validation/definitions.h"
 #include "api/validation/equal.h"
 #include "apiserver/extensions/rules.h"
@@ -53,14 +54,16 @@ bool has_rules(const JSONSchemaProps& props) {
 /// Checks the rules of one version's schema.
 class RuleChecker {
  public:
-  explicit RuleChecker(api::validation::ErrorList& errors) : errors_(errors) {}
+  /// The rules of levels that are or contain one of the `faulty` paths are not compiled.
+  RuleChecker(std::vector<std::string> faulty, api::validation::ErrorList& errors)
+      : faulty_(std::move(faulty)), errors_(errors) {}
 
   void run(const JSONSchemaProps& props, const Path& at) {
     const auto schema = api::structural::compile(props);
     if (!schema.ok()) return;
     visit(props, **schema, {.at = at, .is_root = true});
     if (total_cost_ <= kMaxSchemaCost) {
-      const auto rules = errors_.empty() ? Rules::compile(props, *schema) : nullptr;
+      const auto rules = errors_.empty() && faulty_.empty() ? Rules::compile(props, *schema) : nullptr;
       if (rules) rules->check_defaults(at, errors_);
       return;
     }
@@ -105,6 +108,8 @@ class RuleChecker {
             level.below(level.at.child("additionalProperties"), props.max_properties));
     }
     if (props.x_kubernetes_validations.empty()) return;
+    const std::string place = level.at.str();
+    if (std::ranges::any_of(faulty_, [&](const std::string& path) { return path.starts_with(place); })) return;
     const Path rules = level.at.child("x-kubernetes-validations");
     const auto self = cel::type_of(schema, "selfType", level.is_root || schema.embedded_resource);
     if (!self) return errors_.forbidden(rules, "rules need a schema with a type");
@@ -161,6 +166,7 @@ class RuleChecker {
     if (cost >= kMaxSchemaCost / 100) expensive_.emplace_back(cost, at);
   }
 
+  const std::vector<std::string> faulty_;
   api::validation::ErrorList& errors_;
   uint64_t total_cost_ = 0;
   std::vector<std::pair<uint64_t, Path>> expensive_;
@@ -171,11 +177,6 @@ class RuleChecker {
 void check_rules(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems) {
   const auto* definition = object.as<CustomResourceDefinition>();
   if (definition == nullptr) return;
-  // Like upstream, the server compiles rules only for schemas that are otherwise valid.
-  const auto in_schema = [](const StatusCause& each) {
-    return each.field.find("openAPIV3Schema") != std::string::npos;
-  };
-  if (std::ranges::any_of(problems, in_schema)) return;
   const auto is_stored = [&](const JSONSchemaProps& schema) {
     return old != nullptr && std::ranges::any_of(api::validation::schemas_of(old->as<CustomResourceDefinition>()->spec),
                                                  [&](const auto& each) {
@@ -185,7 +186,10 @@ void check_rules(const api::Object& object, const api::Object* old, std::vector<
   };
   api::validation::ErrorList errors;
   for (const auto& [schema, place] : api::validation::schemas_of(definition->spec)) {
-    if (has_rules(*schema) && !is_stored(*schema)) RuleChecker(errors).run(*schema, place);
+    if (!has_rules(*schema) || is_stored(*schema)) continue;
+    // Like upstream, the server compiles rules only for structural schemas.
+    auto faulty = problems.empty() ? std::vector<std::string>() : api::structural::faulty_paths(*schema, place);
+    if (faulty) RuleChecker(std::move(*faulty), errors).run(*schema, place);
   }
   for (StatusCause& each : errors.take()) problems.push_back(std::move(each));
 }
