@@ -39,6 +39,16 @@ struct KubeletMetrics {
                                     "Duration of mounting and unmounting a pod's volumes.",
                                     {"operation_name", "status"},
                                     long_bounds()};
+  metrics::Counters sandboxes{"kubelet_started_pods_total", "Attempts to create a pod's sandbox."};
+  metrics::Counters sandbox_errors{"kubelet_started_pods_errors_total", "Failures to create a pod's sandbox."};
+  metrics::Counters user_namespaced{"kubelet_started_user_namespaced_pods_total",
+                                    "Attempts to create a sandbox with a user namespace."};
+  metrics::Counters user_namespaced_errors{"kubelet_started_user_namespaced_pods_errors_total",
+                                           "Failures to create a sandbox with a user namespace."};
+  metrics::Counters containers{
+      "kubelet_started_containers_total", "Attempts to start a container.", {"container_type"}};
+  metrics::Counters container_errors{
+      "kubelet_started_containers_errors_total", "Failures to start a container.", {"code", "container_type"}};
   metrics::Counters evictions{"kubelet_evictions", "Pods evicted under pressure.", {"eviction_signal"}};
   metrics::Counters preemptions{"kubelet_preemptions", "Pods ended to admit a critical pod.", {"preemption_signal"}};
   metrics::Counters rejections{"kubelet_admission_rejections_total", "Pods that the node did not admit.", {"reason"}};
@@ -47,9 +57,18 @@ struct KubeletMetrics {
       "rest_client_request_duration_seconds", "Duration of requests to the API server.", {"verb"}, short_bounds()};
   const metrics::Source* more = nullptr;  ///< Set before the kubelet starts.
 
+  void count_sandbox(bool has_user_namespace, bool failed) {
+    sandboxes.add({});
+    if (failed) sandbox_errors.add({});
+    if (has_user_namespace) user_namespaced.add({});
+    if (has_user_namespace && failed) user_namespaced_errors.add({});
+  }
+
   void print(std::string& out) const {
     if (more != nullptr) more->print_metrics(out);
-    for (const auto* counters : {&runtime_calls, &runtime_errors, &evictions, &preemptions, &rejections, &requests})
+    for (const auto* counters :
+         {&runtime_calls, &runtime_errors, &sandboxes, &sandbox_errors, &user_namespaced, &user_namespaced_errors,
+          &containers, &container_errors, &evictions, &preemptions, &rejections, &requests})
       counters->print(out);
     for (const auto* histograms : {&runtime_durations, &pod_starts, &pod_syncs, &relists, &relist_intervals,
                                    &cgroup_calls, &storage_calls, &request_durations}) {

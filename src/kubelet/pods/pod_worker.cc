@@ -48,6 +48,13 @@ bool differs(const Pod& a, const Pod& b) {
 
 bool terminal_phase(const PodStatus& status) { return status.phase == "Succeeded" || status.phase == "Failed"; }
 
+/// The value of the metrics' label `container_type`.
+const char* container_type(const Pod& pod, const std::string& name) {
+  if (std::ranges::count(pod.spec.containers, name, &Container::name) > 0) return "container";
+  return std::ranges::count(pod.spec.init_containers, name, &Container::name) > 0 ? "init_container"
+                                                                                  : "ephemeral_container";
+}
+
 }  // namespace
 
 PodWorker::PodWorker(NodeServices& node, std::shared_ptr<const Pod> pod,
@@ -663,7 +670,9 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
     }
   }
   auto sandbox = sandbox_config(*pod, actions, runtime);
+  const bool has_user_namespace = !pod->spec.host_users.value_or(true);
   if (!sandbox.ok()) {
+    if (actions.create_sandbox) node_.metrics->count_sandbox(has_user_namespace, true);
     node_.events->warning(*pod, "FailedCreatePodSandBox",
                           "Failed to create pod sandbox: " + sandbox.status().message());
     retry_soon();
@@ -704,6 +713,7 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
         if (status.ok()) prepared.ips = status->ips;
         sandbox_status = status.status();
       }
+      node_.metrics->count_sandbox(has_user_namespace, !sandbox_status.ok());
     }
     if (sandbox_status.ok()) sandbox_status = admit_network(pod, prepared.sandbox_id, prepared.ips);
   }
@@ -808,7 +818,10 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
                          ending_.get_token(),
                          runtime,
                          node_.features.of(prepared.sandbox.runtime_handler)};
+    const std::string type = container_type(*pod, container->name);
+    node_.metrics->containers.add({type});
     if (auto failure = start_container(node_, request)) {
+      node_.metrics->container_errors.add({failure->waiting.reason, type});
       waiting_[container->name] = failure->waiting;
       wake_after(failure->retry_after);
     } else {

@@ -412,11 +412,7 @@ class StatusMaker {
     }
     add_ready_condition(ready, reason, message);
     add_condition("ContainersReady", ready, reason, message);
-    if (const PodCondition* scheduled = api::find_condition(old_.conditions, "PodScheduled")) {
-      status_.conditions.push_back(*scheduled);
-    } else {
-      add_condition("PodScheduled", true);
-    }
+    add_condition("PodScheduled", true);
     if (in_.failure && in_.failure->disruption) {
       add_condition(api::corev1::kDisruptionTarget, true, std::string(kTerminatedByKubelet), in_.failure->message);
     }
@@ -483,16 +479,16 @@ PodStatus with_conditions_of_others(PodStatus own, const PodStatus& stored) {
   const bool disrupts = disruption != nullptr && disruption->reason == kTerminatedByKubelet;
   const auto is_others = [disrupts](const PodCondition& condition) {
     if (disrupts && condition.type == api::corev1::kDisruptionTarget) return false;
-    constexpr std::string_view kOwn[] = {
-        "PodReadyToStartContainers",      "Initialized", "Ready", "ContainersReady", api::corev1::kPodResizePending,
-        api::corev1::kPodResizeInProgress};
+    constexpr std::string_view kOwn[] = {"PodReadyToStartContainers",
+                                         "Initialized",
+                                         "Ready",
+                                         "ContainersReady",
+                                         "PodScheduled",
+                                         api::corev1::kPodResizePending,
+                                         api::corev1::kPodResizeInProgress};
     return std::ranges::find(kOwn, condition.type) == std::end(kOwn);
   };
-  // A static pod has no scheduler that would tell.
-  std::erase_if(own.conditions, [&](const PodCondition& each) {
-    return is_others(each) &&
-           (each.type != api::corev1::kPodScheduled || api::find_condition(stored.conditions, each.type) != nullptr);
-  });
+  std::erase_if(own.conditions, is_others);
   own.resource_claim_statuses = stored.resource_claim_statuses;
   std::ranges::copy_if(stored.conditions, std::back_inserter(own.conditions), is_others);
   return own;

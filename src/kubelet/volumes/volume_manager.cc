@@ -63,7 +63,7 @@ int open_beneath(int directory, const std::string& path, uint64_t flags) {
 Status make_dirs_beneath(int root, const std::string& path) {
   struct stat volume {};
   if (::fstat(root, &volume) != 0) return errno_status("stat the volume of", path, errno);
-  const mode_t mode = volume.st_mode & 02777;
+  const mode_t mode = volume.st_mode & 03777;
   for (size_t end = path.find('/');; end = path.find('/', end + 1)) {
     std::string prefix = path.substr(0, end);
     int fd = open_beneath(root, prefix, O_PATH);
@@ -359,7 +359,8 @@ Status VolumeManager::set_up_empty_dir(const Pod& pod, const api::corev1::EmptyD
     return {Reason::kMethodNotAllowed, "emptyDir medium " + source.medium + " is not supported on this node"};
   }
   if (!fresh) return {};
-  if (::chmod(path.c_str(), 0777) != 0) return errno_status("chmod", path, errno);
+  // Upstream leaves a tmpfs its default mode, which has the sticky bit.
+  if (::chmod(path.c_str(), source.medium == "Memory" ? 01777 : 0777) != 0) return errno_status("chmod", path, errno);
   return give_to_fs_group(pod, path);
 }
 
