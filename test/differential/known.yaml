@@ -121,6 +121,8 @@ meant:
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"managedFields": [{"fieldsV1": '
   why: Upstream gives up noting managers where a template has managed fields that are no object.
+- at: 'approval-of-definition.case*dryRun=All*422 Invalid* / 200'
+  why: A definition's caBundle may hold a placeholder that an injector replaces; upstream allows that only at creation.
 - at: 'expressionWarnings*invalid JSONPath'
   why: The type checker's warnings are stored as they are written.
 - at: 'apiservices body.status.conditions*: * / Local'

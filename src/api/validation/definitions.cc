@@ -267,9 +267,10 @@ Approval approval_of(const crd::CustomResourceDefinition& object) {
       group == "k8s.io" || group.ends_with(".k8s.io") || group == "kubernetes.io" || group.ends_with(".kubernetes.io");
   if (!is_protected) return Approval::kNotNeeded;
   const auto approval = object.metadata.annotations.find(crd::kKubeAPIApprovedAnnotation);
-  if (approval == object.metadata.annotations.end()) return Approval::kMissing;
+  if (approval == object.metadata.annotations.end() || approval->second.empty()) return Approval::kMissing;
   const std::string& text = approval->second;
-  return text.starts_with("http") || text.starts_with("unapproved") ? Approval::kGiven : Approval::kInvalid;
+  const bool is_url = text.find("://") != std::string::npos && !text.ends_with("://");
+  return is_url || text.starts_with("unapproved") ? Approval::kGiven : Approval::kInvalid;
 }
 
 void check_approval(const crd::CustomResourceDefinition& object, ErrorList& errors) {
@@ -422,6 +423,7 @@ void definition_create(const crd::CustomResourceDefinition& object, ErrorList& e
 void definition_update(const crd::CustomResourceDefinition& updated, const crd::CustomResourceDefinition& old,
                        ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors, ShortFinalizers::kAny);
+  if (approval_of(updated) != approval_of(old)) check_approval(updated, errors);
   // Rules become stricter with time: what is stored can still be changed elsewhere, and deleted.
   if (semantic_equal(updated.spec, old.spec)) return;
   check_definition(updated, errors);
@@ -438,7 +440,6 @@ void definition_update(const crd::CustomResourceDefinition& updated, const crd::
   check_immutable(updated.spec.group, old.spec.group, at.child("group"), errors);
   check_immutable(updated.spec.names.plural, old.spec.names.plural, at.child("names", "plural"), errors);
   check_stored_versions(updated, errors);
-  if (approval_of(updated) != approval_of(old)) check_approval(updated, errors);
   if (!old.spec.preserve_unknown_fields) check_preserving(updated.spec, errors);
 }
 
