@@ -44,7 +44,7 @@ struct KubeletMetrics {
   metrics::Counters user_namespaced{"kubelet_started_user_namespaced_pods_total",
                                     "Attempts to create a sandbox with a user namespace."};
   metrics::Counters user_namespaced_errors{"kubelet_started_user_namespaced_pods_errors_total",
-                                           "Failures to create a sandbox with a user namespace."};
+                                           "Failures to create such a sandbox, or its first containers."};
   metrics::Counters containers{
       "kubelet_started_containers_total", "Attempts to start a container.", {"container_type"}};
   metrics::Counters container_errors{

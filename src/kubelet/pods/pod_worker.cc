@@ -822,6 +822,7 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
     node_.metrics->containers.add({type});
     if (auto failure = start_container(node_, request)) {
       node_.metrics->container_errors.add({failure->waiting.reason, type});
+      if (actions.create_sandbox && !pod->spec.host_users.value_or(true)) node_.metrics->user_namespaced_errors.add({});
       waiting_[container->name] = failure->waiting;
       wake_after(failure->retry_after);
     } else {
