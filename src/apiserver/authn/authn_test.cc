@@ -290,6 +290,18 @@ TEST_F(ServiceAccountTest, ABoundTokenGoesWithItsPod) {
   expect_refused(token, "the pod of the token is gone");
 }
 
+TEST_F(ServiceAccountTest, FinalizerKeepsATokenValidForOneMinuteOnly) {
+  const std::string accounts = "/api/v1/namespaces/default/serviceaccounts";
+  TokenParameters held = parameters();
+  held.service_account = "held";
+  held.service_account_uid = create(accounts, R"({"metadata":{"name":"held","finalizers":["example.com/a"]}})");
+  const std::string token = issue(held);
+  ASSERT_EQ(server_.remove(accounts + "/held").status, 200);
+  EXPECT_TRUE(check(token).ok());
+  server_.clock().advance(std::chrono::seconds(62));
+  expect_refused(token, "service account not found");
+}
+
 TEST_F(ServiceAccountTest, ABoundTokenGoesWithItsSecretOrNode) {
   TokenParameters bound = parameters();
   bound.bound_kind = "Secret";

@@ -22,6 +22,8 @@ using api::Value;
 // Of tokens that stand in secrets and have no end.
 constexpr std::string_view kLegacyIssuer = "kubernetes/serviceaccount";
 constexpr int64_t kClockLeewaySeconds = 10;
+/// A token outlives the deletion timestamp of its account, or of the object that it is bound to, by this time.
+constexpr std::chrono::seconds kDeletionLeeway{60};
 constexpr size_t kKnownTokens = 1000;
 
 int64_t unix_seconds(WallTime time) {
@@ -181,8 +183,14 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
   std::string_view ns = claims.text_at({"kubernetes.io", "namespace"});
   std::string_view name = claims.text_at({"kubernetes.io", "serviceaccount", "name"});
   std::string_view uid = claims.text_at({"kubernetes.io", "serviceaccount", "uid"});
+  // A finalizer that keeps a deleted object must not keep its tokens valid.
+  const auto is_gone = [deadline = options_.clock->now() - kDeletionLeeway](const auto& found) {
+    if (!found.ok()) return true;
+    const auto& deleted = (*found)->metadata.deletion_timestamp;
+    return deleted && deleted->wall() < deadline;
+  };
   auto account = caches_->get<api::corev1::ServiceAccount>(ns, name);
-  if (!account.ok()) return invalid_token("service account not found");
+  if (is_gone(account)) return invalid_token("service account not found");
   if ((*account)->metadata.uid != uid) return invalid_token("service account UID does not match");
 
   UserInfo user = account_user(ns, name, uid);
@@ -192,13 +200,13 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
   if (std::string_view pod_name = claims.text_at({"kubernetes.io", "pod", "name"}); !pod_name.empty()) {
     std::string_view pod_uid = claims.text_at({"kubernetes.io", "pod", "uid"});
     auto pod = caches_->get<api::corev1::Pod>(ns, pod_name);
-    if (!pod.ok() || (*pod)->metadata.uid != pod_uid) return invalid_token("the pod of the token is gone");
+    if (is_gone(pod) || (*pod)->metadata.uid != pod_uid) return invalid_token("the pod of the token is gone");
     user.extra["authentication.kubernetes.io/pod-name"] = {std::string(pod_name)};
     user.extra["authentication.kubernetes.io/pod-uid"] = {std::string(pod_uid)};
   }
   if (std::string_view secret_name = claims.text_at({"kubernetes.io", "secret", "name"}); !secret_name.empty()) {
     auto secret = caches_->get<api::corev1::Secret>(ns, secret_name);
-    if (!secret.ok() || (*secret)->metadata.uid != claims.text_at({"kubernetes.io", "secret", "uid"})) {
+    if (is_gone(secret) || (*secret)->metadata.uid != claims.text_at({"kubernetes.io", "secret", "uid"})) {
       return invalid_token("the secret of the token is gone");
     }
   }
@@ -208,7 +216,7 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::user_of(const std::
     // A pod's token tells its node for information only; the pod decides how long that token is good.
     if (claims.at_path({"kubernetes.io", "pod"}) == nullptr) {
       auto node = caches_->get<api::corev1::Node>("", node_name);
-      if (!node.ok() || (*node)->metadata.uid != node_uid) return invalid_token("the node of the token is gone");
+      if (is_gone(node) || (*node)->metadata.uid != node_uid) return invalid_token("the node of the token is gone");
     }
     if (!node_uid.empty()) {
       user.extra["authentication.kubernetes.io/node-uid"] = {std::string(node_uid)};
@@ -250,7 +258,7 @@ Result<std::optional<UserInfo>> ServiceAccountAuthenticator::secret_token(const 
     return invalid_token("the secret of the token is gone");
   }
   const auto account = caches_->get<api::corev1::ServiceAccount>(ns, name);
-  if (!account.ok()) return invalid_token("service account not found");
+  if (!account.ok() || (*account)->metadata.deletion_timestamp) return invalid_token("service account not found");
   if ((*account)->metadata.uid != claim("service-account.uid")) {
     return invalid_token("service account UID does not match");
   }
