@@ -123,6 +123,11 @@ meant:
   why: Upstream gives up noting managers where a template has managed fields that are no object.
 - at: 'approval-of-definition.case*dryRun=All*422 Invalid* / 200'
   why: A definition's caBundle may hold a placeholder that an injector replaces; upstream allows that only at creation.
+- at: ' causes: *: ["FieldValueForbidden: *"] / []'
+  with: ': []'
+  why: An empty list counts as absent, so it is not forbidden.
+- at: '500 : ephemeral container * / 403 Forbidden'
+  why: A secret that an ephemeral container may not use is forbidden, not an error of the server.
 - at: 'expressionWarnings*invalid JSONPath'
   why: The type checker's warnings are stored as they are written.
 - at: 'apiservices body.status.conditions*: * / Local'

@@ -8,6 +8,7 @@
 
 #include "api/names.h"
 #include "api/types/corev1.h"
+#include "apiserver/admission/mountable_secrets.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/authz/references.h"
 
@@ -111,9 +112,15 @@ class ServiceAccountPlugin final : public Plugin {
   }
 
   Status validate(const Attributes& attributes) override {
-    if (attributes.operation != Operation::kCreate || attributes.object == nullptr) return {};
+    const bool ephemeral = attributes.subresource == "ephemeralcontainers";
+    if ((attributes.operation != Operation::kCreate && !ephemeral) || attributes.object == nullptr) return {};
     const Pod* pod = attributes.object->as<Pod>();
-    if (pod == nullptr || !pod->metadata.annotations.contains(api::corev1::kMirrorPodAnnotationKey)) return {};
+    if (pod == nullptr) return {};
+    if (ephemeral || !pod->metadata.annotations.contains(api::corev1::kMirrorPodAnnotationKey)) {
+      const auto account = caches_->get<ServiceAccount>(attributes.ns, pod->spec.service_account_name);
+      const std::string refusal = account.ok() ? unmountable_secret(*pod, **account, ephemeral) : "";
+      return refusal.empty() ? Status() : forbidden(attributes, refusal);
+    }
     if (!pod->spec.service_account_name.empty()) {
       return forbidden(attributes, "a mirror pod may not reference service accounts");
     }
