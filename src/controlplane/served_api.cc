@@ -266,7 +266,8 @@ Status ServedApi::create_server(uint16_t port) {
   TRY_ASSIGN(options.auditor, auditor_of(settings_.security, clock_));
   TRY_ASSIGN(options.authorizer, authorizer());
   TRY_ASSIGN(const auto admission, apiserver::admission::read_configuration(settings_.admission));
-  options.admission = apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission);
+  options.admission =
+      apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission, settings_.level);
   TRY_ASSIGN(options.token_issuer, apiserver::authn::service_account_issuer(settings_.tokens));
   const cluster::SecurityOptions& load = settings_.security;
   if (load.max_requests < 0 || load.max_mutating_requests < 0) {

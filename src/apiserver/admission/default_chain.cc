@@ -6,17 +6,17 @@
 namespace trireme::apiserver::admission {
 
 Chain default_chain(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer,
-                    api::RandomSource random, const Configuration& configuration) {
+                    api::RandomSource random, const Configuration& configuration, api::Level level) {
   Chain chain;
   const auto add = [&](std::initializer_list<std::shared_ptr<Plugin>> plugins) {
     for (const auto& plugin : plugins) {
       if (!configuration.disabled.contains(plugin->name())) chain.add(plugin);
     }
   };
-  add({limit_ranger_plugin(caches), service_account_plugin(caches, std::move(random)), node_restriction_plugin(caches),
-       taint_nodes_by_condition_plugin(), default_toleration_seconds_plugin(),
-       pod_security_plugin(caches, configuration.pod_security), priority_plugin(caches),
-       default_storage_class_plugin(caches), storage_object_in_use_protection_plugin(),
+  add({limit_ranger_plugin(caches), service_account_plugin(caches, std::move(random)),
+       node_restriction_plugin(caches, authorizer, level), taint_nodes_by_condition_plugin(),
+       default_toleration_seconds_plugin(), pod_security_plugin(caches, configuration.pod_security),
+       priority_plugin(caches), default_storage_class_plugin(caches), storage_object_in_use_protection_plugin(),
        persistent_volume_claim_resize_plugin(caches), runtime_class_plugin(caches),
        certificate_approval_plugin(authorizer), certificate_signing_plugin(authorizer),
        certificate_subject_restriction_plugin(), default_ingress_class_plugin(caches)});

@@ -6,19 +6,23 @@
 #include "api/node_labels.h"
 #include "api/status_convert.h"
 #include "api/types/authenticationv1.h"
+#include "api/types/certificatesv1.h"
 #include "api/types/coordinationv1.h"
 #include "api/types/corev1.h"
 #include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "api/validation/equal.h"
+#include "api/volumes.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/authz/node.h"
 #include "apiserver/authz/references.h"
+#include "net/x509.h"
 
 namespace trireme::apiserver::admission {
 namespace {
 
 using api::authenticationv1::TokenRequest;
+using api::certificatesv1::CertificateSigningRequest;
 using api::coordinationv1::Lease;
 using api::corev1::Node;
 using api::corev1::PersistentVolumeClaim;
@@ -41,9 +45,38 @@ std::string forbidden_labels(const api::Map<std::string>& before, const api::Map
   return fmt::format("{}", fmt::join(changed, ", "));
 }
 
+/// The CSI driver of a pod's volume; empty if the volume has none, or is not bound.
+std::string csi_driver_of(const Pod& pod, const api::corev1::Volume& volume, Caches& caches) {
+  if (volume.volume_source.csi) return volume.volume_source.csi->driver;
+  const std::string claim_name = api::claim_name(pod, volume);
+  if (claim_name.empty()) return {};
+  const auto claim = caches.get<PersistentVolumeClaim>(pod.metadata.namespace_, claim_name);
+  if (!claim.ok() || (*claim)->spec.volume_name.empty()) return {};
+  const auto bound = caches.get<api::corev1::PersistentVolume>("", (*claim)->spec.volume_name);
+  if (!bound.ok() || !(*bound)->spec.persistent_volume_source.csi) return {};
+  return (*bound)->spec.persistent_volume_source.csi->driver;
+}
+
+/// Whether a projected volume of the pod, or the CSI driver of one of its volumes, asks for tokens of this audience.
+bool pod_needs_audience(const Pod& pod, const std::string& audience, Caches& caches) {
+  const auto projects = [&](const api::corev1::VolumeProjection& source) {
+    return source.service_account_token && source.service_account_token->audience == audience;
+  };
+  return std::ranges::any_of(pod.spec.volumes, [&](const api::corev1::Volume& volume) {
+    if (const auto& projected = volume.volume_source.projected)
+      return std::ranges::any_of(projected->sources, projects);
+    const std::string name = csi_driver_of(pod, volume, caches);
+    if (name.empty()) return false;
+    const auto driver = caches.get<api::storagev1::CSIDriver>("", name);
+    return driver.ok() &&
+           std::ranges::count((*driver)->spec.token_requests, audience, &api::storagev1::TokenRequest::audience) > 0;
+  });
+}
+
 class NodeRestrictionPlugin final : public Plugin {
  public:
-  explicit NodeRestrictionPlugin(std::shared_ptr<Caches> caches) : caches_(std::move(caches)) {}
+  NodeRestrictionPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer, api::Level level)
+      : caches_(std::move(caches)), authorizer_(std::move(authorizer)), level_(level) {}
   std::string_view name() const override { return "NodeRestriction"; }
 
   Status admit(Attributes& attributes) override {
@@ -57,6 +90,7 @@ class NodeRestrictionPlugin final : public Plugin {
     if (type == &api::type_info<Pod>()) return admit_pod(node, attributes);
     if (type == &api::type_info<PersistentVolumeClaim>()) return admit_claim(node, attributes);
     if (type == &api::type_info<ServiceAccount>()) return admit_token(node, attributes);
+    if (type == &api::type_info<CertificateSigningRequest>()) return admit_signing_request(node, attributes);
     if (type == &api::type_info<Lease>()) return admit_lease(node, attributes);
     if (type == &api::type_info<api::resourcev1::ResourceSlice>()) return admit_slice(node, attributes);
     if (type == &api::type_info<CSINode>() && name_of(attributes) != node) {
@@ -220,7 +254,40 @@ class NodeRestrictionPlugin final : public Plugin {
     if ((*pod)->spec.node_name != node) {
       return forbidden(attributes, "node requested token bound to a pod scheduled on a different node");
     }
-    return {};
+    return level_.minor >= 33 ? admit_audience(**pod, request->spec.audiences, attributes) : Status();
+  }
+
+  Status admit_audience(const Pod& pod, const std::vector<std::string>& audiences, const Attributes& attributes) const {
+    if (audiences.size() > 1) return forbidden(attributes, "node may only request 0 or 1 audiences");
+    const std::string audience = audiences.empty() ? "" : audiences.front();
+    if (pod_needs_audience(pod, audience, *caches_)) return {};
+    authz::Attributes question;
+    question.user = *attributes.user;
+    question.verb = "request-serviceaccounts-token-audience";
+    question.namespace_ = attributes.ns;
+    question.version = "v1";
+    question.resource = audience;
+    question.name = attributes.name;
+    question.is_resource = true;
+    if (authorizer_->authorize(question).allowed()) return {};
+    return forbidden(
+        attributes,
+        fmt::format(
+            "audience \"{}\" not found in pod spec volume, {} is not authorized to request tokens for this audience",
+            audience, attributes.user->name));
+  }
+
+  static Status admit_signing_request(const std::string& node, const Attributes& attributes) {
+    if (attributes.operation != Operation::kCreate) return {};
+    const auto& spec = attributes.object->as<CertificateSigningRequest>()->spec;
+    if (spec.signer_name != api::certificatesv1::kKubeletServingSignerName &&
+        spec.signer_name != api::certificatesv1::kKubeAPIServerClientKubeletSignerName) {
+      return {};
+    }
+    const auto parsed = net::parse_request(spec.request);
+    if (!parsed.ok()) return forbidden(attributes, "unable to parse csr: " + parsed.status().message());
+    if (parsed->common_name == attributes.user->name) return {};
+    return forbidden(attributes, fmt::format("can only create a node CSR with CN=system:node:{}", node));
   }
 
   /// The node authorizer checks updates. It cannot know the node of a slice that is created, or deleted in a
@@ -243,12 +310,15 @@ class NodeRestrictionPlugin final : public Plugin {
   }
 
   std::shared_ptr<Caches> caches_;
+  const std::shared_ptr<authz::Authorizer> authorizer_;
+  const api::Level level_;
 };
 
 }  // namespace
 
-std::shared_ptr<Plugin> node_restriction_plugin(std::shared_ptr<Caches> caches) {
-  return std::make_shared<NodeRestrictionPlugin>(std::move(caches));
+std::shared_ptr<Plugin> node_restriction_plugin(std::shared_ptr<Caches> caches,
+                                                std::shared_ptr<authz::Authorizer> authorizer, api::Level level) {
+  return std::make_shared<NodeRestrictionPlugin>(std::move(caches), std::move(authorizer), level);
 }
 
 }  // namespace trireme::apiserver::admission

@@ -3,6 +3,7 @@
 #include <memory>
 #include <vector>
 
+#include "api/level.h"
 #include "api/names.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/configuration.h"
@@ -27,9 +28,11 @@ std::shared_ptr<Plugin> default_toleration_seconds_plugin();
 /// TaintNodesByCondition: a node that registers is not ready, whatever it says, until the node controller has seen it.
 std::shared_ptr<Plugin> taint_nodes_by_condition_plugin();
 
-/// NodeRestriction: a kubelet changes its own Node and Lease, and pods bound to it, only.
+/// NodeRestriction: a kubelet changes its own Node and Lease, and pods bound to it, only. It gets tokens for
+/// the audiences that these pods name, and certificates for its own name.
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/#noderestriction
-std::shared_ptr<Plugin> node_restriction_plugin(std::shared_ptr<Caches> caches);
+std::shared_ptr<Plugin> node_restriction_plugin(std::shared_ptr<Caches> caches,
+                                                std::shared_ptr<authz::Authorizer> authorizer, api::Level level);
 
 /// StorageObjectInUseProtection: claims and volumes get the finalizer that keeps them while they are used.
 std::shared_ptr<Plugin> storage_object_in_use_protection_plugin();
@@ -106,6 +109,7 @@ std::shared_ptr<Plugin> toleration_restriction_plugin(TolerationPolicy policy, s
 /// All of them in upstream's order, without those that the configuration disables. `authorizer` answers what a plugin
 /// must know of the caller's other rights; `random` names volumes.
 Chain default_chain(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer,
-                    api::RandomSource random = api::system_random, const Configuration& configuration = {});
+                    api::RandomSource random = api::system_random, const Configuration& configuration = {},
+                    api::Level level = {});
 
 }  // namespace trireme::apiserver::admission

@@ -366,7 +366,7 @@ TEST_F(PluginsTest, ALimitRangeTellsEachReasonOnce) {
 
 class NodeRestrictionTest : public PluginsTest {
  protected:
-  NodeRestrictionTest() : plugin_(node_restriction_plugin(caches_)) {
+  NodeRestrictionTest() : plugin_(node_restriction_plugin(caches_, nullptr, {})) {
     user_.name = "system:node:n1";
     user_.groups = {"system:nodes"};
   }

@@ -176,8 +176,8 @@ Decision NodeAuthorizer::authorize_pod(const std::string& node, const Attributes
                                                              : false;
   if (writes) return Decision::allow();
   if (!attributes.subresource.empty() || !reads(attributes)) return Decision::no_opinion();
+  if (verb != "get" && selects_node(attributes, node)) return Decision::allow();
   if (verb == "get" || !attributes.name.empty()) return allow_related(node, attributes);
-  if (selects_node(attributes, node)) return Decision::allow();
   return Decision::no_opinion("can only list/watch pods with spec.nodeName field selector");
 }
 
