@@ -47,7 +47,6 @@ void check_requests(const dra::ResourceClaimSpec& spec, const std::string& ns, C
     if (request.exactly && request.exactly->admin_access.value_or(false) && !std::exchange(admin_checked, true)) {
       check_admin_access(ns, caches, Path("spec.devices.requests").index(i), errors);
     }
-    if (request.exactly && !request.first_available.empty()) continue;
     if (request.exactly) compile_selectors(request.exactly->selectors, path.child("exactly"), errors);
     for (size_t j = 0; j < request.first_available.size(); ++j) {
       compile_selectors(request.first_available[j].selectors, path.child("firstAvailable").index(j), errors);
