@@ -35,7 +35,8 @@ class RbacEscalation final : public Plugin {
       if (old != nullptr && same(*old, object)) return {};
       std::vector<rbac::PolicyRule> rules = role->rules;
       // What a role gathers from others may come to be anything.
-      if (role->aggregation_rule) rules = everything();
+      const bool was_aggregated = old != nullptr && old->as<rbac::ClusterRole>()->aggregation_rule;
+      if (role->aggregation_rule || was_aggregated) rules = everything();
       return check_role(attributes, "clusterroles", role->metadata.name, rules);
     }
     if (const auto* binding = object.as<rbac::RoleBinding>()) {

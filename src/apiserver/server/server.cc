@@ -233,12 +233,9 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
     need("", "users", "", "", name);
   }
   for (const authz::Attributes& attributes : needed) TRY(authorize(attributes));
-  if (name != authn::kAnonymous && !target.in_group(authn::kAuthenticatedGroup)) {
-    target.groups.emplace_back(authn::kAuthenticatedGroup);
-  }
-  if (name == authn::kAnonymous && target.groups.empty()) {
-    target.groups.emplace_back(authn::kUnauthenticatedGroup);
-  }
+  const std::string_view implied =
+      name == authn::kAnonymous ? authn::kUnauthenticatedGroup : authn::kAuthenticatedGroup;
+  if (!target.in_group(implied) && !target.in_group(authn::kUnauthenticatedGroup)) target.groups.emplace_back(implied);
   return std::optional(std::move(target));
 }
 
