@@ -8,6 +8,7 @@
 #include "api/status_convert.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
+#include "api/types/networkingv1.h"
 #include "api/validation/validation.h"
 #include "apiserver/admission/dynamic/expression_checks.h"
 #include "apiserver/authn/server_itself.h"
@@ -190,7 +191,12 @@ Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object ob
   for (int attempt = 1;; ++attempt) {
     if (request.warnings != nullptr) request.warnings->resize(noted);  // What an earlier try noticed does not count.
     api::Object candidate = object.clone();
-    if (!named) candidate.metadata().name = api::generate_name(metadata.generate_name, random_);
+    if (!named) {
+      // A suffix would spoil an IPAddress, whose name is the address.
+      const bool is_address = object.as<api::networkingv1::IPAddress>() != nullptr;
+      candidate.metadata().name =
+          is_address ? metadata.generate_name : api::generate_name(metadata.generate_name, random_);
+    }
     auto created = create_once(request, attributes, candidate, has_version);
     if (!created.status().is(Reason::kAlreadyExists)) return created;
     if (named || attempt == kGenerateNameTries) {
