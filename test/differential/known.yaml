@@ -116,7 +116,6 @@ meant:
 - at: '.default*: rule compile error: '
   why: A rule that does not compile is reported at the rule, not at a default that it applies to.
 - at: 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: {…}: '
-  with: '"default": '
   why: The same.
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"managedFields": [{"fieldsV1": '
@@ -126,8 +125,14 @@ meant:
 - at: ' causes: *: ["FieldValueForbidden: *"] / []'
   with: ': []'
   why: An empty list counts as absent, so it is not forbidden.
+- at: '.resources: ["FieldValueForbidden: Forbidden: cannot be set for an Ephemeral Container"] / []'
+  with: ': {}}'
+  why: The same of an empty map.
 - at: '500 : ephemeral container * / 403 Forbidden'
   why: A secret that an ephemeral container may not use is forbidden, not an error of the server.
+- at: 'headers.warning: (nothing) / ['
+  with: '\n'
+  why: A line break in a warning becomes a blank, where upstream drops the warning.
 - at: 'expressionWarnings*invalid JSONPath'
   why: The type checker's warnings are stored as they are written.
 - at: 'apiservices body.status.conditions*: * / Local'

@@ -303,6 +303,7 @@ void default_persistent_volume_claim(corev1::PersistentVolumeClaim& claim) {
   set(claim.status.phase, corev1::kClaimPending);
   default_claim_spec(claim.spec);
   round_to_milli(claim.status.capacity);
+  round_to_milli(claim.status.allocated_resources);
 }
 
 void default_namespace(corev1::Namespace& object) {

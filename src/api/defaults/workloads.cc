@@ -71,6 +71,15 @@ void default_replica_set(appsv1::ReplicaSet& replica_set) {
   default_pod_spec(replica_set.spec.template_.spec);
 }
 
+/// What is defaulted in the template of a cron job, too.
+void default_job_parts(batchv1::JobSpec& spec) {
+  default_pod_spec(spec.template_.spec);
+  if (!spec.pod_failure_policy) return;
+  for (auto& rule : spec.pod_failure_policy->rules) {
+    for (auto& pattern : rule.on_pod_conditions) set(pattern.status, "True");
+  }
+}
+
 void default_job_spec(batchv1::JobSpec& spec) {
   if (!spec.completions && !spec.parallelism) spec.completions = 1;
   set(spec.parallelism, 1);
@@ -81,12 +90,7 @@ void default_job_spec(batchv1::JobSpec& spec) {
   set(spec.suspend, false);
   set(spec.pod_replacement_policy, spec.pod_failure_policy ? "Failed" : "TerminatingOrFailed");
   set(spec.manual_selector, false);
-  if (spec.pod_failure_policy) {
-    for (auto& rule : spec.pod_failure_policy->rules) {
-      for (auto& pattern : rule.on_pod_conditions) set(pattern.status, "True");
-    }
-  }
-  default_pod_spec(spec.template_.spec);
+  default_job_parts(spec);
 }
 
 void default_job(batchv1::Job& job) {
@@ -95,14 +99,14 @@ void default_job(batchv1::Job& job) {
   default_job_spec(job.spec);
 }
 
-/// The job's own spec is defaulted when the controller makes one; of the template only the pod is.
+/// The rest of the job's spec is defaulted when the controller creates the job.
 void default_cron_job(batchv1::CronJob& cron_job) {
   auto& spec = cron_job.spec;
   set(spec.concurrency_policy, batchv1::kAllowConcurrent);
   set(spec.suspend, false);
   set(spec.successful_jobs_history_limit, 3);
   set(spec.failed_jobs_history_limit, 1);
-  default_pod_spec(spec.job_template.spec.template_.spec);
+  default_job_parts(spec.job_template.spec);
 }
 
 autoscalingv2::HPAScalingPolicy scaling_policy(std::string_view type, int32_t value) {
