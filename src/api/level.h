@@ -14,6 +14,7 @@ namespace trireme::api {
 enum class Feature {
   kEndpointsDeprecation = 33,
   kInPlaceResize = 33,
+  kNodeAudienceRestriction = 33,
   kNodeSelectorLabelValues = 33,
   kPodGeneration = 33,
   kProcMountType = 33,

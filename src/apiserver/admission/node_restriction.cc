@@ -254,7 +254,8 @@ class NodeRestrictionPlugin final : public Plugin {
     if ((*pod)->spec.node_name != node) {
       return forbidden(attributes, "node requested token bound to a pod scheduled on a different node");
     }
-    return level_.minor >= 33 ? admit_audience(**pod, request->spec.audiences, attributes) : Status();
+    if (!level_.has(api::Feature::kNodeAudienceRestriction)) return {};
+    return admit_audience(**pod, request->spec.audiences, attributes);
   }
 
   Status admit_audience(const Pod& pod, const std::vector<std::string>& audiences, const Attributes& attributes) const {
