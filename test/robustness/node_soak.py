@@ -127,6 +127,8 @@ def main():
         first = soak.weight()
         while soak.created < options.pods:
             soak.round(kills=not options.no_kills)
+            if options.no_kills and soak.created % 500 == 0:
+                print(f"{soak.created} pods: {soak.weight()[1]:.1f} MB", flush=True)
         if not wait_until(lambda: not soak.left_behind(before), PATIENCE, 1):
             raise AssertionError("left behind:\n" + "\n".join(soak.left_behind(before)))
         print(f"{soak.created} pods have left nothing behind")

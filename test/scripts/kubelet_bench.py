@@ -77,7 +77,7 @@ class Pods:
 
 
 def idle(machine, program):
-    """Resident megabytes and percent of a core."""
+    """Resident megabytes, the anonymous ones among them, and percent of a core."""
     def read():
         fields = machine.shell(f"cat /proc/$(pgrep -ox {program})/stat").stdout.split()
         return int(fields[23]) * os.sysconf("SC_PAGE_SIZE") / 2**20, (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
@@ -86,7 +86,8 @@ def idle(machine, program):
     before = read()[1]
     time.sleep(IDLE_SECONDS)
     megabytes, after = read()
-    return f"{megabytes:.0f} MB, {(after - before) / IDLE_SECONDS * 100:.2f} % of a core"
+    anonymous = int(machine.shell(f"grep RssAnon /proc/$(pgrep -ox {program})/status").stdout.split()[1]) / 1024
+    return f"{megabytes:.0f} MB, {anonymous:.0f} MB anonymous, {(after - before) / IDLE_SECONDS * 100:.2f} % of a core"
 
 
 def measure(machine, program):
