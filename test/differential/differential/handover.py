@@ -14,6 +14,7 @@ ENCRYPTION = pathlib.Path(__file__).resolve().parent.parent / "encryption.yaml"
 # What upstream's server complains of whenever it takes over an etcd from any server, itself included.
 USUAL = re.compile(r"Found stale data, removed previous endpoints|Failed to ensure lease exists|"
                    r"unable to fetch openapi|OpenAPI AggregationController|error building openapi|"
+                   r"token-tracking.*kube-system.* not found|"  # at its first start, before it has created that namespace
                    r"is not allocated; repairing")  # when its informer of services is ahead of that of addresses
 
 
