@@ -477,6 +477,8 @@ emulated:
   - {at: 'client-tokens.case*body.metadata.uid', why: A token request names its account's uid.}
   - {at: 'kubectl get quota q output', why: The age is a quota's last column.}
   - {at: 'kubectl explain pod.spec.containers.resources', why: Descriptions are those of 1.34.}
+  - {at: 'rare-rules.case', why: Rare rules and defaults are those of 1.34.}
+  - {at: 'rare-columns.case*SuccessCriteriaMet', why: Columns are those of 1.34.}
   - {at: 'kubectl version -o json', why: The emulated version is in emulationMinor.}
   - {at: 'flow-control.case*endpoint-controller', why: The default flow schemas are those of 1.34.}
   - {at: 'ordered-namespace-deletion.case*kubectl get configmap a', why: Controllers are those of 1.34.}
