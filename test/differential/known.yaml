@@ -178,6 +178,8 @@ meant:
 - at: 'managedFields*: {} / (nothing)'
   with: ': {}'
   why: The same of an empty map.
+- at: 'reviews headers.warning: [*ownerReferences contains duplicate entries* / (nothing)'
+  why: A review is not stored, so its owner references mean nothing.
 - at: 'reviews*managedFields'
   why: A review is only answered, so nobody manages its fields.
 - at: 'body.metadata.managedFields: [* / (nothing)'
@@ -216,6 +218,9 @@ meant:
   why: Fields that the older version only derives are not noted as upstream does.
 - at: 'pods body.metadata.managedFields*"ephemeralcontainers"'
   why: Managers of a write of ephemeral containers are noted by its whole body, not by what it changes.
+- at: 'pods body.metadata.managedFields'
+  with: /ephemeralcontainers
+  why: The same, where the entry is too long to be shown whole.
 - at: 'body.metadata.managedFields: (nothing) / [*"i:'
   why: Upstream gives up noting managers where a list has elements without their key.
 - at: 'Pod Overhead set without corresponding RuntimeClass defined Overhead / 201'
