@@ -180,6 +180,8 @@ meant:
   why: The same of an empty map.
 - at: 'reviews headers.warning: [*ownerReferences contains duplicate entries* / (nothing)'
   why: A review is not stored, so its owner references mean nothing.
+- at: 'flowschemas body.status.conditions*"Dangling"'
+  why: Both servers set this condition shortly after the write, and either may be first.
 - at: 'reviews*managedFields'
   why: A review is only answered, so nobody manages its fields.
 - at: 'body.metadata.managedFields: [* / (nothing)'
