@@ -77,7 +77,7 @@ void add_unsplit_list(FlagSet& flags, std::string name, std::vector<std::string>
 
 }  // namespace
 
-std::string bridge_name(const std::string& folder) { return fmt::format("tri{:08x}", fnv1a_32(folder)); }
+std::string bridge_name(const std::string& folder) { return fmt::format("{}{:08x}", kBridgePrefix, fnv1a_32(folder)); }
 
 FlagSet node_flags(std::string usage, ClusterOptions& options) {
   FlagSet flags(std::move(usage));

@@ -119,6 +119,7 @@ Status complete(ClusterOptions& options);
 /// none.
 Status check_node_name(std::string_view name);
 
+inline constexpr std::string_view kBridgePrefix = "tri";
 /// Name of the bridge of the pods, made from the folder so that two clusters on one machine do not meet.
 std::string bridge_name(const std::string& folder);
 

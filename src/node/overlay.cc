@@ -120,6 +120,7 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const cluster::Clus
   overlay.subnet_file = subnet_file(options);
   overlay.cni_file = cni_file(options);
   overlay.cni_bridge = cluster::bridge_name(options.network_folder());
+  overlay.sibling_bridge_prefix = cluster::kBridgePrefix;
   overlay.cni_address_folder = options.network_folder() + "/leases";
   // A machine alone needs no tunnel, and two clusters on one machine would want the same one.
   overlay.device_always = false;

@@ -26,6 +26,7 @@
 #include "overlay/files.h"
 #include "overlay/forward.h"
 #include "overlay/masquerade.h"
+#include "overlay/range_conflicts.h"
 
 namespace trireme::overlay {
 namespace {
@@ -171,7 +172,9 @@ class RunningOverlay final : public Overlay {
       return route.ok() && route->gateway.empty() && route->link == input.external.index;
     };
     const Plan plan = make_plan(input);
-    complain(plan.problems);
+    TRY_ASSIGN(std::vector<std::string> problems, range_conflicts(input.own));
+    problems.insert(problems.end(), plan.problems.begin(), plan.problems.end());
+    complain(problems);
     Applier applier(*netlink_);
     Status status = applier.apply(plan, input);
     watch(input, applier.device_links());
@@ -223,6 +226,18 @@ class RunningOverlay final : public Overlay {
     mine.vtep_mac = mac_;
     mine.vtep_mac_ipv6 = mac_ipv6_;
     return mine;
+  }
+
+  /// The overlay knows the pods' bridge only if it writes the CNI configuration itself.
+  Result<std::vector<std::string>> range_conflicts(const Lease& own) {
+    std::vector<std::string> problems;
+    for (const IpPrefix& subnet : {own.subnet, own.ipv6_subnet}) {
+      if (options_.cni_file.empty() || subnet.empty()) continue;
+      TRY_ASSIGN(const auto found,
+                 resolve_range_conflicts(*netlink_, subnet, options_.cni_bridge, options_.sibling_bridge_prefix));
+      problems.insert(problems.end(), found.begin(), found.end());
+    }
+    return problems;
   }
 
   void complain(const std::vector<std::string>& problems) {

@@ -26,6 +26,7 @@ struct OverlayOptions {
   std::string subnet_file;  ///< subnet.env; empty: not written.
   std::string cni_file;     ///< A CNI conflist; empty: not written.
   std::string cni_bridge;
+  std::string sibling_bridge_prefix;  ///< How the names of other clusters' bridges begin; empty: there are none.
   std::string cni_address_folder;
   /// Make the VXLAN device although no other node is reached through it yet.
   bool device_always = true;
