@@ -20,7 +20,7 @@ import sys
 import tempfile
 import time
 
-from cluster.processes import ROOT, SKIPPED, START_TIMEOUT, STOP_TIMEOUT, Registry, last_lines, wait_until, why_no_node
+from cluster.processes import ROOT, SKIPPED, START_TIMEOUT, STOP_TIMEOUT, Registry, exit_on_sigterm, last_lines, wait_until, why_no_node
 
 
 def start(command, folder, log):
@@ -62,6 +62,7 @@ def main():
         print(f"skipped: {reason}")
         return SKIPPED
 
+    exit_on_sigterm()
     arguments = ["--no-node"]
     folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-"))
     registry = None

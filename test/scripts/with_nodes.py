@@ -16,7 +16,7 @@ import shlex
 import sys
 
 from cluster import nodes
-from cluster.processes import SKIPPED, last_lines
+from cluster.processes import SKIPPED, exit_on_sigterm, last_lines
 
 
 def script_options(command):
@@ -43,6 +43,7 @@ def main():
     if reason := nodes.why_no_nodes(options.images):
         print(f"skipped: {reason}")
         return SKIPPED
+    exit_on_sigterm()
     with nodes.Cluster(options.trireme, options.images, options.nodes, options.server_flag, options.node_flag,
                        options.joined) as cluster:
         code = cluster.run(options.command).returncode

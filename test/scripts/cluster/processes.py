@@ -3,7 +3,9 @@
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
+import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
@@ -28,6 +30,11 @@ def why_no_images(images):
     if not images or not os.path.exists(os.path.join(images, "registry")):
         return "needs the images of tools/images/build.sh"
     return None
+
+
+def exit_on_sigterm():
+    """Makes SIGTERM run the `finally` blocks, which stop what the test has started."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
 
 def wait_until(condition, timeout, interval=0.02):
