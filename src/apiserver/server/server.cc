@@ -46,6 +46,13 @@ Status check_timeout(const RequestContext& context) {
   return Status::bad_request("invalid timeout specified in the request URL - time: " + parsed.message());
 }
 
+/// Every user is in `system:authenticated` or in `system:unauthenticated`.
+void add_implied_group(authn::UserInfo& user) {
+  const std::string_view implied =
+      user.name == authn::kAnonymous ? authn::kUnauthenticatedGroup : authn::kAuthenticatedGroup;
+  if (!user.in_group(implied) && !user.in_group(authn::kUnauthenticatedGroup)) user.groups.emplace_back(implied);
+}
+
 }  // namespace
 
 Server::Server(Options options)
@@ -165,10 +172,7 @@ Status Server::authenticate(RequestContext& context) {
     }
     if (user->has_value()) {
       context.user = std::move(**user);
-      auto& groups = context.user.groups;
-      bool grouped =
-          context.user.in_group(authn::kAuthenticatedGroup) || context.user.in_group(authn::kUnauthenticatedGroup);
-      if (!grouped) groups.emplace_back(authn::kAuthenticatedGroup);
+      add_implied_group(context.user);
       return {};
     }
   }
@@ -233,9 +237,7 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
     need("", "users", "", "", name);
   }
   for (const authz::Attributes& attributes : needed) TRY(authorize(attributes));
-  const std::string_view implied =
-      name == authn::kAnonymous ? authn::kUnauthenticatedGroup : authn::kAuthenticatedGroup;
-  if (!target.in_group(implied) && !target.in_group(authn::kUnauthenticatedGroup)) target.groups.emplace_back(implied);
+  add_implied_group(target);
   return std::optional(std::move(target));
 }
 
