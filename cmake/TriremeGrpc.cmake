@@ -23,4 +23,5 @@ function(trireme_grpc_library target folder)
   target_include_directories(${target} SYSTEM PUBLIC "${output}")
   target_link_libraries(${target} PUBLIC PkgConfig::TRIREME_GRPC protobuf::libprotobuf-lite)
   target_compile_options(${target} PRIVATE -w -Os)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)  # The headers take longest.
 endfunction()

@@ -31,16 +31,23 @@ add_custom_target(trireme_api_generate DEPENDS ${generated})
 
 # What nearly every file includes, compiled once: a target of its own, since all modules from here on share it.
 file(WRITE "${CMAKE_BINARY_DIR}/gen/common_headers.cc" "")
-add_library(trireme_common_headers OBJECT "${CMAKE_BINARY_DIR}/gen/common_headers.cc")
-set_target_properties(trireme_common_headers PROPERTIES
-  CXX_COMPILER_LAUNCHER "${CMAKE_SOURCE_DIR}/tools/precompile.sh")
-add_dependencies(trireme_common_headers trireme_api_generate)
-target_include_directories(trireme_common_headers PRIVATE "${CMAKE_SOURCE_DIR}/src" "${CMAKE_BINARY_DIR}/gen")
-target_link_libraries(trireme_common_headers PRIVATE fmt::fmt)
-target_precompile_headers(trireme_common_headers PRIVATE
-  <algorithm> <array> <atomic> <chrono> <condition_variable> <cstdint> <deque> <functional> <map> <memory> <mutex>
-  <optional> <set> <string> <string_view> <thread> <tuple> <unordered_map> <unordered_set> <utility> <variant> <vector>
-  <fmt/format.h> "$<BUILD_INTERFACE:api/types/corev1.h>" "$<BUILD_INTERFACE:base/result.h>")
+function(add_common_headers target)
+  add_library(${target} OBJECT "${CMAKE_BINARY_DIR}/gen/common_headers.cc")
+  set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${CMAKE_SOURCE_DIR}/tools/precompile.sh")
+  add_dependencies(${target} trireme_api_generate)
+  target_include_directories(${target} PRIVATE "${CMAKE_SOURCE_DIR}/src" "${CMAKE_BINARY_DIR}/gen")
+  target_link_libraries(${target} PRIVATE fmt::fmt)
+  target_precompile_headers(${target} PRIVATE
+    <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <cstdint> <deque> <filesystem> <functional> <map>
+    <memory> <mutex> <optional> <set> <span> <string> <string_view> <thread> <tuple> <unordered_map> <unordered_set>
+    <utility> <variant> <vector> <fmt/format.h> "$<BUILD_INTERFACE:api/types/corev1.h>" "$<BUILD_INTERFACE:base/result.h>")
+endfunction()
+add_common_headers(trireme_common_headers)
+if(CMAKE_CXX_FLAGS MATCHES "-O2")
+  # For the SMALL modules: GCC rejects a header that was compiled with another optimization level.
+  add_common_headers(trireme_common_headers_small)
+  target_compile_options(trireme_common_headers_small PRIVATE -Os)
+endif()
 
 trireme_module(api SOURCES ${generated} DEPS trireme_base PRIVATE_DEPS simdjson::simdjson yaml-cpp date::date-tz PkgConfig::RE2)
 target_include_directories(trireme_api PUBLIC "${CMAKE_BINARY_DIR}/gen")

@@ -45,6 +45,11 @@ void append_value(std::string& line, std::string_view value) {
 
 }  // namespace
 
+Field::Field(std::string_view name, std::string_view text) : key(name), value(text) {}
+Field::Field(std::string_view name, const std::string& text) : key(name), value(text) {}
+Field::Field(std::string_view name, const char* text) : key(name), value(text) {}
+Field::Field(std::string_view name, const Status& status) : key(name), value(status.to_string()) {}
+
 void set_level(Level level) { threshold = level; }
 
 bool enabled(Level level) { return level >= threshold.load(std::memory_order_relaxed); }

@@ -17,10 +17,10 @@ enum class Level { kDebug, kInfo, kWarning, kError };
 
 /// One key/value pair. Any fmt-formattable value is accepted.
 struct Field {
-  Field(std::string_view name, std::string_view text) : key(name), value(text) {}
-  Field(std::string_view name, const std::string& text) : key(name), value(text) {}
-  Field(std::string_view name, const char* text) : key(name), value(text) {}
-  Field(std::string_view name, const Status& status) : key(name), value(status.to_string()) {}
+  Field(std::string_view name, std::string_view text);
+  Field(std::string_view name, const std::string& text);
+  Field(std::string_view name, const char* text);
+  Field(std::string_view name, const Status& status);
   template <typename T>
   Field(std::string_view name, const T& any) : key(name), value(fmt::to_string(any)) {}
 

@@ -55,8 +55,17 @@ Reason reason_from_string(std::string_view text) {
 
 int http_code(Reason reason) { return row(reason).code; }
 
+Status::Status(Reason reason, std::string message) : Status(reason, std::move(message), {}) {}
+
 Status::Status(Reason reason, std::string message, StatusDetails details)
     : failure_(std::make_shared<Failure>(Failure{reason, http_code(reason), std::move(message), std::move(details)})) {}
+
+Status Status::bad_request(std::string message) { return {Reason::kBadRequest, std::move(message)}; }
+Status Status::unauthorized(std::string message) { return {Reason::kUnauthorized, std::move(message)}; }
+Status Status::not_found(std::string message) { return {Reason::kNotFound, std::move(message)}; }
+Status Status::internal(std::string message) { return {Reason::kInternalError, std::move(message)}; }
+Status Status::unavailable(std::string message) { return {Reason::kServiceUnavailable, std::move(message)}; }
+Status Status::timeout(std::string message) { return {Reason::kTimeout, std::move(message)}; }
 
 Reason Status::reason() const { return failure_ ? failure_->reason : Reason::kUnknown; }
 

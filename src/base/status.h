@@ -61,14 +61,15 @@ struct StatusDetails {
 class [[nodiscard]] Status {
  public:
   Status() = default;  // OK
-  Status(Reason reason, std::string message, StatusDetails details = {});
+  Status(Reason reason, std::string message);
+  Status(Reason reason, std::string message, StatusDetails details);
 
-  static Status bad_request(std::string message) { return {Reason::kBadRequest, std::move(message)}; }
-  static Status unauthorized(std::string message) { return {Reason::kUnauthorized, std::move(message)}; }
-  static Status not_found(std::string message) { return {Reason::kNotFound, std::move(message)}; }
-  static Status internal(std::string message) { return {Reason::kInternalError, std::move(message)}; }
-  static Status unavailable(std::string message) { return {Reason::kServiceUnavailable, std::move(message)}; }
-  static Status timeout(std::string message) { return {Reason::kTimeout, std::move(message)}; }
+  static Status bad_request(std::string message);
+  static Status unauthorized(std::string message);
+  static Status not_found(std::string message);
+  static Status internal(std::string message);
+  static Status unavailable(std::string message);
+  static Status timeout(std::string message);
 
   bool ok() const { return failure_ == nullptr; }
   Reason reason() const;
