@@ -44,6 +44,8 @@ const ResetFields kResetFields[] = {
     {"CustomResourceDefinition", "status", {{"f:metadata"}, {"f:spec"}}},
     {"Deployment", "status", {{"f:spec"}, {"f:metadata", "f:labels"}}},
     {"FlowSchema", "status", {{"f:metadata"}, {"f:spec"}}},
+    {"Pod", "ephemeralcontainers", {}},
+    {"Pod", "resize", {}},
     {"Pod", "status", {{"f:spec"}, {"f:metadata", "f:deletionTimestamp"}, {"f:metadata", "f:ownerReferences"}}},
     {"PriorityLevelConfiguration", "status", {{"f:metadata"}, {"f:spec"}}},
     {"ValidatingAdmissionPolicy", "status", {{"f:metadata"}, {"f:spec"}}},
@@ -215,6 +217,19 @@ Result<States> states_of(const CachedObject* stored, const api::Object& after, c
   return states;
 }
 
+/// `object` as it will be read in its own version. The conversion to the stored version may add or drop fields.
+Result<api::Object> round_trip(const api::Object& object, const api::TypeInfo& stored_type) {
+  TRY_ASSIGN(const api::Object converted, api::convert(object, stored_type));
+  return api::convert(converted, object.type());
+}
+
+Result<States> states_of(const WriteRequest& request, const CachedObject* stored, const api::Object& after,
+                         const Entries& entries) {
+  if (request.custom || &after.type() == &storage_type(request.resource)) return states_of(stored, after, entries);
+  TRY_ASSIGN(const api::Object as_read, round_trip(after, storage_type(request.resource)));
+  return states_of(stored, as_read, entries);
+}
+
 bool same(const Entries& a, const Entries& b) {
   constexpr auto kTime = &api::metav1::ManagedFieldsEntry::time;
   return api::managed::same_but_for_times(a, b) && std::ranges::equal(a, b, {}, kTime, kTime);
@@ -261,7 +276,7 @@ void note_manager(const WriteRequest& request, const CachedObject* stored, api::
     metadata.managed_fields = std::move(entries);
     return;
   }
-  const auto states = states_of(stored, after, entries);
+  const auto states = states_of(request, stored, after, entries);
   if (!states.ok()) {
     metadata.managed_fields = std::move(entries);
     return;
