@@ -94,8 +94,9 @@ void default_job_spec(batchv1::JobSpec& spec) {
 }
 
 void default_job(batchv1::Job& job) {
-  // A new job gets them when it is prepared, together with the labels that its template gets then.
-  if (job.spec.selector && job.metadata.labels.empty()) job.metadata.labels = job.spec.template_.metadata.labels;
+  // A job whose selector is still to be generated gets its labels then, together with those that its template gets.
+  const bool selects = job.spec.selector || job.spec.manual_selector.value_or(false);
+  if (selects && job.metadata.labels.empty()) job.metadata.labels = job.spec.template_.metadata.labels;
   default_job_spec(job.spec);
 }
 

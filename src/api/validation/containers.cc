@@ -346,8 +346,8 @@ void check_claims(const std::vector<corev1::ResourceClaim>& claims, const PodSco
       continue;
     }
     const std::string key = claim.request.empty() ? claim.name : claim.name + "/" + claim.request;
-    if (!claim.request.empty()) check_dns_label(claim.request, at.index(i).child("request"), errors);
     const bool whole = seen.count(claim.name) > 0;
+    if (!whole && !claim.request.empty()) check_dns_label(claim.request, at.index(i).child("request"), errors);
     const bool part = claim.request.empty() && std::any_of(seen.begin(), seen.end(), [&](const std::string& other) {
                         return other.starts_with(claim.name + "/");
                       });
