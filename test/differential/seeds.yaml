@@ -585,6 +585,11 @@ spec:
               any: {x-kubernetes-preserve-unknown-fields: true}
               port: {x-kubernetes-int-or-string: true}
               map: {type: object, additionalProperties: {type: string, nullable: true}}
+              selector: {type: object, x-kubernetes-map-type: atomic, properties: {key: {type: string}, value: {type: string}}}
+              set: {type: array, x-kubernetes-list-type: set, items: {type: string}}
+              rows: {type: array, items: {type: object, properties: {a: {type: string}, free: {type: object}}}}
+              open: {type: object, x-kubernetes-preserve-unknown-fields: true, properties: {inner: {type: object, properties: {a: {type: string}}}}}
+              embedded: {type: object, x-kubernetes-embedded-resource: true, properties: {data: {type: string}}}
           status: {type: object, properties: {replicas: {type: integer}, selector: {type: string}}}
 ---
 apiVersion: networking.k8s.io/v1
@@ -671,7 +676,8 @@ spec: {group: seed.example.org, version: v1, groupPriorityMinimum: 100, versionP
 apiVersion: seed.example.com/v1
 kind: Thing
 metadata: {name: seed}
-spec: {replicas: 1, color: red, list: [{name: a}], any: {x: 1}, port: 80, map: {a: b}}
+spec: {replicas: 1, color: red, list: [{name: a}], any: {x: 1}, port: 80, map: {a: b}, selector: {key: a, value: b}, set: [a, b], rows: [{a: b, free: {}}],
+       open: {inner: {a: b}, x: 1}, embedded: {apiVersion: v1, kind: ConfigMap, metadata: {name: a, labels: {a: b}, finalizers: [example.com/a]}, data: a}}
 status: {replicas: 1, selector: a=b}
 ---
 apiVersion: authentication.k8s.io/v1

@@ -16,7 +16,7 @@ function(trireme_fuzzer name)
   set_tests_properties(fuzz_${name} PROPERTIES LABELS fuzz TIMEOUT 120)
 endfunction()
 
-foreach(target json yaml proto patch selector schema quantity cron netlink)
+foreach(target json yaml proto patch apply selector schema quantity cron netlink)
   trireme_fuzzer(${target})
 endforeach()
 trireme_fuzzer(cel trireme_cel)

@@ -67,6 +67,21 @@ TEST(Merging, ComparesFieldByField) {
   EXPECT_EQ(changed.removed.to_json(), R"({"f:metadata":{"f:labels":{"f:b":{}}},"f:spec":{"f:nodeName":{}}})");
 }
 
+TEST(Merging, RefusesAnotherKindOfValueWhereItMerges) {
+  const Shape pod = Shape::of(type_info<corev1::Pod>());
+  const auto fault = [&](std::string_view text) { return check_applied(json(text), pod).message(); };
+  EXPECT_EQ(fault(R"({"spec":[1]})"), ".spec: expected map");
+  EXPECT_EQ(fault(R"({"metadata":{"labels":"a"}})"), ".metadata.labels: expected map");
+  EXPECT_EQ(fault(R"({"spec":{"containers":{"name":"a"}}})"), ".spec.containers: expected list");
+  EXPECT_EQ(fault(R"({"spec":{"containers":null}})"), "");
+}
+
+// The annotation of `kubectl apply` is compared without being checked.
+TEST(Merging, KnowsElementsByTheirPlaceWhereTheTypeHasNoList) {
+  const Shape pod = Shape::of(type_info<corev1::Pod>());
+  EXPECT_EQ(fields_of(json(R"({"spec":[1]})"), pod).to_json(), R"({"f:spec":{"i:0":{}}})");
+}
+
 class ApplyTest : public testing::Test {
  protected:
   Write write(const std::string& manager) {

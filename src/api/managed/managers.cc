@@ -57,6 +57,20 @@ Result<Managers> read(const Entries& entries) {
   return out;
 }
 
+/// The managers of a stored object, whose definition may have made a map or a list atomic since they wrote.
+Result<Managers> read_stored(const Entries& entries, const Write& write) {
+  TRY_ASSIGN(Managers managers, read(entries));
+  if (!write.shape.is_custom()) return managers;
+  for (auto& [id, owned] : managers) {
+    if (owned.api_version == write.api_version) {
+      owned.fields = with_atomic_owned_whole(owned.fields, write.shape);
+    } else if (const auto other = write.other_version ? write.other_version(owned.api_version) : std::nullopt) {
+      owned.fields = with_atomic_owned_whole(owned.fields, other->shape);
+    }
+  }
+  return managers;
+}
+
 int64_t seconds(const std::optional<Time>& time) { return time ? time->unix_seconds() : 0; }
 
 Entries write_entries(const Managers& managers) {
@@ -310,7 +324,7 @@ Result<Applied> merge_applied(Managers managers, const Value& live, const Value&
 
 Entries after_update(const Entries& entries, const Value& before, const Value& after, bool created,
                      const Write& write) {
-  Managers managers = read(entries).value_or(Managers());
+  Managers managers = read_stored(entries, write).value_or(Managers());
   if (managers.empty() && !created) return {};
   note_update(managers, before, after, write.manager, write);
   return write_entries(managers);
@@ -318,7 +332,7 @@ Entries after_update(const Entries& entries, const Value& before, const Value& a
 
 Result<Applied> apply(const Entries& entries, const Value& live, const Value& applied, bool force, const Write& write) {
   TRY(check_applied(applied, write.shape));
-  TRY_ASSIGN(Managers managers, read(entries));
+  TRY_ASSIGN(Managers managers, read_stored(entries, write));
   // Somebody has set what is there, before anybody asked who.
   if (managers.empty()) note_update(managers, write.blank, live, kBeforeFirstApply, write);
   Conflicts conflicts;

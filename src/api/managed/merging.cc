@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 namespace trireme::api::managed {
@@ -17,6 +18,12 @@ std::string member_branch(const std::string& name) { return "f:" + name; }
 bool is_empty(const Value* value) {
   if (value == nullptr || value->is_null()) return true;
   return (value->is_object() && value->as_object().empty()) || (value->is_array() && value->as_array().empty());
+}
+
+/// Whether a value is of the kind that merges in this way.
+bool fits(Merge merge, const Value& value) {
+  if (merge == Merge::kWhole || value.is_null()) return true;
+  return merge == Merge::kMap ? value.is_object() : value.is_array();
 }
 
 /// Elements without a usable key are known by their place: they come from objects that were stored before the type
@@ -39,12 +46,12 @@ class Comparer {
   static void run(const std::string& branch, const Value* before, const Value* after, const Shape& shape,
                   Comparison& out) {
     if (before == nullptr && after == nullptr) return;
-    const Merge merge = shape.merge(after != nullptr ? *after : *before);
+    const bool gone = after == nullptr || (after->is_null() && before != nullptr);
+    const Merge merge = shape.merge(gone ? *before : *after);
     Comparison below;
     // What is empty on both sides is a field of its own, since empty and absent differ.
     const bool leaf = merge == Merge::kWhole || (is_empty(before) && is_empty(after)) ||
-                      (merge == Merge::kMap && !fits(before, after, &Value::is_object)) ||
-                      (merge != Merge::kMap && !fits(before, after, &Value::is_array));
+                      (before != nullptr && !fits(merge, *before)) || (after != nullptr && !fits(merge, *after));
     if (!leaf && merge == Merge::kMap) members(before, after, shape, below);
     if (!leaf && merge != Merge::kMap) elements(before, after, shape, below);
     // A map that takes the place of another kind of value, or gives way to one, brings or takes its members.
@@ -75,12 +82,6 @@ class Comparer {
   }
 
  private:
-  /// Whether each side is of the wanted type, or nothing.
-  static bool fits(const Value* before, const Value* after, bool (Value::*is)() const) {
-    const auto fit = [&](const Value* value) { return value == nullptr || value->is_null() || (value->*is)(); };
-    return fit(before) && fit(after);
-  }
-
   static void elements(const Value* before, const Value* after, const Shape& shape, Comparison& out) {
     std::map<std::string, std::pair<std::vector<const Value*>, std::vector<const Value*>>> all;
     const std::vector<std::string> old = branches_of(shape, before);
@@ -168,6 +169,7 @@ std::optional<Value> merge_members(const Value* live, const Value* applied, cons
 std::optional<Value> merge_place(const Value* live, const Value* applied, const Shape& shape) {
   if (live == nullptr && applied == nullptr) return std::nullopt;
   const Merge merge = shape.merge(applied != nullptr ? *applied : *live);
+  if (applied != nullptr && live != nullptr && !applied->is_null() && !fits(merge, *live)) live = nullptr;
   if (merge == Merge::kWhole || (is_empty(live) && is_empty(applied))) return applied != nullptr ? *applied : *live;
   return merge == Merge::kMap ? merge_members(live, applied, shape) : merge_elements(live, applied, shape);
 }
@@ -256,25 +258,37 @@ FieldSet with_parents(const FieldSet& fields, const Shape& shape) {
   return out;
 }
 
+FieldSet with_atomic_owned_whole(const FieldSet& fields, const Shape& shape) {
+  FieldSet out;
+  for (const FieldNode& node : fields.nodes()) {
+    const Shape inner = below(shape, node.branch);
+    const bool whole = inner.merge(Value::object()) == Merge::kWhole;
+    out.attach(node.branch, node.member || whole, whole ? FieldSet() : with_atomic_owned_whole(node.below, inner));
+  }
+  return out;
+}
+
 Status check_applied(const Value& applied, const Shape& shape, const std::string& path) {
   const Merge merge = shape.merge(applied);
-  if (merge == Merge::kMap && applied.is_object()) {
+  if (!fits(merge, applied)) {
+    return Status::bad_request(fmt::format("{}: expected {}", path, merge == Merge::kMap ? "map" : "list"));
+  }
+  if (applied.is_object()) {
     for (const auto& [name, member] : applied.as_object()) {
       const std::string at = fmt::format("{}.{}", path, name);
       if (!shape.takes(name)) return Status::bad_request(fmt::format("{}: field not declared in schema", at));
       TRY(check_applied(member, shape.member(name), at));
     }
   }
-  if ((merge == Merge::kSet || merge == Merge::kKeyed) && applied.is_array()) {
-    std::map<std::string, int> seen;
-    for (const Value& element : applied.as_array()) {
-      auto branch = shape.branch_of(element);
-      if (!branch.ok()) return Status::bad_request(fmt::format("{}: {}", path, branch.status().message()));
-      if (++seen[*branch] > 1) {
-        return Status::bad_request(fmt::format("{}: duplicate entries for key {}", path, readable(*branch)));
-      }
-      TRY(check_applied(element, shape.element(), path + readable(*branch)));
+  if (!applied.is_array()) return {};
+  std::set<std::string> seen;
+  for (const Value& element : applied.as_array()) {
+    const auto branch = merge == Merge::kWhole ? fmt::format("i:{}", seen.size()) : shape.branch_of(element);
+    if (!branch.ok()) return Status::bad_request(fmt::format("{}: {}", path, branch.status().message()));
+    if (!seen.insert(*branch).second) {
+      return Status::bad_request(fmt::format("{}: duplicate entries for key {}", path, readable(*branch)));
     }
+    TRY(check_applied(element, shape.element(), path + readable(*branch)));
   }
   return {};
 }

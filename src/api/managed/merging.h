@@ -28,8 +28,11 @@ Value reduced(const Value& value, const FieldSet& fields, const Shape& shape);
 /// `fields` with each declared member that has fields below it.
 FieldSet with_parents(const FieldSet& fields, const Shape& shape);
 
-/// BadRequest, with the path, when `applied` has members that the type does not declare, or elements that cannot be
-/// told apart.
+/// `fields` with each atomic map or list in the place of the fields below it, which an earlier schema allowed.
+FieldSet with_atomic_owned_whole(const FieldSet& fields, const Shape& shape);
+
+/// BadRequest, with the path, when `applied` has members that the type does not declare, elements that cannot be
+/// told apart, or another kind of value in the place of a map or list that is merged.
 Status check_applied(const Value& applied, const Shape& shape, const std::string& path = "");
 
 }  // namespace trireme::api::managed

@@ -68,7 +68,7 @@ Shape Shape::of(const TypeInfo& type) {
 }
 
 Shape Shape::of(const structural::Schema& schema) {
-  Shape shape = of_schema(schema);
+  Shape shape = of_schema(schema, false);
   shape.root_ = true;
   return shape;
 }
@@ -81,7 +81,7 @@ Shape Shape::of_struct(const TypeInfo& type, bool atomic) {
 }
 
 Shape Shape::of_value(const FieldInfo& field) {
-  if (field.kind == FieldKind::kStruct) return of_struct(*field.type, false);
+  if (field.kind == FieldKind::kStruct && !field.type->json_union) return of_struct(*field.type, false);
   // Raw values are one field each; only the rest of a custom kind without schema is looked into.
   return Shape(field.kind == FieldKind::kRawJson && field.json_name.empty() ? Kind::kUnknown : Kind::kLeaf);
 }
@@ -101,12 +101,15 @@ Shape Shape::of_field(const FieldInfo& field) {
   return shape;
 }
 
-Shape Shape::of_schema(const structural::Schema& schema) {
+Shape Shape::of_schema(const structural::Schema& schema, bool open) {
+  if (schema.int_or_string) return Shape(Kind::kLeaf);
+  const bool untyped = schema.type == structural::ValueType::kAny && schema.preserve_unknown_fields;
+  if (untyped && schema.properties.empty()) return Shape(Kind::kUnknown);
   Shape shape(Kind::kSchema);
   shape.schema_ = &schema;
-  const bool open = schema.type == structural::ValueType::kAny && schema.preserve_unknown_fields;
-  if (schema.int_or_string) return Shape(Kind::kLeaf);
-  if (open && schema.properties.empty()) return Shape(Kind::kUnknown);
+  shape.whole_ = schema.atomic_map;
+  shape.root_ = schema.embedded_resource;
+  shape.open_ = open || schema.preserve_unknown_fields;
   return shape;
 }
 
@@ -144,7 +147,9 @@ bool Shape::declares(std::string_view member) const {
 bool Shape::takes(std::string_view member) const {
   if (kind_ == Kind::kStruct) return declares(member);
   if (kind_ != Kind::kSchema || declares(member)) return true;
-  return schema_->preserve_unknown_fields || schema_->additional_properties || schema_->additional_properties_allowed;
+  if (schema_->additional_properties || schema_->additional_properties_allowed) return true;
+  // An object without properties takes any member, and pruning removes it afterwards.
+  return !schema_->additional_properties_refused && (open_ || (!root_ && schema_->properties.empty()));
 }
 
 Shape Shape::member(std::string_view name) const {
@@ -159,9 +164,9 @@ Shape Shape::member(std::string_view name) const {
     case Kind::kSchema: {
       if (root_ && name == "metadata") return of(type_info<metav1::ObjectMeta>());
       if (const auto found = schema_->properties.find(name); found != schema_->properties.end()) {
-        return of_schema(found->second);
+        return of_schema(found->second, open_);
       }
-      return schema_->additional_properties ? of_schema(*schema_->additional_properties) : Shape(Kind::kUnknown);
+      return schema_->additional_properties ? of_schema(*schema_->additional_properties, open_) : Shape(Kind::kUnknown);
     }
     default:
       return Shape(Kind::kUnknown);
@@ -170,7 +175,7 @@ Shape Shape::member(std::string_view name) const {
 
 Shape Shape::element() const {
   if (kind_ == Kind::kList) return of_value(*field_);
-  if (kind_ == Kind::kSchema && schema_->items) return of_schema(*schema_->items);
+  if (kind_ == Kind::kSchema && schema_->items) return of_schema(*schema_->items, open_);
   return Shape(Kind::kUnknown);
 }
 
@@ -190,7 +195,9 @@ Value Shape::key_default(std::string_view key) const {
 }
 
 Result<std::string> Shape::branch_of(const Value& element) const {
-  if (merge(element) == Merge::kSet) return "v:" + to_json(element);
+  const Merge how = merge(element);
+  if (how == Merge::kSet) return "v:" + to_json(element);
+  if (how != Merge::kKeyed) return Status::bad_request("the type has no list with keys here");
   Value keys = Value::object();
   std::string_view missing;  // Some keys may be, as a device's shareID is.
   const auto add = [&](std::string_view key) {

@@ -29,6 +29,8 @@ class Shape {
   /// `sample` decides where the type leaves it open.
   Merge merge(const Value& sample) const;
 
+  /// Whether the shape comes from a definition, which may have changed since fields were noted.
+  bool is_custom() const { return kind_ == Kind::kSchema; }
   /// Whether the type declares this member; those of a map with any keys are not declared.
   bool declares(std::string_view member) const;
   /// Whether objects may have this member at all.
@@ -45,12 +47,13 @@ class Shape {
   /// What a field holds, or an element of its list or map.
   static Shape of_value(const FieldInfo& field);
   static Shape of_field(const FieldInfo& field);
-  static Shape of_schema(const structural::Schema& schema);
+  static Shape of_schema(const structural::Schema& schema, bool open);
   Value key_default(std::string_view key) const;
 
   Kind kind_;
   bool whole_ = false;  ///< A list or a map that has one owner.
   bool root_ = false;   ///< A whole object, which has apiVersion, kind and metadata, whatever its type says.
+  bool open_ = false;   ///< This level of a schema, or one above it, preserves unknown fields.
   const TypeInfo* type_ = nullptr;
   const FieldInfo* field_ = nullptr;
   const structural::Schema* schema_ = nullptr;

@@ -202,6 +202,7 @@ Result<Schema> compile_level(const JSONSchemaProps& props) {
   schema.nullable = props.nullable;
   schema.int_or_string = props.x_kubernetes_int_or_string;
   schema.embedded_resource = props.x_kubernetes_embedded_resource;
+  schema.atomic_map = props.x_kubernetes_map_type && *props.x_kubernetes_map_type == "atomic";
   schema.preserve_unknown_fields = props.x_kubernetes_preserve_unknown_fields.value_or(false);
   TRY(compile_children(props, schema));
   if (props.default_) {

@@ -51,6 +51,7 @@ struct Schema {
   bool nullable : 1 = false;
   bool int_or_string : 1 = false;
   bool embedded_resource : 1 = false;
+  bool atomic_map : 1 = false;  ///< One field manager owns the whole object.
   bool preserve_unknown_fields : 1 = false;
   bool additional_properties_allowed : 1 = false;  ///< Said so, without a schema for them.
   bool additional_properties_refused : 1 = false;
