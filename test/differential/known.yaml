@@ -57,7 +57,12 @@ same:
   is: 'to (v1.\1): unknown conversion'
   why: Another internal name.
 
-# Meant: `at` is a part of "SITUATION PLACE: UPSTREAM / OURS" with * for anything. `with`: a text that the smallest requests with the difference have, too.
+# A generated request with an empty list, map or byte string may get the answer that upstream gives to the request without it.
+empty:
+  why: Go tells empty from absent until the object is stored; Trireme's types never do.
+  except: [things]  # a custom resource keeps them
+
+# Meant: `at` is a part of "SITUATION PLACE: UPSTREAM / OURS" with * for anything. `with`: a text, or one of several, that the smallest requests with the difference have, too.
 meant:
 - at: 'fractional byte value *10Pi*is invalid'
   why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
@@ -85,7 +90,7 @@ meant:
   why: The same.
 - at: 'columnDefinitions*.description:'
   why: Columns are described in words of our own.
-- at: 'status: 500 : '
+- at: 'status: 500 : * / 4'
   why: A wrong parameter or patch is not an error of the server.
 - at: '500 : resourceVersion'
   why: The same.
@@ -122,12 +127,6 @@ meant:
   why: Upstream gives up noting managers where a template has managed fields that are no object.
 - at: 'approval-of-definition.case*dryRun=All*422 Invalid* / 200'
   why: A definition's caBundle may hold a placeholder that an injector replaces; upstream allows that only at creation.
-- at: ' causes: *: ["FieldValueForbidden: *"] / []'
-  with: ': []'
-  why: An empty list counts as absent, so it is not forbidden.
-- at: '.resources: ["FieldValueForbidden: Forbidden: cannot be set for an Ephemeral Container"] / []'
-  with: ': {}}'
-  why: The same of an empty map.
 - at: '500 : ephemeral container * / 403 Forbidden'
   why: A secret that an ephemeral container may not use is forbidden, not an error of the server.
 - at: 'headers.warning: (nothing) / ['
@@ -150,15 +149,6 @@ meant:
 - at: 'must be equal to or after `startTime`'
   with: .5Z
   why: Fractions of a second, which are not stored, are not compared.
-- at: 'body.protobuf*: [""] / (nothing)'
-  with: '"caBundle": ""'
-  why: An empty certificate is none.
-- at: 'body.metadata.generation: 2 / 1'
-  with: '"caBundle": ""'
-  why: The same.
-- at: 'webhookconfigurations body.metadata.generation: 2 / 1'
-  with: '{}'
-  why: An empty map in place of an absent one is no change.
 - at: 'pods causes: spec: [] / [*only cpu and memory resources are mutable'
   with: /resize
   why: Upstream overlooks another resource that a resize adds to a container without any.
@@ -172,68 +162,27 @@ meant:
 - at: 'things body.metadata.managedFields: (nothing) / ['
   with: '"status": '
   why: Upstream records no manager when a status that it drops anyway does not fit the schema.
-- at: 'managedFields*: {} / (nothing)'
-  with: ': []'
-  why: An empty list counts as absent, so it has no field manager.
-- at: 'managedFields*: {} / (nothing)'
-  with: ': {}'
-  why: The same of an empty map.
 - at: 'reviews headers.warning: [*ownerReferences contains duplicate entries* / (nothing)'
   why: A review is not stored, so its owner references mean nothing.
 - at: 'flowschemas body.status.conditions*"Dangling"'
   why: Both servers set this condition shortly after the write, and either may be first.
 - at: 'reviews*managedFields'
   why: A review is only answered, so nobody manages its fields.
-- at: 'body.metadata.managedFields: [* / (nothing)'
-  with: '"managedFields": [{}]'
-  why: An object that is created with the request to forget its managers has none.
-- at: 'body.metadata.managedFields: [* / (nothing)'
-  with: '"managedFields": [null]'
-  why: The same.
-- at: 'body.metadata.managedFields: [* / (nothing)'
-  with: ': []'
-  why: An empty list counts as absent, so it has no field manager.
-- at: 'body.metadata.managedFields: (nothing) / ['
-  with: '"managedFields": []'
-  why: An empty list is none; [{}] asks to forget the managers.
-- at: 'body.metadata.managedFields: (nothing) / ['
-  with: '/managedFields", "value": []'
-  why: The same in a JSON patch.
-- at: '{"f:currentMetrics": {}}}, "subresource": "status"}] / (nothing)'
-  why: An empty list counts as absent, so it has no field manager.
-- at: 'managedFields*[f:endpoints]: {} / (nothing)'
-  why: The same of a list that is left out, where Go's type always has one.
-- at: '{"f:drivers": {}}}}] / (nothing)'
-  why: The same.
-- at: '{"f:limits": {}}}}] / (nothing)'
-  why: The same.
-- at: '{"f:rules": {}}}] / (nothing)'
-  why: The same.
 - at: 'managedFields: [*"subresource": "token"}] / (nothing)'
   why: The same of a token.
-- at: 'managedFields*[f:targetCPUUtilizationPercentage]: {} / (nothing)'
-  why: Fields that the older version only derives are not noted as upstream does.
+- at: 'Required value: must specify at least one Policy"] / []'
+  with: '"remove"'
+  why: A list of policies that a patch has emptied takes the defaults, as a missing one does.
+- at: 'body.metadata.managedFields: [* / (nothing)'
+  with: ['"managedFields": [{}]', '"managedFields": [null]']
+  why: An object that is created with the request to forget its managers has none.
+- at: 'body.metadata.managedFields: (nothing) / ['
+  with: ['"managedFields": []', '/managedFields", "value": []']
+  why: An empty list is none; [{}] asks to forget the managers.
 - at: 'managedFields[…]: (nothing) / [{"manager": "kube-controller-manager"'
   why: A controller of Trireme's has written the status before the object was read.
-- at: 'horizontalpodautoscalers body.metadata.managedFields'
-  with: /apis/autoscaling/v1/
-  why: Fields that the older version only derives are not noted as upstream does.
-- at: 'pods body.metadata.managedFields*"ephemeralcontainers"'
-  why: Managers of a write of ephemeral containers are noted by its whole body, not by what it changes.
-- at: 'pods body.metadata.managedFields'
-  with: /ephemeralcontainers
-  why: The same, where the entry is too long to be shown whole.
 - at: 'body.metadata.managedFields: (nothing) / [*"i:'
   why: Upstream gives up noting managers where a list has elements without their key.
-- at: 'Pod Overhead set without corresponding RuntimeClass defined Overhead / 201'
-  with: '"overhead": {}'
-  why: An empty map is none.
-- at: 'are allowed at the root of the schema if the status subresource is enabled / 20'
-  with: ': []'
-  why: An empty list is none.
-- at: 'are allowed at the root of the schema if the status subresource is enabled / 20'
-  with: ': {}'
-  why: The same of an empty map.
 - at: 'leases body*: [{*"apiserver-* / (nothing)'
   why: A single API server needs no lease that names it.
 - at: 'tokenreviews body*: invalid bearer token'
@@ -244,24 +193,22 @@ meant:
   why: The same.
 - at: 'body.items: null / []'
   why: An empty list is a list.
-- at: 'controllerrevisions status: 422 Invalid*data*field is immutable'
-  why: The data of a revision is compared by value, not by its spaces.
-- at: 'controllerrevisions causes: data: ['
-  why: The same.
+- at: 'status: 500 : unable to find api field in struct RawExtension'
+  why: A strategic patch merges into a raw member as a merge patch does.
 - at: 'certificatesigningrequests causes: metadata.*ame: [] / [*may not'
   why: A name that is no path segment is reported with the other faults; upstream waits until they are mended.
-- at: 'causes: spec.schema.openAPIV3Schema: [*is not supported"] / []'
+- at: 'causes: spec.schema.openAPIV3Schema: [*] / []'
   with: selectableFields
   why: What is wrong with a schema is reported once, not again for its selectable fields.
-- at: 'events body.items*: (nothing) / ['
-  with: 'resourceVersion=0'
+- at: 'events body'
+  with: 'limit=1&resourceVersion=0'
   why: A list from a cache ignores its limit; upstream has no cache of events.
-- at: 'events body.metadata.*: * / (nothing)'
-  with: 'resourceVersion=0'
-  why: The same.
-- at: 'less than or equal to -9223372036854775808'
-  with: '9223372036854775808'
-  why: Upstream's conversion of a maximum beyond 64 bits overflows.
+- at: 'customresourcedefinitions *.default: '
+  with: '922337203685477580'
+  why: Upstream's conversion of a bound or factor near 2^63 overflows.
+- at: 'customresourcedefinitions *.default: '
+  with: '"format"'
+  why: A default is checked as an object is; upstream heeds formats there that it ignores in objects.
 - at: 'Invalid value: object: must be a scalar type if parent* / *must be a scalar type if parent'
   why: The key's own type is shown, where upstream shows that of the item.
 - at: 'Internal error: invalid PodCIDRs'
@@ -305,36 +252,37 @@ meant:
   why: What is wrong with a document is described in the parser's own words.
 - at: 'no kind is registered for the type v1.Scale in scheme'
   why: What is wrong with the scale of a custom resource is reported; upstream fails over its own types.
-- at: 'fields are allowed at the root of the schema*"] / []'
-  with: ': []'
-  why: An empty list is none.
 - at: 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
   why: The path of an unknown field has the key of its map.
 - at: 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
   why: The same.
-- at: 'things status: 422 Invalid*Invalid value: null: * must be of type object* / 200'
+- at: 'resourceslices *unknown field *].counters.* / *unknown field *].counters.'
+  why: The same.
+- at: 'things *Invalid value: null: * in body must be of type * / '
   with: apply
-  why: A map that an apply has emptied stays empty; upstream makes it null and refuses that.
+  why: An apply's result is pruned as any other object; upstream refuses its nulls, also those of maps that it has emptied.
+- at: 'things body.metadata.generation'
+  with: ['"free": {"', '"inner": {']
+  why: The same; a member that is pruned is no change.
+- at: 'things headers.warning: (nothing) / [*unknown field'
+  with: apply
+  why: The same; a member that is pruned gets a warning.
 - at: 'status: 422 Invalid* / 500 : failed to create typed patch object*lacks its key'
   with: 'null'
   why: A key that is null is refused before validation.
 - at: 'flowschemas body.status.conditions: (nothing) / [{"type": "Dangling"'
   why: The condition is written sooner.
+- at: 'flowschemas status: *does not contain declared merge key'
+  why: The same; a patch is merged only with a list that is there.
 - at: 'flowschemas body*managedFields'
   why: The condition Dangling is written by an update, and sooner than upstream applies it.
 - at: 'resourceclaim* causes: *cel.expression: [* / []'
-  with: PUT
+  with: [PUT, PATCH]
   why: The selectors of a specification that cannot be changed are not compiled again.
-- at: 'resourceclaim* causes: *cel.expression: [* / []'
-  with: PATCH
-  why: The same.
 - at: 'cannot be range of a comprehension* / '
   why: A selector that iterates over an attribute fails when it runs.
 - at: '[f:image].[f:pullPolicy]: (nothing) / {}'
   why: An image volume gets its default before it is dropped; both servers keep the manager of the dropped volume.
-- at: 'claims may not be set for Resources at pod-level'
-  with: '"claims": []'
-  why: An empty list is none.
 - at: 'default: *rule compile error: compilation failed'
   why: A rule that does not compile is reported at the rule, not at the default that it would check.
 - at: 'optionalOldSelf: [] / [*may not be set if oldSelf is not used'
@@ -342,10 +290,6 @@ meant:
 - at: 'rule: [] / [*compilation failed'
   with: '"default"'
   why: The same.
-- at: 'events body*: [{*ClusterIPNotAllocated* / (nothing)'
-  why: Upstream's repair loop reports a service whose address it looked at during the creation.
-- at: 'events body*: [{*"fresh.<event>"* / (nothing)'
-  why: The same event, where only its metadata is read.
 - at: 'flowschemas body.rows*.cells[5]: '
   why: Both servers write the condition Dangling just after the creation; a read may come between.
 - at: 'flowschemas body.status.conditions: [{"type": "Dangling"* / (nothing)'
@@ -353,9 +297,6 @@ meant:
 - at: 'status: 410 Expired* / 200'
   with: resourceVersion=1
   why: Old revisions are kept longer than upstream's five minutes.
-- at: 'fields are allowed at the root of the schema*"] / []'
-  with: ': {}'
-  why: An empty map is none.
 - at: 'statefulsets causes: spec.template.spec.volumes['
   with: volumeClaimTemplates
   why: Upstream numbers the volumes of claim templates in any order.
@@ -363,13 +304,6 @@ meant:
   why: Of several members of a map upstream decodes any first.
 - at: 'helm-release.case*PATCH*body.metadata.annotations.[deployment.kubernetes.io/revision]'
   why: The answer to a patch may come before the controller has counted the patch before it.
-- at: 'webhookconfigurations body.protobuf*: [""] / (nothing)'
-  with: '"caBundle": []'
-  why: An empty byte string is none.
-- at: 'dependencies is not supported'
-  why: Empty `dependencies` demand nothing, so they are taken for none.
-- at: 'Required value: must specify at least one Policy'
-  why: An empty list of policies takes the defaults, as a missing one does.
 - at: 'causes: patch: *unknown field *spec.versions[0].schema* / *unknown field *spec.versions[0].schema'
   why: The path of an unknown field in a schema has all its steps; upstream's lacks the names of properties.
 - at: 'body.protobuf*: data[* / data['
@@ -393,31 +327,14 @@ meant:
 - at: 'All content successfully removed* / *Some resources are remaining: pods'
   why: While a namespace waits for its pods, its conditions name them.
 - at: 'resourceclaim'
-  with: '"tolerations"'
-  why: Device taints are switched off, so their fields are dropped; upstream keeps them in claims, without an effect.
-- at: 'resourceclaim'
-  with: '"distinctAttribute"'
-  why: The same of consumable capacity.
-- at: 'resourceclaim'
-  with: /tolerations
-  why: The same in a JSON patch.
-- at: 'resourceclaim'
-  with: /distinctAttribute
-  why: The same.
-- at: 'resourceclaimtemplates*cannot be set'
-  with: ': []'
-  why: An empty list is none.
-- at: '{"f:requests": {}}} / (nothing)'
-  why: An empty list counts as absent, so it has no field manager.
-- at: 'resourceslices body*devices*: * / (nothing)'
+  with: [tolerations, distinctAttribute]
+  why: Device taints and consumable capacity are switched off, so their fields are dropped; upstream keeps them in claims, without an effect.
+- at: 'resourceslices body*.devices: null / (nothing)'
   why: A slice without devices has no such member, as from Kubernetes 1.35 on.
-- at: 'deviceclasses body.metadata.generation: 2 / 1'
-  why: Upstream compares opaque parameters by their spaces.
-- at: 'resourceclaims status: 422*: spec: Invalid value: {…}: field is immutable / 200'
-  with: PATCH
-  why: The same.
-- at: 'resourceclaims causes: spec: [*field is immutable"] / []'
-  with: PATCH
+- at: 'resourceslices body*managedFields*f:devices*/ (nothing)'
+  why: The same; what is not there has no field manager.
+- at: 'resourceslices body.metadata.managedFields'
+  with: ['"devices": null', '"devices": []']
   why: The same.
 - at: 'resourceslices body.metadata.generation: 2 / 1'
   why: Upstream counts a change of a field that it then drops.
@@ -426,14 +343,12 @@ meant:
   why: A write that leaves the status unchanged does not become its field manager.
 - at: 'servicecidrs body*managedFields[0].fieldsV1.[f:status]'
   why: The same of the seed.
-- at: 'pods body.metadata.managedFields*"resize"'
-  why: Managers of a resize are noted by its whole body, not by what it changes.
-- at: 'pods body.metadata.managedFields'
-  with: /resize
-  why: The same.
-- at: 'pods causes: spec: *only cpu and memory resources are mutable"] / []'
-  with: /resize
-  why: A resize takes resources and resize policies from its body, and ignores the rest.
+- at: 'only cpu and memory resources * mutable'
+  with: '"resizePolicy"'
+  why: A resize may change a container's resizePolicy; upstream takes it from the request, and then refuses it.
+- at: 'body.metadata.managedFields'
+  with: '"resourceFieldRef"'
+  why: Upstream takes a missing divisor for a change of the stored 0, and notes a manager for it.
 - at: 'spec.resources.claims[*: [* / []'
   why: Claims of a pod as a whole are forbidden; that is said once.
 - at: 'ipaddresses body.items*'

@@ -123,7 +123,7 @@ class Cluster:
         """`body`: bytes, or what is to be sent as JSON."""
         headers = {"Accept": "application/json", "Authorization": f"Bearer {ADMIN}", **(headers or {})}
         if body is not None and not isinstance(body, bytes):
-            body = json.dumps(body).encode()
+            body = json.dumps(body, separators=(",", ":")).encode()  # upstream compares raw members by their text
             headers.setdefault("Content-Type", "application/json")
         for attempt in range(2):
             connection = getattr(self._local, "connection", None)

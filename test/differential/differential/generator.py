@@ -170,19 +170,14 @@ class Generator:
         if isinstance(parent, list):
             path = (*path, len(parent))
             return path, self._value_at(schema, path)
-        declared, _ = self.schemas.resolve(self._schema_at(schema, path))
+        declared, _ = self.schemas.resolve(self.schemas.at(schema, path))
         names = [name for name in declared.get("properties", {}) if name not in parent and (path or name in roots)]
         name = pick.choice(names) if names and pick.random() < 0.98 else self._early(("a", "unknown", "example.com/a", "A b", ""))
         return (*path, name), self._value_at(schema, (*path, name))
 
-    def _schema_at(self, schema, path):
-        for key in path:
-            schema = self.schemas.member(schema, key)
-        return schema
-
     def _value_at(self, schema, path):
         names = [key for key in path if isinstance(key, str)]
-        return self.value(self._schema_at(schema, path), names[-1] if names else "", bool(path) and isinstance(path[-1], int), 1)
+        return self.value(self.schemas.at(schema, path), names[-1] if names else "", bool(path) and isinstance(path[-1], int), 1)
 
     # Requests
 
@@ -293,7 +288,7 @@ class Generator:
         return [Request("PUT", target, self.mutated(with_status, kind.schema, ("status",))[0])], None
 
     def _list(self, kind, seed):
-        query = self.random.choice(ODD_QUERIES) if self.random.random() < 0.4 else "&".join(self.random.sample(QUERIES, self.random.choice((0, 1, 1, 2))))
+        query = self.random.choice(ODD_QUERIES) if self.random.random() < 0.4 else "&".join(sorted(self.random.sample(QUERIES, self.random.choice((0, 1, 1, 2)))))
         path = kind.collection(seed)
         metadata = "metadata-list"
         if self.random.random() < 0.2:
@@ -400,6 +395,13 @@ def create_seeds(pair, generator):
         if any(answer.status not in (201, 409) for answer in answers):
             refused.append(f"{seed['kind']} {seed['metadata']['name']}: " + " / ".join(f"{answer.status} {normal.show(answer.body, 300)}" for answer in answers))
     return refused
+
+
+def remove_repair_events(cluster):
+    """Upstream's repair loops report a service that they happen to look at while it is created or deleted."""
+    for event in cluster.request("GET", "/api/v1/events").body["items"]:
+        if event.get("reportingComponent", "").endswith("-repair-controller"):
+            cluster.request("DELETE", "/api/v1/namespaces/{namespace}/events/{name}".format(**event["metadata"]))
 
 
 def remove(cluster, path):

@@ -7,6 +7,10 @@ import yaml
 from . import normal
 
 
+def listed(value):
+    return value if isinstance(value, list) else [value]
+
+
 class Known:
     """Says whether a difference is known, and afterwards which entries matched nothing."""
 
@@ -16,19 +20,23 @@ class Known:
             table["same"] = table["emulated"]["same"] + table["same"]
             table["meant"] += table["emulated"]["meant"]
         self.pending = table["pending"] or {}
-        self._entries = [(entry["at"], re.compile(".*".join(map(re.escape, entry["at"].split("*"))), re.DOTALL), entry.get("with"))
+        self._entries = [(entry["at"], re.compile(".*".join(map(re.escape, entry["at"].split("*"))), re.DOTALL), listed(entry.get("with", "")))
                          for entry in table["meant"] or []]
+        self._keep_empties = table["empty"]["except"]
         self._used = set()
         self._same = normal.learn([(entry["text"], entry["is"]) for entry in table["same"] or []])
 
     def has(self, difference, requests=""):
         """`requests`: the text of the smallest ones that show the difference, once they are known."""
         description = f"{difference.situation} {difference.where}: {normal.show(difference.upstream)} / {normal.show(difference.ours)}"
-        for at, pattern, text in self._entries:
-            if (text is None or text in requests) and pattern.search(description):
+        for at, pattern, texts in self._entries:
+            if any(text in requests for text in texts) and pattern.search(description):
                 self._used.add(at)
                 return True
         return False
+
+    def empty_is_absent(self, resource):
+        return resource not in self._keep_empties
 
     def unused(self):
         return [at for at, _, _ in self._entries if at not in self._used] + [text for text in self._same if text not in normal.USED]

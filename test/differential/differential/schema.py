@@ -76,6 +76,18 @@ class Schemas:
             return schema.get("items", {})
         return schema.get("properties", {}).get(key) or schema.get("additionalProperties") or {}
 
+    def at(self, schema, path):
+        """The schema of the value at a path."""
+        for key in path:
+            schema = self.member(schema, key)
+        return schema
+
+    def of_path(self, path):
+        """The kind that a request's path is about."""
+        parts = path.partition("?")[0].split("/")
+        version = parts[2] if parts[1] == "api" else "/".join(parts[2:4])
+        return next(self.kinds[(version, part)] for part in reversed(parts) if (version, part) in self.kinds)
+
 
 def places(value, path=()):
     """The path of each member and item within a value, from the outside in."""
@@ -116,9 +128,7 @@ class Corpus:
             kind = schemas.kinds.get((seed["apiVersion"], seed["kind"]))
             if kind:
                 for path in places(seed):
-                    schema = kind.schema
-                    for key in path:
-                        schema = schemas.member(schema, key)
+                    schema = schemas.at(kind.schema, path)
                     names = [key for key in path if isinstance(key, str)]
                     self._add((schemas.resolve(schema)[1] or names[-1], isinstance(path[-1], int)), at(seed, path))
 

@@ -8,6 +8,7 @@ import urllib.parse
 
 from . import generator, normal
 from .case import Difference, headers_of
+from .empties import without_empties
 from .schema import DROPPED, changed, places
 
 SHRINKING = 20.0  # seconds for one difference
@@ -111,17 +112,18 @@ class Search:
         self._pool = concurrent.futures.ThreadPoolExecutor(2)
         self._seen = set()
         self._excused = set()  # kinds and signatures whose smallest form is known
-        self._resources = {name for _, name in made.schemas.kinds}
         self.findings = []
         self.sent = 0
 
-    def _answers(self, requests, cleanup):
-        def all_of(cluster):
+    def _answers(self, requests, cleanup, to_upstream):
+        def all_of(cluster, sent):
             answers = []
-            for request in requests:
+            for request in sent:
                 answers.append(request.send(cluster, self._pair[0]))
-                if answers[-1].status >= 400:
+                if not 0 < answers[-1].status < 400:
                     break
+            if answers[-1].status == 0 and not cluster.ready():
+                raise RuntimeError("\n".join([f"{cluster.name} has stopped answering after", *map(str, sent), cluster.logs()]))
             if cleanup:
                 # A change of the metadata may have asked for a generated name.
                 name = answers[0].name if requests[0].method == "POST" else None
@@ -129,11 +131,12 @@ class Search:
             return answers
 
         self.sent += len(requests)
-        return list(self._pool.map(all_of, self._pair))
+        return list(self._pool.map(all_of, self._pair, (to_upstream or requests, requests)))
 
-    def _differences(self, requests, cleanup):
+    def _differences(self, requests, cleanup, to_upstream=None):
+        """`to_upstream`: what upstream gets instead of `requests`."""
         found = {}
-        for theirs, mine in zip(*self._answers(requests, cleanup)):
+        for theirs, mine in zip(*self._answers(requests, cleanup, to_upstream)):
             found = compare(theirs, mine)
             if found:
                 break
@@ -164,20 +167,34 @@ class Search:
 
     def _new(self, requests, cleanup, signature, difference):
         """A difference of a kind that was not met before in its smallest form, unless it is known."""
-        kind = next(part for part in requests[0].path.partition("?")[0].split("/")[::-1] if part in self._resources)
+        kind = self._generator.schemas.of_path(requests[0].path).resource
         found = Finding(kind, requests, *difference)
         if self._known.has(found) or (kind, signature) in self._excused or self._has_other_pages(requests[0]):
             return None
+        if kind == "events":
+            generator.remove_repair_events(self._pair[0])
         if signature not in self._differences(requests, cleanup):
             return None  # upstream itself does not always answer the same
         smallest = self._shrunk(requests, cleanup, signature)
         left = self._differences(smallest, cleanup)
         found = Finding(kind, smallest, *left.get(signature, difference))
-        if self._known.has(found, "\n".join(map(str, smallest))):
+        if self._known.has(found, "\n".join(map(str, smallest))) or self._comes_from_empties(smallest, cleanup, left):
             self._excused.add((kind, signature))
             return None
         self._seen.update(left, (signature,))
         return found
+
+    def _comes_from_empties(self, requests, cleanup, differences):
+        """Whether Trireme answers the requests as upstream answers them without their empty lists and maps."""
+        kind = self._generator.schemas.of_path(requests[0].path)
+        if not differences or not self._known.empty_is_absent(kind.resource):
+            return False
+        text = "\n".join(map(str, requests))
+        for variant in without_empties(self._generator.schemas, kind, requests):
+            left = self._differences(requests, cleanup, variant).values()
+            if all(self._known.has(Finding(kind.resource, requests, *each), text) for each in left):
+                return True
+        return False
 
     def _shrunk(self, requests, cleanup, signature):
         """The requests without what the difference does not need."""
@@ -188,6 +205,8 @@ class Search:
 
         while len(requests) > 1 and still(requests[:-1]):
             requests = requests[:-1]
+        if requests[0].word == "protobuf" and still(plain := [generator.Request(each.method, each.path, each.body) for each in requests]):
+            requests = plain
         for index, request in enumerate(requests):
             if request.body is None:
                 continue
