@@ -149,12 +149,9 @@ meant:
 - at: 'must be equal to or after `startTime`'
   with: .5Z
   why: Fractions of a second, which are not stored, are not compared.
-- at: 'pods causes: spec: [] / [*only cpu and memory resources are mutable'
+- at: 'pods * / *only cpu and memory resources* mutable'
   with: /resize
   why: Upstream overlooks another resource that a resize adds to a container without any.
-- at: 'result of resizing"] / [*only cpu and memory resources are mutable*result of resizing"]'
-  with: /resize
-  why: The same.
 - at: 'rare-rules.case*initContainers[*].ports[1].hostPort'
   why: The init container with a duplicate port is named by its own index, where upstream always names the first.
 - at: 'rare-rules.case*PodTemplate "tolerations-annotation"* / 201'
@@ -170,7 +167,7 @@ meant:
   why: A review is only answered, so nobody manages its fields.
 - at: 'managedFields: [*"subresource": "token"}] / (nothing)'
   why: The same of a token.
-- at: 'Required value: must specify at least one Policy"] / []'
+- at: 'Required value: must specify at least one Policy'
   with: '"remove"'
   why: A list of policies that a patch has emptied takes the defaults, as a missing one does.
 - at: 'body.metadata.managedFields: [* / (nothing)'
@@ -343,7 +340,7 @@ meant:
   why: A write that leaves the status unchanged does not become its field manager.
 - at: 'servicecidrs body*managedFields[0].fieldsV1.[f:status]'
   why: The same of the seed.
-- at: 'only cpu and memory resources * mutable'
+- at: 'only cpu and memory resources* mutable'
   with: '"resizePolicy"'
   why: A resize may change a container's resizePolicy; upstream takes it from the request, and then refuses it.
 - at: 'body.metadata.managedFields'
