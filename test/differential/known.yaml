@@ -62,18 +62,15 @@ empty:
   why: Go tells empty from absent until the object is stored; Trireme's types never do.
   except: [things]  # a custom resource keeps them
 
-# Meant: `at` is a part of "SITUATION PLACE: UPSTREAM / OURS" with * for anything. `with`: a text, or one of several, that the smallest requests with the difference have, too.
+# Meant: `at` is one or several parts of "SITUATION PLACE: UPSTREAM / OURS" with * for anything. `with`: a text, or one of several, that the smallest requests with the difference have, too.
 meant:
-- at: 'fractional byte value *10Pi*is invalid'
+- at:
+  - 'fractional byte value *10Pi*is invalid'
+  - 'fractional byte value *100E*is invalid'
+  - '<8 Pi or more>: must be an integer'
+  - 'Invalid value: 10Pi: must be an integer'
+  - 'Invalid value: 100E: must be an integer'
   why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
-- at: 'fractional byte value *100E*is invalid'
-  why: The same.
-- at: '<8 Pi or more>: must be an integer'
-  why: The same.
-- at: 'Invalid value: 10Pi: must be an integer'
-  why: The same.
-- at: 'Invalid value: 100E: must be an integer'
-  why: The same.
 - at: 'patch*: Invalid value: {…}: number out of range'
   why: Upstream's decoder of strategic patches cuts off what does not fit into an int32.
 - at: 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
@@ -84,44 +81,43 @@ meant:
   why: No API server has set selfLink since 1.20; a client's text there is dropped.
 - at: 'metadata.annotations: (nothing) / {"deprecated.daemonset.template.generation'
   why: The metadata of a daemon set are the same in tables as in the object.
-- at: 'volumes*.downwarAPI: ['
+- at:
+  - 'volumes*.downwarAPI: ['
+  - '.downwardAPI: [] / [*may not specify more than 1 volume type'
   why: Upstream's path has a typing error.
-- at: '.downwardAPI: [] / [*may not specify more than 1 volume type'
-  why: The same.
 - at: 'columnDefinitions*.description:'
   why: Columns are described in words of our own.
-- at: 'status: 500 : * / 4'
+- at:
+  - 'status: 500 : * / 4'
+  - '500 : resourceVersion'
   why: A wrong parameter or patch is not an error of the server.
-- at: '500 : resourceVersion'
-  why: The same.
 - at: 'causes: patch: [] / [": '
   why: A JSON patch that does not apply says why in the details, too.
-
 - at: 'deletion-options-in-body-and-query.case:9: GET'
   why: Upstream ignores the query of a deletion that has a body, and deletes for good where a dry run was asked for.
 - at: 'device-allocation.case* stored.metadata.managedFields'
   why: Upstream's controller applies a pod's claim statuses under a name of its own, Trireme's writes them as kube-controller-manager.
 - at: 'customresourcedefinitions body.status'
   why: A definition is served when its creation is answered; upstream begins then.
-
 - at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: 6553*: must be between 1 and 65535, inclusive"] / []'
   why: In a dry run upstream takes the port after the highest one of the request, even if there is none.
 - at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: -<hash>: must be between 1 and 65535, inclusive"] / []'
   why: The same, after the highest int32.
 - at: 'reviews body.spec.extra*: null / []'
   why: A list that is null is an empty one.
-- at: 'causes: patch: *illegal base64 data at input byte* / *illegal base64 data at input byte'
+- at:
+  - 'causes: patch: *illegal base64 data at input byte* / *illegal base64 data at input byte'
+  - 'causes: patch: *wrong type* / *illegal base64 data at input byte'
+  - 'causes: patch: *illegal base64 data at input byte* / *wrong type'
+  - 'causes: patch: *quantities must match* / *wrong type'
+  - 'causes: patch: *wrong type* / *quantities must match'
   why: Of several members of a map upstream decodes any first.
-- at: 'causes: patch: *wrong type* / *illegal base64 data at input byte'
-  why: The same.
-- at: 'causes: patch: *illegal base64 data at input byte* / *wrong type'
-  why: The same.
 - at: 'unable to convert structural schema to CEL declarations* / *rules need a schema with a type'
   why: Rules on a schema without a type are refused with their reason, not as an internal error.
-- at: '.default*: rule compile error: '
+- at:
+  - '.default*: rule compile error: '
+  - 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: {…}: '
   why: A rule that does not compile is reported at the rule, not at a default that it applies to.
-- at: 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: {…}: '
-  why: The same.
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"managedFields": [{"fieldsV1": '
   why: Upstream gives up noting managers where a template has managed fields that are no object.
@@ -134,16 +130,16 @@ meant:
   why: A line break in a warning becomes a blank, where upstream drops the warning.
 - at: 'expressionWarnings*invalid JSONPath'
   why: The type checker's warnings are stored as they are written.
-- at: 'apiservices body.status.conditions*: * / Local'
+- at:
+  - 'apiservices body.status.conditions*: * / Local'
+  - 'apiservices body.status.conditions[0].status: False / True'
   why: The condition of an APIService is set with the change, upstream's a little later.
-- at: 'apiservices body.status.conditions[0].status: False / True'
-  why: The same.
 - at: 'provided port is not in the valid range'
   why: A dry run refuses the port that the same request without dry run is refused for.
-- at: 'endpoints body*: * / [{*"kubernetes'
+- at:
+  - 'endpoints body*: * / [{*"kubernetes'
+  - 'endpointslices body*: * / [{*"kubernetes'
   why: Upstream's API server is started without endpoints of its own, because it refuses loopback addresses there.
-- at: 'endpointslices body*: * / [{*"kubernetes'
-  why: The same.
 - at: 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
   why: Upstream warns of the template before the update.
 - at: 'must be equal to or after `startTime`'
@@ -159,6 +155,12 @@ meant:
 - at: 'things body.metadata.managedFields: (nothing) / ['
   with: '"status": '
   why: Upstream records no manager when a status that it drops anyway does not fit the schema.
+- at:
+  - '.case*managedFields*[f:endpoints]: {} / (nothing)'
+  - '.case*{"f:drivers": {}}}}] / (nothing)'
+  - '.case*{"f:limits": {}}}}] / (nothing)'
+  - '.case*{"f:rules": {}}}] / (nothing)'
+  why: An empty list counts as absent, so it has no field manager.
 - at: 'reviews headers.warning: [*ownerReferences contains duplicate entries* / (nothing)'
   why: A review is not stored, so its owner references mean nothing.
 - at: 'flowschemas body.status.conditions*"Dangling"'
@@ -184,10 +186,10 @@ meant:
   why: A single API server needs no lease that names it.
 - at: 'tokenreviews body*: invalid bearer token'
   why: A review says why a token is refused.
-- at: 'body.metadata.resourceVersion: <revision> / (nothing)'
+- at:
+  - 'body.metadata.resourceVersion: <revision> / (nothing)'
+  - 'body.protobuf.2[0].1[0].6[0]: <revision> / '
   why: A dry run does not send a resourceVersion back that is none.
-- at: 'body.protobuf.2[0].1[0].6[0]: <revision> / '
-  why: The same.
 - at: 'body.items: null / []'
   why: An empty list is a list.
 - at: 'status: 500 : unable to find api field in struct RawExtension'
@@ -237,10 +239,10 @@ meant:
   why: Upstream's API server is started without a front proxy.
 - at: 'metrics.k8s.io'
   why: metrics-server is built in.
-- at: ': 404 page not found'
+- at:
+  - ': 404 page not found'
+  - 'text/plain; charset=utf-8 / application/json'
   why: A path that is not served is answered as every other error.
-- at: 'text/plain; charset=utf-8 / application/json'
-  why: The same.
 - at: 'body.serverAddressByClientCIDRs'
   why: The address by which others reach the server.
 - at: 'resource version 999999999 is newer'
@@ -249,12 +251,11 @@ meant:
   why: What is wrong with a document is described in the parser's own words.
 - at: 'no kind is registered for the type v1.Scale in scheme'
   why: What is wrong with the scale of a custom resource is reported; upstream fails over its own types.
-- at: 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
+- at:
+  - 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
+  - 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
+  - 'resourceslices *unknown field *].counters.* / *unknown field *].counters.'
   why: The path of an unknown field has the key of its map.
-- at: 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
-  why: The same.
-- at: 'resourceslices *unknown field *].counters.* / *unknown field *].counters.'
-  why: The same.
 - at: 'things *Invalid value: null: * in body must be of type * / '
   with: apply
   why: An apply's result is pruned as any other object; upstream refuses its nulls, also those of maps that it has emptied.
@@ -280,33 +281,31 @@ meant:
   why: A selector that iterates over an attribute fails when it runs.
 - at: '[f:image].[f:pullPolicy]: (nothing) / {}'
   why: An image volume gets its default before it is dropped; both servers keep the manager of the dropped volume.
-- at: 'default: *rule compile error: compilation failed'
+- at:
+  - 'default: *rule compile error: compilation failed'
+  - 'optionalOldSelf: [] / [*may not be set if oldSelf is not used'
   why: A rule that does not compile is reported at the rule, not at the default that it would check.
-- at: 'optionalOldSelf: [] / [*may not be set if oldSelf is not used'
-  why: The same.
 - at: 'rule: [] / [*compilation failed'
   with: '"default"'
   why: The same.
-- at: 'flowschemas body.rows*.cells[5]: '
+- at:
+  - 'flowschemas body.rows*.cells[5]: '
+  - 'flowschemas body.status.conditions: [{"type": "Dangling"* / (nothing)'
   why: Both servers write the condition Dangling just after the creation; a read may come between.
-- at: 'flowschemas body.status.conditions: [{"type": "Dangling"* / (nothing)'
-  why: The same.
 - at: 'status: 410 Expired* / 200'
   with: resourceVersion=1
   why: Old revisions are kept longer than upstream's five minutes.
 - at: 'statefulsets causes: spec.template.spec.volumes['
   with: volumeClaimTemplates
   why: Upstream numbers the volumes of claim templates in any order.
-- at: 'secrets causes: patch: *illegal base64*/ *wrong type'
-  why: Of several members of a map upstream decodes any first.
 - at: 'helm-release.case*PATCH*body.metadata.annotations.[deployment.kubernetes.io/revision]'
   why: The answer to a patch may come before the controller has counted the patch before it.
 - at: 'causes: patch: *unknown field *spec.versions[0].schema* / *unknown field *spec.versions[0].schema'
   why: The path of an unknown field in a schema has all its steps; upstream's lacks the names of properties.
-- at: 'body.protobuf*: data[* / data['
+- at:
+  - 'body.protobuf*: data[* / data['
+  - 'body.protobuf*a valid config key must* / *a valid config key must'
   why: Upstream looks at the keys of a map in any order.
-- at: 'body.protobuf*a valid config key must* / *a valid config key must'
-  why: The same.
 - at: 'configmaps body.rows*.cells[1]: 1 / 6'
   why: Upstream's API server is started without a front proxy, whose settings are in extension-apiserver-authentication.
 - at: 'continue key is not valid: invalid character'
@@ -333,7 +332,7 @@ meant:
 - at: 'resourceslices body.metadata.managedFields'
   with: ['"devices": null', '"devices": []']
   why: The same.
-- at: 'resourceslices body.metadata.generation: 2 / 1'
+- at: ['resourceslices body.metadata.generation: 2 / 1', 'resourceslices body.metadata.generation: 3 / 2']
   why: Upstream counts a change of a field that it then drops.
 - at: 'servicecidrs body.metadata.managedFields'
   with: '"status"'
