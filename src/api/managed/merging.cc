@@ -168,8 +168,9 @@ std::optional<Value> merge_members(const Value* live, const Value* applied, cons
 
 std::optional<Value> merge_place(const Value* live, const Value* applied, const Shape& shape) {
   if (live == nullptr && applied == nullptr) return std::nullopt;
-  const Merge merge = shape.merge(applied != nullptr ? *applied : *live);
-  if (applied != nullptr && live != nullptr && !applied->is_null() && !fits(merge, *live)) live = nullptr;
+  const bool has_value = applied != nullptr && (live == nullptr || !applied->is_null());
+  const Merge merge = shape.merge(has_value ? *applied : *live);
+  if (has_value && live != nullptr && !fits(merge, *live)) live = nullptr;
   if (merge == Merge::kWhole || (is_empty(live) && is_empty(applied))) return applied != nullptr ? *applied : *live;
   return merge == Merge::kMap ? merge_members(live, applied, shape) : merge_elements(live, applied, shape);
 }
@@ -282,8 +283,14 @@ Status check_applied(const Value& applied, const Shape& shape, const std::string
   }
   if (!applied.is_array()) return {};
   std::set<std::string> seen;
-  for (const Value& element : applied.as_array()) {
-    const auto branch = merge == Merge::kWhole ? fmt::format("i:{}", seen.size()) : shape.branch_of(element);
+  for (size_t index = 0; index < applied.as_array().size(); ++index) {
+    const Value& element = applied.as_array()[index];
+    if (merge == Merge::kWhole) {
+      TRY(check_applied(element, shape.element(), fmt::format("{}[{}]", path, index)));
+      continue;
+    }
+    if (element.is_null()) return Status::bad_request(fmt::format("{}: element {} is null", path, index));
+    const auto branch = shape.branch_of(element);
     if (!branch.ok()) return Status::bad_request(fmt::format("{}: {}", path, branch.status().message()));
     if (!seen.insert(*branch).second) {
       return Status::bad_request(fmt::format("{}: duplicate entries for key {}", path, readable(*branch)));

@@ -62,8 +62,10 @@ const FieldInfo* field_of(const TypeInfo& type, std::string_view name) {
 }  // namespace
 
 Shape Shape::of(const TypeInfo& type) {
-  Shape shape = of_struct(type, false);
-  shape.root_ = !type.kind.empty();
+  Shape shape(Kind::kStruct);
+  shape.type_ = &type;
+  shape.whole_ = is_whole(type);
+  shape.root_ = !type.kind.empty();  // Also within another object, as the claims of a stateful set are.
   return shape;
 }
 
@@ -73,15 +75,8 @@ Shape Shape::of(const structural::Schema& schema) {
   return shape;
 }
 
-Shape Shape::of_struct(const TypeInfo& type, bool atomic) {
-  Shape shape(Kind::kStruct);
-  shape.type_ = &type;
-  shape.whole_ = atomic || is_whole(type);
-  return shape;
-}
-
 Shape Shape::of_value(const FieldInfo& field) {
-  if (field.kind == FieldKind::kStruct && !field.type->json_union) return of_struct(*field.type, false);
+  if (field.kind == FieldKind::kStruct && !field.type->json_union) return of(*field.type);
   // Raw values are one field each; only the rest of a custom kind without schema is looked into.
   return Shape(field.kind == FieldKind::kRawJson && field.json_name.empty() ? Kind::kUnknown : Kind::kLeaf);
 }
@@ -203,7 +198,7 @@ Result<std::string> Shape::branch_of(const Value& element) const {
   const auto add = [&](std::string_view key) {
     const Value* value = element.find(key);
     Value chosen = value != nullptr ? *value : key_default(key);
-    if (chosen.is_null()) {
+    if (value == nullptr && chosen.is_null()) {
       missing = key;
     } else {
       keys[key] = std::move(chosen);

@@ -43,7 +43,6 @@ class Shape {
  private:
   enum class Kind : uint8_t { kLeaf, kUnknown, kStruct, kList, kMap, kSchema };
   explicit Shape(Kind kind) : kind_(kind) {}
-  static Shape of_struct(const TypeInfo& type, bool atomic);
   /// What a field holds, or an element of its list or map.
   static Shape of_value(const FieldInfo& field);
   static Shape of_field(const FieldInfo& field);
