@@ -140,6 +140,12 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   if (stored && !request.applies) note_manager(request, current.get(), object, clock_->now());
   TRY(to_working_version(request, object));
   if (!stored) {
+    if (request.applies && !object.metadata().uid.empty()) {
+      return api::conflict(
+          request.resource, request.name,
+          fmt::format("uid mismatch: the provided object specified uid {}, and no existing object was found",
+                      object.metadata().uid));
+    }
     api::metav1::ObjectMeta nothing;
     nothing.name = request.name;
     TRY(check_preconditions(request.resource, storage_->key(request.resource, request.ns, request.name), nothing,
