@@ -60,6 +60,7 @@ void review_rules(authorizationv1::SelfSubjectRulesReview& review, const authn::
   // Upstream does not repeat the question here, unlike other reviews.
   review.metadata = {};
   review.spec = {};
+  review.status = {};
   for (authz::ResourceRule& rule : rules.resources) {
     authorizationv1::ResourceRule wire;
     wire.verbs = std::move(rule.verbs);
@@ -79,6 +80,7 @@ void review_rules(authorizationv1::SelfSubjectRulesReview& review, const authn::
 }
 
 void review_token(authenticationv1::TokenReview& review, authn::Authenticator* authenticator) {
+  review.status = {};  // The status that a client sends is no part of the answer.
   if (authenticator == nullptr) return;
   net::Request request;
   request.headers.add("Authorization", "Bearer " + review.spec.token);
