@@ -172,7 +172,7 @@ Status Server::authenticate(RequestContext& context) {
     }
     if (user->has_value()) {
       context.user = std::move(**user);
-      add_implied_group(context.user);
+      if (context.user.name != authn::kAnonymous) add_implied_group(context.user);
       return {};
     }
   }

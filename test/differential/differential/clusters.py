@@ -16,7 +16,7 @@ import threading
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
 sys.path.insert(0, str(ROOT / "test/scripts"))
-from cluster.processes import last_lines, wait_until  # noqa: E402
+from cluster.processes import exit_on_sigterm, last_lines, wait_until  # noqa: E402, F401
 
 from . import protobuf  # noqa: E402
 
@@ -24,7 +24,7 @@ INSTALLER = ROOT / "tools/fetch_upstream_programs.sh"
 SERVER_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 ADMIN = "admin-token"
 # Token, name, uid and groups of each user that a case may act as.
-USERS = f'{ADMIN},admin,1,"system:masters"\nalice-token,alice,2,"developers"\n'
+USERS = f'{ADMIN},admin,1,"system:masters"\nalice-token,alice,2,"developers"\nanonymous-token,system:anonymous,3\n'
 SERVICE_RANGE = "10.96.0.0/16"
 FAIRNESS = ["--enable-priority-and-fairness=true"]
 START_TIMEOUT = 300.0
