@@ -151,6 +151,7 @@ void default_definition(apiextensionsv1::CustomResourceDefinition& definition) {
   if (spec.names.list_kind.empty() && !spec.names.kind.empty()) spec.names.list_kind = spec.names.kind + "List";
   if (!spec.conversion) spec.conversion.ensure().strategy = apiextensionsv1::kNoneConverter;
   auto& webhook = spec.conversion->webhook;
+  if (webhook && !webhook->client_config && webhook->conversion_review_versions.empty()) webhook.reset();
   if (webhook && webhook->client_config && webhook->client_config->service) {
     set(webhook->client_config->service->port, kHttpsPort);
   }

@@ -60,10 +60,7 @@ void default_stateful_set(appsv1::StatefulSet& stateful_set) {
   set(spec.replicas, 1);
   set(spec.revision_history_limit, 10);
   default_pod_spec(spec.template_.spec);
-  for (auto& claim : spec.volume_claim_templates) {
-    set(claim.status.phase, corev1::kClaimPending);
-    default_claim_spec(claim.spec);
-  }
+  for (auto& claim : spec.volume_claim_templates) apply_defaults(claim);
 }
 
 void default_replica_set(appsv1::ReplicaSet& replica_set) {
