@@ -16,6 +16,10 @@ namespace {
 constexpr int kMaxDepth = 60;
 /// Bounds the recursion of all that walks a tree.
 constexpr size_t kMaxHeight = 250;
+/// Words that name no variable or function.
+constexpr std::array<std::string_view, 21> kReserved = {
+    "true", "false",  "null", "in",   "as",      "break",     "const",  "continue", "else", "for",  "function",
+    "if",   "import", "let",  "loop", "package", "namespace", "return", "var",      "void", "while"};
 
 size_t height_of(Expression& node) {
   if (node.height > 0) return node.height;
@@ -38,9 +42,6 @@ bool continues_name(char c) { return starts_name(c) || is_digit(c); }
 std::string unescaped(std::string_view name) {
   constexpr std::pair<std::string_view, std::string_view> kEscapes[] = {
       {"__underscores__", "__"}, {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}};
-  constexpr std::array<std::string_view, 21> kReserved = {
-      "true", "false",  "null", "in",   "as",      "break",     "const",  "continue", "else", "for",  "function",
-      "if",   "import", "let",  "loop", "package", "namespace", "return", "var",      "void", "while"};
   for (const std::string_view word : kReserved) {
     if (name.size() == word.size() + 4 && name.starts_with("__") && name.ends_with("__") &&
         name.substr(2, word.size()) == word) {
@@ -409,6 +410,8 @@ class Parser {
       return out;
     }
     if (word == "null") return out;
+    if (word == "in") return error(position, "Syntax error: unexpected 'in'");
+    if (std::ranges::count(kReserved, word) > 0) return error(position, "reserved identifier: " + word);
     if (peek() != '(') {
       out.kind = Expression::Kind::kName;
       out.name = word;

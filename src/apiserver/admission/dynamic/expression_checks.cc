@@ -44,7 +44,7 @@ class Faults {
     all.push_back({std::move(path), text,
                    fmt::format("must evaluate to {} but got {}",
                                nullable ? fmt::format("one of [{} null_type]", wanted) : std::string(wanted),
-                               type->to_string())});
+                               type->is("null") ? "null_type" : type->to_string())});
   }
 
   void add_conditions(const std::vector<registration::MatchCondition>& conditions, std::string_view at,
