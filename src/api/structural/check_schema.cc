@@ -184,7 +184,8 @@ class StructureChecker {
       }
     }
     refuse(!part.type.empty(), "type", kEmpty);
-    refuse(others_of(part) != nullptr, "additionalProperties", kUndefined);
+    const auto& others = part.additional_properties;
+    refuse(others && (others->allows || others->schema), "additionalProperties", kUndefined);
     refuse(part.default_.has_value(), "default", kUndefined);
     refuse(!part.title.empty(), "title", kEmpty);
     refuse(!part.description.empty(), "description", kEmpty);

@@ -207,7 +207,7 @@ void stateful_set_spec(const appsv1::StatefulSetSpec& spec, ErrorList& errors) {
                      "only allowed for updateStrategy 'RollingUpdate'");
     }
   } else if (spec.update_strategy.type != "RollingUpdate") {
-    errors.invalid(strategy, BadValue::raw(spec.update_strategy.type), "must be 'RollingUpdate' or 'OnDelete'");
+    errors.invalid(strategy, spec.update_strategy.type, "must be 'RollingUpdate' or 'OnDelete'");
   } else if (rolling) {
     check_optional(rolling->partition, strategy.child("rollingUpdate", "partition"), errors);
   }

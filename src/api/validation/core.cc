@@ -356,7 +356,7 @@ void check_order(const Quantity* low, const Quantity* high, const Path& at, cons
                  std::string_view low_name, std::string_view high_name, ErrorList& errors) {
   if (low == nullptr || high == nullptr || *low <= *high) return;
   errors.invalid(
-      at, BadValue::raw(shown->to_string()),
+      at, shown->to_string(),
       fmt::format("{} value {} is greater than {} value {}", low_name, low->to_string(), high_name, high->to_string()));
 }
 
@@ -404,16 +404,15 @@ void check_limit(const corev1::LimitRangeItem& limit, const Path& at, ErrorList&
     check_order(fallback, high, default_path, high, "default", "max", errors);
     const Path ratio_path = at.child("maxLimitRequestRatio").key(name);
     if (ratio && *ratio < Quantity::of(1)) {
-      errors.invalid(ratio_path, BadValue::raw(ratio->to_string()),
-                     fmt::format("ratio {} is less than 1", ratio->to_string()));
+      errors.invalid(ratio_path, ratio->to_string(), fmt::format("ratio {} is less than 1", ratio->to_string()));
     }
     if (ratio && low && high && low->sign() != 0 && ratio->to_double() > high->to_double() / low->to_double()) {
-      errors.invalid(ratio_path, BadValue::raw(ratio->to_string()),
+      errors.invalid(ratio_path, ratio->to_string(),
                      fmt::format("ratio {} is greater than max/min = {:f}", ratio->to_string(),
                                  high->to_double() / low->to_double()));
     }
     if (!is_overcommit_allowed(name) && fallback && request && *fallback != *request) {
-      errors.invalid(request_path, BadValue::raw(request->to_string()),
+      errors.invalid(request_path, request->to_string(),
                      fmt::format("default value {} must equal to defaultRequest value {} in {}", fallback->to_string(),
                                  request->to_string(), name));
     }

@@ -81,7 +81,7 @@ void check_managed_fields(const std::vector<metav1::ManagedFieldsEntry>& entries
     if (!entry.fields_type.empty() && entry.fields_type != "FieldsV1") {
       errors.invalid(path.child("fieldsType"), entry.fields_type, "must be `FieldsV1`");
     }
-    if (entry.manager.size() > kMaxFieldManager) errors.too_long(path.child("manager"), kMaxFieldManager);
+    check_field_manager(entry.manager, path.child("manager"), errors);
     if (entry.subresource.size() > kMaxSubresource) errors.too_long(path.child("subresource"), kMaxSubresource);
   }
 }
@@ -236,6 +236,15 @@ bool has_wildcard(const std::vector<std::string>& list) { return std::ranges::fi
 
 void check_not_negative(int64_t value, const Path& at, ErrorList& errors) {
   if (value < 0) errors.invalid(at, value, kNotNegative);
+}
+
+void check_field_manager(std::string_view manager, const Path& at, ErrorList& errors) {
+  if (manager.size() > kMaxFieldManager) errors.too_long(at, kMaxFieldManager);
+  for (size_t i = 0; i < manager.size(); ++i) {
+    const auto c = static_cast<unsigned char>(manager[i]);
+    if (c < 0x20 || c == 0x7f)
+      errors.invalid(at, manager, fmt::format("invalid character U+{:04X} (at position {})", c, i));
+  }
 }
 
 void check_labels(const Map<std::string>& labels, const Path& at, ErrorList& errors) {

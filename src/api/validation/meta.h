@@ -53,6 +53,7 @@ BadValue bad_time(const AnyTime& time) {
   return time ? BadValue(time.to_string()) : BadValue::raw("null");
 }
 void check_not_negative(int64_t value, const Path& at, ErrorList& errors);
+void check_field_manager(std::string_view manager, const Path& at, ErrorList& errors);
 void check_labels(const Map<std::string>& labels, const Path& at, ErrorList& errors);
 void check_annotations(const Map<std::string>& annotations, const Path& at, ErrorList& errors);
 void check_selector(const metav1::LabelSelector& selector, const Path& at, ErrorList& errors);

@@ -313,6 +313,26 @@ void check_domain_name(std::string_view name, const Path& at, ErrorList& errors)
   }
 }
 
+void check_hints(const discoveryv1::EndpointHints& hints, const Path& at, ErrorList& errors) {
+  constexpr size_t kMaxHints = 8;
+  const Path zones = at.child("forZones");
+  if (hints.for_zones.size() > kMaxHints) return errors.too_many(zones, hints.for_zones.size(), kMaxHints);
+  std::set<std::string_view> seen;
+  for (size_t i = 0; i < hints.for_zones.size(); ++i) {
+    const std::string& zone = hints.for_zones[i].name;
+    if (!seen.insert(zone).second) errors.duplicate(zones.index(i).child("name"), zone);
+    errors.invalid_each(zones.index(i).child("name"), zone, label_value_problems(zone));
+  }
+  const Path nodes = at.child("forNodes");
+  if (hints.for_nodes.size() > kMaxHints) return errors.too_many(nodes, hints.for_nodes.size(), kMaxHints);
+  seen.clear();
+  for (size_t i = 0; i < hints.for_nodes.size(); ++i) {
+    const std::string& node = hints.for_nodes[i].name;
+    if (!seen.insert(node).second) errors.duplicate(nodes.index(i).child("name"), node);
+    check_name(NameRule::kSubdomain, node, nodes.index(i).child("name"), errors);
+  }
+}
+
 void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type, const Path& at, ErrorList& errors) {
   const Path addresses = at.child("addresses");
   if (endpoint.addresses.empty()) {
@@ -339,24 +359,7 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
     errors.invalid_each(at.child("deprecatedTopology"), value, label_value_problems(value));
   }
   if (endpoint.hostname) check_dns_label(*endpoint.hostname, at.child("hostname"), errors);
-  if (endpoint.hints) {
-    const Path zones = at.child("hints", "forZones");
-    if (endpoint.hints->for_zones.size() > 8) errors.too_many(zones, endpoint.hints->for_zones.size(), 8);
-    std::set<std::string_view> seen;
-    for (size_t i = 0; i < endpoint.hints->for_zones.size(); ++i) {
-      const std::string& zone = endpoint.hints->for_zones[i].name;
-      if (!seen.insert(zone).second) errors.duplicate(zones.index(i).child("name"), zone);
-      errors.invalid_each(zones.index(i).child("name"), zone, label_value_problems(zone));
-    }
-    const Path nodes = at.child("hints", "forNodes");
-    if (endpoint.hints->for_nodes.size() > 8) errors.too_many(nodes, endpoint.hints->for_nodes.size(), 8);
-    seen.clear();
-    for (size_t i = 0; i < endpoint.hints->for_nodes.size(); ++i) {
-      const std::string& node = endpoint.hints->for_nodes[i].name;
-      if (!seen.insert(node).second) errors.duplicate(nodes.index(i).child("name"), node);
-      check_name(NameRule::kSubdomain, node, nodes.index(i).child("name"), errors);
-    }
-  }
+  if (endpoint.hints) check_hints(*endpoint.hints, at.child("hints"), errors);
 }
 
 void check_slice_endpoints(const discoveryv1::EndpointSlice& object, ErrorList& errors) {

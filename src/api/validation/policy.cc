@@ -94,10 +94,10 @@ void check_target(const autoscalingv2::MetricTarget& target, const Path& at, Err
     errors.invalid(at.child("type"), target.type, "must be either Utilization, Value, or AverageValue");
   }
   if (target.value && target.value->sign() != 1) {
-    errors.invalid(at.child("value"), BadValue::raw(target.value->to_string()), "must be positive");
+    errors.invalid(at.child("value"), target.value->to_string(), "must be positive");
   }
   if (target.average_value && target.average_value->sign() != 1) {
-    errors.invalid(at.child("averageValue"), BadValue::raw(target.average_value->to_string()), "must be positive");
+    errors.invalid(at.child("averageValue"), target.average_value->to_string(), "must be positive");
   }
   if (target.average_utilization && *target.average_utilization < 1) {
     errors.invalid(at.child("averageUtilization"), *target.average_utilization, "must be greater than 0");

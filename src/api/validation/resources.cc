@@ -60,9 +60,6 @@ void check_hugepages(std::string_view name, const Quantity& quantity, const Path
   }
 }
 
-/// Names of resources have no quotes in upstream's errors, since they have a type of their own there.
-BadValue shown_resource(std::string_view name) { return BadValue::raw(std::string(name)); }
-
 }  // namespace
 
 bool is_hugepage_resource(std::string_view name) { return name.starts_with(kHugePages); }
@@ -87,10 +84,10 @@ bool is_standard_quota_resource(std::string_view name) {
 
 void check_resource_name(std::string_view name, const Path& at, ErrorList& errors) {
   const size_t before = errors.size();
-  errors.invalid_each(at, shown_resource(name), api::check_qualified_name(name));
+  errors.invalid_each(at, name, api::check_qualified_name(name));
   if (errors.size() != before) return;
   if (name.find('/') == std::string_view::npos && !is_standard_resource(name)) {
-    errors.invalid(at, shown_resource(name), "must be a standard resource type or fully qualified");
+    errors.invalid(at, name, "must be a standard resource type or fully qualified");
   }
 }
 
@@ -98,10 +95,10 @@ void check_container_resource_name(std::string_view name, const Path& at, ErrorL
   check_resource_name(name, at, errors);
   if (name.find('/') == std::string_view::npos) {
     if (!one_of(name, kContainerResources) && !is_hugepage_resource(name)) {
-      errors.invalid(at, shown_resource(name), "must be a standard resource for containers");
+      errors.invalid(at, name, "must be a standard resource for containers");
     }
   } else if (!is_native_resource(name) && !is_extended_resource(name)) {
-    errors.invalid(at, shown_resource(name), "doesn't follow extended resource name standard");
+    errors.invalid(at, name, "doesn't follow extended resource name standard");
   }
 }
 
@@ -115,7 +112,7 @@ void check_pod_resource_name(std::string_view name, const Path& at, ErrorList& e
 void check_quota_resource_name(std::string_view name, const Path& at, ErrorList& errors) {
   check_resource_name(name, at, errors);
   if (name.find('/') == std::string_view::npos && !is_standard_quota_resource(name)) {
-    errors.invalid(at, shown_resource(name), "must be a standard resource for quota");
+    errors.invalid(at, name, "must be a standard resource for quota");
   }
 }
 
@@ -130,7 +127,7 @@ void check_positive(const Quantity& quantity, const Path& at, ErrorList& errors)
 void check_quantity(std::string_view name, const Quantity& quantity, const Path& at, ErrorList& errors) {
   check_not_negative(quantity, at, errors);
   if (is_integer_resource(name) && !is_whole(quantity)) {
-    errors.invalid(at, BadValue::raw(quantity.to_string()), "must be an integer");
+    errors.invalid(at, quantity.to_string(), "must be an integer");
   }
 }
 

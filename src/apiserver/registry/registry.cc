@@ -8,6 +8,7 @@
 #include "api/defaults/defaults.h"
 #include "api/status_convert.h"
 #include "api/types/apiextensionsv1.h"
+#include "api/validation/meta.h"
 #include "apiserver/discovery/subresources.h"
 #include "apiserver/extensions/conversion.h"
 #include "apiserver/http/body.h"
@@ -49,8 +50,6 @@ bool is_routed(const RequestInfo& info, const api::ResourceInfo& resource) {
   return resource.namespaced || info.ns.empty() || itself;
 }
 
-constexpr size_t kMaxFieldManager = 128;
-
 StatusCause dry_run_cause(const std::vector<std::string>& values) {
   std::vector<std::string> quoted;
   for (const std::string& value : values) quoted.push_back(api::go_quote(value));
@@ -61,18 +60,6 @@ StatusCause dry_run_cause(const std::vector<std::string>& values) {
 
 bool is_known_dry_run(const std::vector<std::string>& values) {
   return std::ranges::all_of(values, [](const std::string& each) { return each == api::metav1::kDryRunAll; });
-}
-
-void check_field_manager(const std::string& manager, std::vector<StatusCause>& causes) {
-  if (manager.size() > kMaxFieldManager) {
-    causes.push_back(api::field_error::too_long("fieldManager", kMaxFieldManager));
-  }
-  for (size_t i = 0; i < manager.size(); ++i) {
-    const auto c = static_cast<unsigned char>(manager[i]);
-    if (c >= 0x20 && c != 0x7f) continue;
-    causes.push_back(api::field_error::invalid("fieldManager", manager,
-                                               fmt::format("invalid character U+{:04X} (at position {})", c, i)));
-  }
 }
 
 bool is_apply(const RequestContext& context) {
@@ -96,7 +83,9 @@ Status check_write_options(const RequestContext& context) {
       causes.push_back(api::field_error::forbidden("force", "may not be specified for non-apply patch"));
     }
   }
-  check_field_manager(query.get("fieldManager"), causes);
+  api::validation::ErrorList of_manager;
+  check_field_manager(query.get("fieldManager"), api::validation::Path("fieldManager"), of_manager);
+  causes.insert(causes.end(), of_manager.causes().begin(), of_manager.causes().end());
   if (const auto values = query.all("dryRun"); !is_known_dry_run(values)) causes.push_back(dry_run_cause(values));
   if (!field_validation(query).ok()) {
     causes.push_back(api::field_error::not_supported("fieldValidation", query.get("fieldValidation"),
