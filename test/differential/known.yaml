@@ -29,9 +29,6 @@ same:
 - text: '(Forbidden: [^\n]*)\n[\s\S]*'
   is: '\1'
   why: Upstream appends a comparison of Go structures, Trireme names the fields that changed.
-- text: '((?:Invalid|Unsupported) value: )"([^"\\]*)"(?=:)'
-  is: '\1\2'
-  why: Upstream leaves the quotes out where a string has a type of its own.
 - text: '(json: cannot unmarshal \w+ into Go (?:value|struct field \S+)) of type \S+'
   is: '\1'
   why: Upstream names Go's types, of which many are another name of string.
@@ -68,10 +65,10 @@ meant:
   - 'fractional byte value *10Pi*is invalid'
   - 'fractional byte value *100E*is invalid'
   - '<8 Pi or more>: must be an integer'
-  - 'Invalid value: 10Pi: must be an integer'
-  - 'Invalid value: 100E: must be an integer'
+  - 'Invalid value: *10Pi*: must be an integer'
+  - 'Invalid value: *100E*: must be an integer'
   why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
-- at: 'patch*: Invalid value: {…}: number out of range'
+- at: 'patch*: Invalid value: *{…}*: number out of range'
   why: Upstream's decoder of strategic patches cuts off what does not fit into an int32.
 - at: 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
   why: Each scope that does not fit is named, where upstream prints the whole selector.
@@ -116,7 +113,7 @@ meant:
   why: Rules on a schema without a type are refused with their reason, not as an internal error.
 - at:
   - '.default*: rule compile error: '
-  - 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: {…}: '
+  - 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: *{…}'
   why: A rule that does not compile is reported at the rule, not at a default that it applies to.
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"managedFields": [{"fieldsV1": '
@@ -140,7 +137,9 @@ meant:
   - 'endpoints body*: * / [{*"kubernetes'
   - 'endpointslices body*: * / [{*"kubernetes'
   why: Upstream's API server is started without endpoints of its own, because it refuses loopback addresses there.
-- at: 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
+- at:
+  - 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
+  - 'replicationcontrollers headers.warning: (nothing) / [*overlapping paths'
   why: Upstream warns of the template before the update.
 - at: 'must be equal to or after `startTime`'
   with: .5Z
@@ -152,7 +151,7 @@ meant:
   why: The init container with a duplicate port is named by its own index, where upstream always names the first.
 - at: 'rare-rules.case*PodTemplate "tolerations-annotation"* / 201'
   why: Annotations that stood for tolerations, taints and init containers until 1.8 have no effect, so they are plain text.
-- at: 'things body.metadata.managedFields: (nothing) / ['
+- at: 'body.metadata.managedFields: (nothing) / ['
   with: '"status": '
   why: Upstream records no manager when a status that it drops anyway does not fit the schema.
 - at:
@@ -186,6 +185,9 @@ meant:
   why: A single API server needs no lease that names it.
 - at: 'tokenreviews body*: invalid bearer token'
   why: A review says why a token is refused.
+- at: 'tokenreviews body*'
+  with: '"status"'
+  why: Upstream repeats the user that a request's status names when it refuses the token.
 - at:
   - 'body.metadata.resourceVersion: <revision> / (nothing)'
   - 'body.protobuf.2[0].1[0].6[0]: <revision> / '
@@ -208,7 +210,7 @@ meant:
 - at: 'customresourcedefinitions *.default: '
   with: '"format"'
   why: A default is checked as an object is; upstream heeds formats there that it ignores in objects.
-- at: 'Invalid value: object: must be a scalar type if parent* / *must be a scalar type if parent'
+- at: 'Invalid value: *object*: must be a scalar type if parent* / *must be a scalar type if parent'
   why: The key's own type is shown, where upstream shows that of the item.
 - at: 'Internal error: invalid PodCIDRs'
   why: What is wrong with the ranges is reported once.
@@ -256,18 +258,18 @@ meant:
   - 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
   - 'resourceslices *unknown field *].counters.* / *unknown field *].counters.'
   why: The path of an unknown field has the key of its map.
-- at: 'things *Invalid value: null: * in body must be of type * / '
+- at: 'things *Invalid value: *null*: * in body must be of type * / '
   with: apply
   why: An apply's result is pruned as any other object; upstream refuses its nulls, also those of maps that it has emptied.
 - at: 'things body.metadata.generation'
-  with: ['"free": {"', '"inner": {']
+  with: ['"free": {"', '"inner": {', '"embedded": {']
   why: The same; a member that is pruned is no change.
 - at: 'things headers.warning: (nothing) / [*unknown field'
   with: apply
   why: The same; a member that is pruned gets a warning.
-- at: 'status: 422 Invalid* / 500 : failed to create typed patch object*lacks its key'
-  with: 'null'
-  why: A key that is null is refused before validation.
+- at: 'things causes: patch: [] / [*spec.embedded.'
+  with: apply
+  why: The same; what is wrong with the kind or metadata of an embedded object is a fault of the patch.
 - at: 'flowschemas body.status.conditions: (nothing) / [{"type": "Dangling"'
   why: The condition is written sooner.
 - at: 'flowschemas status: *does not contain declared merge key'
@@ -335,10 +337,24 @@ meant:
 - at: ['resourceslices body.metadata.generation: 2 / 1', 'resourceslices body.metadata.generation: 3 / 2']
   why: Upstream counts a change of a field that it then drops.
 - at: 'servicecidrs body.metadata.managedFields'
-  with: '"status"'
-  why: A write that leaves the status unchanged does not become its field manager.
+  with: ['"status"', /status, apply]
+  why: A write becomes no field manager of the status or spec that it cannot change; upstream's list of those names a wrong API group.
 - at: 'servicecidrs body*managedFields[0].fieldsV1.[f:status]'
   why: The same of the seed.
+- at: 'body.metadata.deletion*: * / (nothing)'
+  with: apply
+  why: An apply does not create an object that is being deleted, as no other creation does.
+- at: 'status: 500 : strconv.ParseUint* / 201'
+  with: apply
+  why: An apply that creates ignores the resourceVersion, also one that is no number.
+- at: '400 BadRequest: metadata.managedFields must be nil'
+  with: '"managedFields": [null'
+  why: Upstream takes a list that it cannot decode for none.
+- at: 'subresources.status.*: field not declared in schema'
+  why: An apply refuses an unknown member also in a structure without fields.
+- at: 'things status: * / 422*parsing time'
+  with: apply
+  why: A wrong time in the metadata is refused, also where it would be ignored.
 - at: 'only cpu and memory resources* mutable'
   with: '"resizePolicy"'
   why: A resize may change a container's resizePolicy; upstream takes it from the request, and then refuses it.
@@ -347,6 +363,9 @@ meant:
   why: Upstream takes a missing divisor for a change of the stored 0, and notes a manager for it.
 - at: 'spec.resources.claims[*: [* / []'
   why: Claims of a pod as a whole are forbidden; that is said once.
+- at: 'pods body.status.qosClass'
+  with: '"qosClass"'
+  why: A new pod's class follows from its resources; upstream takes the one in the request's status.
 - at: 'ipaddresses body.items*'
   with: GET
   why: Addresses are drawn at random, and the list is in their order.
@@ -360,7 +379,7 @@ meant:
 emulated:
   same:
   - {text: '(Invalid value: )0x0', is: '\g<1>0', why: Go's notation of values has given way to JSON.}
-  - {text: '(Invalid value: )"null"', is: '\1null', why: The same.}
+  - {text: '((?:Invalid|Unsupported) value: )"([^"]*)"(?=:)', is: '\1\2', why: The same; a string with a type of its own had no quotes.}
   - {text: '(Required value): (?:schemas are required|(?:service )?(?:name|namespace|kind) is required|must not be empty|must be set)$', is: '\1', why: Shorter messages.}
   - {text: ': (?:name|kind|uid|message|fieldPath) (?=must not )', is: ': ', why: The same.}
   - {text: 'name is not a valid CEL', is: 'must be a valid CEL', why: The same.}
@@ -407,6 +426,7 @@ emulated:
   - {at: 'Required value: cannot be empty / Required value', why: A shorter message.}
   - {at: 'rare-fields.case*services/a*422 Invalid* / 200*generateName', why: An update does not check generateName again.}
   - {at: 'service-ranges.case*waited for', why: The same.}
+  - {at: 'managers-of-derived-fields.case*ephemeralcontainers*managedFields', why: Ephemeral containers have a field manager.}
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:

@@ -9,6 +9,7 @@
     run.py --trireme PATH handover             upstream's API server and ours take turns over one etcd
     run.py --trireme PATH kubeadm              our control plane by kubeadm's certificates and command lines
     run.py --trireme PATH generate --seconds 3600 --seed 7 [RESOURCE...]
+    run.py --trireme PATH sweep --seconds 1200 [RESOURCE...]   each field with each value
     run.py --trireme PATH all                  one after the other; names entries of known.yaml that match nothing
     run.py --trireme PATH serve                starts both and prints how to reach them, until Ctrl-C
 """
@@ -26,7 +27,8 @@ import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 SKIPPED = 77  # ctest counts a test that exits with this as skipped
-MODES = ["cases", "security", "expressions", "swapped", "kubelet", "handover", "kubeadm", "generate", "managers"]
+GENERATED = ["generate", "managers", "sweep"]
+MODES = ["cases", "security", "expressions", "swapped", "kubelet", "handover", "kubeadm", *GENERATED]
 JOBS = 4  # cases at the same time
 
 
@@ -63,12 +65,13 @@ def run_cases(options, mode, pair, kubectl, folder, known):
 
 
 def generate(options, mode, pair, known):
-    from differential import generator, schema, search
+    from differential import generator, schema, search, sweep
 
     print(f"seed {options.seed}", flush=True)
     seeds = schema.load_seeds(HERE / "seeds.yaml")
     generator.define(pair, seeds)
-    made = (generator.ManagersGenerator if mode == "managers" else generator.Generator)(schema.Schemas(pair[0]), seeds, options.seed, options.names)
+    makers = {"generate": generator.Generator, "managers": generator.ManagersGenerator, "sweep": sweep.SweepGenerator}
+    made = makers[mode](schema.Schemas(pair[0]), seeds, options.seed, options.names)
     for refused in generator.create_seeds(pair, made):
         print(f"a seed is refused: {refused}")
     found = search.Search(pair, made, known)
@@ -117,12 +120,12 @@ def run_mode(options, mode, programs, kubectl, folder, known):
         started = clusters.swapped(options.trireme, programs, folder)
     else:
         flags = [f"--emulated-version={'.'.join(options.emulate.split('.')[:2])}"] if options.emulate else []
-        controllers = not options.without_controllers and mode not in ("generate", "managers", "expressions")
+        controllers = not options.without_controllers and mode not in (*GENERATED, "expressions")
         started = clusters.both(None if options.control else options.trireme, programs, folder, controllers, flags)
     with extension.running(folder / "extension"), started as pair, contextlib.ExitStack() as nodes:
         if mode == "serve":
             return serve(pair)
-        if mode in ("generate", "managers"):
+        if mode in GENERATED:
             return generate(options, mode, pair, known)
         if mode == "expressions":
             return expressions.run(pair, HERE / "expressions.txt", known)
@@ -144,9 +147,9 @@ def main():
     parser.add_argument("--pair", help="use running clusters: upstream's port and ours, with a comma between them")
     parser.add_argument("--show", action="store_true", help="print upstream's answers")
     parser.add_argument("--without-controllers", action="store_true", help="serve: the API servers alone")
-    parser.add_argument("--seconds", type=float, default=60, help="generate, managers: for how long")
-    parser.add_argument("--situations", type=int, help="generate, managers: how many at most")
-    parser.add_argument("--seed", type=int, default=1, help="generate, managers: what decides the requests")
+    parser.add_argument("--seconds", type=float, default=60, help="generate, managers, sweep: for how long")
+    parser.add_argument("--situations", type=int, help="generate, managers, sweep: how many at most")
+    parser.add_argument("--seed", type=int, default=1, help="generate, managers, sweep: what decides the requests")
     parser.add_argument("mode", choices=[*MODES, "all", "serve"])
     parser.add_argument("names", nargs="*")
     options = parser.parse_intermixed_args()
@@ -166,7 +169,7 @@ def main():
         print(f"skipped: {missing}")
         return SKIPPED
     known = Known(HERE / "known.yaml", emulated=bool(options.emulate))
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the folder is removed
+    clusters.exit_on_sigterm()
     memory = pathlib.Path("/dev/shm")  # etcd's writes need not survive the test
     folder = pathlib.Path(tempfile.mkdtemp(prefix="differential-", dir=memory if memory.is_dir() else None))
     modes = MODES if options.mode == "all" else [options.mode]

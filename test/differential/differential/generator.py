@@ -12,13 +12,11 @@ from . import normal
 from .case import FORMS, PATCHES, attempt
 from .clusters import wait_until
 from .protobuf import CONTENT_TYPE as PROTOBUF
-from .schema import DROPPED, NAMESPACE, SCALARS, Corpus, at, changed, places
+from .schema import DROPPED, NAMESPACE, SCALARS, Corpus, at, changed, places, value_at
 
 DRY_ONLY = {"MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "ValidatingAdmissionPolicy",
             "ValidatingAdmissionPolicyBinding", "APIService", "CustomResourceDefinition", "Namespace", "Node",
             "LimitRange", "ResourceQuota", "PriorityClass", "RuntimeClass"}
-# Kinds whose generation upstream counts up where an empty list takes the place of none.
-COUNTS_EMPTY = {"NetworkPolicy", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"}
 STRINGS = ["a", "seed", "", "A_B", "a.example.com", "/tmp", "192.0.2.1", "2001:db8::1", "10.0.0.0/8", "example.com/a", "x" * 64, "a b", "-a", "1",
            "true", "None", "ü", "a\nb", "../a", "x" * 254]
 INTEGERS = [1, 0, 2, 5, 80, 100, -1, 3600, 65535, 65536, 2**31 - 1, 2**31, 2**63 - 1, 2**63]
@@ -212,12 +210,11 @@ class Generator:
 
     def _update(self, kind, seed):
         body, _ = self.mutated(seed, kind.schema)
-        return [Request("PUT", f"{kind.collection(seed)}/{seed['metadata']['name']}{self._dry()}", comparable(kind, body))], None
+        return [Request("PUT", f"{kind.collection(seed)}/{seed['metadata']['name']}{self._dry()}", body)], None
 
     def _patch(self, kind, seed):
         path = f"{kind.collection(seed)}/{seed['metadata']['name']}{self._dry()}"
-        request = self._patch_request(kind, seed, path, ("metadata", "spec"))
-        return [request.with_body(comparable(kind, request.body))], None
+        return [self._patch_request(kind, seed, path, ("metadata", "spec"))], None
 
     def _patch_request(self, kind, seed, path, roots):
         word = self.random.choice(("merge", "strategic", "strategic", "json-patch"))
@@ -252,7 +249,7 @@ class Generator:
         inner, old = after[key], before.get(key) if isinstance(before, dict) else None
         if isinstance(inner, dict) and isinstance(old, dict) and len(path) > 1:
             return {key: self._partial(old, inner, path[1:], strategic)}
-        if strategic and isinstance(inner, list) and isinstance(old, list) and len(path) > 1 and path[1] < len(inner) and isinstance(inner[path[1]], dict):
+        if strategic and isinstance(inner, list) and isinstance(old, list) and len(path) > 1 and isinstance(value_at(inner, path[1:2]), dict):
             item = inner[path[1]]
             identity = {name: item[name] for name in MERGE_KEYS if name in item and not isinstance(item[name], (dict, list))}
             if len(path) > 2 and path[1] < len(old):
@@ -303,8 +300,11 @@ class Generator:
         return [Request("DELETE", f"{kind.collection(seed)}/{seed['metadata']['name']}?dryRun=All", options)], None
 
     def _write(self, kind, seed):
-        """An object that is stored and read in several forms."""
         body, _ = self.mutated(self.fresh(seed), kind.schema, ("metadata", "spec", "status"))
+        return self._write_and_read(kind, seed, body)
+
+    def _write_and_read(self, kind, seed, body):
+        """An object that is stored and read in several forms."""
         path = f"{kind.collection(seed)}/{self.fresh(seed)['metadata']['name']}"
         requests = [Request("POST", kind.collection(seed), body), Request("GET", path), Request("GET", path, word="table")]
         for other in {id(each): each for each in self.schemas.kinds.values()}.values():
@@ -340,17 +340,6 @@ class ManagersGenerator(Generator):
             optional = [each for each in places(body) if each[0] not in ("apiVersion", "kind") and each not in (("metadata",), ("metadata", "name"))]
             body = changed(body, pick.choice(optional), DROPPED) if optional else body
         return Request("PATCH", path + pick.choice(("", "&force=true", "&force=true")), body, "apply")
-
-
-def comparable(kind, found):
-    """The body of an update, without what is empty where that makes a difference to upstream."""
-    if kind.name not in COUNTS_EMPTY:
-        return found
-    if isinstance(found, list):
-        return [comparable(kind, each) for each in found if not (isinstance(each, dict) and "op" in each and each.get("value") in ([], {}))]
-    if not isinstance(found, dict):
-        return found
-    return {key: comparable(kind, member) for key, member in found.items() if member != [] and (key, member) != ("matchLabels", {})}
 
 
 def combined(one, other):

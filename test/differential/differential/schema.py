@@ -103,6 +103,14 @@ def at(value, path):
     return value
 
 
+def value_at(value, path):
+    """None where a path leads nowhere."""
+    try:
+        return at(value, path)
+    except (KeyError, IndexError, TypeError):
+        return None
+
+
 def changed(value, path, new):
     """A copy with `new` at the path; DROPPED takes it away."""
     value = copy.deepcopy(value)

@@ -143,12 +143,12 @@ class Search:
         return found
 
     def run(self, seconds, situations, report):
-        """Until the time is over or so many situations were compared, whatever comes first."""
+        """Until the time is over, so many situations were compared or the generator has no more."""
         end = time.monotonic() + seconds
         for _ in range(situations or sys.maxsize):
-            if time.monotonic() > end:
+            if time.monotonic() > end or not (situation := self._generator.situation()):
                 break
-            requests, cleanup = self._generator.situation()
+            requests, cleanup = situation
             for signature, difference in self._differences(requests, cleanup).items():
                 if signature not in self._seen:
                     finding = self._new(requests, cleanup, signature, difference)
@@ -192,6 +192,8 @@ class Search:
         text = "\n".join(map(str, requests))
         for variant in without_empties(self._generator.schemas, kind, requests):
             left = self._differences(requests, cleanup, variant).values()
+            if requests[-1].word == "apply" and not any("managedFields" in where for where, _, _ in differences.values()):
+                left = [each for each in left if "managedFields" not in each[0]]  # both servers note the manager of an empty list
             if all(self._known.has(Finding(kind.resource, requests, *each), text) for each in left):
                 return True
         return False
