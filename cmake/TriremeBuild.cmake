@@ -57,7 +57,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-Wno-dangling-reference)
   endif()
 endif()
-# GCC spends a tenth of its time collecting garbage, which frees little. A unit needs a sixth more memory without it.
+# GCC spends a tenth of its time collecting garbage, which frees little. A unit needs a ninth more memory without it.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
 cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
 math(EXPR megabytes_per_job "${megabytes} / (${cores} + 2)")
