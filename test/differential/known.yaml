@@ -76,7 +76,9 @@ meant:
   why: The path is shown, where upstream shows the name of the secret or config map.
 - at: 'body.metadata.selfLink: <link> / (nothing)'
   why: No API server has set selfLink since 1.20; a client's text there is dropped.
-- at: 'metadata.annotations: (nothing) / {"deprecated.daemonset.template.generation'
+- at:
+  - 'metadata.annotations: (nothing) / {"deprecated.daemonset.template.generation'
+  - 'object.metadata.annotations.[deprecated.daemonset.template.generation]: (nothing)'
   why: The metadata of a daemon set are the same in tables as in the object.
 - at:
   - 'volumes*.downwarAPI: ['
@@ -160,8 +162,6 @@ meant:
   - '.case*{"f:limits": {}}}}] / (nothing)'
   - '.case*{"f:rules": {}}}] / (nothing)'
   why: An empty list counts as absent, so it has no field manager.
-- at: 'reviews headers.warning: [*ownerReferences contains duplicate entries* / (nothing)'
-  why: A review is not stored, so its owner references mean nothing.
 - at: 'flowschemas body.status.conditions*"Dangling"'
   why: Both servers set this condition shortly after the write, and either may be first.
 - at: 'reviews*managedFields'
@@ -347,7 +347,7 @@ meant:
 - at: 'status: 500 : strconv.ParseUint* / 201'
   with: apply
   why: An apply that creates ignores the resourceVersion, also one that is no number.
-- at: '400 BadRequest: metadata.managedFields must be nil'
+- at: 'metadata.managedFields must be nil'
   with: '"managedFields": [null'
   why: Upstream takes a list that it cannot decode for none.
 - at: 'subresources.status.*: field not declared in schema'

@@ -111,6 +111,7 @@ void Registry::review(const Context& context, const api::ResourceInfo& resource)
     auto& metadata = body.metadata();
     TRY(settle_namespace(resource, context->info.ns, metadata));
     clear_system_fields(metadata);
+    remove_duplicate_owners(metadata, /*admitted=*/false, &context->warnings);
     if (auto* self = body.as<authorizationv1::SelfSubjectAccessReview>()) {
       TRY(review_access(*self, {.names_subject = false}, context->user, authorizer));
     } else if (auto* subject = body.as<authorizationv1::SubjectAccessReview>()) {
