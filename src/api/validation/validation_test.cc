@@ -157,7 +157,7 @@ TEST(ValidationTest, PodFields) {
       {"", R"("resources": {"requests": {"memory": "-1"}})",
        R"(spec.containers[0].resources.requests[memory]: Invalid value: "-1": must be greater than or equal to 0)"},
       {"", R"("resources": {"requests": {"storage": "1"}})",
-       R"(spec.containers[0].resources.requests[storage]: Invalid value: storage: must be a standard resource for containers)"},
+       R"(spec.containers[0].resources.requests[storage]: Invalid value: "storage": must be a standard resource for containers)"},
       {"", R"("resources": {"requests": {"example.com/gpu": "1"}})",
        "spec.containers[0].resources.limits: Required value: Limit must be set for non overcommitable resources"},
       {"", R"("livenessProbe": {"httpGet": {"port": 80}, "exec": {"command": ["x"]}})",
@@ -272,9 +272,9 @@ TEST(ValidationTest, AVolumesNodesMayOnlyLoseBetaLabels) {
 TEST(ValidationTest, AnEmptyNameIsShown) {
   const auto causes =
       create<corev1::ResourceQuota>(R"({"metadata": {"name": "q", "namespace": "ns"}, "spec": {"hard": {"": "1"}}})");
-  EXPECT_THAT(causes, ElementsAre("spec.hard[]: Invalid value: : name part must be non-empty",
-                                  StartsWith("spec.hard[]: Invalid value: : name part must consist of"),
-                                  "spec.hard[]: Invalid value: : must be a standard resource for quota"));
+  EXPECT_THAT(causes, ElementsAre("spec.hard[]: Invalid value: \"\": name part must be non-empty",
+                                  StartsWith("spec.hard[]: Invalid value: \"\": name part must consist of"),
+                                  "spec.hard[]: Invalid value: \"\": must be a standard resource for quota"));
 }
 
 TEST(ValidationTest, BudgetsMayHaveAnyFinalizer) {
