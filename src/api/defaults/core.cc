@@ -139,6 +139,12 @@ bool has_source(const corev1::VolumeSource& source) {
   return false;
 }
 
+void default_claim_spec(corev1::PersistentVolumeClaimSpec& spec) {
+  set(spec.volume_mode, "Filesystem");
+  round_to_milli(spec.resources.limits);
+  round_to_milli(spec.resources.requests);
+}
+
 void default_volume(corev1::Volume& volume) {
   auto& source = volume.volume_source;
   if (!has_source(source)) source.empty_dir.emplace();
@@ -375,12 +381,6 @@ std::string_view default_pull_policy(std::string_view image) {
   const bool latest = tagged ? name.substr(colon + 1) == "latest" : name.size() == image.size();
   if (tagged) name = name.substr(0, colon);
   return latest && defaults::is_image_name(name) ? corev1::kPullAlways : corev1::kPullIfNotPresent;
-}
-
-void default_claim_spec(corev1::PersistentVolumeClaimSpec& spec) {
-  defaults::set(spec.volume_mode, "Filesystem");
-  defaults::round_to_milli(spec.resources.limits);
-  defaults::round_to_milli(spec.resources.requests);
 }
 
 void default_pod_spec(corev1::PodSpec& spec) {

@@ -19,7 +19,6 @@ void apply_defaults(T& object) {
 
 /// The parts of a pod that templates share with pods.
 void default_pod_spec(corev1::PodSpec& spec);
-void default_claim_spec(corev1::PersistentVolumeClaimSpec& spec);
 
 /// `Always` for images tagged latest (or not at all), else `IfNotPresent`.
 std::string_view default_pull_policy(std::string_view image);
