@@ -103,8 +103,8 @@ class Generator:
         pick = self.random
         if pick.random() < 0.04:
             return pick.choice(WRONG)
+        seen = self.corpus.like(schema, field, is_item)
         schema, type_name = self.schemas.resolve(schema)
-        seen = self.corpus.like(type_name, field, is_item)
         if seen and pick.random() < 0.5:
             return copy.deepcopy(pick.choice(seen))
         if type_name in SCALARS:
@@ -174,8 +174,7 @@ class Generator:
         return (*path, name), self._value_at(schema, (*path, name))
 
     def _value_at(self, schema, path):
-        names = [key for key in path if isinstance(key, str)]
-        return self.value(self.schemas.at(schema, path), names[-1] if names else "", bool(path) and isinstance(path[-1], int), 1)
+        return self.value(*self.schemas.field_at(schema, path), depth=1)
 
     # Requests
 

@@ -82,6 +82,11 @@ class Schemas:
             schema = self.member(schema, key)
         return schema
 
+    def field_at(self, schema, path):
+        """The schema of the value at a path, the name of its field, and whether the value is an item of that field."""
+        name = next((key for key in reversed(path) if isinstance(key, str)), "")
+        return self.at(schema, path), name, bool(path) and isinstance(path[-1], int)
+
     def of_path(self, path):
         """The kind that a request's path is about."""
         parts = path.partition("?")[0].split("/")
@@ -131,21 +136,18 @@ class Corpus:
     """Values seen in valid objects, by the type or the name of their field."""
 
     def __init__(self, schemas, seeds):
+        self._schemas = schemas
         self._values = collections.defaultdict(list)
         for seed in seeds:
             kind = schemas.kinds.get((seed["apiVersion"], seed["kind"]))
             if kind:
                 for path in places(seed):
-                    schema = schemas.at(kind.schema, path)
-                    names = [key for key in path if isinstance(key, str)]
-                    self._add((schemas.resolve(schema)[1] or names[-1], isinstance(path[-1], int)), at(seed, path))
+                    seen = self.like(*schemas.field_at(kind.schema, path))
+                    if at(seed, path) not in seen:
+                        seen.append(at(seed, path))
 
-    def _add(self, name, value):
-        if value not in self._values[name]:
-            self._values[name].append(value)
-
-    def like(self, type_name, field, is_item):
-        return self._values.get((type_name or field, is_item), [])
+    def like(self, schema, field, is_item):
+        return self._values[(self._schemas.resolve(schema)[1] or field, is_item)]
 
 
 def load_seeds(path):

@@ -106,17 +106,13 @@ class SweepGenerator(Generator):
             for size in range(1, len(path)):
                 holder = list if isinstance(path[size], int) else dict
                 if not isinstance(value_at(found, path[:size]), holder):
-                    seen = [each for each in self._examples(schema, path[:size]) if isinstance(each, holder)]
+                    seen = [each for each in self.corpus.like(*self.schemas.field_at(schema, path[:size])) if isinstance(each, holder)]
                     found = changed(found, path[:size], self.random.choice(seen) if seen else holder())
             if isinstance(value, Repeated):
                 value = [value_at(found, (*path, ITEM)) or self._value_at(schema, (*path, ITEM))] * value.count
             if value is not DROPPED or value_at(found, path) is not None:
                 found = changed(found, path, value)
         return found
-
-    def _examples(self, schema, path):
-        field = next(key for key in reversed(path) if isinstance(key, str))
-        return self.corpus.like(self.schemas.resolve(self.schemas.at(schema, path))[1], field, isinstance(path[-1], int))
 
 
 def values_for(declared, type_name):
