@@ -160,6 +160,7 @@ def main():
         return SKIPPED
     from differential import clusters
     from differential.known import Known
+    from cluster.processes import exit_on_sigterm
 
     programs, missing = clusters.upstream_programs(options.emulate)
     kubectl = programs and clusters.kubectl(programs)
@@ -169,7 +170,7 @@ def main():
         print(f"skipped: {missing}")
         return SKIPPED
     known = Known(HERE / "known.yaml", emulated=bool(options.emulate))
-    clusters.exit_on_sigterm()
+    exit_on_sigterm()
     memory = pathlib.Path("/dev/shm")  # etcd's writes need not survive the test
     folder = pathlib.Path(tempfile.mkdtemp(prefix="differential-", dir=memory if memory.is_dir() else None))
     modes = MODES if options.mode == "all" else [options.mode]

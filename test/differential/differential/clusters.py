@@ -11,14 +11,11 @@ import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import threading
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
-sys.path.insert(0, str(ROOT / "test/scripts"))
-from cluster.processes import exit_on_sigterm, last_lines, wait_until  # noqa: E402, F401
+from cluster.processes import last_lines, wait_until
 
-from . import protobuf  # noqa: E402
+from . import ROOT, protobuf
 
 INSTALLER = ROOT / "tools/fetch_upstream_programs.sh"
 SERVER_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")

@@ -3,9 +3,10 @@
 import os
 import sys
 
-from .clusters import ROOT  # before what is in its path
 from cluster import nodes
 from cluster.processes import last_lines
+
+from . import ROOT
 
 FOLDER = ROOT / "test/differential/kubelet"
 IMAGES = ROOT / "build/images"
