@@ -11,6 +11,11 @@ bool UserInfo::in_group(std::string_view group) const {
   return std::find(groups.begin(), groups.end(), group) != groups.end();
 }
 
+void add_authenticated_group(UserInfo& user) {
+  if (user.name == kAnonymous || user.in_group(kUnauthenticatedGroup) || user.in_group(kAuthenticatedGroup)) return;
+  user.groups.emplace_back(kAuthenticatedGroup);
+}
+
 std::vector<std::string> common_audiences(const std::vector<std::string>& wanted,
                                           const std::vector<std::string>& given) {
   std::vector<std::string> both;

@@ -29,6 +29,9 @@ struct UserInfo {
   bool in_group(std::string_view group) const;
 };
 
+/// Adds `system:authenticated`, unless the user's name or groups say that the user is anonymous.
+void add_authenticated_group(UserInfo& user);
+
 /// One way to authenticate. Thread-safe; called for every request, so it must be quick.
 class Authenticator {
  public:

@@ -97,7 +97,7 @@ void review_token(authenticationv1::TokenReview& review, authn::Authenticator* a
   }
   review.status.authenticated = true;
   review.status.audiences = std::move(audiences);
-  if (!(*user)->in_group(authn::kAuthenticatedGroup)) (*user)->groups.emplace_back(authn::kAuthenticatedGroup);
+  authn::add_authenticated_group(**user);
   review.status.user = authn::to_api(**user);
 }
 

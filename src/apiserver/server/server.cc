@@ -46,13 +46,6 @@ Status check_timeout(const RequestContext& context) {
   return Status::bad_request("invalid timeout specified in the request URL - time: " + parsed.message());
 }
 
-/// Every user is in `system:authenticated` or in `system:unauthenticated`.
-void add_implied_group(authn::UserInfo& user) {
-  const std::string_view implied =
-      user.name == authn::kAnonymous ? authn::kUnauthenticatedGroup : authn::kAuthenticatedGroup;
-  if (!user.in_group(implied) && !user.in_group(authn::kUnauthenticatedGroup)) user.groups.emplace_back(implied);
-}
-
 }  // namespace
 
 Server::Server(Options options)
@@ -172,7 +165,7 @@ Status Server::authenticate(RequestContext& context) {
     }
     if (user->has_value()) {
       context.user = std::move(**user);
-      if (context.user.name != authn::kAnonymous) add_implied_group(context.user);
+      authn::add_authenticated_group(context.user);
       return {};
     }
   }
@@ -237,7 +230,10 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
     need("", "users", "", "", name);
   }
   for (const authz::Attributes& attributes : needed) TRY(authorize(attributes));
-  add_implied_group(target);
+  authn::add_authenticated_group(target);
+  if (name == authn::kAnonymous && !target.in_group(authn::kUnauthenticatedGroup)) {
+    target.groups.emplace_back(authn::kUnauthenticatedGroup);
+  }
   return std::optional(std::move(target));
 }
 

@@ -21,7 +21,11 @@ INSTALLER = ROOT / "tools/fetch_upstream_programs.sh"
 SERVER_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 ADMIN = "admin-token"
 # Token, name, uid and groups of each user that a case may act as.
-USERS = f'{ADMIN},admin,1,"system:masters"\nalice-token,alice,2,"developers"\nanonymous-token,system:anonymous,3\n'
+USERS = f"""{ADMIN},admin,1,system:masters
+alice-token,alice,2,developers
+anonymous-token,system:anonymous,3
+guest-token,guest,4,system:unauthenticated
+"""
 SERVICE_RANGE = "10.96.0.0/16"
 FAIRNESS = ["--enable-priority-and-fairness=true"]
 START_TIMEOUT = 300.0
