@@ -12,6 +12,7 @@
 #include "api/names.h"
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api {
 namespace {
@@ -343,9 +344,7 @@ Result<LabelRequirement> LabelRequirement::make(std::string key, SelectorOperato
   if (NameErrors wrong = check_qualified_name(key); !wrong.empty())
     errors.push_back(invalid_value(prefix + "key", go_quote(key), fmt::to_string(fmt::join(wrong, "; "))));
   auto wrong_count = [&](std::string_view detail) {
-    std::vector<std::string> quoted;
-    for (const std::string& value : values) quoted.push_back(go_quote(value));
-    errors.push_back(invalid_value(values_path, fmt::format("[]string{{{}}}", fmt::join(quoted, ", ")), detail));
+    errors.push_back(invalid_value(values_path, validation::shown_json(values).text(), detail));
   };
   switch (op) {
     case Op::kIn:

@@ -144,7 +144,7 @@ TEST(LabelSelectorTest, FromStruct) {
   EXPECT_EQ(selector->to_string(), "app=web,!old,tier in (a,b)");
   source.match_expressions[0].values.clear();
   EXPECT_EQ(LabelSelector::from(source).status().message(),
-            "values: Invalid value: []string{}: for 'in', 'notin' operators, values set can't be empty");
+            "values: Invalid value: null: for 'in', 'notin' operators, values set can't be empty");
   source.match_expressions[0].operator_ = "Near";
   EXPECT_EQ(LabelSelector::from(source).status().message(), "\"Near\" is not a valid label selector operator");
 }

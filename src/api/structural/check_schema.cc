@@ -584,7 +584,7 @@ void check_root_with_status(const JSONSchemaProps& schema, const Path& at, Error
       !schema.pattern_properties.empty() || !schema.dependencies.empty() || schema.additional_items;
   if (!concerns_status) return;
   errors.invalid(
-      at, BadValue::raw("apiextensions.JSONSchemaProps{...}"),
+      at, BadValue::raw("{...}"),
       "only [Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength "
       "Pattern MaxItems MinItems UniqueItems MultipleOf Required Items Properties ExternalDocs Example "
       "XPreserveUnknownFields XValidations] fields are allowed at the root of the schema if the status subresource is "

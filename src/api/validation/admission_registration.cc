@@ -9,6 +9,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 #include "api/validation/webhook_client.h"
 #include "base/text.h"
 
@@ -16,16 +17,6 @@ namespace trireme::api::validation {
 namespace {
 
 namespace admission = admissionregistrationv1;
-
-/// A list of Go's named string type `type`, as its errors print it.
-BadValue typed_list(std::string_view type, const std::vector<std::string>& list) {
-  std::string items;
-  for (const std::string& item : list) {
-    if (!items.empty()) items += ", ";
-    items += go_quote(item);
-  }
-  return BadValue::raw(fmt::format("[]admissionregistration.{}{{{}}}", type, items));
-}
 
 // Rules
 
@@ -66,19 +57,18 @@ void check_rule_resources(const std::vector<std::string>& resources, const Path&
 }
 
 void check_rule(const admission::RuleWithOperations& rule, const Path& at, ErrorList& errors) {
-  const auto check_wildcard = [&](const std::vector<std::string>& list, std::string_view field, const BadValue& shown,
-                                  std::string_view what) {
+  const auto check_wildcard = [&](const std::vector<std::string>& list, std::string_view field, std::string_view what) {
     if (list.empty()) errors.required(at.child(field));
     if (list.size() < 2 || !has_wildcard(list)) return;
-    errors.invalid(at.child(field), shown, fmt::format("if '*' is present, must not specify other {}", what));
+    errors.invalid(at.child(field), list, fmt::format("if '*' is present, must not specify other {}", what));
   };
-  check_wildcard(rule.operations, "operations", typed_list("OperationType", rule.operations), "operations");
+  check_wildcard(rule.operations, "operations", "operations");
   for (size_t i = 0; i < rule.operations.size(); ++i) {
     check_listed(rule.operations[i], {"*", "CONNECT", "CREATE", "DELETE", "UPDATE"}, at.child("operations").index(i),
                  errors);
   }
-  check_wildcard(rule.rule.api_groups, "apiGroups", rule.rule.api_groups, "API groups");
-  check_wildcard(rule.rule.api_versions, "apiVersions", rule.rule.api_versions, "API versions");
+  check_wildcard(rule.rule.api_groups, "apiGroups", "API groups");
+  check_wildcard(rule.rule.api_versions, "apiVersions", "API versions");
   for (size_t i = 0; i < rule.rule.api_versions.size(); ++i) {
     if (rule.rule.api_versions[i].empty()) errors.required(at.child("apiVersions").index(i));
   }
@@ -320,13 +310,7 @@ void check_audit_annotations(const std::string& policy, const std::vector<admiss
   constexpr size_t kMost = 20;
   constexpr size_t kMostBytes = 5 * 1024;
   if (annotations.size() > kMost) {
-    std::string items;
-    for (const auto& [key, value] : annotations) {
-      items += fmt::format("{}admissionregistration.AuditAnnotation{{Key:{}, ValueExpression:{}}}",
-                           items.empty() ? "" : ", ", go_quote(key), go_quote(value));
-    }
-    errors.invalid(at, BadValue::raw(fmt::format("[]admissionregistration.AuditAnnotation{{{}}}", items)),
-                   fmt::format("must not have more than {} auditAnnotations", kMost));
+    errors.invalid(at, shown_json(annotations), fmt::format("must not have more than {} auditAnnotations", kMost));
   }
   std::set<std::string_view> seen;
   for (size_t i = 0; i < annotations.size(); ++i) {
@@ -437,7 +421,7 @@ void policy_binding_create(const admission::ValidatingAdmissionPolicyBinding& ob
     if (!seen.insert(action).second) errors.duplicate(actions.index(i), action);
   }
   if (seen.count("Deny") > 0 && seen.count("Warn") > 0) {
-    errors.invalid(actions, typed_list("ValidationAction", spec.validation_actions),
+    errors.invalid(actions, spec.validation_actions,
                    "must not contain both Deny and Warn (repeating the same validation failure information in the API "
                    "response and headers serves no purpose)");
   }

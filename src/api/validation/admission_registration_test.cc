@@ -92,7 +92,7 @@ TEST(AdmissionWebhooks, ServicesAndRulesAreChecked) {
   EXPECT_THAT(rule(R"(["pods/*","pods/log"])"),
               ElementsAre(at + R"([1]: Invalid value: "pods/log": if 'pods/*' is present, must not specify pods/log)"));
   EXPECT_THAT(rule(R"(["*","pods"])"),
-              ElementsAre(at + R"(: Invalid value: []string{"*", "pods"}: if '*' is present, must not specify other )"
+              ElementsAre(at + R"(: Invalid value: ["*","pods"]: if '*' is present, must not specify other )"
                                "resources without subresources"));
 }
 

@@ -13,6 +13,7 @@
 #include "api/validation/pod.h"
 #include "api/validation/pod_parts.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 #include "api/validation/workload.h"
 #include "base/text.h"
 
@@ -203,7 +204,7 @@ void stateful_set_spec(const appsv1::StatefulSetSpec& spec, ErrorList& errors) {
     errors.required(strategy);
   } else if (spec.update_strategy.type == "OnDelete") {
     if (rolling) {
-      errors.invalid(strategy.child("rollingUpdate"), BadValue::raw("{}"),
+      errors.invalid(strategy.child("rollingUpdate"), shown_json(rolling),
                      "only allowed for updateStrategy 'RollingUpdate'");
     }
   } else if (spec.update_strategy.type != "RollingUpdate") {
@@ -288,7 +289,7 @@ void daemon_set_spec(const appsv1::DaemonSetSpec& spec, ErrorList& errors) {
   if (spec.selector) check_selector(*spec.selector, kSpec.child("selector"), errors);
   check_selects_template(spec.selector, spec.template_, kSpec, errors);
   if (spec.selector && spec.selector->match_labels.empty() && spec.selector->match_expressions.empty()) {
-    errors.invalid(kSpec.child("selector"), shown_selector(*spec.selector), "empty selector is invalid for daemonset");
+    errors.invalid(kSpec.child("selector"), shown_json(*spec.selector), "empty selector is invalid for daemonset");
   }
   check_service_template(spec.template_, "DaemonSet", kSpec.child("template"), errors);
   check_not_negative(spec.min_ready_seconds, kSpec.child("minReadySeconds"), errors);
@@ -362,34 +363,11 @@ void revision_update(const appsv1::ControllerRevision& updated, const appsv1::Co
   check_object_meta_update(updated.metadata, old.metadata, kMeta, errors);
   check_object_meta(updated.metadata, true, NameRule::kSubdomain, kMeta, errors);
   check_not_negative(updated.revision, Path("revision"), errors);
-  check_immutable(updated.data, old.data, Path("data"), errors, BadValue::raw(updated.data.text));
+  check_immutable(updated.data, old.data, Path("data"), errors,
+                  updated.data.text.empty() ? BadValue::null() : BadValue::raw(updated.data.text));
 }
 
 }  // namespace
-
-BadValue shown_labels(const Map<std::string>& labels) {
-  std::string out = "map[string]string{";
-  for (const auto& [key, value] : labels) {
-    if (!out.ends_with('{')) out += ", ";
-    out += go_quote(key) + ":" + go_quote(value);
-  }
-  return BadValue::raw(out + "}");
-}
-
-BadValue shown_selector(const metav1::LabelSelector& selector) {
-  std::string out = "v1.LabelSelector{MatchLabels:";
-  out += selector.match_labels.empty() ? "map[string]string(nil)" : shown_labels(selector.match_labels).text();
-  out += ", MatchExpressions:[]v1.LabelSelectorRequirement";
-  if (selector.match_expressions.empty()) return BadValue::raw(out + "(nil)}");
-  out += "{";
-  for (const auto& requirement : selector.match_expressions) {
-    if (!out.ends_with('{')) out += ", ";
-    out += fmt::format("v1.LabelSelectorRequirement{{Key:{}, Operator:{}, Values:{}}}", go_quote(requirement.key),
-                       go_quote(requirement.operator_),
-                       requirement.values.empty() ? "[]string(nil)" : BadValue(requirement.values).text());
-  }
-  return BadValue::raw(out + "}}");
-}
 
 BadValue shown(const IntOrString& value) {
   return BadValue::raw(value.is_string() ? go_quote(value.string_value()) : std::to_string(value.int_value()));
@@ -405,7 +383,7 @@ bool check_selects_template(const Box<metav1::LabelSelector>& selector, const co
     matches = parsed->matches(pod_template.metadata.labels);
   }
   if (!matches) {
-    errors.invalid(at.child("template", "metadata", "labels"), shown_labels(pod_template.metadata.labels),
+    errors.invalid(at.child("template", "metadata", "labels"), shown_json(pod_template.metadata.labels),
                    "`selector` does not match template `labels`");
   }
   return true;
@@ -420,11 +398,11 @@ bool check_template_selector(const Box<metav1::LabelSelector>& selector, const c
   } else {
     check_selector(*selector, path, errors);
     if (selector->match_labels.empty() && selector->match_expressions.empty()) {
-      errors.invalid(path, shown_selector(*selector), empty_message);
+      errors.invalid(path, shown_json(*selector), empty_message);
     }
   }
   if (check_selects_template(selector, pod_template, at, errors)) return true;
-  errors.invalid(path, shown_selector(*selector), unusable_message);
+  errors.invalid(path, shown_json(*selector), unusable_message);
   return false;
 }
 
@@ -464,7 +442,7 @@ void check_at_most_all(const IntOrString& value, const Path& at, ErrorList& erro
 void check_same_selector(const Box<metav1::LabelSelector>& updated, const Box<metav1::LabelSelector>& old,
                          const Path& at, ErrorList& errors) {
   const bool same = updated.has_value() == old.has_value() && (!updated || semantic_equal(*updated, *old));
-  if (!same) errors.invalid(at, updated ? shown_selector(*updated) : BadValue::raw("null"), kImmutable);
+  if (!same) errors.invalid(at, shown_json(updated), kImmutable);
 }
 
 std::span<const KindRules> apps_rules() {

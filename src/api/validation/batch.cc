@@ -17,6 +17,7 @@
 #include "api/validation/meta.h"
 #include "api/validation/pod.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 #include "api/validation/workload.h"
 
 namespace trireme::api::validation {
@@ -58,7 +59,7 @@ void check_failure_policy(const batchv1::JobSpec& spec, const Path& at, ErrorLis
         check_listed(requirement.operator_, {"In", "NotIn"}, codes.child("operator"), errors);
       }
       if (requirement.values.empty()) {
-        errors.invalid(codes.child("values"), BadValue::raw("[]"), "at least one value is required");
+        errors.invalid(codes.child("values"), BadValue::null(), "at least one value is required");
       } else if (requirement.values.size() > kMaxExitCodes) {
         errors.too_many(codes.child("values"), requirement.values.size(), kMaxExitCodes);
       }
@@ -195,8 +196,7 @@ void check_job_spec(const batchv1::JobSpec& spec, const Path& at, ErrorList& err
     check_failed_index_limits(spec, at, errors);
     check_success_policy(spec, at.child("successPolicy"), errors);
   } else if (spec.success_policy) {
-    errors.invalid(at.child("successPolicy"), BadValue::raw(encode_json(*spec.success_policy)),
-                   "requires indexed completion mode");
+    errors.invalid(at.child("successPolicy"), shown_json(*spec.success_policy), "requires indexed completion mode");
   }
   if (spec.completion_mode.value_or("NonIndexed") == "NonIndexed") {
     if (spec.backoff_limit_per_index) {
@@ -246,12 +246,12 @@ void check_generated_selector(const batchv1::Job& object, ErrorList& errors) {
     if (found == given.end()) {
       errors.required(labels.key(key), fmt::format("must be '{}'", value));
     } else if (found->second != value) {
-      errors.invalid(labels.key(key), shown_labels(given), fmt::format("must be '{}'", value));
+      errors.invalid(labels.key(key), shown_json(given), fmt::format("must be '{}'", value));
     }
   }
   const Result<LabelSelector> parsed = LabelSelector::from(*object.spec.selector);
   if (parsed.ok() && !parsed->matches(expected)) {
-    errors.invalid(Path("spec.selector"), shown_selector(*object.spec.selector), "`selector` not auto-generated");
+    errors.invalid(Path("spec.selector"), shown_json(*object.spec.selector), "`selector` not auto-generated");
   }
 }
 
@@ -280,13 +280,13 @@ void check_job(const batchv1::Job& object, bool generated, ErrorList& errors) {
 
 template <typename T>
 void check_same(const T& updated, const T& old, const Path& at, ErrorList& errors) {
-  if (!semantic_equal(updated, old)) errors.invalid(at, BadValue::raw(encode_json(updated)), kImmutable);
+  if (!semantic_equal(updated, old)) errors.invalid(at, shown_json(updated), kImmutable);
 }
 
 template <typename T>
 void check_same(const Box<T>& updated, const Box<T>& old, const Path& at, ErrorList& errors) {
   const bool same = updated.has_value() == old.has_value() && (!updated || semantic_equal(*updated, *old));
-  if (!same) errors.invalid(at, BadValue::raw(updated ? encode_json(*updated) : "null"), kImmutable);
+  if (!same) errors.invalid(at, shown_json(updated), kImmutable);
 }
 
 /// The template stays, except for where a suspended job that never ran shall run (KEP-2926).
@@ -322,7 +322,7 @@ void job_update(const batchv1::Job& updated, const batchv1::Job& old, ErrorList&
   const auto& now = updated.spec;
   const auto& before = old.spec;
   if (now.completions != before.completions) {
-    const BadValue shown = now.completions ? BadValue(*now.completions) : BadValue::raw("null");
+    const BadValue shown = now.completions ? BadValue(*now.completions) : BadValue::null();
     // An indexed job may grow and shrink as long as all its pods run at once (KEP-3715).
     if (now.completion_mode.value_or("") != "Indexed") {
       errors.invalid(at.child("completions"), shown, kImmutable);
@@ -332,13 +332,13 @@ void job_update(const batchv1::Job& updated, const batchv1::Job& old, ErrorList&
   }
   check_same_selector(now.selector, before.selector, at.child("selector"), errors);
   check_job_template_update(updated, old, at, errors);
-  auto shown_text = [](const Box<std::string>& text) { return text ? BadValue(*text) : BadValue::raw("null"); };
+  auto shown_text = [](const Box<std::string>& text) { return text ? BadValue(*text) : BadValue::null(); };
   check_immutable(now.completion_mode, before.completion_mode, at.child("completionMode"), errors,
                   shown_text(now.completion_mode));
   check_same(now.pod_failure_policy, before.pod_failure_policy, at.child("podFailurePolicy"), errors);
   check_same(now.success_policy, before.success_policy, at.child("successPolicy"), errors);
   check_immutable(now.backoff_limit_per_index, before.backoff_limit_per_index, at.child("backoffLimitPerIndex"), errors,
-                  now.backoff_limit_per_index ? BadValue(*now.backoff_limit_per_index) : BadValue::raw("null"));
+                  now.backoff_limit_per_index ? BadValue(*now.backoff_limit_per_index) : BadValue::null());
   check_immutable(now.managed_by, before.managed_by, at.child("managedBy"), errors, shown_text(now.managed_by));
 }
 
@@ -402,7 +402,7 @@ void cron_job_spec(const batchv1::CronJobSpec& spec, const batchv1::CronJobSpec*
   const Path job = at.child("jobTemplate", "spec");
   const auto& job_spec = spec.job_template.spec;
   if (job_spec.selector) {
-    errors.invalid(job.child("selector"), shown_selector(*job_spec.selector), "`selector` will be auto-generated");
+    errors.invalid(job.child("selector"), shown_json(*job_spec.selector), "`selector` will be auto-generated");
   }
   if (job_spec.manual_selector.value_or(false)) {
     errors.not_supported(job.child("manualSelector"), true, {"nil", "false"});

@@ -15,6 +15,7 @@
 #include "api/validation/resources.h"
 #include "api/validation/rules.h"
 #include "api/validation/service.h"
+#include "api/validation/shown_json.h"
 #include "api/value.h"
 
 namespace trireme::api::validation {
@@ -59,12 +60,7 @@ void controller_spec(const corev1::ReplicationControllerSpec& spec, const Path& 
   if (!spec.template_) return errors.required(path);
   const auto& pod = *spec.template_;
   if (!spec.selector.empty() && !LabelSelector::from_map(spec.selector).matches(pod.metadata.labels)) {
-    std::string shown = "map[string]string{";
-    for (const auto& [key, value] : pod.metadata.labels) {
-      if (!shown.ends_with('{')) shown += ", ";
-      shown += go_quote(key) + ":" + go_quote(value);
-    }
-    errors.invalid(path.child("metadata", "labels"), BadValue::raw(shown + "}"),
+    errors.invalid(path.child("metadata", "labels"), shown_json(pod.metadata.labels),
                    "`selector` does not match template `labels`");
   }
   check_pod_template(pod, path, errors);
@@ -318,12 +314,12 @@ void event_update(const eventsv1::Event& updated, const eventsv1::Event& old, Er
                            (!updated.series || semantic_equal(*updated.series, *old.series));
   if (!same_series) check_series(updated, errors);
   if (!semantic_equal(updated.regarding, old.regarding)) {
-    errors.invalid(Path("involvedObject"), BadValue::raw(encode_json(updated.regarding)), kImmutable);
+    errors.invalid(Path("involvedObject"), shown_json(updated.regarding), kImmutable);
   }
   check_immutable(updated.reason, old.reason, Path("reason"), errors);
   check_immutable(updated.note, old.note, Path("message"), errors);
   if (!semantic_equal(updated.deprecated_source, old.deprecated_source)) {
-    errors.invalid(Path("source"), BadValue::raw(encode_json(updated.deprecated_source)), kImmutable);
+    errors.invalid(Path("source"), shown_json(updated.deprecated_source), kImmutable);
   }
   const auto check_time = [&](const auto& now, const auto& before, std::string_view field) {
     check_immutable(now, before, Path(field), errors, bad_time(now));
@@ -337,8 +333,7 @@ void event_update(const eventsv1::Event& updated, const eventsv1::Event& old, Er
   const bool same_related = updated.related.has_value() == old.related.has_value() &&
                             (!updated.related || semantic_equal(*updated.related, *old.related));
   if (!same_related) {
-    errors.invalid(Path("related"), updated.related ? BadValue::raw(encode_json(*updated.related)) : BadValue("null"),
-                   kImmutable);
+    errors.invalid(Path("related"), shown_json(updated.related), kImmutable);
   }
   check_immutable(updated.reporting_controller, old.reporting_controller, Path("reportingController"), errors);
   check_immutable(updated.reporting_instance, old.reporting_instance, Path("reportingInstance"), errors);

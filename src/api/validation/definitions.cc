@@ -316,7 +316,7 @@ void check_conversion(const crd::CustomResourceConversion& conversion, const Pat
 void check_versions(const std::vector<Version>& versions, ErrorList& errors) {
   const Path at("spec.versions");
   // The list itself is not repeated: it can be a megabyte.
-  const BadValue shown = BadValue::raw("[]apiextensions.CustomResourceDefinitionVersion{...}");
+  const BadValue shown = versions.empty() ? BadValue::null() : BadValue::raw("[{...}]");
   std::set<std::string_view> names;
   for (size_t i = 0; i < versions.size(); ++i) {
     const Version& version = versions[i];
@@ -379,7 +379,7 @@ void check_stored_versions(const crd::CustomResourceDefinition& object, ErrorLis
   const auto& versions = object.spec.versions;
   const auto& stored = object.status.stored_versions;
   if (stored.empty()) {
-    return errors.invalid(at, BadValue::raw("[]string(nil)"), "must have at least one stored version");
+    return errors.invalid(at, BadValue::null(), "must have at least one stored version");
   }
   std::set<std::string_view> left(stored.begin(), stored.end());
   for (const Version& version : versions) {

@@ -14,6 +14,7 @@
 #include "api/validation/meta.h"
 #include "api/validation/pod_parts.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 #include "api/value.h"
 #include "base/semver.h"
 #include "base/text.h"
@@ -150,7 +151,7 @@ void check_device_request(const dra::DeviceRequest& request, const Path& at, Err
                            : errors.required(at, kOneOf);
   }
   if (request.exactly) {
-    errors.invalid(at, BadValue::raw("null"), fmt::format("{}, but multiple fields are set", kOneOf));
+    errors.invalid(at, BadValue::null(), fmt::format("{}, but multiple fields are set", kOneOf));
     check_wanted_devices(*request.exactly, at.child("exactly"), errors);
   }
   const Path list = at.child("firstAvailable");
@@ -186,7 +187,7 @@ void check_device_claim(const dra::DeviceClaim& claim, const Path& at, ErrorList
 
 template <typename T>
 void check_same_part(const T& updated, const T& old, const Path& at, ErrorList& errors) {
-  if (!semantic_equal(updated, old)) errors.invalid(at, BadValue::raw(encode_json(updated)), kImmutable);
+  if (!semantic_equal(updated, old)) errors.invalid(at, shown_json(updated), kImmutable);
 }
 
 void resource_claim_create(const dra::ResourceClaim& claim, ErrorList& errors) {
@@ -329,7 +330,7 @@ void check_attribute(const dra::DeviceAttribute& attribute, const Path& at, Erro
   const int values = attribute.bool_.has_value() + attribute.int_.has_value() + attribute.string.has_value() +
                      attribute.version.has_value();
   if (values == 0) errors.required(at, "exactly one value must be specified");
-  if (values > 1) errors.invalid(at, BadValue::raw(encode_json(attribute)), "exactly one value must be specified");
+  if (values > 1) errors.invalid(at, shown_json(attribute), "exactly one value must be specified");
 }
 
 void check_device(const dra::Device& device, const Path& at, ErrorList& errors) {
@@ -359,7 +360,7 @@ void check_slice_nodes(const dra::ResourceSliceSpec& spec, const Path& at, Error
     given.emplace_back("`nodeSelector`");
     check_node_selector(*spec.node_selector, at.child("nodeSelector"), errors, /*as_labels=*/true);
     if (spec.node_selector->node_selector_terms.size() != 1) {
-      errors.invalid(at.child("nodeSelector", "nodeSelectorTerms"), BadValue::raw(encode_json(*spec.node_selector)),
+      errors.invalid(at.child("nodeSelector", "nodeSelectorTerms"), shown_json(spec.node_selector->node_selector_terms),
                      "must have exactly one node selector term");
     }
   }
@@ -399,8 +400,7 @@ void resource_slice_update(const dra::ResourceSlice& updated, const dra::Resourc
   check_immutable(updated.spec.pool.name, old.spec.pool.name, Path("spec.pool.name"), errors);
   check_immutable(updated.spec.driver, old.spec.driver, Path("spec.driver"), errors);
   const auto& node = updated.spec.node_name;
-  check_immutable(node, old.spec.node_name, Path("spec.nodeName"), errors,
-                  node ? BadValue(*node) : BadValue::raw("null"));
+  check_immutable(node, old.spec.node_name, Path("spec.nodeName"), errors, node ? BadValue(*node) : BadValue::null());
 }
 
 }  // namespace

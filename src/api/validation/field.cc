@@ -6,16 +6,11 @@
 #include <iterator>
 
 #include "api/status_convert.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 
-BadValue::BadValue(const std::vector<std::string>& list) : text_("[]string{") {
-  for (size_t i = 0; i < list.size(); ++i) {
-    if (i > 0) text_ += ", ";
-    text_ += go_quote(list[i]);
-  }
-  text_ += "}";
-}
+BadValue::BadValue(const std::vector<std::string>& list) : BadValue(shown_json(list)) {}
 
 bool Supported::contains(std::string_view value) const {
   return std::find(values_.begin(), values_.end(), value) != values_.end();

@@ -72,14 +72,15 @@ class BadValue {
   BadValue(std::same_as<bool> auto flag) : text_(flag ? "true" : "false") {}  // NOLINT
   template <std::integral T>
   requires(!std::same_as<T, bool>) BadValue(T number) : text_(std::to_string(number)) {}  // NOLINT
-  /// A list of strings, as Go prints a []string.
+  /// A list of strings, as JSON.
   BadValue(const std::vector<std::string>& list);  // NOLINT
-  /// Printed as it stands (a composite value's JSON, or `null`).
+  /// Printed as it stands (for values of the API's types, see shown_json.h).
   static BadValue raw(std::string text) {
     BadValue value(false);
     value.text_ = std::move(text);
     return value;
   }
+  static BadValue null() { return raw("null"); }
 
   /// One that errors leave out: "Invalid value: " is followed by what is wrong with it.
   static BadValue not_shown() {

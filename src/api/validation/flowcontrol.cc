@@ -13,6 +13,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -155,7 +156,7 @@ void check_fixed_spec(const Object& object, std::vector<Object> (*defaults)(), E
       }
     }
     if (semantic_equal(object.spec, fixed.spec)) return;
-    errors.invalid(Path("spec"), BadValue::raw(encode_json(object.spec)),
+    errors.invalid(Path("spec"), shown_json(object.spec),
                    fmt::format("spec of '{}'{} must equal the fixed value", name, exception));
   }
 }

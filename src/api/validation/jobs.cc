@@ -6,11 +6,11 @@
 #include <charconv>
 #include <set>
 
-#include "api/codec.h"
 #include "api/names.h"
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -249,8 +249,7 @@ void check_job_status(const Job& updated, const Job& old, const Path& at, ErrorL
   }
   const auto& uncounted = now.uncounted_terminated_pods;
   if (end_changed && ended && uncounted && !(uncounted->succeeded.empty() && uncounted->failed.empty())) {
-    errors.invalid(at.child("uncountedTerminatedPods"), BadValue::raw(encode_json(*uncounted)),
-                   "must be empty for finished job");
+    errors.invalid(at.child("uncountedTerminatedPods"), shown_json(*uncounted), "must be empty for finished job");
   }
   if ((now.ready != before.ready || now.active != before.active) && now.ready && *now.ready > now.active) {
     errors.invalid(at.child("ready"), *now.ready, "cannot set more ready pods than active");

@@ -1,6 +1,7 @@
 #include "api/validation/meta.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +12,7 @@
 #include "api/legacy_ip.h"
 #include "api/names.h"
 #include "api/validation/equal.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -50,19 +52,14 @@ void check_owner_references(const std::vector<metav1::OwnerReference>& owners, c
     if (owner.name.empty()) errors.invalid(at.child("name"), owner.name, "must not be empty");
     if (owner.uid.empty()) errors.invalid(at.child("uid"), owner.uid, "must not be empty");
     if (owner.api_version == "v1" && owner.kind == "Event") {
-      errors.invalid(at, BadValue::raw(encode_json(owner)), "/v1, Kind=Event is disallowed from being an owner");
+      errors.invalid(at, shown_json(owner), "/v1, Kind=Event is disallowed from being an owner");
     }
     if (owner.controller.value_or(false)) {
       const std::string current = owner.kind + "/" + owner.name;
       if (controller.empty()) {
         controller = current;
       } else {
-        std::string all = "[";
-        for (const auto& each : owners) {
-          if (all.size() > 1) all += ",";
-          append_json(type_info<metav1::OwnerReference>(), &each, all);
-        }
-        errors.invalid(at, BadValue::raw(all + "]"),
+        errors.invalid(at, shown_json(owners),
                        fmt::format("Only one reference can have Controller set to true. Found \"true\" in references "
                                    "for {} and {}",
                                    controller, current));
@@ -368,9 +365,11 @@ void check_object_meta_update(const metav1::ObjectMeta& updated, const metav1::O
     }
     std::sort(extra.begin(), extra.end());
     if (!extra.empty()) {
+      for (std::string& name : extra) name = go_quote(name);
       errors.forbidden(at.child("finalizers"),
-                       "no new finalizers can be added if the object is being deleted, found new finalizers " +
-                           BadValue(extra).text());
+                       fmt::format("no new finalizers can be added if the object is being deleted, found new "
+                                   "finalizers []string{{{}}}",
+                                   fmt::join(extra, ", ")));
     }
   }
   if (updated.resource_version.empty()) {

@@ -50,7 +50,7 @@ bool has_wildcard(const std::vector<std::string>& list);
 /// A Time or MicroTime as an error shows it: as in JSON.
 template <typename AnyTime>
 BadValue bad_time(const AnyTime& time) {
-  return time ? BadValue(time.to_string()) : BadValue::raw("null");
+  return time ? BadValue(time.to_string()) : BadValue::null();
 }
 void check_not_negative(int64_t value, const Path& at, ErrorList& errors);
 void check_field_manager(std::string_view manager, const Path& at, ErrorList& errors);

@@ -198,7 +198,7 @@ void check_http_path(const networkingv1::HTTPIngressPath& path, const Path& at, 
 
 void ingress_spec(const networkingv1::IngressSpec& spec, const Path& at, ErrorList& errors) {
   if (spec.rules.empty() && !spec.default_backend) {
-    errors.invalid(at, BadValue::raw("[]"), "either `defaultBackend` or `rules` must be specified");
+    errors.invalid(at, BadValue::null(), "either `defaultBackend` or `rules` must be specified");
   }
   if (spec.default_backend) check_backend(*spec.default_backend, at.child("defaultBackend"), errors);
   for (size_t i = 0; i < spec.rules.size(); ++i) {

@@ -7,7 +7,6 @@
 #include <set>
 #include <tuple>
 
-#include "api/codec.h"
 #include "api/types/coordinationv1.h"
 #include "api/types/nodev1.h"
 #include "api/types/schedulingv1.h"
@@ -16,6 +15,7 @@
 #include "api/validation/pod_parts.h"
 #include "api/validation/resources.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -38,7 +38,7 @@ void check_taints(const std::vector<corev1::Taint>& taints, const Path& at, Erro
       check_taint_effect(taint.effect, path.child("effect"), errors);
     }
     if (!seen.emplace(taint.effect, taint.key).second) {
-      errors.duplicate(path, BadValue::raw(encode_json(taint)), "taints must be unique by key and effect pair");
+      errors.duplicate(path, shown_json(taint), "taints must be unique by key and effect pair");
     }
   }
 }
@@ -80,7 +80,7 @@ void node_status(const corev1::Node& updated, const corev1::Node& old, ErrorList
   for (size_t i = 0; i < updated.status.addresses.size(); ++i) {
     const auto& address = updated.status.addresses[i];
     if (!addresses.emplace(address.type, address.address).second) {
-      errors.duplicate(Path("status.addresses").index(i), BadValue::raw(encode_json(address)));
+      errors.duplicate(Path("status.addresses").index(i), shown_json(address));
     }
   }
   if (!old.spec.pod_cidrs.empty() && old.spec.pod_cidrs != updated.spec.pod_cidrs) {
@@ -137,7 +137,7 @@ void runtime_class_create(const nodev1::RuntimeClass& object, ErrorList& errors)
     for (size_t i = 0; i < tolerations.size(); ++i) {
       const auto& each = tolerations[i];
       if (!seen.emplace(each.key, each.operator_, each.value, each.effect).second) {
-        errors.duplicate(at.index(i), BadValue::raw(encode_json(each)));
+        errors.duplicate(at.index(i), shown_json(each));
       }
     }
   }

@@ -14,6 +14,7 @@
 #include "api/validation/meta.h"
 #include "api/validation/pod_parts.h"
 #include "api/validation/resources.h"
+#include "api/validation/shown_json.h"
 #include "base/text.h"
 
 namespace trireme::api::validation {
@@ -137,7 +138,7 @@ void check_resource_claims(const std::vector<corev1::PodResourceClaim>& claims, 
     } else {
       check_dns_label(claim.name, path.child("name"), errors);
     }
-    const BadValue shown = BadValue::raw(encode_json(claim));
+    const BadValue shown = shown_json(claim);
     if (claim.resource_claim_name && claim.resource_claim_template_name) {
       errors.invalid(path, shown, "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified");
     }
@@ -225,7 +226,7 @@ bool check_deadline_update(const corev1::PodSpec& updated, const corev1::PodSpec
       return false;
     }
   } else if (old.active_deadline_seconds) {
-    errors.invalid(at, BadValue::raw("null"), "must not update from a positive integer to nil value");
+    errors.invalid(at, BadValue::null(), "must not update from a positive integer to nil value");
   }
   return true;
 }
@@ -267,7 +268,7 @@ void check_gated_update(corev1::PodSpec& munged, const corev1::PodSpec& old, con
   for (const auto& [key, value] : old.node_selector) {
     const auto found = munged.node_selector.find(key);
     if (found == munged.node_selector.end() || found->second != value) {
-      errors.invalid(at.child("nodeSelector"), BadValue::raw("map"),
+      errors.invalid(at.child("nodeSelector"), shown_json(munged.node_selector),
                      "only additions to spec.nodeSelector are allowed (no mutations or deletions)");
       break;
     }
@@ -285,7 +286,7 @@ void check_gated_update(corev1::PodSpec& munged, const corev1::PodSpec& old, con
                               ? &*munged.affinity->node_affinity->required_during_scheduling_ignored_during_execution
                               : nullptr;
       if (!after || after->node_selector_terms.size() != before->node_selector_terms.size()) {
-        errors.invalid(path, BadValue::raw("[]"),
+        errors.invalid(path, after ? shown_json(after->node_selector_terms) : BadValue::null(),
                        "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
       } else {
         for (size_t i = 0; i < before->node_selector_terms.size(); ++i) {
@@ -302,8 +303,7 @@ void check_gated_update(corev1::PodSpec& munged, const corev1::PodSpec& old, con
           if (empty
                   ? !semantic_equal(was, now)
                   : !kept(was.match_expressions, now.match_expressions) || !kept(was.match_fields, now.match_fields)) {
-            errors.invalid(path.index(i), BadValue::raw(encode_json(now)),
-                           "only additions are allowed (no mutations or deletions)");
+            errors.invalid(path.index(i), shown_json(now), "only additions are allowed (no mutations or deletions)");
           }
         }
       }
@@ -354,7 +354,7 @@ void check_addresses(const std::vector<Address>& addresses, const Path& at, Erro
   }
   const auto v6 = std::ranges::count_if(addresses, [](const Address& address) { return is_ipv6(address.ip); });
   if (addresses.size() > 2 || v6 != 1 || broken != addresses.end()) {
-    errors.invalid(at, BadValue::raw("[]"), "may specify no more than one IP for each IP family");
+    errors.invalid(at, shown_json(addresses), "may specify no more than one IP for each IP family");
   }
 }
 

@@ -17,6 +17,7 @@
 #include "api/validation/meta.h"
 #include "api/validation/resources.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 #include "api/validation/signing_request.h"
 #include "api/validation/workload.h"
 #include "base/text.h"
@@ -31,7 +32,7 @@ void budget_create(const policyv1::PodDisruptionBudget& object, ErrorList& error
   const auto& spec = object.spec;
   const size_t before = errors.size();
   if (spec.min_available && spec.max_unavailable) {
-    errors.invalid(at, BadValue::raw(encode_json(spec)), "minAvailable and maxUnavailable cannot be both set");
+    errors.invalid(at, shown_json(spec), "minAvailable and maxUnavailable cannot be both set");
   }
   auto check_amount = [&](const std::optional<IntOrString>& amount, std::string_view field) {
     if (!amount) return;
@@ -363,7 +364,7 @@ void request_update(const certificatesv1::CertificateSigningRequest& updated,
                     const certificatesv1::CertificateSigningRequest& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
   if (!semantic_equal(updated.spec, old.spec)) {
-    errors.invalid(Path("spec"), BadValue::raw(encode_json(updated.spec)), kImmutable);
+    errors.invalid(Path("spec"), shown_json(updated.spec), kImmutable);
   }
 }
 

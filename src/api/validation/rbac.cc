@@ -6,6 +6,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -59,7 +60,7 @@ void cluster_role_create(const rbacv1::ClusterRole& object, ErrorList& errors) {
   for (size_t i = 0; i < selectors.size(); ++i) {
     check_selector(selectors[i], at.index(i), errors);
     const auto parsed = LabelSelector::from(selectors[i]);
-    if (!parsed.ok()) errors.invalid(at.index(i), BadValue::raw("null"), "invalid label selector.");
+    if (!parsed.ok()) errors.invalid(at.index(i), BadValue::null(), "invalid label selector.");
   }
 }
 
@@ -108,11 +109,7 @@ void check_binding_update(const Binding& updated, const Binding& old, bool names
   check_binding_parts(updated, namespaced, errors);
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
   if (!semantic_equal(updated.role_ref, old.role_ref)) {
-    const auto& role = updated.role_ref;
-    errors.invalid(Path("roleRef"),
-                   BadValue::raw("rbac.RoleRef{APIGroup:" + go_quote(role.api_group) + ", Kind:" + go_quote(role.kind) +
-                                 ", Name:" + go_quote(role.name) + "}"),
-                   "cannot change roleRef");
+    errors.invalid(Path("roleRef"), shown_json(updated.role_ref), "cannot change roleRef");
   }
 }
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <cctype>
 
-#include "api/codec.h"
 #include "api/names.h"
 #include "api/validation/meta.h"
 #include "api/validation/pod_parts.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -38,7 +38,7 @@ void check_seccomp(const corev1::SeccompProfile& profile, const Path& at, ErrorL
       check_descending_path(*profile.localhost_profile, local, errors);
     }
   } else if (profile.localhost_profile) {
-    errors.invalid(local, BadValue::raw(encode_json(profile)), "can only be set when seccomp type is Localhost");
+    errors.invalid(local, shown_json(profile), "can only be set when seccomp type is Localhost");
   }
 }
 
@@ -315,13 +315,13 @@ void check_security_context(const corev1::SecurityContext& context, bool host_us
   if (context.seccomp_profile) check_seccomp(*context.seccomp_profile, at.child("seccompProfile"), errors);
   if (!context.allow_privilege_escalation.value_or(true)) {
     if (context.privileged.value_or(false)) {
-      errors.invalid(at, BadValue::raw(encode_json(context)),
+      errors.invalid(at, shown_json(context),
                      "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
     }
     if (context.capabilities) {
       const auto& added = context.capabilities->add;
       if (std::find(added.begin(), added.end(), "CAP_SYS_ADMIN") != added.end()) {
-        errors.invalid(at, BadValue::raw(encode_json(context)),
+        errors.invalid(at, shown_json(context),
                        "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
       }
     }

@@ -6,6 +6,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -19,11 +20,11 @@ void check_service_ranges(const networkingv1::ServiceCIDRSpec& spec, ErrorList& 
   const Path at("spec.cidrs");
   const auto& cidrs = spec.cidrs;
   if (cidrs.empty()) return errors.required(at, "at least one CIDR required");
-  if (cidrs.size() > 2) return errors.invalid(at, BadValue::raw(encode_json(spec)), "may only hold up to 2 values");
+  if (cidrs.size() > 2) return errors.invalid(at, cidrs, "may only hold up to 2 values");
   const size_t before = errors.size();
   for (size_t i = 0; i < cidrs.size(); ++i) errors.invalid_each(at.index(i), cidrs[i], strict_cidr_problems(cidrs[i]));
   if (cidrs.size() == 2 && errors.size() == before && is_ipv6_range(cidrs[0]) == is_ipv6_range(cidrs[1])) {
-    errors.invalid(at, BadValue::raw(encode_json(spec)),
+    errors.invalid(at, cidrs,
                    "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
   }
 }
@@ -65,7 +66,7 @@ void ip_address_update(const IPAddress& updated, const IPAddress& old, ErrorList
   ip_address_create(updated, errors);
   if (semantic_equal(updated.spec, old.spec)) return;
   const auto& parent = updated.spec.parent_ref;
-  errors.invalid(Path("spec.parentRef"), BadValue::raw(parent ? encode_json(*parent) : "null"), kImmutable);
+  errors.invalid(Path("spec.parentRef"), shown_json(parent), kImmutable);
 }
 
 }  // namespace

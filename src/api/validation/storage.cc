@@ -14,6 +14,7 @@
 #include "api/validation/pod_parts.h"
 #include "api/validation/resources.h"
 #include "api/validation/rules.h"
+#include "api/validation/shown_json.h"
 #include "api/volumes.h"
 
 namespace trireme::api::validation {
@@ -81,7 +82,7 @@ void check_volume_spec(const corev1::PersistentVolumeSpec& spec, std::string_vie
   } else {
     if (spec.capacity.empty()) errors.required(capacity);
     if (!spec.capacity.contains("storage") || spec.capacity.size() > 1) {
-      errors.not_supported(capacity, BadValue::raw("map"), {"storage"});
+      errors.not_supported(capacity, shown_json(spec.capacity), {"storage"});
     }
     for (const auto& [resource, quantity] : spec.capacity) {
       if (quantity.sign() < 0) {
@@ -180,8 +181,7 @@ void volume_update(const corev1::PersistentVolume& updated, const corev1::Persis
   check_immutable(updated.spec.volume_mode, old.spec.volume_mode, Path("volumeMode"), errors,
                   BadValue(updated.spec.volume_mode.value_or("")));
   if (old.spec.node_affinity && !same_but_for_beta_labels(updated.spec.node_affinity, *old.spec.node_affinity)) {
-    errors.invalid(Path("nodeAffinity"),
-                   BadValue::raw(updated.spec.node_affinity ? encode_json(*updated.spec.node_affinity) : "null"),
+    errors.invalid(Path("nodeAffinity"), shown_json(updated.spec.node_affinity),
                    "field is immutable, except for updating from beta label to GA");
   }
   if (old.spec.volume_attributes_class_name && !updated.spec.volume_attributes_class_name)
@@ -426,7 +426,7 @@ void driver_update(const storagev1::CSIDriver& updated, const storagev1::CSIDriv
   driver_spec(updated.spec, errors);
   const auto attach = updated.spec.attach_required;
   check_immutable(attach, old.spec.attach_required, Path("spec.attachedRequired"), errors,
-                  attach ? BadValue(*attach) : BadValue::raw("null"));
+                  attach ? BadValue(*attach) : BadValue::null());
   check_immutable(updated.spec.volume_lifecycle_modes, old.spec.volume_lifecycle_modes,
                   Path("spec.volumeLifecycleModes"), errors, updated.spec.volume_lifecycle_modes);
 }
@@ -461,7 +461,7 @@ void csi_node_update(const storagev1::CSINode& updated, const storagev1::CSINode
   for (const auto& before : old.spec.drivers) {
     for (const auto& now : updated.spec.drivers) {
       if (now.name == before.name && !semantic_equal(now, before)) {
-        errors.invalid(Path("spec.drivers"), BadValue::raw(encode_json(now)), kImmutable);
+        errors.invalid(Path("spec.drivers"), shown_json(now), kImmutable);
       }
     }
   }
@@ -515,7 +515,7 @@ void attachment_update(const storagev1::VolumeAttachment& updated, const storage
   check_attachment(updated, errors);
   check_attachment_status(updated.status, errors);
   if (!semantic_equal(updated.spec, old.spec)) {
-    errors.invalid(Path("spec"), BadValue::raw(encode_json(updated.spec)), kImmutable);
+    errors.invalid(Path("spec"), shown_json(updated.spec), kImmutable);
   }
 }
 
@@ -533,7 +533,7 @@ void capacity_update(const storagev1::CSIStorageCapacity& updated, const storage
   check_immutable(updated.storage_class_name, old.storage_class_name, Path("storageClassName"), errors);
   const bool same_topology = updated.node_topology.has_value() == old.node_topology.has_value() &&
                              (!updated.node_topology || semantic_equal(*updated.node_topology, *old.node_topology));
-  if (!same_topology) errors.invalid(Path("nodeTopology"), BadValue::raw("null"), kImmutable);
+  if (!same_topology) errors.invalid(Path("nodeTopology"), shown_json(updated.node_topology), kImmutable);
 }
 
 }  // namespace

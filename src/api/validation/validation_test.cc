@@ -311,7 +311,7 @@ TEST(ValidationTest, Services) {
   const std::string old = head + R"({"clusterIP": "10.0.0.1", "clusterIPs": ["10.0.0.1"], "ports": [{"port": 80}]}})";
   const std::string now = head + R"({"clusterIP": "10.0.0.2", "clusterIPs": ["10.0.0.2"], "ports": [{"port": 80}]}})";
   EXPECT_THAT(update<corev1::Service>(now, old),
-              ElementsAre("spec.clusterIPs[0]: Invalid value: []string{\"10.0.0.2\"}: may not change once set"));
+              ElementsAre("spec.clusterIPs[0]: Invalid value: [\"10.0.0.2\"]: may not change once set"));
 }
 
 TEST(ValidationTest, OnlyTheSeriesOfEventsChanges) {
@@ -384,11 +384,11 @@ TEST(ValidationTest, Workloads) {
   EXPECT_THAT(create<appsv1::Deployment>(head + R"("selector": {"matchLabels": {"a": "b"}}, )" + pod + "}}"),
               IsEmpty());
   EXPECT_THAT(create<appsv1::Deployment>(head + R"("selector": {"matchLabels": {"a": "x"}}, )" + pod + "}}"),
-              ElementsAre("spec.template.metadata.labels: Invalid value: map[string]string{\"a\":\"b\"}: `selector` "
+              ElementsAre("spec.template.metadata.labels: Invalid value: {\"a\":\"b\"}: `selector` "
                           "does not match template `labels`"));
   EXPECT_THAT(create<appsv1::Deployment>(head + pod + "}}"),
               ElementsAre("spec.selector: Required value",
-                          "spec.template.metadata.labels: Invalid value: map[string]string{\"a\":\"b\"}: `selector` "
+                          "spec.template.metadata.labels: Invalid value: {\"a\":\"b\"}: `selector` "
                           "does not match template `labels`"));
   EXPECT_THAT(create<corev1::ReplicationController>(head + R"("replicas": -1, )" + pod + "}}"),
               ElementsAre("spec.replicas: Invalid value: -1: must be greater than or equal to 0"));
@@ -401,10 +401,7 @@ TEST(ValidationTest, ATemplateIsNotLookedAtBesideAnUnusableSelector) {
   const std::string_view json = R"({"metadata": {"name": "d", "namespace": "ns"}, "spec": {
       "selector": {"matchExpressions": [{"key": "a"}]},
       "template": {"metadata": {"labels": {"A b": ""}}, "spec": {"activeDeadlineSeconds": 5, "containers": [{}]}}}})";
-  const std::string selector =
-      "spec.selector: Invalid value: v1.LabelSelector{MatchLabels:map[string]string(nil), "
-      "MatchExpressions:[]v1.LabelSelectorRequirement{v1.LabelSelectorRequirement{Key:\"a\", Operator:\"\", "
-      "Values:[]string(nil)}}}";
+  const std::string selector = R"(spec.selector: Invalid value: {"matchExpressions":[{"key":"a","operator":""}]})";
   const std::string_view op =
       "spec.selector.matchExpressions[0].operator: Invalid value: \"\": not a valid selector operator";
   EXPECT_THAT(create<appsv1::Deployment>(json), ElementsAre(op, selector + ": invalid label selector"));
@@ -547,7 +544,7 @@ TEST(ValidationTest, ScopedQuotasBoundProcessorsMemoryAndNumbers) {
 TEST(ValidationTest, AnUnknownScopeOfAQuotaIsToldOfOnce) {
   EXPECT_THAT(create<corev1::ResourceQuota>(R"({"metadata": {"name": "q", "namespace": "ns"},
                   "spec": {"hard": {"requests.storage": "1"}, "scopes": ["Some"]}})"),
-              ElementsAre("spec.scopes: Invalid value: []string{\"Some\"}: unsupported scope"));
+              ElementsAre("spec.scopes: Invalid value: [\"Some\"]: unsupported scope"));
 }
 
 TEST(ValidationTest, JobStatuses) {

@@ -8,9 +8,9 @@
 #include <type_traits>
 #include <vector>
 
-#include "api/codec.h"
 #include "api/validation/meta.h"
 #include "api/validation/pod_parts.h"
+#include "api/validation/shown_json.h"
 #include "base/text.h"
 
 namespace trireme::api::validation {
@@ -111,7 +111,7 @@ void check_projected(const corev1::ProjectedVolumeSource& projected, const Path&
       const auto& bundle = *source.cluster_trust_bundle;
       const Path bundle_path = path.child("clusterTrustBundle");
       if (bundle.name && bundle.signer_name) {
-        errors.invalid(bundle_path, BadValue::raw(encode_json(bundle)), "only one of name and signerName may be used");
+        errors.invalid(bundle_path, shown_json(bundle), "only one of name and signerName may be used");
       } else if (bundle.name) {
         if (bundle.name->empty()) errors.required(bundle_path.child("name"), "must be a valid object name");
       } else if (bundle.signer_name) {

@@ -9,10 +9,6 @@
 /// What the controllers of pods have in common.
 namespace trireme::api::validation {
 
-/// `map[string]string{"a":"b"}`, as errors show labels.
-BadValue shown_labels(const Map<std::string>& labels);
-BadValue shown_selector(const metav1::LabelSelector& selector);
-
 /// The selector must be there, be valid, select something and match the template. False if it cannot be parsed.
 bool check_template_selector(const Box<metav1::LabelSelector>& selector, const corev1::PodTemplateSpec& pod_template,
                              std::string_view empty_message, const Path& at, ErrorList& errors,

@@ -9,6 +9,7 @@
 #include "api/status_convert.h"
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::apiserver {
 namespace {
@@ -51,7 +52,7 @@ void check_metadata(const AccessQuestion& question, ErrorList& errors) {
   rest.managed_fields.clear();
   if (question.ns) rest.namespace_.clear();
   if (api::validation::semantic_equal(rest, api::metav1::ObjectMeta())) return;
-  errors.invalid(Path("metadata"), BadValue::raw(api::encode_json(*question.metadata)),
+  errors.invalid(Path("metadata"), api::validation::shown_json(*question.metadata),
                  question.ns ? "must be empty except for namespace" : "must be empty");
 }
 
@@ -60,16 +61,13 @@ ErrorList check_question(const AccessQuestion& question) {
   const Path path_at = spec.child("nonResourceAttributes");
   ErrorList errors;
   const auto refuse_path = [&](std::string_view why) {
-    errors.invalid(path_at,
-                   BadValue::raw(fmt::format("authorization.NonResourceAttributes{{Path:{}, Verb:{}}}",
-                                             api::go_quote(question.path->path), api::go_quote(question.path->verb))),
-                   why);
+    errors.invalid(path_at, api::validation::shown_json(*question.path), why);
   };
   if (question.resource != nullptr && question.path != nullptr) {
     refuse_path("cannot be specified in combination with resourceAttributes");
   }
   if (question.resource == nullptr && question.path == nullptr) {
-    errors.invalid(spec.child("resourceAttributes"), "null",
+    errors.invalid(spec.child("resourceAttributes"), BadValue::null(),
                    "exactly one of nonResourceAttributes or resourceAttributes must be specified");
   }
   if (question.names_subject && !question.has_subject) {

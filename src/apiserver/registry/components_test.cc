@@ -53,10 +53,9 @@ TEST(AccessReviews, ThatCannotBeAnsweredAreInvalid) {
             "resourceAttributes must be specified");
   EXPECT_EQ(refusal("subjectaccessreviews", pods + "}"),
             "spec.user: Invalid value: \"\": at least one of user or group must be specified");
-  EXPECT_EQ(
-      refusal("selfsubjectaccessreviews", pods + R"(},"nonResourceAttributes":{"verb":"get","path":"/x"})"),
-      "spec.nonResourceAttributes: Invalid value: authorization.NonResourceAttributes{Path:\"/x\", Verb:\"get\"}: "
-      "cannot be specified in combination with resourceAttributes");
+  EXPECT_EQ(refusal("selfsubjectaccessreviews", pods + R"(},"nonResourceAttributes":{"verb":"get","path":"/x"})"),
+            "spec.nonResourceAttributes: Invalid value: {\"path\":\"/x\",\"verb\":\"get\"}: "
+            "cannot be specified in combination with resourceAttributes");
   EXPECT_EQ(refusal("namespaces/default/localsubjectaccessreviews", R"("user":"jane",)" + pods + "}"),
             "spec.resourceAttributes.namespace: Invalid value: \"\": must match metadata.namespace");
   EXPECT_EQ(refusal("selfsubjectaccessreviews", pods + R"(,"fieldSelector":{}})"),

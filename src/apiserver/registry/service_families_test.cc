@@ -101,7 +101,7 @@ TEST(ServiceFamilies, OfNewServices) {
        "",
        {},
        {},
-       "spec.clusterIPs[0] Invalid value: []string{\"fd00::1\"}: IPv6 is not configured on this cluster"},
+       "spec.clusterIPs[0] Invalid value: [\"fd00::1\"]: IPv6 is not configured on this cluster"},
       {"two families for one",
        kBoth,
        {},
