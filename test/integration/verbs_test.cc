@@ -135,7 +135,7 @@ TEST(Verbs, FailuresAreStatuses) {
       {"JSON patch that tests wrong", "PATCH", map_path("there"),
        R"([{"op":"test","path":"/metadata/name","value":"x"}])", "application/json-patch+json", 422, "Invalid", ""},
       {"dry run of something else", "POST", std::string(kMaps) + "?dryRun=Some", config_map("a"), json, 422, "Invalid",
-       R"(CreateOptions.meta.k8s.io "" is invalid: dryRun: Unsupported value: []string{"Some"})"},
+       R"(CreateOptions.meta.k8s.io "" is invalid: dryRun: Unsupported value: ["Some"])"},
       {"field validation of another kind", "POST", std::string(kMaps) + "?fieldValidation=Maybe", config_map("a"), json,
        422, "Invalid", "Unsupported value: \"Maybe\""},
       {"delete nothing", "DELETE", map_path("none"), "", "", 404, "NotFound", "configmaps \"none\" not found"},

@@ -239,7 +239,7 @@ std::vector<StatusCause> validate(const CustomVersion& version, const api::Objec
     const api::Value before = old != nullptr ? whole(*old) : api::Value();
     version.rules->check(now, old != nullptr ? &before : nullptr, errors);
   } else {
-    errors.invalid(validation::Path("<nil>"), validation::BadValue::raw("null"),
+    errors.invalid(validation::Path("<nil>"), validation::BadValue::null(),
                    "some validation rules were not checked because the object was invalid; correct the existing errors "
                    "to complete validation");
   }

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/codec.h"
 #include "api/custom_resource.h"
 #include "api/scheme.h"
@@ -256,31 +258,25 @@ Result<api::Object> decode_body(RequestContext& context, std::string body, const
   return object;
 }
 
-Result<bool> dry_run(const std::vector<std::string>& values) {
-  if (values.empty()) return false;
-  for (const std::string& value : values) {
-    if (value == api::metav1::kDryRunAll) continue;
-    return api::invalid("meta.k8s.io", "CreateOptions", "",
-                        {api::field_error::not_supported("dryRun", value, {"All"})});
-  }
-  return true;
+void check_dry_run(const std::vector<std::string>& values, api::validation::ErrorList& errors) {
+  if (std::ranges::all_of(values, [](const std::string& each) { return each == api::metav1::kDryRunAll; })) return;
+  errors.not_supported(api::validation::Path("dryRun"), values, {api::metav1::kDryRunAll});
 }
 
 Status check_delete_options(const api::metav1::DeleteOptions& options) {
-  if (options.propagation_policy && options.orphan_dependents) {
-    return api::invalid("meta.k8s.io", "DeleteOptions", "",
-                        {api::field_error::invalid("propagationPolicy", *options.propagation_policy,
-                                                   "orphanDependents and deletionPropagation cannot be both set")});
-  }
+  api::validation::ErrorList errors;
   if (options.propagation_policy) {
+    const api::validation::Path at("propagationPolicy");
     const std::string& policy = *options.propagation_policy;
+    if (options.orphan_dependents) {
+      errors.invalid(at, policy, "orphanDependents and deletionPropagation cannot be both set");
+    }
     if (policy != "Orphan" && policy != "Background" && policy != "Foreground") {
-      return api::invalid("meta.k8s.io", "DeleteOptions", "",
-                          {api::field_error::not_supported("propagationPolicy", policy,
-                                                           {"Foreground", "Background", "Orphan", "nil"})});
+      errors.not_supported(at, policy, {"Foreground", "Background", "Orphan", "nil"});
     }
   }
-  return {};
+  check_dry_run(options.dry_run, errors);
+  return errors.empty() ? Status() : api::invalid("meta.k8s.io", "DeleteOptions", "", errors.take());
 }
 
 Result<api::metav1::DeleteOptions> delete_options(RequestContext& context, std::string body) {
@@ -311,7 +307,7 @@ Result<api::metav1::DeleteOptions> delete_options(RequestContext& context, std::
     if (query.has("propagationPolicy")) options.propagation_policy = query.get("propagationPolicy");
     if (query.has("orphanDependents")) options.orphan_dependents = query.flag("orphanDependents");
   }
-  for (std::string& value : query.all("dryRun")) options.dry_run.push_back(std::move(value));
+  if (options.dry_run.empty()) options.dry_run = query.all("dryRun");
   if (options.grace_period_seconds && *options.grace_period_seconds < 0) options.grace_period_seconds = 1;
   TRY(check_delete_options(options));
   return options;

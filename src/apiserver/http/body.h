@@ -6,6 +6,7 @@
 #include "api/object.h"
 #include "api/strict_json.h"
 #include "api/type_info.h"
+#include "api/validation/field.h"
 #include "apiserver/http/context.h"
 #include "base/result.h"
 
@@ -35,9 +36,9 @@ Result<api::Object> decode_json(RequestContext& context, std::string_view json, 
 /// Like decode_body for DeleteOptions; an empty body gives the options of the query.
 Result<api::metav1::DeleteOptions> delete_options(RequestContext& context, std::string body);
 
-/// Refuses a propagation policy that does not exist, or that contradicts `orphanDependents`.
+/// Refuses an unknown `dryRun`, and a propagation policy that does not exist or contradicts `orphanDependents`.
 Status check_delete_options(const api::metav1::DeleteOptions& options);
-/// Whether `dryRun=All` was asked for. BadRequest (Invalid) for other values.
-Result<bool> dry_run(const std::vector<std::string>& values);
+/// `All` is the only value of `dryRun`.
+void check_dry_run(const std::vector<std::string>& values, api::validation::ErrorList& errors);
 
 }  // namespace trireme::apiserver

@@ -245,9 +245,7 @@ void Registry::evict(const Context& context) {
     api::metav1::DeleteOptions options;
     if (eviction.delete_options) options = *eviction.delete_options;
     TRY(check_delete_options(options));
-    if (!request->dry_run) {
-      TRY_ASSIGN(request->dry_run, dry_run(options.dry_run));
-    }
+    if (!options.dry_run.empty()) request->dry_run = true;
     // Before anything is spent or marked: the deletion that follows is admitted too, but comes last.
     TRY(writer_->admit_body(*request, body));
     if (eviction.metadata.name != request->name) {

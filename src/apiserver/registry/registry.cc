@@ -1,7 +1,5 @@
 #include "apiserver/registry/registry.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 
@@ -24,6 +22,9 @@ Status method_not_allowed() {
 }
 
 namespace {
+
+using api::validation::ErrorList;
+using api::validation::Path;
 
 /// Kinds whose deletion answers with the object, others with a Status.
 bool returns_deleted_object(const api::ResourceInfo& resource) {
@@ -50,18 +51,6 @@ bool is_routed(const RequestInfo& info, const api::ResourceInfo& resource) {
   return resource.namespaced || info.ns.empty() || itself;
 }
 
-StatusCause dry_run_cause(const std::vector<std::string>& values) {
-  std::vector<std::string> quoted;
-  for (const std::string& value : values) quoted.push_back(api::go_quote(value));
-  return {"FieldValueNotSupported",
-          fmt::format("Unsupported value: []string{{{}}}: supported values: \"All\"", fmt::join(quoted, ", ")),
-          "dryRun"};
-}
-
-bool is_known_dry_run(const std::vector<std::string>& values) {
-  return std::ranges::all_of(values, [](const std::string& each) { return each == api::metav1::kDryRunAll; });
-}
-
 bool is_apply(const RequestContext& context) {
   return context.request().headers.get("Content-Type").starts_with(kApplyPatch);
 }
@@ -70,28 +59,23 @@ bool is_apply(const RequestContext& context) {
 Status check_write_options(const RequestContext& context) {
   const std::string& verb = context.info.verb;
   const Query& query = context.query;
-  std::vector<StatusCause> causes;
+  ErrorList errors;
   std::string_view kind = "CreateOptions";
   if (verb == "update") kind = "UpdateOptions";
   if (verb == "patch") {
     kind = "PatchOptions";
     if (is_apply(context)) {
-      if (query.get("fieldManager").empty()) {
-        causes.push_back(api::field_error::required("fieldManager", "is required for apply patch"));
-      }
+      if (query.get("fieldManager").empty()) errors.required(Path("fieldManager"), "is required for apply patch");
     } else if (query.has("force")) {
-      causes.push_back(api::field_error::forbidden("force", "may not be specified for non-apply patch"));
+      errors.forbidden(Path("force"), "may not be specified for non-apply patch");
     }
   }
-  api::validation::ErrorList of_manager;
-  check_field_manager(query.get("fieldManager"), api::validation::Path("fieldManager"), of_manager);
-  causes.insert(causes.end(), of_manager.causes().begin(), of_manager.causes().end());
-  if (const auto values = query.all("dryRun"); !is_known_dry_run(values)) causes.push_back(dry_run_cause(values));
+  check_field_manager(query.get("fieldManager"), Path("fieldManager"), errors);
+  check_dry_run(query.all("dryRun"), errors);
   if (!field_validation(query).ok()) {
-    causes.push_back(api::field_error::not_supported("fieldValidation", query.get("fieldValidation"),
-                                                     {"", "Ignore", "Strict", "Warn"}));
+    errors.not_supported(Path("fieldValidation"), query.get("fieldValidation"), {"", "Ignore", "Strict", "Warn"});
   }
-  return causes.empty() ? Status() : api::invalid("meta.k8s.io", kind, "", std::move(causes));
+  return errors.empty() ? Status() : api::invalid("meta.k8s.io", kind, "", errors.take());
 }
 
 /// The request's options, as admission webhooks receive them.
@@ -102,11 +86,6 @@ api::Value write_options(const Query& query) {
     if (!query.get(name).empty()) options[name] = query.get(name);
   }
   return options;
-}
-
-Result<bool> dry_run_of(const api::metav1::DeleteOptions& options) {
-  if (is_known_dry_run(options.dry_run)) return !options.dry_run.empty();
-  return api::invalid("meta.k8s.io", "DeleteOptions", "", {dry_run_cause(options.dry_run)});
 }
 
 /// What stands in the way of a request for a custom resource.
@@ -322,7 +301,7 @@ void Registry::remove(const Context& context, const api::ResourceInfo& resource)
     const bool by_query = body.empty();
     TRY_ASSIGN(auto options, delete_options(*context, std::move(body)));
     if (by_query && context->query.has("uid")) options.preconditions.ensure().uid = context->query.get("uid");
-    TRY_ASSIGN(request.dry_run, dry_run_of(options));
+    request.dry_run = !options.dry_run.empty();
     TRY_ASSIGN(Writer::Deleted deleted, writer_->remove(request, options));
     bool later = !deleted.gone && options.orphan_dependents && !*options.orphan_dependents;
     return std::pair(std::move(deleted), later);
@@ -378,7 +357,7 @@ void Registry::remove_collection(const Context& context, const api::ResourceInfo
   auto run = [&]() -> Result<ListPage> {
     TRY_ASSIGN(WriteRequest request, write_request(context, resource));
     TRY_ASSIGN(auto options, delete_options(*context, context->exchange()->take_body()));
-    TRY_ASSIGN(request.dry_run, dry_run_of(options));
+    request.dry_run = !options.dry_run.empty();
     TRY_ASSIGN(auto cache, options_.caches->of(resource));
     TRY_ASSIGN(Selection selection,
                Selection::parse(resource, request.ns, context->query, cache->prefix(), context->custom));
