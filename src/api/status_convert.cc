@@ -331,28 +331,8 @@ StatusCause not_supported(std::string_view field, std::string_view value, std::v
           std::string(field)};
 }
 
-StatusCause duplicate(std::string_view field, std::string_view value) {
-  return {"FieldValueDuplicate", fmt::format("Duplicate value: {}", go_quote(value)), std::string(field)};
-}
-
-StatusCause not_found(std::string_view field, std::string_view value) {
-  return {"FieldValueNotFound", fmt::format("Not found: {}", go_quote(value)), std::string(field)};
-}
-
 StatusCause forbidden(std::string_view field, std::string_view detail) {
   return {"FieldValueForbidden", with_detail("Forbidden", detail), std::string(field)};
-}
-
-StatusCause too_long(std::string_view field, int64_t max_bytes) {
-  return {"FieldValueTooLong",
-          max_bytes >= 0 ? fmt::format("Too long: may not be more than {} bytes", max_bytes)
-                         : "Too long: value is too long",
-          std::string(field)};
-}
-
-StatusCause too_many(std::string_view field, int64_t actual, int64_t max_items) {
-  return {"FieldValueTooMany", fmt::format("Too many: {}: must have at most {} items", actual, max_items),
-          std::string(field)};
 }
 
 }  // namespace field_error

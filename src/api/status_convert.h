@@ -70,11 +70,7 @@ StatusCause invalid_raw(std::string_view field, std::string_view value, std::str
 StatusCause invalid(std::string_view field, std::string_view value, std::string_view detail);
 StatusCause invalid(std::string_view field, int64_t value, std::string_view detail);
 StatusCause not_supported(std::string_view field, std::string_view value, std::vector<std::string_view> supported);
-StatusCause duplicate(std::string_view field, std::string_view value);
-StatusCause not_found(std::string_view field, std::string_view value);
 StatusCause forbidden(std::string_view field, std::string_view detail);
-StatusCause too_long(std::string_view field, int64_t max_bytes);
-StatusCause too_many(std::string_view field, int64_t actual, int64_t max_items);
 }  // namespace field_error
 
 }  // namespace trireme::api

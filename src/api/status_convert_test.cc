@@ -44,11 +44,7 @@ TEST(StatusConvertTest, FieldErrors) {
       {field_error::invalid("f", int64_t{-1}, "must be positive"), "Invalid value: -1: must be positive"},
       {field_error::invalid("f", "a\"b\n", ""), "Invalid value: \"a\\\"b\\n\""},
       {field_error::not_supported("f", "x", {"A", "B"}), "Unsupported value: \"x\": supported values: \"A\", \"B\""},
-      {field_error::duplicate("f", "x"), "Duplicate value: \"x\""},
       {field_error::forbidden("f", "no"), "Forbidden: no"},
-      {field_error::too_long("f", 63), "Too long: may not be more than 63 bytes"},
-      {field_error::too_many("f", 3, 2), "Too many: 3: must have at most 2 items"},
-      {field_error::not_found("f", "x"), "Not found: \"x\""},
   };
   for (const auto& [cause, message] : cases) EXPECT_EQ(cause.message, message);
 }
