@@ -2,9 +2,9 @@
 
 # Texts that say the same in other words: what fits the regular expression `text` is replaced by `is` in the answers of both.
 same:
-- text: '((?:Invalid|Unsupported) value: )(?:null|"")(?=: (?!must be a valid IP))'
-  is: '\1{…}'
-  why: Upstream prints a missing list, map or byte string as null.
+- text: '((?:Invalid|Unsupported) value: )(?:\[\]|\{\})(?=: )'
+  is: '\1null'
+  why: An empty list or map is shown as an absent one.
 - text: 'the provided IP \([^)]*\) is not in the valid range\..*'
   is: 'the provided network does not match the current range'
   why: Upstream has both messages, for dry runs and for real ones.
@@ -17,15 +17,12 @@ same:
 - text: 'no new claims to deallocate, '
   is: ''
   why: The scheduler's message names only what has prevented the placement.
-- text: 'resource\.Quantity\{i:[^{}]*\{[^{}]*\}, d:[^{}]*\{Dec:\(\*inf\.Dec\)\(0x\w+\)\}[^{}]*\}(?=: must be an integer)'
-  is: '<8 Pi or more>'
-  why: Go's notation of such an amount.
 - text: 'json: cannot unmarshal number (?:-?\d{10,}|[\d.]+e\+?\d+) into [^\n]* of type int(?:32|64)'
   is: 'number out of range'
   why: Has an entry of its own below.
-- text: '((?:Invalid|Unsupported|Duplicate) value: )(?:[^"\s:]*(?:[{\[(].*?[}\])]|map)|"\[.*?\]")(?=: |$)'
+- text: '((?:Invalid|Unsupported|Duplicate) value: )\[?\{(?:"[A-Z][A-Za-z]+":|.*?,"Spec":).*?[}\]](?=: |$)'
   is: '\1{…}'
-  why: Upstream prints structures as Go notes them, with the names of its internal types.
+  why: Upstream shows its internal structures with the names of their Go fields, Trireme with those of the API.
 - text: '(Forbidden: [^\n]*)\n[\s\S]*'
   is: '\1'
   why: Upstream appends a comparison of Go structures, Trireme names the fields that changed.
@@ -44,9 +41,6 @@ same:
 - text: 'error decoding from json: (?=illegal base64)'
   is: ''
   why: The same decoder.
-- text: '(Duplicate value: )[\w.]*\{[\s\S]*\}$'
-  is: '\1{…}'
-  why: The first entry's reason.
 - text: '(Code: 4, Key: )/registry/'
   is: '\1/'
   why: Upstream leaves out the store's folder in dry runs.
@@ -64,14 +58,18 @@ meant:
 - at:
   - 'fractional byte value *10Pi*is invalid'
   - 'fractional byte value *100E*is invalid'
-  - '<8 Pi or more>: must be an integer'
   - 'Invalid value: *10Pi*: must be an integer'
   - 'Invalid value: *100E*: must be an integer'
   why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
 - at: 'patch*: Invalid value: *{…}*: number out of range'
   why: Upstream's decoder of strategic patches cuts off what does not fit into an int32.
-- at: 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
-  why: Each scope that does not fit is named, where upstream prints the whole selector.
+- at: 'Invalid value: null: *dataSourceRef* / *spec.dataSource\": '
+  why: The path of the data source is shown, where upstream shows an empty structure.
+- at: 'spec.request: *Invalid value: null: PEM block* / *Invalid value: \"\": PEM block'
+  why: An absent byte string is shown as an empty one.
+- at: 'controllerrevisions causes: data: *value: {*}: field is immutable* / *value: {*}: field is immutable'
+  with: PATCH
+  why: Upstream repeats raw data with the order and escapes that a patch was written with.
 - at: 'projected: [*: conflicting duplicate paths"] / [*: conflicting duplicate paths'
   why: The path is shown, where upstream shows the name of the secret or config map.
 - at: 'body.metadata.selfLink: <link> / (nothing)'
@@ -154,8 +152,8 @@ meant:
 - at: 'rare-rules.case*PodTemplate "tolerations-annotation"* / 201'
   why: Annotations that stood for tolerations, taints and init containers until 1.8 have no effect, so they are plain text.
 - at: 'body.metadata.managedFields: (nothing) / ['
-  with: '"status": '
-  why: Upstream records no manager when a status that it drops anyway does not fit the schema.
+  with: '"status": {"conditions": ['
+  why: Upstream records no manager when a condition lacks its key, also in a status that it drops.
 - at:
   - '.case*managedFields*[f:endpoints]: {} / (nothing)'
   - '.case*{"f:drivers": {}}}}] / (nothing)'
@@ -185,9 +183,13 @@ meant:
   why: A single API server needs no lease that names it.
 - at: 'tokenreviews body*: invalid bearer token'
   why: A review says why a token is refused.
-- at: 'tokenreviews body*'
+- at:
+  - 'tokenreviews body.status.user.*: * / (nothing)'
+  - 'tokenreviews body.status.audiences: * / (nothing)'
+  - 'tokenreviews body.protobuf.2[0].3[0].2['
+  - 'tokenreviews body.protobuf.2[0].3[0].4: * / (nothing)'
   with: '"status"'
-  why: Upstream repeats the user that a request's status names when it refuses the token.
+  why: Upstream repeats the user and audiences that a request's status names when it refuses the token.
 - at:
   - 'body.metadata.resourceVersion: <revision> / (nothing)'
   - 'body.protobuf.2[0].1[0].6[0]: <revision> / '
@@ -337,10 +339,8 @@ meant:
 - at: ['resourceslices body.metadata.generation: 2 / 1', 'resourceslices body.metadata.generation: 3 / 2']
   why: Upstream counts a change of a field that it then drops.
 - at: 'servicecidrs body.metadata.managedFields'
-  with: ['"status"', /status, apply]
+  with: ['"status"', /status]
   why: A write becomes no field manager of the status or spec that it cannot change; upstream's list of those names a wrong API group.
-- at: 'servicecidrs body*managedFields[0].fieldsV1.[f:status]'
-  why: The same of the seed.
 - at: 'body.metadata.deletion*: * / (nothing)'
   with: apply
   why: An apply does not create an object that is being deleted, as no other creation does.
@@ -378,7 +378,8 @@ meant:
 # With --emulate 1.32.3. Upstream's own server of 1.34 differs from that release in these ways when it emulates it.
 emulated:
   same:
-  - {text: '(Invalid value: )0x0', is: '\g<1>0', why: Go's notation of values has given way to JSON.}
+  - {text: '((?:Invalid|Unsupported|Duplicate) value: )(?:[^"\s:]*[{\[(].*?[}\])]|"\[.*?\]"|"?null"?|"")(?=: |$)', is: '\1{…}', why: Go's notation of values has given way to JSON.}
+  - {text: '(Invalid value: )0x0', is: '\g<1>0', why: The same.}
   - {text: '((?:Invalid|Unsupported) value: )"([^"]*)"(?=:)', is: '\1\2', why: The same; a string with a type of its own had no quotes.}
   - {text: '(Required value): (?:schemas are required|(?:service )?(?:name|namespace|kind) is required|must not be empty|must be set)$', is: '\1', why: Shorter messages.}
   - {text: ': (?:name|kind|uid|message|fieldPath) (?=must not )', is: ': ', why: The same.}

@@ -596,7 +596,6 @@ apiVersion: networking.k8s.io/v1
 kind: ServiceCIDR
 metadata: {name: seed}
 spec: {cidrs: ["fd00:200::/112"]}  # of the other family, so that services get no addresses from it
-status: {conditions: [{type: Ready, status: "True", reason: Ready, message: a, lastTransitionTime: "2024-01-01T00:00:00Z"}]}
 ---
 apiVersion: networking.k8s.io/v1
 kind: IPAddress

@@ -169,7 +169,7 @@ class Search:
         """A difference of a kind that was not met before in its smallest form, unless it is known."""
         kind = self._generator.schemas.of_path(requests[0].path).resource
         found = Finding(kind, requests, *difference)
-        if self._known.has(found) or (kind, signature) in self._excused or self._has_other_pages(requests[0]):
+        if self._known.has(found) or self._was_excused(found, signature) or self._has_other_pages(requests[0]):
             return None
         if kind == "events":
             generator.remove_repair_events(self._pair[0])
@@ -183,6 +183,14 @@ class Search:
             return None
         self._seen.update(left, (signature,))
         return found
+
+    def _was_excused(self, found, signature):
+        """Whether the smallest form of such a difference was excused, and these requests have what an excuse needs, too."""
+        if (found.situation, signature) not in self._excused:
+            return False
+        schemas = self._generator.schemas
+        return (self._known.has(found, "\n".join(map(str, found.requests)))
+                or any(without_empties(schemas, schemas.of_path(found.requests[0].path), found.requests)))
 
     def _comes_from_empties(self, requests, cleanup, differences):
         """Whether Trireme answers the requests as upstream answers them without their empty lists and maps."""
