@@ -392,7 +392,7 @@ class LevelChecker {
     }
     if (items.type == "object" && (!items.x_kubernetes_map_type || *items.x_kubernetes_map_type != "atomic")) {
       errors_.invalid(at.child("x-kubernetes-map-type"),
-                      items.x_kubernetes_list_type ? *items.x_kubernetes_list_type : "null", kWhy);
+                      items.x_kubernetes_list_type ? BadValue(*items.x_kubernetes_list_type) : BadValue::null(), kWhy);
     }
   }
 
