@@ -63,6 +63,8 @@ meant:
   why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
 - at: 'patch*: Invalid value: *{…}*: number out of range'
   why: Upstream's decoder of strategic patches cuts off what does not fit into an int32.
+- at: 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
+  why: Each scope that does not fit is named, where upstream prints the whole selector.
 - at: 'Invalid value: null: *dataSourceRef* / *spec.dataSource\": '
   why: The path of the data source is shown, where upstream shows an empty structure.
 - at: 'spec.request: *Invalid value: null: PEM block* / *Invalid value: \"\": PEM block'
@@ -108,6 +110,8 @@ meant:
   - 'causes: patch: *illegal base64 data at input byte* / *wrong type'
   - 'causes: patch: *quantities must match* / *wrong type'
   - 'causes: patch: *wrong type* / *quantities must match'
+  - 'causes: patch: *boolean or JSON schema expected* / *wrong type'
+  - 'causes: patch: *wrong type* / *boolean or JSON schema expected'
   why: Of several members of a map upstream decodes any first.
 - at: 'unable to convert structural schema to CEL declarations* / *rules need a schema with a type'
   why: Rules on a schema without a type are refused with their reason, not as an internal error.
@@ -154,6 +158,9 @@ meant:
 - at: 'body.metadata.managedFields: (nothing) / ['
   with: '"status": {"conditions": ['
   why: Upstream records no manager when a condition lacks its key, also in a status that it drops.
+- at: 'things body.metadata.managedFields: (nothing) / ['
+  with: '"status": '
+  why: The same when the dropped status of a custom resource does not fit the schema.
 - at:
   - '.case*managedFields*[f:endpoints]: {} / (nothing)'
   - '.case*{"f:drivers": {}}}}] / (nothing)'
