@@ -323,8 +323,7 @@ TEST(ValidationTest, OnlyTheSeriesOfEventsChanges) {
   };
   const std::string old = event(R"(, "related": {"name": "a"})");
   EXPECT_THAT(update<eventsv1::Event>(old, old), IsEmpty());
-  EXPECT_THAT(update<eventsv1::Event>(event(""), old),
-              ElementsAre("related: Invalid value: \"null\": field is immutable"));
+  EXPECT_THAT(update<eventsv1::Event>(event(""), old), ElementsAre("related: Invalid value: null: field is immutable"));
   EXPECT_THAT(update<eventsv1::Event>(event(R"(, "related": {"name": "a"}, "deprecatedSource": {"host": "h"},
                                   "deprecatedFirstTimestamp": "2026-01-01T00:00:00Z", "deprecatedCount": 2,
                                   "deprecatedLastTimestamp": "2026-01-01T00:00:00Z")"),
@@ -589,7 +588,7 @@ TEST(ValidationTest, OtherGroups) {
       ElementsAre("rules[0].verbs: Required value: verbs must contain at least one value",
                   "rules[0].resources: Required value: resource rules must supply at least one resource"));
   EXPECT_THAT(create<networkingv1::Ingress>(R"({"metadata": {"name": "i", "namespace": "ns"}, "spec": {}})"),
-              ElementsAre("spec: Invalid value: []: either `defaultBackend` or `rules` must be specified"));
+              ElementsAre("spec: Invalid value: null: either `defaultBackend` or `rules` must be specified"));
   EXPECT_THAT(create<coordinationv1::Lease>(
                   R"({"metadata": {"name": "l", "namespace": "ns"}, "spec": {"leaseDurationSeconds": 0}})"),
               ElementsAre("spec.leaseDurationSeconds: Invalid value: 0: must be greater than 0"));

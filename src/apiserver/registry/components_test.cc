@@ -49,7 +49,7 @@ TEST(AccessReviews, ThatCannotBeAnsweredAreInvalid) {
   };
   const std::string pods = R"("resourceAttributes":{"verb":"list","resource":"pods")";
   EXPECT_EQ(refusal("subjectaccessreviews", R"("user":"jane")"),
-            "spec.resourceAttributes: Invalid value: \"null\": exactly one of nonResourceAttributes or "
+            "spec.resourceAttributes: Invalid value: null: exactly one of nonResourceAttributes or "
             "resourceAttributes must be specified");
   EXPECT_EQ(refusal("subjectaccessreviews", pods + "}"),
             "spec.user: Invalid value: \"\": at least one of user or group must be specified");
