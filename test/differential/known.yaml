@@ -385,7 +385,7 @@ meant:
 # With --emulate 1.32.3. Upstream's own server of 1.34 differs from that release in these ways when it emulates it.
 emulated:
   same:
-  - {text: '((?:Invalid|Unsupported|Duplicate) value: )(?:[^"\s:]*[{\[(].*?[}\])]|"\[.*?\]"|"?null"?|"")(?=: |$)', is: '\1{…}', why: Go's notation of values has given way to JSON.}
+  - {text: '((?:Invalid|Unsupported|Duplicate) value: )(?:[^"\s:]*[{\[(].*?[}\])]|"\[.*?\]"|"?null"?)(?=: |$)', is: '\1{…}', why: Go's notation of values has given way to JSON.}
   - {text: '(Invalid value: )0x0', is: '\g<1>0', why: The same.}
   - {text: '((?:Invalid|Unsupported) value: )"([^"]*)"(?=:)', is: '\1\2', why: The same; a string with a type of its own had no quotes.}
   - {text: '(Required value): (?:schemas are required|(?:service )?(?:name|namespace|kind) is required|must not be empty|must be set)$', is: '\1', why: Shorter messages.}
@@ -435,6 +435,7 @@ emulated:
   - {at: 'rare-fields.case*services/a*422 Invalid* / 200*generateName', why: An update does not check generateName again.}
   - {at: 'service-ranges.case*waited for', why: The same.}
   - {at: 'managers-of-derived-fields.case*ephemeralcontainers*managedFields', why: Ephemeral containers have a field manager.}
+  - {at: 'pods body.metadata.managedFields', with: /ephemeralcontainers, why: The same.}
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:
