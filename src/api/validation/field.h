@@ -74,7 +74,7 @@ class BadValue {
   requires(!std::same_as<T, bool>) BadValue(T number) : text_(std::to_string(number)) {}  // NOLINT
   /// A list of strings, as JSON.
   BadValue(const std::vector<std::string>& list);  // NOLINT
-  /// Printed as it stands (for values of the API's types, see shown_json.h).
+  /// The error prints `text` verbatim. For values of the API's types, see shown_json.h.
   static BadValue raw(std::string text) {
     BadValue value(false);
     value.text_ = std::move(text);
