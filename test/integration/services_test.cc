@@ -180,9 +180,10 @@ TEST(LoadBalancers, GetAHealthCheckPortWhereTrafficStaysLocal) {
   ASSERT_EQ(cluster.status, 200) << cluster.body;
   EXPECT_EQ(cluster.at({"spec", "healthCheckNodePort"}), "");
   EXPECT_EQ(taker("b").status, 201) << "it is free again";
+  // The port is in the static band (30000-30085), because the two services above hold random ports of the rest.
   const Answer asked = server.post(
-      kServices, service("c", R"("type":"LoadBalancer","externalTrafficPolicy":"Local","healthCheckNodePort":32100)"));
-  EXPECT_EQ(asked.at({"spec", "healthCheckNodePort"}), "32100") << asked.body;
+      kServices, service("c", R"("type":"LoadBalancer","externalTrafficPolicy":"Local","healthCheckNodePort":30002)"));
+  EXPECT_EQ(asked.at({"spec", "healthCheckNodePort"}), "30002") << asked.body;
 }
 
 TEST(LoadBalancers, DoWithoutNodePortsIfTheyWant) {
