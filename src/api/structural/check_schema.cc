@@ -11,6 +11,7 @@
 #include "api/structural/schema.h"
 #include "api/structural/validate.h"
 #include "api/validation/meta.h"
+#include "api/validation/shown_json.h"
 
 namespace trireme::api::structural {
 namespace {
@@ -391,8 +392,7 @@ class LevelChecker {
       errors_.invalid(at.child("x-kubernetes-list-type"), *items.x_kubernetes_list_type, kWhy);
     }
     if (items.type == "object" && (!items.x_kubernetes_map_type || *items.x_kubernetes_map_type != "atomic")) {
-      errors_.invalid(at.child("x-kubernetes-map-type"),
-                      items.x_kubernetes_list_type ? BadValue(*items.x_kubernetes_list_type) : BadValue::null(), kWhy);
+      errors_.invalid(at.child("x-kubernetes-map-type"), items.x_kubernetes_list_type, kWhy);
     }
   }
 
@@ -403,7 +403,7 @@ class LevelChecker {
     if (!schema.items)
       return errors_.required(at.child("items"), "must have a schema if x-kubernetes-list-type is map");
     if (items == nullptr) {
-      return errors_.invalid(at.child("items"), BadValue::raw(encode_json(*schema.items)),
+      return errors_.invalid(at.child("items"), validation::shown_json(*schema.items),
                              "must only have a single schema if x-kubernetes-list-type is map");
     }
     const bool of_objects = items->type == "object";

@@ -322,7 +322,7 @@ void job_update(const batchv1::Job& updated, const batchv1::Job& old, ErrorList&
   const auto& now = updated.spec;
   const auto& before = old.spec;
   if (now.completions != before.completions) {
-    const BadValue shown = now.completions ? BadValue(*now.completions) : BadValue::null();
+    const BadValue shown = now.completions;
     // An indexed job may grow and shrink as long as all its pods run at once (KEP-3715).
     if (now.completion_mode.value_or("") != "Indexed") {
       errors.invalid(at.child("completions"), shown, kImmutable);
@@ -332,14 +332,12 @@ void job_update(const batchv1::Job& updated, const batchv1::Job& old, ErrorList&
   }
   check_same_selector(now.selector, before.selector, at.child("selector"), errors);
   check_job_template_update(updated, old, at, errors);
-  auto shown_text = [](const Box<std::string>& text) { return text ? BadValue(*text) : BadValue::null(); };
-  check_immutable(now.completion_mode, before.completion_mode, at.child("completionMode"), errors,
-                  shown_text(now.completion_mode));
+  check_immutable(now.completion_mode, before.completion_mode, at.child("completionMode"), errors, now.completion_mode);
   check_same(now.pod_failure_policy, before.pod_failure_policy, at.child("podFailurePolicy"), errors);
   check_same(now.success_policy, before.success_policy, at.child("successPolicy"), errors);
   check_immutable(now.backoff_limit_per_index, before.backoff_limit_per_index, at.child("backoffLimitPerIndex"), errors,
-                  now.backoff_limit_per_index ? BadValue(*now.backoff_limit_per_index) : BadValue::null());
-  check_immutable(now.managed_by, before.managed_by, at.child("managedBy"), errors, shown_text(now.managed_by));
+                  now.backoff_limit_per_index);
+  check_immutable(now.managed_by, before.managed_by, at.child("managedBy"), errors, now.managed_by);
 }
 
 void job_status(const batchv1::Job& updated, const batchv1::Job& old, ErrorList& errors) {

@@ -3,6 +3,7 @@
 #include <concepts>
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 
 #include "api/level.h"
 #include "api/status_convert.h"
+#include "base/box.h"
 #include "base/status.h"
 
 /// Field paths and the list of field errors that every validator appends to. The texts are those that clients see in
@@ -72,6 +74,10 @@ class BadValue {
   BadValue(std::same_as<bool> auto flag) : text_(flag ? "true" : "false") {}  // NOLINT
   template <std::integral T>
   requires(!std::same_as<T, bool>) BadValue(T number) : text_(std::to_string(number)) {}  // NOLINT
+  /// An absent value is `null`.
+  BadValue(const Box<std::string>& text) : BadValue(text ? BadValue(*text) : null()) {}  // NOLINT
+  template <std::integral T>
+  BadValue(const std::optional<T>& scalar) : BadValue(scalar ? BadValue(*scalar) : null()) {}  // NOLINT
   /// A list of strings, as JSON.
   BadValue(const std::vector<std::string>& list);  // NOLINT
   /// The error prints `text` verbatim. For values of the API's types, see shown_json.h.

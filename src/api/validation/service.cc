@@ -187,7 +187,7 @@ void check_load_balancer_class(const corev1::Service* old, const corev1::Service
   const auto& wanted = service.spec.load_balancer_class;
   if (old != nullptr && old->spec.type == "LoadBalancer" && service.spec.type == "LoadBalancer") {
     if (old->spec.load_balancer_class != wanted) {
-      errors.invalid(path, wanted ? BadValue(*wanted) : BadValue::null(), kUnchangeable);
+      errors.invalid(path, wanted, kUnchangeable);
     }
   }
   if (service.spec.type == "LoadBalancer") {
@@ -265,8 +265,7 @@ void check_stack_change(const std::vector<std::string>& updated, const std::vect
   }
   if (!old.empty() && !updated.empty() && old[0] != updated[0]) errors.invalid(path.index(0), updated, kUnchangeable);
   if (old.size() > updated.size() && updated.size() == 1 && spec.ip_family_policy.value_or("") != "SingleStack") {
-    errors.invalid(Path("spec.ipFamilyPolicy"),
-                   spec.ip_family_policy ? BadValue(*spec.ip_family_policy) : BadValue::null(),
+    errors.invalid(Path("spec.ipFamilyPolicy"), spec.ip_family_policy,
                    fmt::format("must be set to 'SingleStack' when releasing the secondary {}", what));
   }
 }
