@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/codec.h"
 #include "api/status_convert.h"
@@ -38,9 +39,10 @@ std::vector<std::string_view> limited(const std::vector<std::string>& warnings) 
     return std::ranges::count_if(text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; });
   };
   std::vector<std::string_view> out;
+  std::set<std::string_view> seen;
   size_t all = 0;
   for (const std::string& warning : warnings) {
-    if (std::ranges::find(out, warning) != out.end()) continue;
+    if (!seen.insert(warning).second) continue;
     out.emplace_back(warning);
     all += characters(warning);
   }

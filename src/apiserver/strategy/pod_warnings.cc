@@ -21,7 +21,6 @@ using api::corev1::ContainerPort;
 using api::corev1::NodeSelectorTerm;
 using api::corev1::PersistentVolumeClaimSpec;
 using api::corev1::PodSpec;
-using api::corev1::ProjectedVolumeSource;
 using api::corev1::Volume;
 using api::corev1::VolumeProjection;
 using api::validation::Path;
@@ -130,80 +129,102 @@ void warn_volumes(const PodSpec& spec, const Path& at, Warnings& out) {
   }
 }
 
-/// A file that a volume makes of one of its sources.
-struct PlacedFile {
-  std::string_view path;
-  std::string source;  ///< Empty when the volume has only one.
+/// A file or port is compared with at most this many earlier ones, because pairs grow with the square of a list.
+constexpr size_t kMaxCompared = 1000;
+/// Warnings about pairs of files, or of ports, end after this many bytes. A response has room for far fewer.
+constexpr size_t kMaxPairWarningBytes = 64 * 1024;
 
-  std::string text() const { return source.empty() ? go_quote(path) : fmt::format("{} ({})", go_quote(path), source); }
+/// Where a volume's file comes from.
+struct FileSource {
+  std::string_view kind;
+  const std::string* name = nullptr;
+
+  std::string text() const { return name ? fmt::format("{} {}", kind, go_quote(*name)) : std::string(kind); }
 };
 
-template <typename Items>
-std::vector<PlacedFile> files_of(const Items& items, const std::string& source = "") {
-  std::vector<PlacedFile> out;
-  out.reserve(items.size());
-  for (const auto& item : items) out.push_back({item.path, source});
-  return out;
-}
+/// Warns where a file of a volume is at or below the path of another.
+class OverlapChecker {
+ public:
+  explicit OverlapChecker(Warnings& out) : out_(out) {}
 
-/// Adds `files` to those that a volume has already, and a warning where one lies at or below another.
-void place(std::vector<PlacedFile> files, const std::string& volume, std::string_view kind,
-           std::vector<PlacedFile>& placed, Warnings& out) {
-  const auto below = [](std::string_view path, std::string_view folder) {
-    return path.starts_with(folder) && (path.size() == folder.size() || path[folder.size()] == '/');
-  };
-  for (PlacedFile& file : files) {
-    while (file.path.ends_with('/')) file.path.remove_suffix(1);
-    for (const PlacedFile& other : placed) {
-      if (file.path.empty() || other.path.empty()) continue;
-      if (!below(file.path, other.path) && !below(other.path, file.path)) continue;
-      out.push_back(fmt::format("volume {} ({}): overlapping paths: {} with {}", go_quote(volume), kind, file.text(),
-                                other.text()));
-    }
-    placed.push_back(std::move(file));
-  }
-}
-
-void warn_projection(const ProjectedVolumeSource& projected, const std::string& volume, Warnings& out) {
-  std::vector<PlacedFile> placed;
-  for (const VolumeProjection& source : projected.sources) {
-    std::vector<PlacedFile> files;
-    if (source.config_map && !source.config_map->items.empty()) {
-      const std::string& name = source.config_map->local_object_reference.name;
-      files = files_of(source.config_map->items, "ConfigMap " + go_quote(name));
-    } else if (source.secret && !source.secret->items.empty()) {
-      files = files_of(source.secret->items, "Secret " + go_quote(source.secret->local_object_reference.name));
+  void check(const Volume& volume) {
+    const auto& source = volume.volume_source;
+    volume_name_ = volume.name;
+    files_.clear();
+    if (source.config_map) {
+      volume_source_ = {"ConfigMap", &source.config_map->local_object_reference.name};
+      add_items(source.config_map->items);
+    } else if (source.secret) {
+      volume_source_ = {"Secret", &source.secret->secret_name};
+      add_items(source.secret->items);
     } else if (source.downward_api) {
-      files = files_of(source.downward_api->items, "DownwardAPI");
+      volume_source_ = {"DownwardAPI"};
+      add_items(source.downward_api->items);
+    } else if (source.projected) {
+      volume_source_ = {"Projected"};
+      for (const VolumeProjection& projection : source.projected->sources) add_projection(projection);
+    }
+  }
+
+ private:
+  struct File {
+    std::string_view path;
+    FileSource source;  ///< Empty unless the volume is projected.
+
+    std::string text() const {
+      return source.kind.empty() ? go_quote(path) : fmt::format("{} ({})", go_quote(path), source.text());
+    }
+    bool is_at_or_below(const File& other) const {
+      return path.starts_with(other.path) && (path.size() == other.path.size() || path[other.path.size()] == '/');
+    }
+  };
+
+  void add_projection(const VolumeProjection& source) {
+    if (source.config_map && !source.config_map->items.empty()) {
+      add_items(source.config_map->items, {"ConfigMap", &source.config_map->local_object_reference.name});
+    } else if (source.secret && !source.secret->items.empty()) {
+      add_items(source.secret->items, {"Secret", &source.secret->local_object_reference.name});
+    } else if (source.downward_api) {
+      add_items(source.downward_api->items, {"DownwardAPI"});
     } else if (source.service_account_token) {
-      files = {{source.service_account_token->path, "ServiceAccountToken"}};
+      add({source.service_account_token->path, {"ServiceAccountToken"}});
     } else if (source.cluster_trust_bundle) {
       const auto& bundle = *source.cluster_trust_bundle;
       const std::string& name = bundle.name ? *bundle.name : bundle.signer_name ? *bundle.signer_name : bundle.path;
-      files = {{bundle.path, "ClusterTrustBundle " + go_quote(name)}};
+      add({bundle.path, {"ClusterTrustBundle", &name}});
     } else if (!source.config_map && !source.secret) {
-      out.push_back(fmt::format("volume {} (Projected) has no sources provided", go_quote(volume)));
-      continue;
+      out_.push_back(fmt::format("volume {} (Projected) has no sources provided", go_quote(volume_name_)));
     }
-    place(std::move(files), volume, "Projected", placed, out);
   }
-}
+
+  template <typename Items>
+  void add_items(const Items& items, FileSource source = {}) {
+    for (const auto& item : items) add({item.path, source});
+  }
+
+  void add(File file) {
+    while (file.path.ends_with('/')) file.path.remove_suffix(1);
+    if (file.path.empty()) return;
+    for (const File& other : files_) {
+      if (bytes_ > kMaxPairWarningBytes) return;
+      if (!file.is_at_or_below(other) && !other.is_at_or_below(file)) continue;
+      out_.push_back(fmt::format("volume {} ({}): overlapping paths: {} with {}", go_quote(volume_name_),
+                                 volume_source_.text(), file.text(), other.text()));
+      bytes_ += out_.back().size();
+    }
+    if (files_.size() < kMaxCompared) files_.push_back(file);
+  }
+
+  Warnings& out_;
+  size_t bytes_ = 0;  ///< Of the warnings about all volumes so far.
+  std::string_view volume_name_;
+  FileSource volume_source_;
+  std::vector<File> files_;
+};
 
 void warn_overlaps(const PodSpec& spec, Warnings& out) {
-  for (const Volume& volume : spec.volumes) {
-    const auto& source = volume.volume_source;
-    std::vector<PlacedFile> placed;
-    if (source.config_map) {
-      place(files_of(source.config_map->items), volume.name,
-            "ConfigMap " + go_quote(source.config_map->local_object_reference.name), placed, out);
-    } else if (source.secret) {
-      place(files_of(source.secret->items), volume.name, "Secret " + go_quote(source.secret->secret_name), placed, out);
-    } else if (source.downward_api) {
-      place(files_of(source.downward_api->items), volume.name, "DownwardAPI", placed, out);
-    } else if (source.projected) {
-      warn_projection(*source.projected, volume.name, out);
-    }
-  }
+  OverlapChecker checker(out);
+  for (const Volume& volume : spec.volumes) checker.check(volume);
 }
 
 void warn_fraction(const api::Map<Quantity>& list, const char* name, const Path& at, Warnings& out) {
@@ -244,6 +265,14 @@ void warn_containers(const api::metav1::ObjectMeta& metadata, const PodSpec& spe
   });
 }
 
+/// How two definitions of one container port and protocol conflict; empty if they do not.
+std::string_view port_conflict(const ContainerPort& a, const ContainerPort& b) {
+  if (a.host_port != b.host_port) return a.host_port == 0 || b.host_port == 0 ? "overlapping" : "";
+  if (a.host_ip == b.host_ip) return "duplicate";
+  if (a.host_port == 0) return "overlapping";
+  return a.host_ip.empty() || b.host_ip.empty() ? "dangerously ambiguous" : "";
+}
+
 void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
   struct Seen {
     std::string path;
@@ -251,6 +280,7 @@ void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
   };
   std::map<std::string, std::vector<Seen>> all;
   std::map<std::string_view, std::string> names;
+  size_t pair_bytes = 0;
   api::validation::visit_containers(spec, at, [&](const auto& container, const Path& path) {
     for (size_t i = 0; i < container.ports.size(); ++i) {
       const ContainerPort& port = container.ports[i];
@@ -262,15 +292,13 @@ void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
       }
       auto& others = all[fmt::format("{}/{}", port.container_port, port.protocol)];
       for (const Seen& other : others) {
-        if (port.host_ip == other.port->host_ip && port.host_port == other.port->host_port) {
-          warn(out, port_path, "duplicate port definition with " + other.path);
-        } else if (port.host_port == 0 || other.port->host_port == 0) {
-          warn(out, port_path, "overlapping port definition with " + other.path);
-        } else if (port.host_port == other.port->host_port && (port.host_ip.empty() || other.port->host_ip.empty())) {
-          warn(out, port_path, "dangerously ambiguous port definition with " + other.path);
-        }
+        if (pair_bytes > kMaxPairWarningBytes) break;
+        const std::string_view conflict = port_conflict(port, *other.port);
+        if (conflict.empty()) continue;
+        warn(out, port_path, fmt::format("{} port definition with {}", conflict, other.path));
+        pair_bytes += out.back().size();
       }
-      others.push_back({port_path.str(), &port});
+      if (others.size() < kMaxCompared) others.push_back({port_path.str(), &port});
       if (port.name.empty()) continue;
       if (const auto [first, is_new] = names.emplace(port.name, port_path.str()); !is_new) {
         warn(out, port_path,
