@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/codec.h"
 #include "api/types/metav1.h"
@@ -110,13 +111,14 @@ Status forbidden(GroupResource about, std::string_view name, std::string_view wh
 Status unauthorized(std::string_view why) { return {Reason::kUnauthorized, std::string(why)}; }
 
 Status invalid(std::string_view group, std::string_view kind, std::string_view name, std::vector<StatusCause> causes) {
-  std::vector<std::string> messages;
+  std::set<std::string> distinct;
+  std::vector<std::string_view> messages;
   for (const StatusCause& cause : causes) {
-    std::string message = fmt::format("{}: {}", cause.field, cause.message);
-    if (std::find(messages.begin(), messages.end(), message) == messages.end()) messages.push_back(std::move(message));
+    const auto [message, is_new] = distinct.insert(fmt::format("{}: {}", cause.field, cause.message));
+    if (is_new) messages.push_back(*message);
   }
   std::string text = fmt::format("{} {} is invalid", qualified(kind, group), go_quote(name));
-  if (messages.size() == 1) text += ": " + messages.front();
+  if (messages.size() == 1) text += fmt::format(": {}", messages.front());
   if (messages.size() > 1) text += fmt::format(": [{}]", fmt::join(messages, ", "));
   StatusDetails details = details_of({group, kind}, name);
   details.causes = std::move(causes);

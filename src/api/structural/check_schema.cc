@@ -618,7 +618,7 @@ std::optional<std::vector<std::string>> faulty_paths(const JSONSchemaProps& sche
   ErrorList errors;
   const bool is_structural = LevelChecker(errors).check(schema, at, true, {}) && unsupported_part(schema).empty() &&
                              structure_errors(schema, at).empty();
-  if (!is_structural) return std::nullopt;
+  if (!is_structural || errors.truncated()) return std::nullopt;
   std::vector<std::string> paths;
   for (StatusCause& each : errors.take()) paths.push_back(std::move(each.field));
   return paths;

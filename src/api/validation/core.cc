@@ -478,11 +478,13 @@ void check_quota_spec(const corev1::ResourceQuotaSpec& spec, const Path& at, Err
   check_amounts(spec.hard, at.child("hard"), errors);
   const Path scopes_path = at.child("scopes");
   std::set<std::string_view> scopes;
+  const BadValue shown = spec.scopes;
   for (const auto& scope : spec.scopes) {
-    check_scope(scope, spec.hard, scopes_path, scopes_path, spec.scopes, errors);
+    if (errors.truncated()) return;
+    check_scope(scope, spec.hard, scopes_path, scopes_path, shown, errors);
     scopes.insert(scope);
   }
-  check_scope_pairs(scopes, scopes_path, spec.scopes, errors);
+  check_scope_pairs(scopes, scopes_path, shown, errors);
   if (!spec.scope_selector) return;
   const Path path = at.child("scopeSelector", "matchExpressions");
   scopes.clear();

@@ -3,7 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
+#include <set>
+#include <tuple>
 
 #include "api/status_convert.h"
 #include "api/validation/shown_json.h"
@@ -21,7 +22,16 @@ void ErrorList::add(std::string_view type, const Path& at, std::string message, 
     message += ": ";
     message += detail;
   }
-  causes_.push_back({std::string(type), std::move(message), at.str()});
+  add({std::string(type), std::move(message), at.str()});
+}
+
+void ErrorList::add(StatusCause cause) {
+  if (bytes_ <= kMaxBytes) {
+    bytes_ += cause.type.size() + cause.message.size() + cause.field.size();
+    causes_.push_back(std::move(cause));
+  } else if (omitted_++ == 0) {
+    causes_.push_back({"FieldValueTooMany", "Too many errors: the remaining ones are omitted", std::move(cause.field)});
+  }
 }
 
 void ErrorList::required(const Path& at, std::string_view detail) {
@@ -79,15 +89,15 @@ void ErrorList::check_enum(const Path& at, std::string_view value, Supported sup
 }
 
 void ErrorList::append(std::vector<StatusCause> causes) {
-  causes_.insert(causes_.end(), std::make_move_iterator(causes.begin()), std::make_move_iterator(causes.end()));
+  for (StatusCause& cause : causes) add(std::move(cause));
 }
 
 void ErrorList::append_new(ErrorList other) {
+  if (other.empty()) return;
+  std::set<std::tuple<std::string, std::string, std::string>> known;
+  for (const StatusCause& cause : causes_) known.emplace(cause.field, cause.type, cause.message);
   for (StatusCause& cause : other.causes_) {
-    const bool known = std::any_of(causes_.begin(), causes_.end(), [&](const StatusCause& each) {
-      return each.field == cause.field && each.type == cause.type && each.message == cause.message;
-    });
-    if (!known) causes_.push_back(std::move(cause));
+    if (known.emplace(cause.field, cause.type, cause.message).second) add(std::move(cause));
   }
 }
 

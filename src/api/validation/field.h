@@ -121,8 +121,13 @@ class Supported {
 };
 
 /// Collects field errors in the order found, and tells validators which release's rules apply.
+///
+/// The list keeps errors until their texts exceed kMaxBytes, because a small request can have millions of errors, or
+/// many that each quote a long list. One last cause, of type FieldValueTooMany, then says that the rest is omitted.
 class ErrorList {
  public:
+  static constexpr size_t kMaxBytes = 1 << 20;
+
   ErrorList() = default;
   explicit ErrorList(Level level) : level_(level) {}
   Level level() const { return level_; }
@@ -148,19 +153,25 @@ class ErrorList {
   void check_enum(const Path& at, std::string_view value, Supported supported);
 
   bool empty() const { return causes_.empty(); }
-  size_t size() const { return causes_.size(); }
+  /// Counts omitted errors too, so that a validator can tell whether a check has found one.
+  size_t size() const { return causes_.size() + omitted_; }
+  /// Whether errors are being omitted. A loop whose errors are expensive to format stops then.
+  bool truncated() const { return omitted_ > 0; }
   void append(ErrorList other) { append(other.take()); }
   void append(std::vector<StatusCause> causes);
   /// Those of `other` that are not in this list yet.
   void append_new(ErrorList other);
   const std::vector<StatusCause>& causes() const { return causes_; }
-  std::vector<StatusCause> take() { return std::move(causes_); }
+  std::vector<StatusCause> take() { return std::exchange(*this, ErrorList(level_)).causes_; }
 
  private:
   void add(std::string_view type, const Path& at, std::string message, std::string_view detail);
+  void add(StatusCause cause);
 
   Level level_;
   std::vector<StatusCause> causes_;
+  size_t bytes_ = 0;
+  size_t omitted_ = 0;
 };
 
 inline constexpr std::string_view kImmutable = "field is immutable";

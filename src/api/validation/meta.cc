@@ -58,7 +58,7 @@ void check_owner_references(const std::vector<metav1::OwnerReference>& owners, c
       const std::string current = owner.kind + "/" + owner.name;
       if (controller.empty()) {
         controller = current;
-      } else {
+      } else if (!errors.truncated()) {
         errors.invalid(at, shown_json(owners),
                        fmt::format("Only one reference can have Controller set to true. Found \"true\" in references "
                                    "for {} and {}",

@@ -283,16 +283,8 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   }
 }
 
-bool same_topologies(const corev1::TopologySelectorTerm& a, const corev1::TopologySelectorTerm& b) {
-  const auto sets = [](const corev1::TopologySelectorTerm& term) {
-    std::map<std::string_view, std::set<std::string_view>> by_key;
-    for (const auto& expression : term.match_label_expressions) {
-      by_key[expression.key] = {expression.values.begin(), expression.values.end()};
-    }
-    return by_key;
-  };
-  return sets(a) == sets(b);
-}
+/// The values that a term allows, by label key.
+using Topology = std::map<std::string_view, std::set<std::string_view>>;
 
 void check_provisioner(std::string_view name, const Path& at, ErrorList& errors) {
   if (name.empty()) return errors.required(at);
@@ -342,9 +334,10 @@ void storage_class_create(const storagev1::StorageClass& object, ErrorList& erro
   } else {
     check_listed(*object.volume_binding_mode, {"Immediate", "WaitForFirstConsumer"}, Path("volumeBindingMode"), errors);
   }
-  for (size_t t = 0; t < object.allowed_topologies.size(); ++t) {
+  std::map<Topology, size_t> occurrences;
+  for (size_t t = 0; t < object.allowed_topologies.size() && !errors.truncated(); ++t) {
     const Path path = Path("allowedTopologies").index(t).child("matchLabelExpressions");
-    std::set<std::string_view> keys;
+    Topology topology;
     const auto& expressions = object.allowed_topologies[t].match_label_expressions;
     for (size_t i = 0; i < expressions.size(); ++i) {
       const Path values = path.index(i).child("values");
@@ -354,14 +347,13 @@ void storage_class_create(const storagev1::StorageClass& object, ErrorList& erro
         if (!seen.insert(expressions[i].values[v]).second) errors.duplicate(values.index(v), expressions[i].values[v]);
       }
       check_qualified_name(expressions[i].key, path.index(i).child("key"), errors);
-      if (!keys.insert(expressions[i].key).second) errors.duplicate(path.index(i).child("key"), expressions[i].key);
+      if (!topology.insert_or_assign(expressions[i].key, std::move(seen)).second) {
+        errors.duplicate(path.index(i).child("key"), expressions[i].key);
+      }
     }
+    size_t repeated = occurrences[std::move(topology)]++;
     // A term without expressions counts as a repetition of the others, whatever they are.
-    const auto& terms = object.allowed_topologies;
-    const auto same = [&](const auto& term) { return same_topologies(term, terms[t]); };
-    const auto earlier = terms.begin() + static_cast<ptrdiff_t>(t);
-    size_t repeated = static_cast<size_t>(std::count_if(terms.begin(), earlier, same));
-    if (expressions.empty()) repeated += terms.size();
+    if (expressions.empty()) repeated += object.allowed_topologies.size();
     for (; repeated > 0; --repeated) errors.duplicate(path, "");
   }
 }
