@@ -6,6 +6,7 @@
 #include "api/int_or_string.h"
 #include "api/kinds.h"
 #include "api/map.h"
+#include "api/map_filler.h"
 #include "api/object.h"
 #include "api/raw_json.h"
 #include "api/time.h"
@@ -19,6 +20,8 @@ namespace {
 /// Sets every field of a struct to a value of its own.
 class Filler {
  public:
+  Filler(const TypeInfo& type, void* object) : maps_(type, object) {}
+
   void fill(const TypeInfo& type, void* object, int depth = 0) {
     for (const FieldInfo& field : type.fields) {
       void* member = static_cast<char*>(object) + field.offset;
@@ -44,11 +47,11 @@ class Filler {
     const std::string key = "key<" + std::to_string(++counter_);
     switch (field.shape) {
       case FieldShape::kMap:
-        value(field, field.ops->insert(member, key), depth + 1);
-        value(field, field.ops->insert(member, "a/b"), depth + 1);
+        value(field, maps_.add(field, member, key), depth + 1);
+        value(field, maps_.add(field, member, "a/b"), depth + 1);
         break;
       case FieldShape::kMapOfSlices:
-        *static_cast<std::vector<std::string>*>(field.ops->insert(member, key)) = {"one", ""};
+        *static_cast<std::vector<std::string>*>(maps_.add(field, member, key)) = {"one", ""};
         break;
       case FieldShape::kSlice:
         value(field, field.ops->add(member), depth + 1);
@@ -104,12 +107,13 @@ class Filler {
     }
   }
 
+  MapFiller maps_;
   int counter_ = 0;
 };
 
 Object filled(const TypeInfo& type) {
   Object object(type);
-  Filler().fill(type, object.data());
+  Filler(type, object.data()).fill(type, object.data());
   return object;
 }
 

@@ -6,12 +6,13 @@
 #include <limits>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <vector>
 
 #include "api/codec.h"
 #include "api/int_or_string.h"
 #include "api/json_syntax.h"
-#include "api/map.h"
+#include "api/map_filler.h"
 #include "api/raw_json.h"
 #include "api/strict_json.h"
 #include "api/time.h"
@@ -184,7 +185,8 @@ void add_note(std::vector<std::string>* list, std::string_view what, const Path&
 
 class Reader {
  public:
-  Reader(Scratch& scratch, NoteLists notes, FirstFault first) : scratch_(scratch), notes_(notes), first_(first) {}
+  Reader(Scratch& scratch, MapFiller& maps, NoteLists notes, FirstFault first)
+      : scratch_(scratch), maps_(maps), notes_(notes), first_(first) {}
 
   /// Why the document does not fit, when reading it has come to its end.
   Status fault() && { return std::move(fault_); }
@@ -368,16 +370,15 @@ class Reader {
              int depth) {
     ondemand::object object;
     TRY_JSON(value.get_object().get(object));
+    std::set<std::string_view> seen;  // The parser keeps the keys until the document is read.
     for (auto entry : object) {
       ondemand::field item;
       TRY_JSON(std::move(entry).get(item));
       std::string_view key;
       TRY_JSON(item.unescaped_key().get(key));
       const Path here{&path, key, 0, true};
-      if (notes_.duplicate != nullptr && field.ops->find(member, key) != nullptr) {
-        add_note(notes_.duplicate, "duplicate", here);
-      }
-      void* target = field.ops->insert(member, key);
+      if (notes_.duplicate != nullptr && !seen.insert(key).second) add_note(notes_.duplicate, "duplicate", here);
+      void* target = maps_.add(field, member, key);
       ondemand::value inner = item.value();
       if (field.shape == FieldShape::kMap) {
         TRY(nullable_element(owner, field, inner, target, here, depth));
@@ -642,6 +643,7 @@ class Reader {
   static constexpr FieldInfo kInt32Field{.kind = FieldKind::kInt32};
 
   Scratch& scratch_;
+  MapFiller& maps_;
   NoteLists notes_;
   const FirstFault first_;
   Status fault_;
@@ -665,7 +667,8 @@ Status parse_document(const TypeInfo& type, std::string_view json, void* object,
   }
   ondemand::object root;
   TRY_JSON(document.get_object().get(root));
-  Reader reader(space, notes, first);
+  MapFiller maps(type, object);
+  Reader reader(space, maps, notes, first);
   TRY(reader.object(type, root, object, nullptr, 0));
   // In bounds means that something follows the top-level value.
   const char* rest = nullptr;

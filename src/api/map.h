@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <iterator>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -81,6 +82,15 @@ class Map {
     at->second = std::forward<Value>(value);
     return {at, false};
   }
+  /// Adds the entries of `other` whose keys are absent, in linear time.
+  void merge(Map other) {
+    if (other.empty()) return;
+    std::vector<value_type> merged;
+    std::set_union(std::make_move_iterator(begin()), std::make_move_iterator(end()),
+                   std::make_move_iterator(other.begin()), std::make_move_iterator(other.end()),
+                   std::back_inserter(merged), by_key);
+    entries_ = std::move(merged);
+  }
   size_t erase(std::string_view key) {
     const iterator at = find(key);
     if (at == end()) return 0;
@@ -92,6 +102,10 @@ class Map {
   friend bool operator==(const Map& a, const Map& b) { return a.entries_ == b.entries_; }
 
  private:
+  template <typename>
+  friend struct MapFunctions;  // Decoders append entries and sort them later: api/map_filler.h.
+
+  static bool by_key(const value_type& a, const value_type& b) { return a.first < b.first; }
   static bool less(const value_type& entry, std::string_view key) { return entry.first < key; }
 
   std::vector<value_type> entries_;

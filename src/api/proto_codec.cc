@@ -7,6 +7,7 @@
 #include "api/int_or_string.h"
 #include "api/json_syntax.h"
 #include "api/map.h"
+#include "api/map_filler.h"
 #include "api/raw_json.h"
 #include "api/time.h"
 #include "api/types/metav1.h"
@@ -276,7 +277,7 @@ Status each_field(std::string_view bytes, std::string_view what, const Visit& vi
   return {};
 }
 
-Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, int depth);
+Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, MapFiller& maps, int depth);
 
 /// One of the small messages with an integer or bytes in each field; other fields are skipped.
 struct Small {
@@ -297,8 +298,8 @@ struct Small {
 bool representable(int64_t seconds) { return seconds >= -62'167'219'200 && seconds <= 253'402'300'799; }
 constexpr int64_t kGoZeroSeconds = -62'135'596'800;
 
-Status get_message(const FieldInfo& field, std::string_view bytes, void* target, int depth) {
-  if (field.kind == FieldKind::kStruct) return get_struct(*field.type, bytes, target, depth + 1);
+Status get_message(const FieldInfo& field, std::string_view bytes, void* target, MapFiller& maps, int depth) {
+  if (field.kind == FieldKind::kStruct) return get_struct(*field.type, bytes, target, maps, depth + 1);
   Small small;
   TRY(small.read(bytes, field.json_name));
   const int64_t seconds = static_cast<int64_t>(small.integers[1]);
@@ -340,7 +341,7 @@ Status get_message(const FieldInfo& field, std::string_view bytes, void* target,
 }
 
 /// Reads one value of any kind from the input into `target`.
-Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* target, int depth) {
+Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* target, MapFiller& maps, int depth) {
   uint64_t number = 0;
   std::string_view bytes;
   switch (field.kind) {
@@ -363,7 +364,7 @@ Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* targ
     default:
       if (type != kLengthDelimited || !input.bytes(bytes)) return malformed(field.json_name);
       if (field.kind != FieldKind::kString && field.kind != FieldKind::kBytes) {
-        return get_message(field, bytes, target, depth);
+        return get_message(field, bytes, target, maps, depth);
       }
       static_cast<std::string*>(target)->assign(bytes);
       return {};
@@ -390,18 +391,18 @@ bool get_texts(uint32_t type, Input& input, std::vector<std::string>& texts) {
   return read.ok();
 }
 
-Status get_map_entry(const FieldInfo& field, std::string_view entry, void* member, int depth) {
+Status get_map_entry(const FieldInfo& field, std::string_view entry, void* member, MapFiller& maps, int depth) {
   std::string_view key;
   // The key comes first in practice, but need not.
   TRY(each_field(entry, field.json_name, [&](uint32_t number, uint32_t type, Input& input) {
     return number == 1 && type == kLengthDelimited ? input.bytes(key) : input.skip(type);
   }));
-  void* target = field.ops->insert(member, key);
+  void* target = maps.add(field, member, key);
   Status inner;
   TRY(each_field(entry, field.json_name, [&](uint32_t number, uint32_t type, Input& input) {
     if (number != 2) return input.skip(type);
     if (field.shape == FieldShape::kMap) {
-      inner = get_value(field, type, input, target, depth);
+      inner = get_value(field, type, input, target, maps, depth);
       return inner.ok();
     }
     return get_texts(type, input, *static_cast<std::vector<std::string>*>(target));
@@ -410,42 +411,42 @@ Status get_map_entry(const FieldInfo& field, std::string_view entry, void* membe
 }
 
 /// Repeated integers may come packed.
-Status get_packed(const FieldInfo& field, Input& input, void* member, int depth) {
+Status get_packed(const FieldInfo& field, Input& input, void* member, MapFiller& maps, int depth) {
   std::string_view bytes;
   if (!input.bytes(bytes)) return malformed(field.json_name);
   Input items(bytes);
   const uint32_t type = field.kind == FieldKind::kDouble ? kFixed64 : kVarint;
-  while (!items.at_end()) TRY(get_value(field, type, items, field.ops->add(member), depth));
+  while (!items.at_end()) TRY(get_value(field, type, items, field.ops->add(member), maps, depth));
   return {};
 }
 
 bool is_number(FieldKind kind) { return kind <= FieldKind::kDouble; }
 
-Status get_field(const FieldInfo& field, uint32_t type, Input& input, void* member, int depth) {
+Status get_field(const FieldInfo& field, uint32_t type, Input& input, void* member, MapFiller& maps, int depth) {
   switch (field.shape) {
     case FieldShape::kPlain:
-      return get_value(field, type, input, member, depth);
+      return get_value(field, type, input, member, maps, depth);
     case FieldShape::kPointer: {
       const void* present = field.ops->at(member, 0);
       return get_value(field, type, input, present != nullptr ? const_cast<void*>(present) : field.ops->add(member),
-                       depth);
+                       maps, depth);
     }
     case FieldShape::kSlice:
       if (is_list_message(field)) {
         const bool read = get_texts(type, input, *static_cast<std::vector<std::string>*>(member));
         return read ? Status() : malformed(field.json_name);
       }
-      if (type == kLengthDelimited && is_number(field.kind)) return get_packed(field, input, member, depth);
-      return get_value(field, type, input, field.ops->add(member), depth);
+      if (type == kLengthDelimited && is_number(field.kind)) return get_packed(field, input, member, maps, depth);
+      return get_value(field, type, input, field.ops->add(member), maps, depth);
     default: {
       std::string_view entry;
       if (type != kLengthDelimited || !input.bytes(entry)) return malformed(field.json_name);
-      return get_map_entry(field, entry, member, depth);
+      return get_map_entry(field, entry, member, maps, depth);
     }
   }
 }
 
-Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, int depth) {
+Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, MapFiller& maps, int depth) {
   if (depth > kMaxDepth) return malformed("message: nested too deeply");
   Input input(bytes);
   size_t next = 0;  // in proto_order: messages are written in that order
@@ -467,7 +468,7 @@ Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, in
       if (!input.skip(wire_type)) return malformed(type.name);
       continue;
     }
-    TRY(get_field(*field, wire_type, input, static_cast<char*>(object) + field->offset, depth));
+    TRY(get_field(*field, wire_type, input, static_cast<char*>(object) + field->offset, maps, depth));
   }
   return {};
 }
@@ -477,7 +478,8 @@ Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, in
 void append_proto(const TypeInfo& type, const void* object, std::string& out) { put_struct(type, object, out); }
 
 Status parse_proto(const TypeInfo& type, std::string_view bytes, void* object) {
-  return get_struct(type, bytes, object, 0);
+  MapFiller maps(type, object);
+  return get_struct(type, bytes, object, maps, 0);
 }
 
 std::string wrap_proto(std::string_view api_version, std::string_view kind, std::string_view raw) {

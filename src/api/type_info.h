@@ -45,8 +45,10 @@ struct ContainerOps {
   const void* (*at)(const void* container, size_t index);
   // pointer: emplace; slice: append a default element. Returns the element.
   void* (*add)(void* container);
-  // map: inserts or finds `key`
-  void* (*insert)(void* container, std::string_view key);
+  // map: appends a default value, and clears `sorted` unless `key` is greater than the last one (api/map_filler.h)
+  void* (*append)(void* container, std::string_view key, bool& sorted);
+  // map: restores the key order after `append`; the last of equal keys wins
+  void (*sort)(void* container);
   const void* (*find)(const void* container, std::string_view key);
   // map: calls `visit(context, key, value)` in key order
   void (*each)(const void* container, void* context,

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <new>
 #include <optional>
 #include <type_traits>
@@ -54,7 +55,22 @@ struct MapFunctions {
 
   static size_t size(const void* container) { return get(container).size(); }
   static void clear(void* container) { get(container).clear(); }
-  static void* insert(void* container, std::string_view key) { return &get(container)[key]; }
+  static void* append(void* container, std::string_view key, bool& sorted) {
+    auto& entries = get(container).entries_;
+    if (!entries.empty() && entries.back().first >= key) sorted = false;
+    entries.emplace_back().first = key;
+    return &entries.back().second;
+  }
+  static void sort(void* container) {
+    auto& entries = get(container).entries_;
+    if (entries.size() < 2) return;
+    std::stable_sort(entries.begin(), entries.end(), Table::by_key);
+    const auto same_key = [](const auto& a, const auto& b) { return a.first == b.first; };
+    const auto first_kept = std::unique(entries.rbegin(), entries.rend(), same_key).base();
+    if (first_kept == entries.begin()) return;
+    entries.erase(entries.begin(), first_kept);
+    entries.shrink_to_fit();
+  }
   static const void* find(const void* container, std::string_view key) {
     const auto at = get(container).find(key);
     return at == get(container).end() ? nullptr : &at->second;
@@ -75,7 +91,8 @@ constexpr ContainerOps pointer_ops() {
           .clear = &F::clear,
           .at = &F::at,
           .add = &F::add,
-          .insert = nullptr,
+          .append = nullptr,
+          .sort = nullptr,
           .find = nullptr,
           .each = nullptr};
 }
@@ -89,7 +106,8 @@ inline constexpr ContainerOps kContainerOps<std::vector<T>> = {.size = &SliceFun
                                                                .clear = &SliceFunctions<std::vector<T>>::clear,
                                                                .at = &SliceFunctions<std::vector<T>>::at,
                                                                .add = &SliceFunctions<std::vector<T>>::add,
-                                                               .insert = nullptr,
+                                                               .append = nullptr,
+                                                               .sort = nullptr,
                                                                .find = nullptr,
                                                                .each = nullptr};
 
@@ -98,7 +116,8 @@ inline constexpr ContainerOps kContainerOps<Map<T>> = {.size = &MapFunctions<Map
                                                        .clear = &MapFunctions<Map<T>>::clear,
                                                        .at = nullptr,
                                                        .add = nullptr,
-                                                       .insert = &MapFunctions<Map<T>>::insert,
+                                                       .append = &MapFunctions<Map<T>>::append,
+                                                       .sort = &MapFunctions<Map<T>>::sort,
                                                        .find = &MapFunctions<Map<T>>::find,
                                                        .each = &MapFunctions<Map<T>>::each};
 

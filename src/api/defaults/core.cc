@@ -171,9 +171,7 @@ void default_volume(corev1::Volume& volume) {
 /// Limits without a request are what is requested. Only on pods, not on templates.
 void default_requests(std::vector<corev1::Container>& containers) {
   for (auto& container : containers) {
-    for (const auto& [name, quantity] : container.resources.limits) {
-      container.resources.requests.emplace(name, quantity);
-    }
+    container.resources.requests.merge(container.resources.limits);
   }
 }
 
@@ -286,8 +284,9 @@ void default_endpoints(corev1::Endpoints& endpoints) {
 /// Clients write `stringData`; what is kept and shown is `data`.
 void default_secret(corev1::Secret& secret) {
   set(secret.type, corev1::kSecretTypeOpaque);
-  for (auto& [key, value] : secret.string_data) secret.data.insert_or_assign(key, std::move(value));
-  secret.string_data.clear();
+  if (secret.string_data.empty()) return;
+  secret.string_data.merge(std::move(secret.data));
+  secret.data = std::exchange(secret.string_data, {});
 }
 
 void default_persistent_volume(corev1::PersistentVolume& volume) {
