@@ -300,43 +300,4 @@ Status parse_status(int code, std::string_view body, std::string_view verb, Grou
   return server_response(code, verb, about, name, body, retry_after_seconds);
 }
 
-namespace field_error {
-namespace {
-
-std::string with_detail(std::string_view text, std::string_view detail) {
-  return detail.empty() ? std::string(text) : fmt::format("{}: {}", text, detail);
-}
-
-}  // namespace
-
-StatusCause required(std::string_view field, std::string_view detail) {
-  return {"FieldValueRequired", with_detail("Required value", detail), std::string(field)};
-}
-
-StatusCause invalid_raw(std::string_view field, std::string_view value, std::string_view detail) {
-  return {"FieldValueInvalid", with_detail(fmt::format("Invalid value: {}", value), detail), std::string(field)};
-}
-
-StatusCause invalid(std::string_view field, std::string_view value, std::string_view detail) {
-  return invalid_raw(field, go_quote(value), detail);
-}
-
-StatusCause invalid(std::string_view field, int64_t value, std::string_view detail) {
-  return invalid_raw(field, fmt::to_string(value), detail);
-}
-
-StatusCause not_supported(std::string_view field, std::string_view value, std::vector<std::string_view> supported) {
-  std::vector<std::string> quoted;
-  for (std::string_view one : supported) quoted.push_back(go_quote(one));
-  std::string detail = quoted.empty() ? "" : fmt::format("supported values: {}", fmt::join(quoted, ", "));
-  return {"FieldValueNotSupported", with_detail(fmt::format("Unsupported value: {}", go_quote(value)), detail),
-          std::string(field)};
-}
-
-StatusCause forbidden(std::string_view field, std::string_view detail) {
-  return {"FieldValueForbidden", with_detail("Forbidden", detail), std::string(field)};
-}
-
-}  // namespace field_error
-
 }  // namespace trireme::api

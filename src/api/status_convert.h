@@ -62,15 +62,4 @@ std::string status_json(const Status& status);
 Status parse_status(int code, std::string_view body, std::string_view verb, GroupResource about, std::string_view name,
                     int retry_after_seconds = 0);
 
-/// Causes of `invalid`, named as upstream's field errors.
-namespace field_error {
-StatusCause required(std::string_view field, std::string_view detail = "");
-/// `value` as it is shown: strings in Go quotes (see the overload), numbers and booleans plain.
-StatusCause invalid_raw(std::string_view field, std::string_view value, std::string_view detail);
-StatusCause invalid(std::string_view field, std::string_view value, std::string_view detail);
-StatusCause invalid(std::string_view field, int64_t value, std::string_view detail);
-StatusCause not_supported(std::string_view field, std::string_view value, std::vector<std::string_view> supported);
-StatusCause forbidden(std::string_view field, std::string_view detail);
-}  // namespace field_error
-
 }  // namespace trireme::api

@@ -3,12 +3,15 @@
 #include <gtest/gtest.h>
 
 #include "api/types/metav1.h"
+#include "api/validation/field.h"
 
 namespace trireme::api {
 namespace {
 
 const GroupResource kPods("", "pods");
 const GroupResource kDeployments("apps", "deployments");
+
+StatusCause required_cause(std::string field) { return {"FieldValueRequired", "Required value", std::move(field)}; }
 
 TEST(StatusConvertTest, Messages) {
   const std::pair<Status, const char*> cases[] = {
@@ -21,10 +24,10 @@ TEST(StatusConvertTest, Messages) {
       {forbidden(kPods, "x", "no"), "pods \"x\" is forbidden: no"},
       {forbidden(kPods, "", "no"), "pods is forbidden: no"},
       {forbidden({"", ""}, "", "no"), "forbidden: no"},
-      {invalid("", "Pod", "x", {field_error::required("spec.containers[0].image")}),
+      {invalid("", "Pod", "x", {required_cause("spec.containers[0].image")}),
        "Pod \"x\" is invalid: spec.containers[0].image: Required value"},
       {invalid("apps", "Deployment", "x",
-               {field_error::required("a"), field_error::invalid("b", "v", "bad"), field_error::required("a")}),
+               {required_cause("a"), {"FieldValueInvalid", "Invalid value: \"v\": bad", "b"}, required_cause("a")}),
        "Deployment.apps \"x\" is invalid: [a: Required value, b: Invalid value: \"v\": bad]"},
       {invalid("", "Pod", "x", {}), "Pod \"x\" is invalid"},
       {method_not_supported(kDeployments, "patch"), "patch is not supported on resources of kind \"deployments.apps\""},
@@ -39,14 +42,16 @@ TEST(StatusConvertTest, Messages) {
 }
 
 TEST(StatusConvertTest, FieldErrors) {
-  const std::pair<StatusCause, const char*> cases[] = {
-      {field_error::required("f", "why"), "Required value: why"},
-      {field_error::invalid("f", int64_t{-1}, "must be positive"), "Invalid value: -1: must be positive"},
-      {field_error::invalid("f", "a\"b\n", ""), "Invalid value: \"a\\\"b\\n\""},
-      {field_error::not_supported("f", "x", {"A", "B"}), "Unsupported value: \"x\": supported values: \"A\", \"B\""},
-      {field_error::forbidden("f", "no"), "Forbidden: no"},
-  };
-  for (const auto& [cause, message] : cases) EXPECT_EQ(cause.message, message);
+  const validation::Path at("f");
+  validation::ErrorList errors;
+  errors.required(at, "why");
+  errors.invalid(at, -1, "must be positive");
+  errors.invalid(at, "a\"b\n", "");
+  errors.not_supported(at, "x", {"A", "B"});
+  errors.forbidden(at, "no");
+  EXPECT_EQ(invalid("", "Pod", "x", errors.take()).message(),
+            R"(Pod "x" is invalid: [f: Required value: why, f: Invalid value: -1: must be positive, )"
+            R"(f: Invalid value: "a\"b\n", f: Unsupported value: "x": supported values: "A", "B", f: Forbidden: no])");
 }
 
 TEST(StatusConvertTest, OnTheWire) {
@@ -60,7 +65,7 @@ TEST(StatusConvertTest, OnTheWire) {
 }
 
 TEST(StatusConvertTest, RoundTrips) {
-  Status status = invalid("", "Pod", "x", {field_error::required("spec")});
+  Status status = invalid("", "Pod", "x", {required_cause("spec")});
   Status back = from_metav1(to_metav1(status));
   EXPECT_EQ(back.message(), status.message());
   EXPECT_TRUE(back.is(Reason::kInvalid));

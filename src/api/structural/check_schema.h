@@ -17,7 +17,7 @@ void check_schema(const apiextensionsv1::JSONSchemaProps& schema, bool has_statu
                   validation::ErrorList& errors);
 
 /// The paths of what `check_schema` finds wrong with single levels of a structural schema. Null if the schema is not
-/// structural, or has a wrong default.
+/// structural, has a wrong default, or has more errors than an ErrorList keeps.
 std::optional<std::vector<std::string>> faulty_paths(const apiextensionsv1::JSONSchemaProps& schema,
                                                      const validation::Path& at);
 

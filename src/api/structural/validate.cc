@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <set>
 
 #include "api/go_number.h"
 
@@ -333,12 +332,9 @@ class Validator {
 void validate(const Value& value, const Schema& schema, const Subject& subject, ErrorList& errors) {
   ErrorList found;
   Validator(subject.root, found).check(value, schema, subject.name, subject.old);
-  if (found.empty()) return;
-  // Alternatives can say the same several times.
-  std::set<std::pair<std::string, std::string>> reported;
-  std::vector<StatusCause> causes = found.take();
-  std::erase_if(causes, [&](const StatusCause& cause) { return !reported.emplace(cause.field, cause.message).second; });
-  errors.append(std::move(causes));
+  ErrorList distinct;  // Alternatives can report the same error several times.
+  distinct.append_new(std::move(found));
+  errors.append(std::move(distinct));
 }
 
 }  // namespace trireme::api::structural

@@ -174,7 +174,7 @@ class RuleChecker {
 
 }  // namespace
 
-void check_rules(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems) {
+void check_rules(const api::Object& object, const api::Object* old, api::validation::ErrorList& errors) {
   const auto* definition = object.as<CustomResourceDefinition>();
   if (definition == nullptr) return;
   const auto is_stored = [&](const JSONSchemaProps& schema) {
@@ -184,14 +184,14 @@ void check_rules(const api::Object& object, const api::Object* old, std::vector<
                                                    return api::validation::semantic_equal(*stored, schema);
                                                  });
   };
-  api::validation::ErrorList errors;
+  api::validation::ErrorList of_rules;  // Apart from the others, because only these stop the check of defaults.
   for (const auto& [schema, place] : api::validation::schemas_of(definition->spec)) {
     if (!has_rules(*schema) || is_stored(*schema)) continue;
     // Like upstream, the server compiles rules only for structural schemas.
-    auto faulty = problems.empty() ? std::vector<std::string>() : api::structural::faulty_paths(*schema, place);
-    if (faulty) RuleChecker(std::move(*faulty), errors).run(*schema, place);
+    auto faulty = errors.empty() ? std::vector<std::string>() : api::structural::faulty_paths(*schema, place);
+    if (faulty) RuleChecker(std::move(*faulty), of_rules).run(*schema, place);
   }
-  for (StatusCause& each : errors.take()) problems.push_back(std::move(each));
+  errors.append(std::move(of_rules));
 }
 
 }  // namespace trireme::apiserver::extensions

@@ -10,6 +10,7 @@
 #include "api/status_convert.h"
 #include "api/strict_json.h"
 #include "api/types/metav1.h"
+#include "api/validation/field.h"
 #include "api/value.h"
 #include "api/yaml.h"
 #include "apiserver/extensions/custom_objects.h"
@@ -146,9 +147,10 @@ Status check_custom_type(const TypeMeta& given, const api::TypeInfo& expected, s
   if (given.kind == expected.kind) return {};
   const api::Value object = api::parse_value(json).value_or(api::Value());
   const api::Value* name = object.at_path({"metadata", "name"});
+  api::validation::ErrorList errors;
+  errors.invalid(api::validation::Path("kind"), given.kind, fmt::format("must be {}", expected.kind));
   return api::invalid(expected.api_version.substr(0, expected.api_version.find('/')), expected.kind,
-                      name != nullptr ? name->string_or_empty() : "",
-                      {api::field_error::invalid("kind", given.kind, fmt::format("must be {}", expected.kind))});
+                      name != nullptr ? name->string_or_empty() : "", errors.take());
 }
 
 /// `repeated_keys` are those that the body had before it was converted from YAML.
@@ -201,8 +203,9 @@ Result<FieldValidation> field_validation(const Query& query) {
   if (text.empty() || text == api::metav1::kFieldValidationWarn) return FieldValidation::kWarn;
   if (text == api::metav1::kFieldValidationIgnore) return FieldValidation::kIgnore;
   if (text == api::metav1::kFieldValidationStrict) return FieldValidation::kStrict;
-  return api::invalid("meta.k8s.io", "CreateOptions", "",
-                      {api::field_error::not_supported("fieldValidation", text, {"Ignore", "Strict", "Warn", ""})});
+  api::validation::ErrorList errors;
+  errors.not_supported(api::validation::Path("fieldValidation"), text, {"Ignore", "Strict", "Warn", ""});
+  return api::invalid("meta.k8s.io", "CreateOptions", "", errors.take());
 }
 
 Result<TypeMeta> peek_type(std::string_view json) {

@@ -116,23 +116,23 @@ Status Writer::admit_connection(const WriteRequest& request, api::Object options
 }
 
 Status Writer::validate(const WriteRequest& request, const api::Object& object, const api::Object* old) {
-  std::vector<StatusCause> problems;
+  api::validation::ErrorList errors(level_);
   if (request.custom) {
-    problems = extensions::validate(*request.custom, object, old, request.subresource);
+    errors.append(extensions::validate(*request.custom, object, old, request.subresource));
   } else if (old == nullptr) {
-    problems = api::validation::validate_create(object, request.resource.type, level_);
+    errors.append(api::validation::validate_create(object, request.resource.type, level_));
   } else if (request.subresource.empty()) {
-    problems = api::validation::validate_update(object, *old, request.resource.type, level_);
+    errors.append(api::validation::validate_update(object, *old, request.resource.type, level_));
   } else {
-    problems = api::validation::validate_subresource_update(object, *old, request.subresource, level_);
+    errors.append(api::validation::validate_subresource_update(object, *old, request.subresource, level_));
   }
-  check_certificate_texts(object, old, problems);
-  check_device_requests(object, old, storage_->caches(), problems);
-  extensions::check_rules(object, old, problems);
-  admission::check_expressions(object, old, problems);
-  if (problems.empty()) return {};
+  check_certificate_texts(object, old, errors);
+  check_device_requests(object, old, storage_->caches(), errors);
+  extensions::check_rules(object, old, errors);
+  admission::check_expressions(object, old, errors);
+  if (errors.empty()) return {};
   const std::string& name = old != nullptr ? request.name : object.metadata().name;
-  return api::invalid(stored_group(request.resource), request.resource.kind, name, std::move(problems));
+  return api::invalid(stored_group(request.resource), request.resource.kind, name, errors.take());
 }
 
 Status Writer::check_namespace(const WriteRequest& request, std::string_view name) {

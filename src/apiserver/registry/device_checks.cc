@@ -67,9 +67,7 @@ void check_new_allocation(const dra::ResourceClaim& claim, const dra::ResourceCl
 
 }  // namespace
 
-void check_device_requests(const api::Object& object, const api::Object* old, Caches& caches,
-                           std::vector<StatusCause>& problems) {
-  ErrorList errors;
+void check_device_requests(const api::Object& object, const api::Object* old, Caches& caches, ErrorList& errors) {
   const std::string& ns = object.metadata().namespace_;
   // The specifications of claims and templates are immutable, so they are checked once.
   if (const auto* claim = object.as<dra::ResourceClaim>()) {
@@ -82,7 +80,6 @@ void check_device_requests(const api::Object& object, const api::Object* old, Ca
         old != nullptr && api::validation::semantic_equal(device_class->spec, old->as<dra::DeviceClass>()->spec);
     if (!same) compile_selectors(device_class->spec.selectors, Path("spec"), errors);
   }
-  for (StatusCause& each : errors.take()) problems.push_back(std::move(each));
 }
 
 }  // namespace trireme::apiserver

@@ -9,6 +9,7 @@
 #include "api/defaults/defaults.h"
 #include "api/status_convert.h"
 #include "api/strict_value.h"
+#include "api/validation/field.h"
 #include "api/value.h"
 #include "api/yaml.h"
 #include "apiserver/extensions/conversion.h"
@@ -70,7 +71,9 @@ Result<api::Object> read_patched(RequestContext& context, const api::TypeInfo& t
   }
   if (why.empty()) why = fmt::format("{}{}", kStrict, fmt::join(problems, ", "));
   // Unlike a body that cannot be read, that is Invalid.
-  return api::invalid("", "", "", {api::field_error::invalid("patch", patched, why)});
+  api::validation::ErrorList errors;
+  errors.invalid(api::validation::Path("patch"), patched, why);
+  return api::invalid("", "", "", errors.take());
 }
 
 /// A kind's parts, such as metadata, spec and status, of which a merge patch changes some.

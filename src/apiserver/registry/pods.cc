@@ -9,6 +9,7 @@
 #include "api/status_convert.h"
 #include "api/types/corev1.h"
 #include "api/types/policyv1.h"
+#include "api/validation/field.h"
 #include "apiserver/http/body.h"
 #include "apiserver/registry/registry.h"
 
@@ -123,11 +124,14 @@ void Registry::bind(const Context& context) {
           "the namespace of the provided object does not match the namespace sent on the request");
     }
     if (!binding.target.kind.empty() && binding.target.kind != "Node") {
-      return api::invalid("", "Binding", name,
-                          {api::field_error::not_supported("target.kind", binding.target.kind, {"Node", "<empty>"})});
+      api::validation::ErrorList errors;
+      errors.not_supported(api::validation::Path("target.kind"), binding.target.kind, {"Node", "<empty>"});
+      return api::invalid("", "Binding", name, errors.take());
     }
     if (binding.target.name.empty()) {
-      return api::invalid("", "Binding", name, {api::field_error::required("target.name")});
+      api::validation::ErrorList errors;
+      errors.required(api::validation::Path("target.name"));
+      return api::invalid("", "Binding", name, errors.take());
     }
     request->name = name;
     request->subresource = "binding";

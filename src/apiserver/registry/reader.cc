@@ -9,6 +9,7 @@
 #include "api/names.h"
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
+#include "api/validation/field.h"
 #include "apiserver/watch/watcher.h"
 
 namespace trireme::apiserver {
@@ -29,35 +30,35 @@ std::vector<StatusCause> option_problems(const Query& query, bool watching) {
   const bool not_older = match == api::metav1::kResourceVersionMatchNotOlderThan;
   const bool exact = match == api::metav1::kResourceVersionMatchExact;
   const bool continues = !query.get("continue").empty();
-  std::vector<StatusCause> causes;
-  const auto forbid = [&](std::string_view why) { causes.push_back(api::field_error::forbidden(kMatch, why)); };
+  api::validation::ErrorList errors;
+  const auto forbid = [&](std::string_view why) { errors.forbidden(api::validation::Path(kMatch), why); };
   if (watching) {
     if (initial_events && !not_older) forbid("sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
     if (!initial_events && !match.empty()) {
       forbid("resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
     }
     if (!match.empty() && !not_older) {
-      causes.push_back(api::field_error::not_supported(kMatch, match, {"NotOlderThan"}));
+      errors.not_supported(api::validation::Path(kMatch), match, {"NotOlderThan"});
     }
     const bool complete = !initial_events || !match.empty();
     if (complete && continues) forbid("resourceVersionMatch is forbidden when continue is provided");
-    return causes;
+    return errors.take();
   }
   if (!match.empty()) {
     if (query.get("resourceVersion").empty())
       forbid("resourceVersionMatch is forbidden unless resourceVersion is provided");
     if (continues) forbid("resourceVersionMatch is forbidden when continue is provided");
     if (!exact && !not_older) {
-      causes.push_back(api::field_error::not_supported(kMatch, match, {"Exact", "NotOlderThan", ""}));
+      errors.not_supported(api::validation::Path(kMatch), match, {"Exact", "NotOlderThan", ""});
     }
     if (exact && query.get("resourceVersion") == "0") {
       forbid("resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\"");
     }
   }
   if (initial_events) {
-    causes.push_back(api::field_error::forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list"));
+    errors.forbidden(api::validation::Path("sendInitialEvents"), "sendInitialEvents is forbidden for list");
   }
-  return causes;
+  return errors.take();
 }
 
 Status check_options(const Query& query, bool watching) {

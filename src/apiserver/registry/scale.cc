@@ -4,6 +4,7 @@
 #include "api/status_convert.h"
 #include "api/types/appsv1.h"
 #include "api/types/corev1.h"
+#include "api/validation/field.h"
 #include "apiserver/extensions/custom_objects.h"
 
 namespace trireme::apiserver {
@@ -56,9 +57,9 @@ Scale read_scale(const api::Object& scalable) {
 
 Status write_scale(const Scale& scale, api::Object& object, const extensions::CustomVersion* custom) {
   if (scale.spec.replicas < 0 && custom == nullptr) {
-    return api::invalid("autoscaling", "Scale", scale.metadata.name,
-                        {api::field_error::invalid("spec.replicas", int64_t{scale.spec.replicas},
-                                                   "must be greater than or equal to 0")});
+    api::validation::ErrorList errors;
+    errors.invalid(api::validation::Path("spec.replicas"), scale.spec.replicas, "must be greater than or equal to 0");
+    return api::invalid("autoscaling", "Scale", scale.metadata.name, errors.take());
   }
   api::metav1::ObjectMeta& metadata = object.metadata();
   // Without a version the change applies to whatever is stored.

@@ -42,13 +42,16 @@ bool wants_ports(const Service& service) {
           service.spec.allocate_load_balancer_node_ports.value_or(true));
 }
 
-Status invalid(const Service& service, StatusCause cause) {
-  return api::invalid("", "Service", service.metadata.name, {std::move(cause)});
+Status invalid(const Service& service, std::string_view field, const api::validation::BadValue& value,
+               std::string_view why) {
+  api::validation::ErrorList errors;
+  errors.invalid(api::validation::Path(field), value, why);
+  return api::invalid("", "Service", service.metadata.name, errors.take());
 }
 
 Status ip_refused(const Service& service, const std::string& asked, std::string_view why) {
-  return invalid(service, api::field_error::invalid_raw("spec.clusterIPs", fmt::format("[{}]", api::go_quote(asked)),
-                                                        fmt::format("failed to allocate IP {}: {}", asked, why)));
+  return invalid(service, "spec.clusterIPs", std::vector{asked},
+                 fmt::format("failed to allocate IP {}: {}", asked, why));
 }
 
 /// The order in which the `count` addresses of a range are tried: from a random one on, and the lower part last, which
@@ -378,9 +381,8 @@ Status ServiceAllocator::take_port(size_t index, Service& service, Claim& claim)
     TRY_ASSIGN(port, any_port(claim));
     return {};
   }
-  const auto invalid_port = [&](std::string why) {
-    return invalid(service, api::field_error::invalid(fmt::format("spec.ports[{}].nodePort", index), int64_t{port},
-                                                      std::move(why)));
+  const auto invalid_port = [&](std::string_view why) {
+    return invalid(service, fmt::format("spec.ports[{}].nodePort", index), port, why);
   };
   if (port < first_port_ || port > last_port_) {
     return refuse(invalid_port(fmt::format("provided port is not in the valid range. The range of valid ports is {}-{}",

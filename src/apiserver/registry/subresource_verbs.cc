@@ -6,6 +6,7 @@
 #include "api/status_convert.h"
 #include "api/types/authenticationv1.h"
 #include "api/types/corev1.h"
+#include "api/validation/field.h"
 #include "apiserver/authn/service_account.h"
 #include "apiserver/discovery/subresources.h"
 #include "apiserver/http/body.h"
@@ -121,11 +122,11 @@ void Registry::issue_token(const Context& context) {
     }
     int64_t seconds = request.spec.expiration_seconds.value_or(3600);
     if (seconds < kMinTokenSeconds || seconds > kMaxTokenSeconds) {
-      return api::invalid("authentication.k8s.io", "TokenRequest", "",
-                          {api::field_error::invalid("spec.expirationSeconds", seconds,
-                                                     seconds < kMinTokenSeconds
-                                                         ? "may not specify a duration less than 10 minutes"
-                                                         : "may not specify a duration larger than 2^32 seconds")});
+      api::validation::ErrorList errors;
+      errors.invalid(api::validation::Path("spec.expirationSeconds"), seconds,
+                     seconds < kMinTokenSeconds ? "may not specify a duration less than 10 minutes"
+                                                : "may not specify a duration larger than 2^32 seconds");
+      return api::invalid("authentication.k8s.io", "TokenRequest", "", errors.take());
     }
     authn::TokenParameters parameters{.ns = ns,
                                       .service_account = account->metadata.name,

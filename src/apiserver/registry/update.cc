@@ -6,6 +6,7 @@
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 #include "api/validation/equal.h"
+#include "api/validation/field.h"
 #include "apiserver/extensions/conversion.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/registry/definition_lifecycle.h"
@@ -175,9 +176,9 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   TRY_ASSIGN(const store::Revision version, expected_version(metadata));
   if (version == 0) {
     if (!strategy::allow_unconditional_update(object.type())) {
-      return api::invalid(
-          request.resource.group, request.resource.resource, request.name,
-          {api::field_error::invalid_raw("metadata.resourceVersion", "0", "must be specified for an update")});
+      api::validation::ErrorList errors;
+      errors.invalid(api::validation::Path("metadata.resourceVersion"), 0, "must be specified for an update");
+      return api::invalid(request.resource.group, request.resource.resource, request.name, errors.take());
     }
   } else if (version != stored->revision()) {
     return api::conflict(request.resource, request.name);

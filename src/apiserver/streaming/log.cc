@@ -4,6 +4,7 @@
 
 #include "api/status_convert.h"
 #include "api/types/corev1.h"
+#include "api/validation/field.h"
 #include "apiserver/authn/bearer.h"
 #include "apiserver/streaming/containers.h"
 #include "apiserver/streaming/kubelets.h"
@@ -23,20 +24,20 @@ constexpr std::array<std::string_view, 8> kForwarded = {"follow",     "previous"
                                                         "timestamps", "tailLines", "limitBytes",   "stream"};
 
 Status check_log_options(const Query& query) {
-  std::vector<StatusCause> causes;
+  api::validation::ErrorList errors;
   auto check = [&](std::string_view name, int64_t least, std::string_view words) -> Status {
     auto number = query.number(name);
     TRY(number.status());
-    if (*number && **number < least) causes.push_back(api::field_error::invalid(name, **number, words));
+    if (*number && **number < least) errors.invalid(api::validation::Path(name), **number, words);
     return {};
   };
   TRY(check("tailLines", 0, "must be greater than or equal to 0"));
   TRY(check("limitBytes", 1, "must be greater than 0"));
   TRY(check("sinceSeconds", 1, "must be greater than 0"));
   if (query.has("sinceSeconds") && query.has("sinceTime")) {
-    causes.push_back(api::field_error::forbidden("", "at most one of `sinceTime` or `sinceSeconds` may be specified"));
+    errors.forbidden(api::validation::Path(), "at most one of `sinceTime` or `sinceSeconds` may be specified");
   }
-  return causes.empty() ? Status() : api::invalid("", "PodLogOptions", "", std::move(causes));
+  return errors.empty() ? Status() : api::invalid("", "PodLogOptions", "", errors.take());
 }
 
 /// What the kubelet says in place of a log, as a Status.

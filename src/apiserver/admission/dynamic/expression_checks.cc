@@ -2,9 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
+#include <set>
 
-#include "api/status_convert.h"
 #include "base/text.h"
 #include "cel/admission.h"
 
@@ -87,13 +86,15 @@ class Faults {
 
 }  // namespace
 
-void check_expressions(const api::Object& object, const api::Object* old, std::vector<StatusCause>& problems) {
+void check_expressions(const api::Object& object, const api::Object* old, api::validation::ErrorList& errors) {
   const Faults faults(object);
   if (faults.all.empty()) return;
-  const std::vector<Fault> stored = old != nullptr ? Faults(*old).all : std::vector<Fault>();
+  std::set<std::string_view> stored;
+  if (old != nullptr) {
+    for (const Faults old_faults(*old); const Fault& each : old_faults.all) stored.insert(each.text);
+  }
   for (const Fault& each : faults.all) {
-    if (std::ranges::count(stored, each.text, &Fault::text) == 0)
-      problems.push_back(api::field_error::invalid(each.path, each.text, each.problem));
+    if (!stored.contains(each.text)) errors.invalid(api::validation::Path(each.path), each.text, each.problem);
   }
 }
 
