@@ -339,7 +339,7 @@ void check_resize_policies(const std::vector<corev1::ContainerResizePolicy>& pol
 void check_claims(const std::vector<corev1::ResourceClaim>& claims, const PodScope& scope, const Path& at,
                   ErrorList& errors) {
   std::set<std::string> seen;
-  for (size_t i = 0; i < claims.size(); ++i) {
+  for (size_t i = 0; i < claims.size() && !errors.truncated(); ++i) {
     const auto& claim = claims[i];
     if (claim.name.empty()) {
       errors.required(at.index(i));
@@ -348,9 +348,9 @@ void check_claims(const std::vector<corev1::ResourceClaim>& claims, const PodSco
     const std::string key = claim.request.empty() ? claim.name : claim.name + "/" + claim.request;
     const bool whole = seen.count(claim.name) > 0;
     if (!whole && !claim.request.empty()) check_dns_label(claim.request, at.index(i).child("request"), errors);
-    const bool part = claim.request.empty() && std::any_of(seen.begin(), seen.end(), [&](const std::string& other) {
-                        return other.starts_with(claim.name + "/");
-                      });
+    const std::string prefix = claim.name + "/";
+    const auto next = seen.lower_bound(prefix);
+    const bool part = claim.request.empty() && next != seen.end() && next->starts_with(prefix);
     if (whole || part || seen.count(key) > 0) errors.duplicate(at.index(i), whole || part ? claim.name : key);
     seen.insert(key);
     if (scope.claims.count(claim.name) == 0) {

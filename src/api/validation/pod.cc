@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <map>
 #include <set>
 #include <tuple>
 
@@ -248,14 +249,12 @@ void check_only_added_tolerations(const std::vector<corev1::Toleration>& updated
 
 void check_only_deleted_gates(const corev1::PodSpec& updated, const corev1::PodSpec& old, const Path& at,
                               ErrorList& errors) {
+  std::map<std::string_view, size_t> added;  // The last index of each new name.
+  for (size_t i = 0; i < updated.scheduling_gates.size(); ++i) added[updated.scheduling_gates[i].name] = i;
+  for (const auto& gate : old.scheduling_gates) added.erase(gate.name);
   for (size_t i = 0; i < updated.scheduling_gates.size(); ++i) {
     const std::string& name = updated.scheduling_gates[i].name;
-    const bool known = std::any_of(old.scheduling_gates.begin(), old.scheduling_gates.end(),
-                                   [&](const auto& gate) { return gate.name == name; });
-    const bool repeats =
-        std::any_of(updated.scheduling_gates.begin() + static_cast<std::ptrdiff_t>(i) + 1,
-                    updated.scheduling_gates.end(), [&](const auto& gate) { return gate.name == name; });
-    if (!known && !repeats) {
+    if (const auto found = added.find(name); found != added.end() && found->second == i) {
       errors.forbidden(at.index(i).child("name"),
                        fmt::format("only deletion is allowed, but found new scheduling gate '{}'", name));
     }
