@@ -332,12 +332,12 @@ void job_update(const batchv1::Job& updated, const batchv1::Job& old, ErrorList&
   }
   check_same_selector(now.selector, before.selector, at.child("selector"), errors);
   check_job_template_update(updated, old, at, errors);
-  check_immutable(now.completion_mode, before.completion_mode, at.child("completionMode"), errors, now.completion_mode);
+  check_immutable(now.completion_mode, before.completion_mode, at.child("completionMode"), errors);
   check_same(now.pod_failure_policy, before.pod_failure_policy, at.child("podFailurePolicy"), errors);
   check_same(now.success_policy, before.success_policy, at.child("successPolicy"), errors);
-  check_immutable(now.backoff_limit_per_index, before.backoff_limit_per_index, at.child("backoffLimitPerIndex"), errors,
-                  now.backoff_limit_per_index);
-  check_immutable(now.managed_by, before.managed_by, at.child("managedBy"), errors, now.managed_by);
+  check_immutable(now.backoff_limit_per_index, before.backoff_limit_per_index, at.child("backoffLimitPerIndex"),
+                  errors);
+  check_immutable(now.managed_by, before.managed_by, at.child("managedBy"), errors);
 }
 
 void job_status(const batchv1::Job& updated, const batchv1::Job& old, ErrorList& errors) {

@@ -326,7 +326,7 @@ void event_update(const eventsv1::Event& updated, const eventsv1::Event& old, Er
   };
   check_time(updated.deprecated_first_timestamp, old.deprecated_first_timestamp, "firstTimestamp");
   check_time(updated.deprecated_last_timestamp, old.deprecated_last_timestamp, "lastTimestamp");
-  check_immutable(updated.deprecated_count, old.deprecated_count, Path("count"), errors, updated.deprecated_count);
+  check_immutable(updated.deprecated_count, old.deprecated_count, Path("count"), errors);
   check_immutable(updated.type, old.type, Path("type"), errors);
   check_time(updated.event_time, old.event_time, "eventTime");
   check_immutable(updated.action, old.action, Path("action"), errors);

@@ -400,7 +400,7 @@ void resource_slice_update(const dra::ResourceSlice& updated, const dra::Resourc
   check_immutable(updated.spec.pool.name, old.spec.pool.name, Path("spec.pool.name"), errors);
   check_immutable(updated.spec.driver, old.spec.driver, Path("spec.driver"), errors);
   const auto& node = updated.spec.node_name;
-  check_immutable(node, old.spec.node_name, Path("spec.nodeName"), errors, node);
+  check_immutable(node, old.spec.node_name, Path("spec.nodeName"), errors);
 }
 
 }  // namespace

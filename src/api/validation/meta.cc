@@ -386,7 +386,7 @@ void check_object_meta_update(const metav1::ObjectMeta& updated, const metav1::O
   check_immutable(updated.deletion_timestamp, old.deletion_timestamp, at.child("deletionTimestamp"), errors,
                   bad_time(updated.deletion_timestamp.value_or(Time())));
   check_immutable(updated.deletion_grace_period_seconds, old.deletion_grace_period_seconds,
-                  at.child("deletionGracePeriodSeconds"), errors, updated.deletion_grace_period_seconds);
+                  at.child("deletionGracePeriodSeconds"), errors);
   check_labels(updated.labels, at.child("labels"), errors);
   check_annotations(updated.annotations, at.child("annotations"), errors);
   check_owner_references(updated.owner_references, at.child("ownerReferences"), errors);

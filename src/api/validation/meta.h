@@ -79,8 +79,9 @@ template <typename T>
 void check_immutable(const T& updated, const T& old, const Path& at, ErrorList& errors, const BadValue& shown) {
   if (!(updated == old)) errors.invalid(at, shown, kImmutable);
 }
-inline void check_immutable(const std::string& updated, const std::string& old, const Path& at, ErrorList& errors) {
-  check_immutable(updated, old, at, errors, BadValue(updated));
+template <typename T>
+void check_immutable(const T& updated, const T& old, const Path& at, ErrorList& errors) {
+  if (!(updated == old)) errors.invalid(at, updated, kImmutable);
 }
 
 }  // namespace trireme::api::validation

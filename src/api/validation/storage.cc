@@ -417,9 +417,9 @@ void driver_update(const storagev1::CSIDriver& updated, const storagev1::CSIDriv
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
   driver_spec(updated.spec, errors);
   const auto attach = updated.spec.attach_required;
-  check_immutable(attach, old.spec.attach_required, Path("spec.attachedRequired"), errors, attach);
+  check_immutable(attach, old.spec.attach_required, Path("spec.attachedRequired"), errors);
   check_immutable(updated.spec.volume_lifecycle_modes, old.spec.volume_lifecycle_modes,
-                  Path("spec.volumeLifecycleModes"), errors, updated.spec.volume_lifecycle_modes);
+                  Path("spec.volumeLifecycleModes"), errors);
 }
 
 void csi_node_create(const storagev1::CSINode& object, ErrorList& errors) {
