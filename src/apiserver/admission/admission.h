@@ -12,6 +12,7 @@
 #include "api/scheme.h"
 #include "api/value.h"
 #include "apiserver/authn/authn.h"
+#include "apiserver/strategy/warning_list.h"
 
 namespace trireme::apiserver::extensions {
 struct CustomVersion;
@@ -53,7 +54,7 @@ struct Attributes {
   /// defaults; `validate` as it will be stored.
   api::Object* object = nullptr;
   const api::Object* old_object = nullptr;                    ///< What is stored now; null for creates.
-  std::vector<std::string>* warnings = nullptr;               ///< Sent as Warning headers.
+  WarningList* warnings = nullptr;                            ///< Sent as Warning headers.
   std::map<std::string, std::string>* annotations = nullptr;  ///< For the audit log.
   std::function<api::Value()> options;                        ///< The request's CreateOptions and the like.
   const View* view = nullptr;
@@ -62,7 +63,7 @@ struct Attributes {
   Reinvocation reinvocation;
 
   void warn(std::string warning) const {
-    if (warnings != nullptr) warnings->push_back(std::move(warning));
+    if (warnings != nullptr) warnings->add(std::move(warning));
   }
   /// The first value of a key stays.
   void annotate(std::string key, std::string value) const {

@@ -175,7 +175,7 @@ Result<api::Object> from_json(RequestContext& context, std::string_view json, co
   if (ignore || (problems.empty() && repeated_keys.empty())) return object;
   if (validation == FieldValidation::kWarn) {
     for (auto* list : {&repeated_keys, &problems}) {
-      for (std::string& problem : *list) context.warnings.push_back(std::move(problem));
+      context.warnings.add_all(*list);
     }
     return object;
   }

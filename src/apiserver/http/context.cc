@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 
 #include "api/codec.h"
 #include "api/status_convert.h"
@@ -19,43 +18,6 @@ namespace trireme::apiserver {
 namespace {
 
 constexpr size_t kMaxAuditId = 256;
-
-/// The text's first `most` characters.
-std::string_view first_characters(std::string_view text, size_t most) {
-  size_t end = 0;
-  for (size_t count = 0; end < text.size(); ++end) {
-    const bool starts_one = (static_cast<unsigned char>(text[end]) & 0xc0) != 0x80;
-    if (starts_one && count++ == most) break;
-  }
-  return text.substr(0, end);
-}
-
-/// Each warning once. Clients and proxies limit the size of headers: as upstream's, all together have at most 4096
-/// characters, or each at most 256 and the last ones are left out.
-std::vector<std::string_view> limited(const std::vector<std::string>& warnings) {
-  constexpr size_t kMost = 4096;
-  constexpr size_t kMostOfOne = 256;
-  const auto characters = [](std::string_view text) {
-    return std::ranges::count_if(text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; });
-  };
-  std::vector<std::string_view> out;
-  std::set<std::string_view> seen;
-  size_t all = 0;
-  for (const std::string& warning : warnings) {
-    if (!seen.insert(warning).second) continue;
-    out.emplace_back(warning);
-    all += characters(warning);
-  }
-  if (all <= kMost) return out;
-  size_t used = 0;
-  size_t kept = 0;
-  for (; kept < out.size() && used < kMost; ++kept) {
-    out[kept] = first_characters(out[kept], kMostOfOne);
-    used += characters(out[kept]);
-  }
-  out.resize(kept);
-  return out;
-}
 
 }  // namespace
 
@@ -124,7 +86,7 @@ net::Headers RequestContext::common_headers(std::string_view content_type, net::
   if (!content_type.empty()) headers.add("Content-Type", std::string(content_type));
   if (!flow_schema_uid.empty()) headers.set("X-Kubernetes-Pf-Flowschema-Uid", flow_schema_uid);
   if (!priority_level_uid.empty()) headers.set("X-Kubernetes-Pf-Prioritylevel-Uid", priority_level_uid);
-  for (const std::string_view warning : limited(warnings)) {
+  for (const std::string_view warning : warnings.header_texts()) {
     std::string quoted;
     for (char c : warning) {
       if (c == '"' || c == '\\') quoted += '\\';

@@ -13,6 +13,7 @@
 #include "apiserver/authn/authn.h"
 #include "apiserver/http/negotiate.h"
 #include "apiserver/http/request_info.h"
+#include "apiserver/strategy/warning_list.h"
 #include "base/clock.h"
 #include "net/http.h"
 
@@ -44,7 +45,7 @@ class RequestContext {
   /// What the answer looks like; JSON until negotiated.
   Accepted accepted;
   /// Sent as Warning headers.
-  std::vector<std::string> warnings;
+  WarningList warnings;
   /// Null when the request is not audited.
   std::shared_ptr<audit::Record> audit;
   /// For the audit log.

@@ -69,7 +69,7 @@ void Components::set_local(const std::string& component, std::function<bool()> r
 }
 
 void Components::serve(RequestContext& context, const api::ResourceInfo& resource) const {
-  context.warnings.emplace_back("v1 ComponentStatus is deprecated in v1.19+");
+  context.warnings.add("v1 ComponentStatus is deprecated in v1.19+");
   const Clock& clock = *caches_->options().clock;
   const auto answer = [&](const std::string& name, const Check& check) {
     return std::make_shared<const CachedObject>(std::string(), 0, api::Object::of(status_of(name, check())));

@@ -52,7 +52,7 @@ void clear_system_fields(api::metav1::ObjectMeta& metadata) {
   metadata.deletion_grace_period_seconds.reset();
 }
 
-void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, std::vector<std::string>* warnings) {
+void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, WarningList* warnings) {
   auto& owners = metadata.owner_references;
   if (owners.size() < 2) return;
   std::unordered_set<std::string> seen;
@@ -63,7 +63,7 @@ void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, s
     return true;
   });
   if (duplicates.empty() || warnings == nullptr) return;
-  warnings->push_back(fmt::format(
+  warnings->add(fmt::format(
       ".metadata.ownerReferences contains duplicate entries{}; API server dedups owner references in 1.20+, and may "
       "reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: {}",
       admitted ? " after mutating admission happens" : "", duplicates));
@@ -177,19 +177,15 @@ Result<CachedPointer> Writer::create(const WriteRequest& request, api::Object ob
   TRY(settle_namespace(request.resource, request.ns, metadata));  // a webhook may have changed these
   clear_system_fields(metadata);
   remove_duplicate_owners(metadata, /*admitted=*/true, request.warnings);
-  if (request.warnings != nullptr) {
-    for (std::string& warning : strategy::warnings_before_create(object)) {
-      request.warnings->push_back(std::move(warning));
-    }
-  }
+  if (request.warnings != nullptr) request.warnings->add_all(strategy::warnings_before_create(object));
 
   metadata.uid = api::new_uuid(random_);
   metadata.creation_timestamp = api::Time(clock_->now());
   if (metadata.generate_name.empty()) return create_once(request, attributes, object, has_version);
   const bool named = !metadata.name.empty();
-  const size_t noted = request.warnings != nullptr ? request.warnings->size() : 0;
+  const WarningList noted = request.warnings != nullptr ? *request.warnings : WarningList();
   for (int attempt = 1;; ++attempt) {
-    if (request.warnings != nullptr) request.warnings->resize(noted);  // What an earlier try noticed does not count.
+    if (request.warnings != nullptr) *request.warnings = noted;  // What an earlier try noticed does not count.
     api::Object candidate = object.clone();
     if (!named) {
       // A suffix would spoil an IPAddress, whose name is the address.
@@ -225,7 +221,7 @@ Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission
   TRY(validate(request, object, nullptr));
   TRY(claim.refusal());
   if (request.warnings != nullptr) {
-    for (std::string& warning : strategy::warnings_on_create(object)) request.warnings->push_back(std::move(warning));
+    request.warnings->add_all(strategy::warnings_on_create(object));
   }
   strategy::complete_created(object);
   TRY(admission_.validate(attributes));

@@ -135,7 +135,7 @@ Status check_deletion(const api::ResourceInfo& resource, const api::metav1::Obje
 Result<Writer::Deleted> Writer::remove(const WriteRequest& request, const api::metav1::DeleteOptions& options) {
   const bool is_job = request.resource.group == "batch" && request.resource.resource == "jobs";
   if (is_job && request.warnings != nullptr && !options.propagation_policy && !options.orphan_dependents) {
-    request.warnings->emplace_back(
+    request.warnings->add(
         "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or "
         "set propagationPolicy=Orphan to suppress this warning");
   }

@@ -57,7 +57,7 @@ Result<api::Object> read_patched(RequestContext& context, const api::TypeInfo& t
   constexpr std::string_view kStrict = "strict decoding error: ";
   TRY_ASSIGN(const FieldValidation validation, field_validation(context.query));
   if (validation == FieldValidation::kWarn) {
-    for (std::string& problem : problems) context.warnings.push_back(std::move(problem));
+    context.warnings.add_all(problems);
   }
   if (validation != FieldValidation::kStrict) problems.clear();
   auto decoded = decode_json(context, patched, type, {}, first);

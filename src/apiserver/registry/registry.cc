@@ -91,7 +91,7 @@ api::Value write_options(const Query& query) {
 /// What stands in the way of a request for a custom resource.
 Status check_custom(RequestContext& context) {
   const extensions::CustomVersion& version = *context.custom;
-  if (!version.warning.empty()) context.warnings.push_back(version.warning);
+  if (!version.warning.empty()) context.warnings.add(version.warning);
   if (context.info.verb == "create" && version.definition->terminating) {
     return {Reason::kMethodNotAllowed, "create not allowed while custom resource definition is terminating"};
   }
@@ -192,7 +192,7 @@ void Registry::serve(const Context& context) {
   if (!accepted.ok() && !is_answered_elsewhere(info)) return context->fail(accepted.status());
   if (resource->type == &api::type_info<api::corev1::Endpoints>() &&
       options_.level.has(api::Feature::kEndpointsDeprecation)) {
-    context->warnings.emplace_back("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice");
+    context->warnings.add("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice");
   }
   if (context->custom) {
     if (Status refused = check_custom(*context); !refused.ok()) return context->fail(refused);

@@ -115,10 +115,10 @@ Status check_preconditions(const api::ResourceInfo& resource, std::string_view k
 }
 
 Result<Writer::Updated> Writer::update(const WriteRequest& request, const Change& change) {
-  const size_t noted = request.warnings != nullptr ? request.warnings->size() : 0;
+  const WarningList noted = request.warnings != nullptr ? *request.warnings : WarningList();
   // Without a limit, as upstream: of those who race somebody always wins.
   for (;;) {
-    if (request.warnings != nullptr) request.warnings->resize(noted);  // What an earlier try noticed does not count.
+    if (request.warnings != nullptr) *request.warnings = noted;  // What an earlier try noticed does not count.
     CachedPointer stored;
     auto found = storage_->get(request.resource, request.ns, request.name);
     if (found.ok()) {
@@ -208,9 +208,8 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   TRY(validate(request, object, &before));
   TRY(claim.refusal());
   if (request.warnings != nullptr) {
-    auto warnings = request.subresource == "status" ? strategy::warnings_on_status(object)
-                                                    : strategy::warnings_on_update(object, before);
-    std::ranges::move(warnings, std::back_inserter(*request.warnings));
+    request.warnings->add_all(request.subresource == "status" ? strategy::warnings_on_status(object)
+                                                              : strategy::warnings_on_update(object, before));
   }
   TRY(admission_.validate(attributes));
 

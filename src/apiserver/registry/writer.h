@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "api/level.h"
 #include "api/names.h"
@@ -16,6 +15,7 @@
 #include "apiserver/authn/authn.h"
 #include "apiserver/extensions/definitions.h"
 #include "apiserver/registry/service_allocator.h"
+#include "apiserver/strategy/warning_list.h"
 #include "apiserver/watch/storage.h"
 #include "base/clock.h"
 
@@ -33,7 +33,7 @@ struct WriteRequest {
   std::string subresource;
   const authn::UserInfo& user;
   bool dry_run = false;
-  std::vector<std::string>* warnings = nullptr;
+  WarningList* warnings = nullptr;
   extensions::CustomVersionPointer custom = nullptr;  ///< Null for built-in kinds.
   std::string manager = {};                           ///< Who owns what is written; empty: nobody, as before.
   bool applies = false;                               ///< The change has noted its fields itself, and may create.
@@ -146,7 +146,7 @@ Result<int64_t> expected_version(const api::metav1::ObjectMeta& metadata);
 
 /// Removes owner references that are there more than once, with a warning. `admitted`: admission plugins may have added
 /// them.
-void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, std::vector<std::string>* warnings);
+void remove_duplicate_owners(api::metav1::ObjectMeta& metadata, bool admitted, WarningList* warnings);
 
 /// Conflict, in the words for deletions, unless the stored object is the one that is meant.
 Status check_deletion(const api::ResourceInfo& resource, const api::metav1::ObjectMeta& stored,

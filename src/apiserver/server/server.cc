@@ -158,7 +158,7 @@ Status Server::authenticate(RequestContext& context) {
   if (options_.authenticator) {
     authn::Notices notices;
     auto user = options_.authenticator->authenticate(context.request());
-    for (std::string& notice : notices.take()) context.warnings.push_back(std::move(notice));
+    context.warnings.add_all(notices.take());
     if (!user.ok()) {
       log::debug("Credentials refused", {{"path", context.info.path}, {"error", user.status()}});
       return api::unauthorized();

@@ -10,24 +10,23 @@ namespace trireme::apiserver::strategy {
 namespace {
 
 using api::validation::Path;
-using Warnings = std::vector<std::string>;
 
-void warn_cidr(std::string_view text, const Path& at, Warnings& out) {
+void warn_cidr(std::string_view text, const Path& at, WarningList& out) {
   for (const std::string& message : api::cidr_warnings(text)) warn(out, at, message);
 }
 
 void warn_each(const std::vector<std::string>& list, const Path& at,
-               void (*look)(std::string_view, const Path&, Warnings&), Warnings& out) {
+               void (*look)(std::string_view, const Path&, WarningList&), WarningList& out) {
   for (size_t i = 0; i < list.size(); ++i) look(list[i], at.index(i), out);
 }
 
 /// Items with a member `ip`.
 template <typename Item>
-void warn_ip_members(const std::vector<Item>& items, const Path& at, Warnings& out) {
+void warn_ip_members(const std::vector<Item>& items, const Path& at, WarningList& out) {
   for (size_t i = 0; i < items.size(); ++i) warn_ip(items[i].ip, at.index(i).child("ip"), out);
 }
 
-void warn_peers(const std::vector<api::networkingv1::NetworkPolicyPeer>& peers, const Path& at, Warnings& out) {
+void warn_peers(const std::vector<api::networkingv1::NetworkPolicyPeer>& peers, const Path& at, WarningList& out) {
   for (size_t i = 0; i < peers.size(); ++i) {
     if (!peers[i].ip_block) continue;
     warn_cidr(peers[i].ip_block->cidr, at.index(i).child("ipBlock", "cidr"), out);
@@ -37,11 +36,11 @@ void warn_peers(const std::vector<api::networkingv1::NetworkPolicyPeer>& peers, 
 
 }  // namespace
 
-void warn_ip(std::string_view text, const Path& at, Warnings& out) {
+void warn_ip(std::string_view text, const Path& at, WarningList& out) {
   for (const std::string& message : api::ip_warnings(text)) warn(out, at, message);
 }
 
-void warn_addresses(const api::Object& object, Warnings& out) {
+void warn_addresses(const api::Object& object, WarningList& out) {
   if (const auto* service = object.as<api::corev1::Service>()) {
     warn_each(service->spec.cluster_ips, Path("spec.clusterIPs"), warn_ip, out);
     warn_each(service->spec.external_ips, Path("spec.externalIPs"), warn_ip, out);
@@ -68,7 +67,7 @@ void warn_addresses(const api::Object& object, Warnings& out) {
   }
 }
 
-void warn_status_addresses(const api::Object& object, Warnings& out) {
+void warn_status_addresses(const api::Object& object, WarningList& out) {
   if (const auto* pod = object.as<api::corev1::Pod>()) {
     warn_ip_members(pod->status.pod_ips, Path("status.podIPs"), out);
     warn_ip_members(pod->status.host_ips, Path("status.hostIPs"), out);

@@ -90,9 +90,9 @@ void sync_app_armor(Pod& pod, bool annotate) {
     sync_container(pod, container.ephemeral_container_common, annotate);
 }
 
-std::vector<std::string> app_armor_warnings(const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec,
-                                            const api::validation::Path& at) {
-  std::vector<std::string> out;
+WarningList app_armor_warnings(const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec,
+                               const api::validation::Path& at) {
+  WarningList out;
   if (is_windows(spec) || metadata.annotations.empty()) return out;
   api::validation::visit_containers(spec, {}, [&](const auto& container, const api::validation::Path&) {
     const std::string key = app_armor_annotation(container.name);
@@ -101,8 +101,8 @@ std::vector<std::string> app_armor_warnings(const api::metav1::ObjectMeta& metad
     if (annotation == metadata.annotations.end() || (context && context->app_armor_profile)) return;
     bool known = false;
     if (added_by(annotation->second, pod_profile(spec), known) || !known) {
-      out.push_back(fmt::format("{}: deprecated since v1.30; use the \"appArmorProfile\" field instead",
-                                at.child("metadata", "annotations").key(key).str()));
+      out.add(fmt::format("{}: deprecated since v1.30; use the \"appArmorProfile\" field instead",
+                          at.child("metadata", "annotations").key(key).str()));
     }
   });
   return out;

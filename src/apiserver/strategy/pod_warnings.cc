@@ -24,7 +24,6 @@ using api::corev1::PodSpec;
 using api::corev1::Volume;
 using api::corev1::VolumeProjection;
 using api::validation::Path;
-using Warnings = std::vector<std::string>;
 
 struct Deprecated {
   std::string_view name;
@@ -55,7 +54,7 @@ constexpr std::string_view kSeccompContainer = "container.seccomp.security.alpha
 constexpr std::string_view kUseSeccompField = "non-functional in v1.27+; use the \"seccompProfile\" field instead";
 constexpr std::string_view kMatchesNoPod = "a null labelSelector results in matching no pod";
 
-void warn_placement(const PodSpec& spec, const Path& at, Warnings& out) {
+void warn_placement(const PodSpec& spec, const Path& at, WarningList& out) {
   for (const auto& [key, value] : spec.node_selector) {
     const std::string_view message = deprecated_node_label(key);
     if (!message.empty()) warn(out, at.child("nodeSelector").key(key), message);
@@ -88,7 +87,7 @@ void warn_placement(const PodSpec& spec, const Path& at, Warnings& out) {
 
 /// For podAffinity and podAntiAffinity.
 template <typename PodAffinityOrAnti>
-void warn_pod_affinity(const PodAffinityOrAnti& affinity, const Path& at, Warnings& out) {
+void warn_pod_affinity(const PodAffinityOrAnti& affinity, const Path& at, WarningList& out) {
   const auto& required = affinity.required_during_scheduling_ignored_during_execution;
   for (size_t i = 0; i < required.size(); ++i) {
     if (required[i].label_selector) continue;
@@ -104,7 +103,7 @@ void warn_pod_affinity(const PodAffinityOrAnti& affinity, const Path& at, Warnin
   }
 }
 
-void warn_volumes(const PodSpec& spec, const Path& at, Warnings& out) {
+void warn_volumes(const PodSpec& spec, const Path& at, WarningList& out) {
   for (size_t i = 0; i < spec.volumes.size(); ++i) {
     const auto& source = spec.volumes[i].volume_source;
     const Path path = at.child("volumes").index(i);
@@ -131,8 +130,6 @@ void warn_volumes(const PodSpec& spec, const Path& at, Warnings& out) {
 
 /// A file or port is compared with at most this many earlier ones, because pairs grow with the square of a list.
 constexpr size_t kMaxCompared = 1000;
-/// Warnings about pairs of files, or of ports, end after this many bytes. A response has room for far fewer.
-constexpr size_t kMaxPairWarningBytes = 64 * 1024;
 
 /// Where a volume's file comes from.
 struct FileSource {
@@ -145,12 +142,13 @@ struct FileSource {
 /// Warns where a file of a volume is at or below the path of another.
 class OverlapChecker {
  public:
-  explicit OverlapChecker(Warnings& out) : out_(out) {}
+  explicit OverlapChecker(WarningList& out) : out_(out) {}
 
   void check(const Volume& volume) {
     const auto& source = volume.volume_source;
     volume_name_ = volume.name;
     files_.clear();
+    occurrences_.clear();
     if (source.config_map) {
       volume_source_ = {"ConfigMap", &source.config_map->local_object_reference.name};
       add_items(source.config_map->items);
@@ -193,7 +191,7 @@ class OverlapChecker {
       const std::string& name = bundle.name ? *bundle.name : bundle.signer_name ? *bundle.signer_name : bundle.path;
       add({bundle.path, {"ClusterTrustBundle", &name}});
     } else if (!source.config_map && !source.secret) {
-      out_.push_back(fmt::format("volume {} (Projected) has no sources provided", go_quote(volume_name_)));
+      out_.add(fmt::format("volume {} (Projected) has no sources provided", go_quote(volume_name_)));
     }
   }
 
@@ -205,29 +203,32 @@ class OverlapChecker {
   void add(File file) {
     while (file.path.ends_with('/')) file.path.remove_suffix(1);
     if (file.path.empty()) return;
+    // The first two occurrences of a file report all its overlaps.
+    const std::string_view source_name = file.source.name ? *file.source.name : std::string_view();
+    if (++occurrences_[{file.path, file.source.kind, source_name}] > 2) return;
     for (const File& other : files_) {
-      if (bytes_ > kMaxPairWarningBytes) return;
+      if (out_.full()) return;
       if (!file.is_at_or_below(other) && !other.is_at_or_below(file)) continue;
-      out_.push_back(fmt::format("volume {} ({}): overlapping paths: {} with {}", go_quote(volume_name_),
-                                 volume_source_.text(), file.text(), other.text()));
-      bytes_ += out_.back().size();
+      out_.add(fmt::format("volume {} ({}): overlapping paths: {} with {}", go_quote(volume_name_),
+                           volume_source_.text(), file.text(), other.text()));
     }
     if (files_.size() < kMaxCompared) files_.push_back(file);
   }
 
-  Warnings& out_;
-  size_t bytes_ = 0;  ///< Of the warnings about all volumes so far.
+  WarningList& out_;
   std::string_view volume_name_;
   FileSource volume_source_;
   std::vector<File> files_;
+  std::map<std::tuple<std::string_view, std::string_view, std::string_view>, size_t>
+      occurrences_;  ///< By path and source.
 };
 
-void warn_overlaps(const PodSpec& spec, Warnings& out) {
+void warn_overlaps(const PodSpec& spec, WarningList& out) {
   OverlapChecker checker(out);
   for (const Volume& volume : spec.volumes) checker.check(volume);
 }
 
-void warn_fraction(const api::Map<Quantity>& list, const char* name, const Path& at, Warnings& out) {
+void warn_fraction(const api::Map<Quantity>& list, const char* name, const Path& at, WarningList& out) {
   const auto found = list.find(name);
   if (found == list.end() || api::is_whole(found->second)) return;
   warn(out, at.key(name),
@@ -235,7 +236,7 @@ void warn_fraction(const api::Map<Quantity>& list, const char* name, const Path&
 }
 
 template <typename Env>
-void warn_env(const Env& env, const Path& at, Warnings& out) {
+void warn_env(const Env& env, const Path& at, WarningList& out) {
   std::set<std::string_view> seen;
   for (size_t i = 0; i < env.size(); ++i) {
     if (seen.insert(env[i].name).second) continue;
@@ -250,7 +251,7 @@ void warn_env(const Env& env, const Path& at, Warnings& out) {
 }
 
 void warn_containers(const api::metav1::ObjectMeta& metadata, const PodSpec& spec, const Path& at,
-                     const Path& annotations, Warnings& out) {
+                     const Path& annotations, WarningList& out) {
   api::validation::visit_containers(spec, at, [&](const auto& container, const Path& path) {
     const auto& context = container.security_context;
     const std::string seccomp = std::string(kSeccompContainer) + container.name;
@@ -273,14 +274,13 @@ std::string_view port_conflict(const ContainerPort& a, const ContainerPort& b) {
   return a.host_ip.empty() || b.host_ip.empty() ? "dangerously ambiguous" : "";
 }
 
-void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
+void warn_ports(const PodSpec& spec, const Path& at, WarningList& out) {
   struct Seen {
     std::string path;
     const ContainerPort* port;
   };
   std::map<std::string, std::vector<Seen>> all;
   std::map<std::string_view, std::string> names;
-  size_t pair_bytes = 0;
   api::validation::visit_containers(spec, at, [&](const auto& container, const Path& path) {
     for (size_t i = 0; i < container.ports.size(); ++i) {
       const ContainerPort& port = container.ports[i];
@@ -292,11 +292,10 @@ void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
       }
       auto& others = all[fmt::format("{}/{}", port.container_port, port.protocol)];
       for (const Seen& other : others) {
-        if (pair_bytes > kMaxPairWarningBytes) break;
+        if (out.full()) break;
         const std::string_view conflict = port_conflict(port, *other.port);
         if (conflict.empty()) continue;
         warn(out, port_path, fmt::format("{} port definition with {}", conflict, other.path));
-        pair_bytes += out.back().size();
       }
       if (others.size() < kMaxCompared) others.push_back({port_path.str(), &port});
       if (port.name.empty()) continue;
@@ -309,7 +308,7 @@ void warn_ports(const PodSpec& spec, const Path& at, Warnings& out) {
   });
 }
 
-void warn_duplicates(const PodSpec& spec, const Path& at, Warnings& out) {
+void warn_duplicates(const PodSpec& spec, const Path& at, WarningList& out) {
   std::set<std::string_view> seen;
   for (size_t i = 0; i < spec.host_aliases.size(); ++i) {
     if (!seen.insert(spec.host_aliases[i].ip).second) {
@@ -329,8 +328,8 @@ void warn_duplicates(const PodSpec& spec, const Path& at, Warnings& out) {
 
 }  // namespace
 
-void warn(Warnings& out, const Path& at, std::string_view message) {
-  out.push_back(fmt::format("{}: {}", at.str(), message));
+void warn(WarningList& out, const Path& at, std::string_view message) {
+  out.add(fmt::format("{}: {}", at.str(), message));
 }
 
 std::string_view deprecated_node_label(std::string_view label) {
@@ -338,7 +337,7 @@ std::string_view deprecated_node_label(std::string_view label) {
   return found == std::end(kNodeLabels) ? std::string_view() : found->message;
 }
 
-void warn_node_term(const NodeSelectorTerm& term, const Path& at, Warnings& out, bool is_preference) {
+void warn_node_term(const NodeSelectorTerm& term, const Path& at, WarningList& out, bool is_preference) {
   for (size_t i = 0; i < term.match_expressions.size(); ++i) {
     const std::string& key = term.match_expressions[i].key;
     if (const std::string_view message = deprecated_node_label(key); !message.empty()) {
@@ -353,12 +352,12 @@ void warn_node_term(const NodeSelectorTerm& term, const Path& at, Warnings& out,
   }
 }
 
-void warn_claim_size(const PersistentVolumeClaimSpec& spec, const Path& at, Warnings& out) {
+void warn_claim_size(const PersistentVolumeClaimSpec& spec, const Path& at, WarningList& out) {
   warn_fraction(spec.resources.requests, "storage", at.child("resources", "requests"), out);
   warn_fraction(spec.resources.limits, "storage", at.child("resources", "limits"), out);
 }
 
-void warn_pod(const api::metav1::ObjectMeta& metadata, const PodSpec& spec, const Path& root, Warnings& out) {
+void warn_pod(const api::metav1::ObjectMeta& metadata, const PodSpec& spec, const Path& root, WarningList& out) {
   const Path at = root.child("spec");
   const Path annotations = root.child("metadata", "annotations");
   warn_placement(spec, at, out);

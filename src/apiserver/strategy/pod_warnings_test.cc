@@ -20,9 +20,9 @@ api::corev1::Pod pod_of(const std::string& json) {
   return pod.ok() ? *pod : api::corev1::Pod();
 }
 
-std::vector<std::string> said_of(const std::string& spec) {
+WarningList said_of(const std::string& spec) {
   const api::corev1::Pod pod = pod_of(R"({"spec":{)" + spec + "}}");
-  std::vector<std::string> out;
+  WarningList out;
   warn_pod(pod.metadata, pod.spec, {}, out);
   return out;
 }
@@ -46,6 +46,15 @@ TEST(PodWarnings, FilesOfAVolumeThatMeet) {
                           R"(volume "w" (Projected): overlapping paths: "x/y" (DownwardAPI) with "x" )"
                           "(ServiceAccountToken)",
                           R"(volume "w" (Projected) has no sources provided)"));
+}
+
+TEST(PodWarnings, RepeatedPathsDoNotHideALaterOverlap) {
+  std::string items;
+  for (int i = 0; i < 2000; ++i) items += R"({"path":"x"},)";
+  items += R"({"path":"y"},{"path":"y/z"})";
+  EXPECT_THAT(said_of(R"("volumes":[{"name":"v","downwardAPI":{"items":[)" + items + "]}}]"),
+              ElementsAre(R"(volume "v" (DownwardAPI): overlapping paths: "x" with "x")",
+                          R"(volume "v" (DownwardAPI): overlapping paths: "y/z" with "y")"));
 }
 
 TEST(PodWarnings, SelectorsThatMatchNothing) {

@@ -4,11 +4,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "api/level.h"
 #include "api/object.h"
 #include "apiserver/authn/authn.h"
+#include "apiserver/strategy/warning_list.h"
 #include "base/clock.h"
 
 /// What the registry does to each kind around a write, as upstream's registry strategies: which parts of a request a
@@ -52,9 +52,9 @@ std::string field_value(const api::Object& object, std::string_view field);
 
 /// Texts for Warning headers: deprecated or ineffective parts of an accepted object. The first ones concern what
 /// `prepare_for_create` puts right, and are said of refused objects, too.
-std::vector<std::string> warnings_before_create(const api::Object& object);
-std::vector<std::string> warnings_on_create(const api::Object& object);
-std::vector<std::string> warnings_on_update(const api::Object& updated, const api::Object& old);
-std::vector<std::string> warnings_on_status(const api::Object& updated);
+WarningList warnings_before_create(const api::Object& object);
+WarningList warnings_on_create(const api::Object& object);
+WarningList warnings_on_update(const api::Object& updated, const api::Object& old);
+WarningList warnings_on_status(const api::Object& updated);
 
 }  // namespace trireme::apiserver::strategy

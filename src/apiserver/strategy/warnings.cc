@@ -33,14 +33,13 @@ namespace {
 using namespace api;  // NOLINT: kinds of several groups
 using api::go_quote;
 using validation::Path;
-using Warnings = std::vector<std::string>;
 
-void warn_template(const corev1::PodTemplateSpec& pod_template, const Path& at, Warnings& out) {
+void warn_template(const corev1::PodTemplateSpec& pod_template, const Path& at, WarningList& out) {
   warn_pod(pod_template.metadata, pod_template.spec, at, out);
-  std::ranges::move(app_armor_warnings(pod_template.metadata, pod_template.spec, at), std::back_inserter(out));
+  out.add_all(app_armor_warnings(pod_template.metadata, pod_template.spec, at));
 }
 
-void warn_job(const batchv1::JobSpec& spec, const Path& at, Warnings& out) {
+void warn_job(const batchv1::JobSpec& spec, const Path& at, WarningList& out) {
   constexpr int32_t kManyCompletions = 100'000;
   constexpr int32_t kManyAtOnce = 10'000;
   if (spec.completion_mode && *spec.completion_mode == batchv1::kIndexedCompletion &&
@@ -52,60 +51,59 @@ void warn_job(const batchv1::JobSpec& spec, const Path& at, Warnings& out) {
   warn_template(spec.template_, at.child("template"), out);
 }
 
-void warn_service(const corev1::Service& service, Warnings& out) {
+void warn_service(const corev1::Service& service, WarningList& out) {
   const corev1::ServiceSpec& spec = service.spec;
   if (service.metadata.annotations.contains("service.kubernetes.io/topology-aware-hints")) {
-    out.emplace_back(
+    out.add(
         "annotation service.kubernetes.io/topology-aware-hints is deprecated, please use "
         "service.kubernetes.io/topology-mode instead");
   }
   if (spec.cluster_ip == api::corev1::kClusterIPNone) {
-    if (!spec.load_balancer_ip.empty()) out.emplace_back("spec.loadBalancerIP is ignored for headless services");
-    if (!spec.external_ips.empty()) out.emplace_back("spec.externalIPs is ignored for headless services");
+    if (!spec.load_balancer_ip.empty()) out.add("spec.loadBalancerIP is ignored for headless services");
+    if (!spec.external_ips.empty()) out.add("spec.externalIPs is ignored for headless services");
     if (spec.session_affinity != corev1::kServiceAffinityNone)
-      out.emplace_back("spec.SessionAffinity is ignored for headless services");
+      out.add("spec.SessionAffinity is ignored for headless services");
   }
   const bool external_name = spec.type == corev1::kServiceTypeExternalName;
   if (external_name && !spec.external_ips.empty()) {
-    out.emplace_back("spec.externalIPs is ignored when spec.type is \"ExternalName\"");
+    out.add("spec.externalIPs is ignored when spec.type is \"ExternalName\"");
   }
   if (!external_name && !spec.external_name.empty()) {
-    out.emplace_back("spec.externalName is ignored when spec.type is not \"ExternalName\"");
+    out.add("spec.externalName is ignored when spec.type is not \"ExternalName\"");
   }
 }
 
-void warn_secret(const corev1::Secret& secret, Warnings& out) {
+void warn_secret(const corev1::Secret& secret, WarningList& out) {
   if (secret.type != corev1::kSecretTypeTLS) return;
   std::string problem =
       key_pair_problem(secret.data.get(corev1::kTLSCertKey), secret.data.get(corev1::kTLSPrivateKeyKey));
-  if (!problem.empty()) out.push_back(std::move(problem));
+  if (!problem.empty()) out.add(std::move(problem));
 }
 
-void warn_node(const corev1::Node& node, Warnings& out) {
+void warn_node(const corev1::Node& node, WarningList& out) {
   if (!node.spec.external_id.empty()) {
-    out.emplace_back("spec.externalID: this field is deprecated, and is unused by Kubernetes");
+    out.add("spec.externalID: this field is deprecated, and is unused by Kubernetes");
   }
 }
 
-void warn_ingress(const networkingv1::Ingress& ingress, Warnings& out) {
+void warn_ingress(const networkingv1::Ingress& ingress, WarningList& out) {
   constexpr std::string_view kClass = "kubernetes.io/ingress.class";
   if (ingress.metadata.annotations.contains(kClass) && !ingress.spec.ingress_class_name) {
-    out.push_back(
-        fmt::format("annotation {} is deprecated, please use 'spec.ingressClassName' instead", go_quote(kClass)));
+    out.add(fmt::format("annotation {} is deprecated, please use 'spec.ingressClassName' instead", go_quote(kClass)));
   }
 }
 
 constexpr std::string_view kClassAnnotation = "volume.beta.kubernetes.io/storage-class";
 constexpr std::string_view kUseClassField = "deprecated since v1.8; use \"storageClassName\" attribute instead";
 
-void warn_claim(const corev1::PersistentVolumeClaim& claim, Warnings& out) {
+void warn_claim(const corev1::PersistentVolumeClaim& claim, WarningList& out) {
   if (claim.metadata.annotations.contains(kClassAnnotation)) {
     warn(out, Path("metadata.annotations").key(kClassAnnotation), kUseClassField);
   }
   warn_claim_size(claim.spec, Path("spec"), out);
 }
 
-void warn_volume(const corev1::PersistentVolume& volume, Warnings& out) {
+void warn_volume(const corev1::PersistentVolume& volume, WarningList& out) {
   const auto& annotations = volume.metadata.annotations;
   const Path at("metadata.annotations");
   if (annotations.contains(kClassAnnotation)) warn(out, at.key(kClassAnnotation), kUseClassField);
@@ -136,7 +134,7 @@ void warn_volume(const corev1::PersistentVolume& volume, Warnings& out) {
   }
 }
 
-void warn_storage_class(const storagev1::StorageClass& storage_class, Warnings& out) {
+void warn_storage_class(const storagev1::StorageClass& storage_class, WarningList& out) {
   for (size_t i = 0; i < storage_class.allowed_topologies.size(); ++i) {
     const auto& expressions = storage_class.allowed_topologies[i].match_label_expressions;
     for (size_t j = 0; j < expressions.size(); ++j) {
@@ -147,7 +145,7 @@ void warn_storage_class(const storagev1::StorageClass& storage_class, Warnings& 
   }
 }
 
-void warn_storage_capacity(const storagev1::CSIStorageCapacity& capacity, Warnings& out) {
+void warn_storage_capacity(const storagev1::CSIStorageCapacity& capacity, WarningList& out) {
   if (!capacity.node_topology) return;
   const Path at("nodeTopology");
   const auto& expressions = capacity.node_topology->match_expressions;
@@ -163,7 +161,7 @@ void warn_storage_capacity(const storagev1::CSIStorageCapacity& capacity, Warnin
   }
 }
 
-void warn_runtime_class(const nodev1::RuntimeClass& runtime_class, Warnings& out) {
+void warn_runtime_class(const nodev1::RuntimeClass& runtime_class, WarningList& out) {
   if (!runtime_class.scheduling) return;
   for (const auto& [label, value] : runtime_class.scheduling->node_selector) {
     const std::string_view message = deprecated_node_label(label);
@@ -181,7 +179,7 @@ std::string_view use_of_name(const Object& object) {
   return names_pods ? "Pod names and hostnames" : "";
 }
 
-void warn_name(const Object& object, Warnings& out) {
+void warn_name(const Object& object, WarningList& out) {
   const std::string& name = object.metadata().name;
   const std::string_view use = use_of_name(object);
   if (use.empty() || name.empty()) return;
@@ -192,7 +190,7 @@ void warn_name(const Object& object, Warnings& out) {
                    fmt::join(problems, " ")));
 }
 
-void warn_contents(const Object& object, Warnings& out) {
+void warn_contents(const Object& object, WarningList& out) {
   warn_addresses(object, out);
   const Path at("spec.template");
   if (const auto* pod = object.as<corev1::Pod>()) {
@@ -235,7 +233,7 @@ void warn_contents(const Object& object, Warnings& out) {
 }
 
 /// Of custom objects: other kinds refuse such finalizers. Those that `old` has were warned of before.
-void warn_finalizers(const Object& object, const Object* old, Warnings& out) {
+void warn_finalizers(const Object& object, const Object* old, WarningList& out) {
   if (!is_custom(object.type())) return;
   std::set<std::string> added(object.metadata().finalizers.begin(), object.metadata().finalizers.end());
   if (old != nullptr) {
@@ -256,7 +254,7 @@ void warn_finalizers(const Object& object, const Object* old, Warnings& out) {
 }
 
 /// `field` is "Spec" in updates and empty before, which are the paths that upstream gives.
-void warn_stateful_set(const Object& object, std::string_view field, Warnings& out) {
+void warn_stateful_set(const Object& object, std::string_view field, WarningList& out) {
   const auto* stateful_set = object.as<appsv1::StatefulSet>();
   if (stateful_set == nullptr) return;
   for (size_t i = 0; i < stateful_set->spec.volume_claim_templates.size(); ++i) {
@@ -269,7 +267,7 @@ void warn_stateful_set(const Object& object, std::string_view field, Warnings& o
   }
 }
 
-void warn_service_account(const Object& account, const Object* old, Warnings& out) {
+void warn_service_account(const Object& account, const Object* old, WarningList& out) {
   constexpr std::string_view kMountable = "kubernetes.io/enforce-mountable-secrets";
   if (account.as<corev1::ServiceAccount>() == nullptr || !account.metadata().annotations.contains(kMountable)) return;
   if (old != nullptr && old->metadata().annotations.contains(kMountable)) return;
@@ -313,22 +311,22 @@ std::set<std::string> unknown_formats(const Object* object) {
 }
 
 /// Formats of strings that are new in a definition, and that nothing will check.
-void warn_formats(const Object& object, const Object* old, Warnings& out) {
+void warn_formats(const Object& object, const Object* old, WarningList& out) {
   const std::set<std::string> before = unknown_formats(old);
   for (const std::string& format : unknown_formats(&object)) {
-    if (!before.contains(format)) out.push_back("unrecognized format " + go_quote(format));
+    if (!before.contains(format)) out.add("unrecognized format " + go_quote(format));
   }
 }
 
 }  // namespace
 
-std::vector<std::string> warnings_before_create(const Object& object) {
+WarningList warnings_before_create(const Object& object) {
   const auto* pod = object.as<corev1::Pod>();
-  return pod != nullptr ? app_armor_warnings(pod->metadata, pod->spec) : Warnings();
+  return pod != nullptr ? app_armor_warnings(pod->metadata, pod->spec) : WarningList();
 }
 
-std::vector<std::string> warnings_on_create(const Object& object) {
-  Warnings out;
+WarningList warnings_on_create(const Object& object) {
+  WarningList out;
   warn_finalizers(object, nullptr, out);
   warn_name(object, out);
   warn_formats(object, nullptr, out);
@@ -341,14 +339,14 @@ std::vector<std::string> warnings_on_create(const Object& object) {
   return out;
 }
 
-std::vector<std::string> warnings_on_update(const Object& updated, const Object& old) {
-  Warnings out;
+WarningList warnings_on_update(const Object& updated, const Object& old) {
+  WarningList out;
   warn_finalizers(updated, &old, out);
   warn_formats(updated, &old, out);
   if (!is_silent_update(updated, old)) warn_contents(updated, out);
   if (const auto* cron_job = updated.as<batchv1::CronJob>();
       cron_job != nullptr && cron_job->spec.schedule.find("TZ") != std::string::npos) {
-    out.emplace_back(
+    out.add(
         "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see "
         "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details");
   }
@@ -357,8 +355,8 @@ std::vector<std::string> warnings_on_update(const Object& updated, const Object&
   return out;
 }
 
-std::vector<std::string> warnings_on_status(const Object& updated) {
-  Warnings out;
+WarningList warnings_on_status(const Object& updated) {
+  WarningList out;
   warn_status_addresses(updated, out);
   return out;
 }

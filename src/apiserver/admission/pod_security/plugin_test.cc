@@ -55,7 +55,7 @@ class PodSecurityTest : public testing::Test {
     attributes.user = &user_;
     attributes.object = &now;
     attributes.old_object = old.empty() ? nullptr : &before;
-    warnings_.clear();
+    warnings_ = {};
     attributes.warnings = &warnings_;
     const Status status = plugin_->validate(attributes);
     return status.ok() ? "" : status.message();
@@ -68,7 +68,7 @@ class PodSecurityTest : public testing::Test {
   std::shared_ptr<Caches> caches_{std::shared_ptr<void>(), &server_.server().caches()};
   std::shared_ptr<Plugin> plugin_ = pod_security_plugin(caches_);
   authn::UserInfo user_;
-  std::vector<std::string> warnings_;
+  WarningList warnings_;
 };
 
 TEST_F(PodSecurityTest, HoldsPodsToTheirNamespacesLevel) {
