@@ -53,58 +53,190 @@ empty:
   why: Go tells empty from absent until the object is stored; Trireme's types never do.
   except: [things]  # a custom resource keeps them
 
-# Meant: `at` is one or several parts of "SITUATION PLACE: UPSTREAM / OURS" with * for anything. `with`: a text, or one of several, that the smallest requests with the difference have, too.
+# Meant differences, by their reason. A pattern is a part of "SITUATION PLACE: UPSTREAM / OURS", with * for anything.
+# [PATTERN, TEXT...] applies only if the smallest requests with the difference contain one of the texts.
 meant:
-- at:
+- why: A fault of the request gets a 4xx status, where upstream fails with a 5xx.
+  at:
+  - '500 : failed to create typed patch object* / 4'
+  - '500 : failed to convert new object* / 4'
+  - '500 : list element types are not identical* / 400'
+  - '500 : map: *does not contain declared merge key* / 400'
+  - '500 : unknown patch type* / 400'
+  - '500 : strconv.ParseUint* / 400'
+  - '500 : invalid resource name* / 403'
+  - '500 : resourceVersion* / 400'
+  - '500 : ephemeral container * / 403 Forbidden'
+  - 'services status: 504 Timeout* / 422 Invalid: Service * is invalid'
+  - 'no kind is registered for the type v1.Scale in scheme'
+  - 'unable to convert structural schema to CEL declarations* / *rules need a schema with a type'
+- why: Trireme accepts a harmless request that upstream refuses.
+  at:
+  - 'status: 500 : unable to find api field in struct RawExtension'
+  - ['status: 500 : strconv.ParseUint* / 201', 'apply']
+  - 'approval-of-definition.case*dryRun=All*422 Invalid* / 200'  # a placeholder in caBundle, which an injector replaces
+  - 'rare-rules.case*PodTemplate "tolerations-annotation"* / 201'  # the annotation has had no effect since 1.8
+  - ['only cpu and memory resources* mutable', '"resizePolicy"']
+  - ['Required value: must specify at least one Policy', '"remove"']  # an emptied list takes the defaults
+  - 'expressionWarnings*invalid JSONPath'
+  - ['must be equal to or after `startTime`', '.5Z']  # fractions are not stored, so they are not compared
+  - 'cannot be range of a comprehension* / '  # the selector fails when it runs
+  - ['status: 410 Expired* / 200', 'resourceVersion=1']  # revisions are kept for more than five minutes
+- why: Trireme refuses a wrong request that upstream overlooks.
+  at:
+  - 'services * / *provided port is not in the valid range'  # upstream checks it only without dryRun
+  - ['pods * / *only cpu and memory resources* mutable', '/resize']
+  - ['metadata.managedFields must be nil', '"managedFields": [null']
+  - 'subresources.status.*: field not declared in schema'
+  - ['things status: * / 422*parsing time', 'apply']
+  - 'self.s.indexOf('''', 30) value'
+- why: Upstream's integers overflow.
+  at:
   - 'fractional byte value *10Pi*is invalid'
   - 'fractional byte value *100E*is invalid'
   - 'Invalid value: *10Pi*: must be an integer'
   - 'Invalid value: *100E*: must be an integer'
-  why: Upstream takes amounts of 8 Pi and more for fractions, because their thousandths exceed an int64.
-- at: 'patch*: Invalid value: *{…}*: number out of range'
-  why: Upstream's decoder of strategic patches cuts off what does not fit into an int32.
-- at: 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
-  why: Each scope that does not fit is named, where upstream prints the whole selector.
-- at: 'Invalid value: null: *dataSourceRef* / *spec.dataSource\": '
-  why: The path of the data source is shown, where upstream shows an empty structure.
-- at: 'spec.request: *Invalid value: null: PEM block* / *Invalid value: \"\": PEM block'
-  why: An absent byte string is shown as an empty one.
-- at: 'controllerrevisions causes: data: *value: {*}: field is immutable* / *value: {*}: field is immutable'
-  with: PATCH
-  why: Upstream repeats raw data with the order and escapes that a patch was written with.
-- at: 'projected: [*: conflicting duplicate paths"] / [*: conflicting duplicate paths'
-  why: The path is shown, where upstream shows the name of the secret or config map.
-- at: 'body.metadata.selfLink: <link> / (nothing)'
-  why: No API server has set selfLink since 1.20; a client's text there is dropped.
-- at:
-  - 'metadata.annotations: (nothing) / {"deprecated.daemonset.template.generation'
-  - 'object.metadata.annotations.[deprecated.daemonset.template.generation]: (nothing)'
-  why: The metadata of a daemon set are the same in tables as in the object.
-- at:
+  - 'patch*: Invalid value: *{…}*: number out of range'
+  - 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: 6553*: must be between 1 and 65535, inclusive"] / []'  # a dry run takes the request's highest port plus one
+  - 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: -<hash>: must be between 1 and 65535, inclusive"] / []'
+  - ['customresourcedefinitions *.default: ', '922337203685477580']
+- why: A deletion with a body honours dryRun in its query; upstream deletes the object.
+  at:
+  - 'deletion-options-in-body-and-query.case:9: GET'
+- why: A client whose server was restored from a backup lists again, instead of waiting for ever.
+  at:
+  - 'resource version 999999999 is newer'
+- why: A client cannot set a field that the server computes.
+  at:
+  - 'body.metadata.selfLink: <link> / (nothing)'
+  - ['tokenreviews body.status.user.*: * / (nothing)', '"status"']
+  - ['tokenreviews body.status.audiences: * / (nothing)', '"status"']
+  - ['tokenreviews body.protobuf.2[0].3[0].2[', '"status"']
+  - ['tokenreviews body.protobuf.2[0].3[0].4: * / (nothing)', '"status"']
+  - 'body.metadata.resourceVersion: <revision> / (nothing)'  # in a dry run
+  - 'body.protobuf.2[0].1[0].6[0]: <revision> / '  # in a dry run
+  - ['body.metadata.deletion*: * / (nothing)', 'apply']
+  - ['pods body.status.qosClass', '"qosClass"']
+- why: An error names the path and the value that are wrong, where upstream names others.
+  at:
+  - 'unsupported scope applied to resource"] / [*unsupported scope applied to resource'
+  - 'Invalid value: null: *dataSourceRef* / *spec.dataSource\": '
+  - 'projected: [*: conflicting duplicate paths"] / [*: conflicting duplicate paths'
   - 'volumes*.downwarAPI: ['
   - '.downwardAPI: [] / [*may not specify more than 1 volume type'
-  why: Upstream's path has a typing error.
-- at: 'columnDefinitions*.description:'
-  why: Columns are described in words of our own.
-- at:
-  - 'status: 500 : * / 4'
-  - '500 : resourceVersion'
-  why: A wrong parameter or patch is not an error of the server.
-- at: 'causes: patch: [] / [": '
-  why: A JSON patch that does not apply says why in the details, too.
-- at: 'deletion-options-in-body-and-query.case:9: GET'
-  why: Upstream ignores the query of a deletion that has a body, and deletes for good where a dry run was asked for.
-- at: 'device-allocation.case* stored.metadata.managedFields'
-  why: Upstream's controller applies a pod's claim statuses under a name of its own, Trireme's writes them as kube-controller-manager.
-- at: 'customresourcedefinitions body.status'
-  why: A definition is served when its creation is answered; upstream begins then.
-- at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: 6553*: must be between 1 and 65535, inclusive"] / []'
-  why: In a dry run upstream takes the port after the highest one of the request, even if there is none.
-- at: 'healthCheckNodePort: ["FieldValueInvalid: Invalid value: -<hash>: must be between 1 and 65535, inclusive"] / []'
-  why: The same, after the highest int32.
-- at: 'reviews body.spec.extra*: null / []'
-  why: A list that is null is an empty one.
-- at:
+  - 'rare-rules.case*initContainers[*].ports[1].hostPort'
+  - 'Invalid value: *object*: must be a scalar type if parent* / *must be a scalar type if parent'
+  - 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
+  - 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
+  - 'resourceslices *unknown field *].counters.* / *unknown field *].counters.'
+  - 'causes: patch: *unknown field *spec.versions[0].schema* / *unknown field *spec.versions[0].schema'
+- why: A refusal gives a reason that upstream omits.
+  at:
+  - 'causes: patch: [] / [": '
+  - 'causes: (nothing) / [{*"field": "patch"'
+  - 'rejected our request due to an error in our request / '
+  - 'tokenreviews body*: invalid bearer token'
+  - 'All content successfully removed* / *Some resources are remaining: pods'
+  - 'certificatesigningrequests causes: metadata.*ame: [] / [*may not'
+- why: A fault is reported once, at its cause.
+  at:
+  - '.default*: rule compile error: '
+  - 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: *{…}'
+  - 'optionalOldSelf: [] / [*may not be set if oldSelf is not used'
+  - ['rule: [] / [*compilation failed', '"default"']
+  - ['causes: spec.schema.openAPIV3Schema: [*] / []', 'selectableFields']
+  - 'Internal error: invalid PodCIDRs'
+  - 'spec.resources.claims[*: [* / []'
+  - ['resourceclaim* causes: *cel.expression: [* / []', 'PUT', 'PATCH']  # an immutable selector is not compiled again
+- why: Parsers and descriptions have their own wording.
+  at:
+  - 'columnDefinitions*.description:'
+  - 'explain-custom-resource.case*APIVersion defines'
+  - 'error parsing regexp: * / error parsing regexp: '
+  - 'parse error during conversion from string: ParseAddr(*/ IP Address '
+  - '''%e''.format('  # e+03, without superscript digits
+  - 'body.message: failed to create typed patch object* / failed to create typed patch object'
+  - 'Syntax error: * / *Syntax error: '
+  - 'malformed-requests.case*body.message: '
+  - 'malformed-requests.case*body.details: {} / (nothing)'
+  - 'continue key is not valid: invalid character'
+  - ['controllerrevisions causes: data: *value: {*}: field is immutable* / *value: {*}: field is immutable', 'PATCH']  # the order and escapes of raw data
+- why: A path that is not served gets a Status, as every other error does.
+  at:
+  - ': 404 page not found'
+  - 'client-discovery.case*text/plain; charset=utf-8 / application/json'
+  - 'the server could not find the requested resource (get '
+- why: Trireme sends a warning that upstream loses.
+  at:
+  - ['headers.warning: (nothing) / [', '\n']
+  - 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
+  - 'replicationcontrollers headers.warning: (nothing) / [*overlapping paths'
+- why: An empty list or byte string equals an absent one, and has no field manager.
+  at:
+  - 'spec.request: *Invalid value: null: PEM block* / *Invalid value: \"\": PEM block'
+  - 'reviews body.spec.extra*: null / []'
+  - '.case*managedFields*[f:endpoints]: {} / (nothing)'
+  - '.case*{"f:drivers": {}}}}] / (nothing)'
+  - '.case*{"f:limits": {}}}}] / (nothing)'
+  - '.case*{"f:rules": {}}}] / (nothing)'
+  - ['body.metadata.managedFields: (nothing) / [', '"managedFields": []', '/managedFields", "value": []']  # only [{}] resets the managers
+  - 'body.items: null / []'
+  - 'customresourcedefinitions body.status.conditions: [] / null'
+  - 'resourceslices body*.devices: null / (nothing)'
+  - 'resourceslices body*managedFields*f:devices*/ (nothing)'
+  - ['resourceslices body.metadata.managedFields', '"devices": null', '"devices": []']
+- why: Trireme records field managers where upstream gives up because of a malformed part.
+  at:
+  - ['body.metadata.managedFields: (nothing) / [', '"managedFields": [{"fieldsV1": ']
+  - 'body.metadata.managedFields: (nothing) / [*"i:'
+  - ['body.metadata.managedFields: (nothing) / [', '"status": {"conditions": [']
+  - ['things body.metadata.managedFields: (nothing) / [', '"status": ']
+- why: What a write does not store has no field manager, and is no new generation.
+  at:
+  - 'reviews*managedFields'
+  - 'managedFields: [*"subresource": "token"}] / (nothing)'
+  - ['body.metadata.managedFields: [* / (nothing)', '"managedFields": [{}]', '"managedFields": [null]']
+  - ['servicecidrs body.metadata.managedFields', '"status"', '/status']
+  - ['body.metadata.managedFields', '"resourceFieldRef"']  # upstream takes a missing divisor for a change
+  - 'resourceslices body.metadata.generation: 2 / 1'
+  - 'resourceslices body.metadata.generation: 3 / 2'
+- why: Trireme's entries in managedFields differ in a detail.
+  at:
+  - 'device-allocation.case* stored.metadata.managedFields'  # the manager is kube-controller-manager
+  - 'apply-of-scale.case*managedFields[0].time: (nothing) /'
+  - '[f:image].[f:pullPolicy]: (nothing) / {}'  # a default of a dropped volume
+  - 'flowschemas body*managedFields'  # Dangling is written by an update, not by an apply
+- why: Applied custom resources and defaults are pruned and checked as any other object is.
+  at:
+  - ['things *Invalid value: *null*: * in body must be of type * / ', 'apply']
+  - ['things body.metadata.generation', '"free": {"', '"inner": {', '"embedded": {']
+  - ['things headers.warning: (nothing) / [*unknown field', 'apply']
+  - ['things causes: patch: [] / [*spec.embedded.', 'apply']
+  - ['customresourcedefinitions *.default: ', '"format"']
+- why: Fields without an effect are dropped; upstream keeps them.
+  at:
+  - ['resourceclaim', 'tolerations', 'distinctAttribute']  # their features are switched off
+  - ['services body.spec.internalTrafficPolicy: * / (nothing)', 'ExternalName']
+- why: Lists and tables follow the same rules for every kind.
+  at:
+  - 'metadata.annotations: (nothing) / {"deprecated.daemonset.template.generation'
+  - 'object.metadata.annotations.[deprecated.daemonset.template.generation]: (nothing)'
+  - ['events body', 'limit=1&resourceVersion=0']  # a list from a cache ignores its limit
+  - 'scale-as-table.case*columnDefinitions[0].format:  / name'
+  - 'ipaddresses body.rows'  # upstream's rows have an age without a column
+- why: A status is written with the change or just after it; upstream's controllers write it later.
+  at:
+  - 'customresourcedefinitions body.status.acceptedNames'
+  - 'customresourcedefinitions body.status.conditions: null / [{"type": "NamesAccepted"'
+  - 'apiservices body.status.conditions*: * / Local'
+  - 'apiservices body.status.conditions[0].status: False / True'
+  - 'flowschemas body.status.conditions*"Dangling"'
+  - 'managedFields[…]: (nothing) / [{"manager": "kube-controller-manager"'
+  - 'flowschemas status: *does not contain declared merge key'
+  - 'flowschemas body.rows*.cells[5]: '
+  - 'helm-release.case*PATCH*body.metadata.annotations.[deployment.kubernetes.io/revision]'
+- why: Upstream's order is random.
+  at:
   - 'causes: patch: *illegal base64 data at input byte* / *illegal base64 data at input byte'
   - 'causes: patch: *wrong type* / *illegal base64 data at input byte'
   - 'causes: patch: *illegal base64 data at input byte* / *wrong type'
@@ -112,275 +244,24 @@ meant:
   - 'causes: patch: *wrong type* / *quantities must match'
   - 'causes: patch: *boolean or JSON schema expected* / *wrong type'
   - 'causes: patch: *wrong type* / *boolean or JSON schema expected'
-  why: Of several members of a map upstream decodes any first.
-- at: 'unable to convert structural schema to CEL declarations* / *rules need a schema with a type'
-  why: Rules on a schema without a type are refused with their reason, not as an internal error.
-- at:
-  - '.default*: rule compile error: '
-  - 'x-kubernetes-validations[*: [] / ["FieldValueInvalid: Invalid value: *{…}'
-  why: A rule that does not compile is reported at the rule, not at a default that it applies to.
-- at: 'body.metadata.managedFields: (nothing) / ['
-  with: '"managedFields": [{"fieldsV1": '
-  why: Upstream gives up noting managers where a template has managed fields that are no object.
-- at: 'approval-of-definition.case*dryRun=All*422 Invalid* / 200'
-  why: A definition's caBundle may hold a placeholder that an injector replaces; upstream allows that only at creation.
-- at: '500 : ephemeral container * / 403 Forbidden'
-  why: A secret that an ephemeral container may not use is forbidden, not an error of the server.
-- at: 'headers.warning: (nothing) / ['
-  with: '\n'
-  why: A line break in a warning becomes a blank, where upstream drops the warning.
-- at: 'expressionWarnings*invalid JSONPath'
-  why: The type checker's warnings are stored as they are written.
-- at:
-  - 'apiservices body.status.conditions*: * / Local'
-  - 'apiservices body.status.conditions[0].status: False / True'
-  why: The condition of an APIService is set with the change, upstream's a little later.
-- at: 'provided port is not in the valid range'
-  why: A dry run refuses the port that the same request without dry run is refused for.
-- at:
-  - 'endpoints body*: * / [{*"kubernetes'
-  - 'endpointslices body*: * / [{*"kubernetes'
-  why: Upstream's API server is started without endpoints of its own, because it refuses loopback addresses there.
-- at:
-  - 'replicationcontrollers headers.warning: (nothing) / [*spec.template.'
-  - 'replicationcontrollers headers.warning: (nothing) / [*overlapping paths'
-  why: Upstream warns of the template before the update.
-- at: 'must be equal to or after `startTime`'
-  with: .5Z
-  why: Fractions of a second, which are not stored, are not compared.
-- at: 'pods * / *only cpu and memory resources* mutable'
-  with: /resize
-  why: Upstream overlooks another resource that a resize adds to a container without any.
-- at: 'rare-rules.case*initContainers[*].ports[1].hostPort'
-  why: The init container with a duplicate port is named by its own index, where upstream always names the first.
-- at: 'rare-rules.case*PodTemplate "tolerations-annotation"* / 201'
-  why: Annotations that stood for tolerations, taints and init containers until 1.8 have no effect, so they are plain text.
-- at: 'body.metadata.managedFields: (nothing) / ['
-  with: '"status": {"conditions": ['
-  why: Upstream records no manager when a condition lacks its key, also in a status that it drops.
-- at: 'things body.metadata.managedFields: (nothing) / ['
-  with: '"status": '
-  why: The same when the dropped status of a custom resource does not fit the schema.
-- at:
-  - '.case*managedFields*[f:endpoints]: {} / (nothing)'
-  - '.case*{"f:drivers": {}}}}] / (nothing)'
-  - '.case*{"f:limits": {}}}}] / (nothing)'
-  - '.case*{"f:rules": {}}}] / (nothing)'
-  why: An empty list counts as absent, so it has no field manager.
-- at: 'flowschemas body.status.conditions*"Dangling"'
-  why: Both servers set this condition shortly after the write, and either may be first.
-- at: 'reviews*managedFields'
-  why: A review is only answered, so nobody manages its fields.
-- at: 'managedFields: [*"subresource": "token"}] / (nothing)'
-  why: The same of a token.
-- at: 'Required value: must specify at least one Policy'
-  with: '"remove"'
-  why: A list of policies that a patch has emptied takes the defaults, as a missing one does.
-- at: 'body.metadata.managedFields: [* / (nothing)'
-  with: ['"managedFields": [{}]', '"managedFields": [null]']
-  why: An object that is created with the request to forget its managers has none.
-- at: 'body.metadata.managedFields: (nothing) / ['
-  with: ['"managedFields": []', '/managedFields", "value": []']
-  why: An empty list is none; [{}] asks to forget the managers.
-- at: 'managedFields[…]: (nothing) / [{"manager": "kube-controller-manager"'
-  why: A controller of Trireme's has written the status before the object was read.
-- at: 'body.metadata.managedFields: (nothing) / [*"i:'
-  why: Upstream gives up noting managers where a list has elements without their key.
-- at: 'leases body*: [{*"apiserver-* / (nothing)'
-  why: A single API server needs no lease that names it.
-- at: 'tokenreviews body*: invalid bearer token'
-  why: A review says why a token is refused.
-- at:
-  - 'tokenreviews body.status.user.*: * / (nothing)'
-  - 'tokenreviews body.status.audiences: * / (nothing)'
-  - 'tokenreviews body.protobuf.2[0].3[0].2['
-  - 'tokenreviews body.protobuf.2[0].3[0].4: * / (nothing)'
-  with: '"status"'
-  why: Upstream repeats the user and audiences that a request's status names when it refuses the token.
-- at:
-  - 'body.metadata.resourceVersion: <revision> / (nothing)'
-  - 'body.protobuf.2[0].1[0].6[0]: <revision> / '
-  why: A dry run does not send a resourceVersion back that is none.
-- at: 'body.items: null / []'
-  why: An empty list is a list.
-- at: 'status: 500 : unable to find api field in struct RawExtension'
-  why: A strategic patch merges into a raw member as a merge patch does.
-- at: 'certificatesigningrequests causes: metadata.*ame: [] / [*may not'
-  why: A name that is no path segment is reported with the other faults; upstream waits until they are mended.
-- at: 'causes: spec.schema.openAPIV3Schema: [*] / []'
-  with: selectableFields
-  why: What is wrong with a schema is reported once, not again for its selectable fields.
-- at: 'events body'
-  with: 'limit=1&resourceVersion=0'
-  why: A list from a cache ignores its limit; upstream has no cache of events.
-- at: 'customresourcedefinitions *.default: '
-  with: '922337203685477580'
-  why: Upstream's conversion of a bound or factor near 2^63 overflows.
-- at: 'customresourcedefinitions *.default: '
-  with: '"format"'
-  why: A default is checked as an object is; upstream heeds formats there that it ignores in objects.
-- at: 'Invalid value: *object*: must be a scalar type if parent* / *must be a scalar type if parent'
-  why: The key's own type is shown, where upstream shows that of the item.
-- at: 'Internal error: invalid PodCIDRs'
-  why: What is wrong with the ranges is reported once.
-- at: 'error parsing regexp: * / error parsing regexp: '
-  why: RE2 words its errors differently from Go's library.
-- at: 'parse error during conversion from string: ParseAddr(*/ IP Address '
-  why: The reason is not repeated in Go's words.
-- at: "self.s.indexOf('', 30) value"
-  why: An offset beyond the end is an error, also for an empty text.
-- at: "'%e'.format("
-  why: An exponent is written as e+03, not with superscript digits.
-- at: 'apply-of-scale.case*managedFields[0].time: (nothing) /'
-  why: The manager of an applied scale always has a time.
-- at: 'services status: 504 Timeout* / 422 Invalid: Service * is invalid'
-  why: Upstream does not answer the creation of a service whose name is missing or invalid.
-- at: 'body.message: failed to create typed patch object* / failed to create typed patch object'
-  why: One fault of an applied object is reported, in other words.
-- at: 'services body.spec.internalTrafficPolicy: * / (nothing)'
-  with: ExternalName
-  why: An ExternalName service has no traffic policy, also after a write of its status.
-- at: 'Syntax error: * / *Syntax error: '
-  why: CEL's syntax errors name the first unexpected character, not the tokens that a grammar expects.
-- at: 'clusterrole*: (nothing) / [{*system:trireme-'
-  why: The parts of this program have roles of their own.
-- at: 'system:aggregated-metrics-reader'
-  why: metrics-server is built in.
-- at: 'requestheader-'
-  why: Upstream's API server is started without a front proxy.
-- at: 'metrics.k8s.io'
-  why: metrics-server is built in.
-- at:
-  - ': 404 page not found'
-  - 'text/plain; charset=utf-8 / application/json'
-  why: A path that is not served is answered as every other error.
-- at: 'body.serverAddressByClientCIDRs'
-  why: The address by which others reach the server.
-- at: 'resource version 999999999 is newer'
-  why: A client whose server was restored from a backup lists again, instead of waiting for ever.
-- at: 'malformed-requests.case*body.'
-  why: What is wrong with a document is described in the parser's own words.
-- at: 'no kind is registered for the type v1.Scale in scheme'
-  why: What is wrong with the scale of a custom resource is reported; upstream fails over its own types.
-- at:
-  - 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
-  - 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'
-  - 'resourceslices *unknown field *].counters.* / *unknown field *].counters.'
-  why: The path of an unknown field has the key of its map.
-- at: 'things *Invalid value: *null*: * in body must be of type * / '
-  with: apply
-  why: An apply's result is pruned as any other object; upstream refuses its nulls, also those of maps that it has emptied.
-- at: 'things body.metadata.generation'
-  with: ['"free": {"', '"inner": {', '"embedded": {']
-  why: The same; a member that is pruned is no change.
-- at: 'things headers.warning: (nothing) / [*unknown field'
-  with: apply
-  why: The same; a member that is pruned gets a warning.
-- at: 'things causes: patch: [] / [*spec.embedded.'
-  with: apply
-  why: The same; what is wrong with the kind or metadata of an embedded object is a fault of the patch.
-- at: 'flowschemas body.status.conditions: (nothing) / [{"type": "Dangling"'
-  why: The condition is written sooner.
-- at: 'flowschemas status: *does not contain declared merge key'
-  why: The same; a patch is merged only with a list that is there.
-- at: 'flowschemas body*managedFields'
-  why: The condition Dangling is written by an update, and sooner than upstream applies it.
-- at: 'resourceclaim* causes: *cel.expression: [* / []'
-  with: [PUT, PATCH]
-  why: The selectors of a specification that cannot be changed are not compiled again.
-- at: 'cannot be range of a comprehension* / '
-  why: A selector that iterates over an attribute fails when it runs.
-- at: '[f:image].[f:pullPolicy]: (nothing) / {}'
-  why: An image volume gets its default before it is dropped; both servers keep the manager of the dropped volume.
-- at:
-  - 'default: *rule compile error: compilation failed'
-  - 'optionalOldSelf: [] / [*may not be set if oldSelf is not used'
-  why: A rule that does not compile is reported at the rule, not at the default that it would check.
-- at: 'rule: [] / [*compilation failed'
-  with: '"default"'
-  why: The same.
-- at:
-  - 'flowschemas body.rows*.cells[5]: '
-  - 'flowschemas body.status.conditions: [{"type": "Dangling"* / (nothing)'
-  why: Both servers write the condition Dangling just after the creation; a read may come between.
-- at: 'status: 410 Expired* / 200'
-  with: resourceVersion=1
-  why: Old revisions are kept longer than upstream's five minutes.
-- at: 'statefulsets causes: spec.template.spec.volumes['
-  with: volumeClaimTemplates
-  why: Upstream numbers the volumes of claim templates in any order.
-- at: 'helm-release.case*PATCH*body.metadata.annotations.[deployment.kubernetes.io/revision]'
-  why: The answer to a patch may come before the controller has counted the patch before it.
-- at: 'causes: patch: *unknown field *spec.versions[0].schema* / *unknown field *spec.versions[0].schema'
-  why: The path of an unknown field in a schema has all its steps; upstream's lacks the names of properties.
-- at:
+  - ['statefulsets causes: spec.template.spec.volumes[', 'volumeClaimTemplates']
   - 'body.protobuf*: data[* / data['
   - 'body.protobuf*a valid config key must* / *a valid config key must'
-  why: Upstream looks at the keys of a map in any order.
-- at: 'configmaps body.rows*.cells[1]: 1 / 6'
-  why: Upstream's API server is started without a front proxy, whose settings are in extension-apiserver-authentication.
-- at: 'continue key is not valid: invalid character'
-  why: What is wrong with a token of a list is described in few words.
-- at: 'explain-custom-resource.case*APIVersion defines'
-  why: Members that all kinds have are described in words of our own.
-- at: 'causes: (nothing) / [{*"field": "patch"'
-  why: A JSON patch that does not apply says why in the details, too.
-- at: 'rejected our request due to an error in our request / '
-  why: The same, as kubectl prints it.
-- at: 'the server could not find the requested resource (get '
-  why: A path that is not served is answered as every other error, which kubectl prints without the resource.
-- at: 'scale-as-table.case*columnDefinitions[0].format:  / name'
-  why: The first column is a name in every table.
-- at: 'All content successfully removed* / *Some resources are remaining: pods'
-  why: While a namespace waits for its pods, its conditions name them.
-- at: 'resourceclaim'
-  with: [tolerations, distinctAttribute]
-  why: Device taints and consumable capacity are switched off, so their fields are dropped; upstream keeps them in claims, without an effect.
-- at: 'resourceslices body*.devices: null / (nothing)'
-  why: A slice without devices has no such member, as from Kubernetes 1.35 on.
-- at: 'resourceslices body*managedFields*f:devices*/ (nothing)'
-  why: The same; what is not there has no field manager.
-- at: 'resourceslices body.metadata.managedFields'
-  with: ['"devices": null', '"devices": []']
-  why: The same.
-- at: ['resourceslices body.metadata.generation: 2 / 1', 'resourceslices body.metadata.generation: 3 / 2']
-  why: Upstream counts a change of a field that it then drops.
-- at: 'servicecidrs body.metadata.managedFields'
-  with: ['"status"', /status]
-  why: A write becomes no field manager of the status or spec that it cannot change; upstream's list of those names a wrong API group.
-- at: 'body.metadata.deletion*: * / (nothing)'
-  with: apply
-  why: An apply does not create an object that is being deleted, as no other creation does.
-- at: 'status: 500 : strconv.ParseUint* / 201'
-  with: apply
-  why: An apply that creates ignores the resourceVersion, also one that is no number.
-- at: 'metadata.managedFields must be nil'
-  with: '"managedFields": [null'
-  why: Upstream takes a list that it cannot decode for none.
-- at: 'subresources.status.*: field not declared in schema'
-  why: An apply refuses an unknown member also in a structure without fields.
-- at: 'things status: * / 422*parsing time'
-  with: apply
-  why: A wrong time in the metadata is refused, also where it would be ignored.
-- at: 'only cpu and memory resources* mutable'
-  with: '"resizePolicy"'
-  why: A resize may change a container's resizePolicy; upstream takes it from the request, and then refuses it.
-- at: 'body.metadata.managedFields'
-  with: '"resourceFieldRef"'
-  why: Upstream takes a missing divisor for a change of the stored 0, and notes a manager for it.
-- at: 'spec.resources.claims[*: [* / []'
-  why: Claims of a pod as a whole are forbidden; that is said once.
-- at: 'pods body.status.qosClass'
-  with: '"qosClass"'
-  why: A new pod's class follows from its resources; upstream takes the one in the request's status.
-- at: 'ipaddresses body.items*'
-  with: GET
-  why: Addresses are drawn at random, and the list is in their order.
-- at: 'ipaddresses body.rows*'
-  why: The same; and upstream's rows have an age, for which its table has no column.
-- at: 'ipaddresses body.protobuf*'
-  with: GET
-  why: The same.
+  - ['ipaddresses body.items*', 'GET']
+  - ['ipaddresses body.protobuf*', 'GET']
+- why: Trireme has roles for its own parts and a built-in metrics-server, and needs no identity lease.
+  at:
+  - 'clusterrole*: (nothing) / [{*system:trireme-'
+  - 'clusterroles body*[…]: (nothing) / [*system:aggregated-metrics-reader'
+  - '[…]: (nothing) / [*metrics.k8s.io'
+  - 'leases body*: [{*"apiserver-* / (nothing)'
+- why: The suite starts upstream on loopback, without endpoints of its own and without a front proxy.
+  at:
+  - 'endpoints body*: * / [{*"kubernetes'
+  - 'endpointslices body*: * / [{*"kubernetes'
+  - 'configmaps body*requestheader-'
+  - 'configmaps body.rows*.cells[1]: 1 / 6'
+  - 'body.serverAddressByClientCIDRs'
 
 # With --emulate 1.32.3. Upstream's own server of 1.34 differs from that release in these ways when it emulates it.
 emulated:
@@ -401,41 +282,57 @@ emulated:
   - {text: 'allocatedResourceStatuses', is: allocatedResourceStatus, why: The path has the field's right name.}
   - {text: "'revisionHistoryLimit', ", is: '', why: A StatefulSet's revisionHistoryLimit may change.}
   meant:
-  - {at: 'creationTimestamp: null / (nothing)', why: A missing time is left out of JSON.}
-  - {at: '[f:creationTimestamp]: {} / (nothing)', why: The same in managed fields.}
-  - {at: 'body.protobuf*: (nothing) / [0]', why: Numbers of newer fields are encoded also when they are zero.}
-  - {at: 'statefulsets *updates to statefulset spec', with: statefulsets, why: A StatefulSet's revisionHistoryLimit may change.}
-  - {at: 'endpointslices causes: *must be a valid IP address', why: An address that is none is reported once.}
-  - {at: 'nodes causes: spec.podCIDRs[1]: ["FieldValueDuplicate', why: So is a range that is there twice.}
-  - {at: 'persistentvolumeclaims causes: status.allocatedResourceStatus', why: The path has the field's right name.}
-  - {at: 'csinodes causes: *field is immutable', why: The error has the field's path.}
-  - {at: 'resourcequotas body.columnDefinitions', why: The age is a quota's last column.}
-  - {at: 'resourcequotas body.rows', why: The same.}
-  - {at: 'serviceaccounts body.metadata.uid: (nothing) / <uid>', why: A token request names its account's uid.}
-  - {at: 'headers.warning: *address was accepted, but', why: Warnings about addresses have other words.}
-  - {at: 'headers.warning: *overlapping paths', why: Equal sources of a projected volume get no warning.}
-  - {at: 'warnings*.case* headers.warning', why: Warnings are those of 1.34.}
-  - {at: 'endpointslices causes: endpoints[*].addresses*must be an IPv', why: The path names the list of addresses.}
-  - {at: 'volumeClaimTemplate].[f:metadata].[.]: {} / (nothing)', why: Metadata without a time is empty.}
-  - {at: 'members-of-stateful-set.case*controller.kubernetes.io/hash', why: The hash is that of JSON without missing times.}
-  - {at: 'Tolerance: (nothing) / null', why: The annotation has the fields of 1.34.}
-  - {at: 'client-tokens.case*body.metadata.uid', why: A token request names its account's uid.}
-  - {at: 'kubectl get quota q output', why: The age is a quota's last column.}
-  - {at: 'kubectl explain pod.spec.containers.resources', why: Descriptions are those of 1.34.}
-  - {at: 'rare-rules.case', why: Rare rules and defaults are those of 1.34.}
-  - {at: 'rare-columns.case*SuccessCriteriaMet', why: Columns are those of 1.34.}
-  - {at: 'kubectl version -o json', why: The emulated version is in emulationMinor.}
-  - {at: 'flow-control.case*endpoint-controller', why: The default flow schemas are those of 1.34.}
-  - {at: 'ordered-namespace-deletion.case*kubectl get configmap a', why: Controllers are those of 1.34.}
-  - {at: 'pod-level-resources.case*[f:requests].[f:memory]', why: A default is recorded before its switched-off field is dropped.}
-  - {at: 'device-allocation.case*waited for', why: Neither server has the resource.}
-  - {at: 'event-fields.case*<time>: field is immutable / *fractions', why: Times are shown as JSON.}
-  - {at: 'unknown field *valueFrom.fileKeyRef', why: A field of 1.34 is dropped without a warning.}
-  - {at: 'Required value: cannot be empty / Required value', why: A shorter message.}
-  - {at: 'rare-fields.case*services/a*422 Invalid* / 200*generateName', why: An update does not check generateName again.}
-  - {at: 'service-ranges.case*waited for', why: The same.}
-  - {at: 'managers-of-derived-fields.case*ephemeralcontainers*managedFields', why: Ephemeral containers have a field manager.}
-  - {at: 'pods body.metadata.managedFields', with: /ephemeralcontainers, why: The same.}
+  - why: Values in errors are shown as JSON, from which a missing time is left out.
+    at:
+    - 'creationTimestamp: null / (nothing)'
+    - '[f:creationTimestamp]: {} / (nothing)'
+    - 'volumeClaimTemplate].[f:metadata].[.]: {} / (nothing)'
+    - 'members-of-stateful-set.case*controller.kubernetes.io/hash'
+    - 'event-fields.case*<time>: field is immutable / *fractions'
+  - why: Fields of 1.34 are known.
+    at:
+    - 'body.protobuf*: (nothing) / [0]'
+    - 'Tolerance: (nothing) / null'
+    - 'unknown field *valueFrom.fileKeyRef'
+    - 'pod-level-resources.case*[f:requests].[f:memory]'
+    - 'kubectl version -o json'
+  - why: Validation, defaults and warnings are those of 1.34.
+    at:
+    - ['statefulsets *updates to statefulset spec', 'statefulsets']
+    - 'endpointslices causes: *must be a valid IP address'
+    - 'nodes causes: spec.podCIDRs[1]: ["FieldValueDuplicate'
+    - 'persistentvolumeclaims causes: status.allocatedResourceStatus'
+    - 'endpointslices causes: endpoints[*].addresses*must be an IPv'
+    - 'csinodes causes: *field is immutable'
+    - 'headers.warning: *address was accepted, but'
+    - 'warnings*.case* headers.warning'
+    - 'headers.warning: *overlapping paths'
+    - 'rare-rules.case'
+    - 'Required value: cannot be empty / Required value'
+    - 'rare-fields.case*services/a*422 Invalid* / 200*generateName'
+  - why: Columns and descriptions are those of 1.34.
+    at:
+    - 'resourcequotas body.columnDefinitions'
+    - 'kubectl get quota q output'
+    - 'resourcequotas body.rows'
+    - 'kubectl explain pod.spec.containers.resources'
+    - 'rare-columns.case*SuccessCriteriaMet'
+  - why: Controllers and default flow schemas are those of 1.34.
+    at:
+    - 'flow-control.case*endpoint-controller'
+    - 'ordered-namespace-deletion.case*kubectl get configmap a'
+  - why: A token request names its account's uid.
+    at:
+    - 'serviceaccounts body.metadata.uid: (nothing) / <uid>'
+    - 'client-tokens.case*body.metadata.uid'
+  - why: Ephemeral containers have a field manager.
+    at:
+    - 'managers-of-derived-fields.case*ephemeralcontainers*managedFields'
+    - ['pods body.metadata.managedFields', '/ephemeralcontainers']
+  - why: Neither server has the resource.
+    at:
+    - 'device-allocation.case*waited for'
+    - 'service-ranges.case*waited for'
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
 pending:

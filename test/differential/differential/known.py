@@ -20,8 +20,8 @@ class Known:
             table["same"] = table["emulated"]["same"] + table["same"]
             table["meant"] += table["emulated"]["meant"]
         self.pending = table["pending"] or {}
-        self._entries = [(at, re.compile(".*".join(map(re.escape, at.split("*"))), re.DOTALL), listed(entry.get("with", "")))
-                         for entry in table["meant"] or [] for at in listed(entry["at"])]
+        self._entries = [(at, re.compile(".*".join(map(re.escape, at.split("*"))), re.DOTALL), texts or [""])
+                         for reason in table["meant"] for at, *texts in map(listed, reason["at"])]
         self._keep_empties = table["empty"]["except"]
         self._used = set()
         self._same = normal.learn([(entry["text"], entry["is"]) for entry in table["same"] or []])

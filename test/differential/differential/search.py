@@ -26,6 +26,10 @@ class Finding(Difference):
         return text + "".join(f"    {line}\n" for request in self.requests for line in str(request).splitlines())
 
 
+def text_of(requests):
+    return "\n".join(map(str, requests))
+
+
 def skeleton(message):
     """A message without names and values, so that one fault is reported once for all fields of its kind."""
     message = re.sub(r'"(\\.|[^"\\])*"|\{.*\}|\[.*?\]|-?\d[\w.]*', "…", str(message))
@@ -178,7 +182,7 @@ class Search:
         smallest = self._shrunk(requests, cleanup, signature)
         left = self._differences(smallest, cleanup)
         found = Finding(kind, smallest, *left.get(signature, difference))
-        if self._known.has(found, "\n".join(map(str, smallest))) or self._comes_from_empties(smallest, cleanup, left):
+        if self._known.has(found, text_of(smallest)) or self._comes_from_empties(smallest, cleanup, left):
             self._excused.add((kind, signature))
             return None
         self._seen.update(left, (signature,))
@@ -189,7 +193,7 @@ class Search:
         if (found.situation, signature) not in self._excused:
             return False
         schemas = self._generator.schemas
-        return (self._known.has(found, "\n".join(map(str, found.requests)))
+        return (self._known.has(found, text_of(found.requests))
                 or any(without_empties(schemas, schemas.of_path(found.requests[0].path), found.requests)))
 
     def _comes_from_empties(self, requests, cleanup, differences):
@@ -197,7 +201,7 @@ class Search:
         kind = self._generator.schemas.of_path(requests[0].path)
         if not differences or not self._known.empty_is_absent(kind.resource):
             return False
-        text = "\n".join(map(str, requests))
+        text = text_of(requests)
         for variant in without_empties(self._generator.schemas, kind, requests):
             left = self._differences(requests, cleanup, variant).values()
             if requests[-1].word == "apply" and not any("managedFields" in where for where, _, _ in differences.values()):
