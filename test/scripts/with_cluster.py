@@ -35,7 +35,7 @@ def stop(process, folder):
     # A script may have killed the first process and started another: the lock file names the one that runs.
     try:
         pid = int((folder / "data/lock").read_text())
-        running = os.readlink(f"/proc/{pid}/exe").endswith("/trireme")
+        running = os.path.basename(os.readlink(f"/proc/{pid}/exe")) in ("trireme", os.path.basename(process.args[0]))
     except (OSError, ValueError):
         return
     if not running:
