@@ -174,9 +174,8 @@ Result<api::Object> from_json(RequestContext& context, std::string_view json, co
   }
   if (ignore || (problems.empty() && repeated_keys.empty())) return object;
   if (validation == FieldValidation::kWarn) {
-    for (auto* list : {&repeated_keys, &problems}) {
-      context.warnings.add_all(*list);
-    }
+    context.warnings.add_all(repeated_keys);
+    context.warnings.add_all(problems);
     return object;
   }
   std::string all;

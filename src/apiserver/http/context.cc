@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "api/codec.h"
 #include "api/status_convert.h"
 #include "api/types/metav1.h"

@@ -1,7 +1,6 @@
 #pragma once
 
 #include "api/object.h"
-#include "api/status_convert.h"
 #include "api/validation/field.h"
 
 namespace trireme::apiserver {

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <string>
-
 #include "api/types/corev1.h"
 #include "api/validation/field.h"
 #include "apiserver/strategy/warning_list.h"
