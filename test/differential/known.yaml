@@ -84,7 +84,8 @@ meant:
   - ['status: 410 Expired* / 200', 'resourceVersion=1']  # revisions are kept for more than five minutes
 - why: Trireme refuses a wrong request that upstream overlooks.
   at:
-  - 'services * / *provided port is not in the valid range'  # upstream checks it only without dryRun
+  - 'services status: * / *provided port is not in the valid range'  # upstream checks it only without dryRun
+  - 'services causes: * / *provided port is not in the valid range'  # upstream checks it only without dryRun
   - ['pods * / *only cpu and memory resources* mutable', '/resize']
   - ['metadata.managedFields must be nil', '"managedFields": [null']
   - 'subresources.status.*: field not declared in schema'

@@ -266,7 +266,7 @@ Status ServiceAllocator::take_ip(size_t index, Service& service, Claim& claim) {
     ips[index] = range.address(number + 1);
     return {};
   }
-  return Status::internal("failed to allocate a serviceIP: range is full");
+  return api::internal_error("failed to allocate a serviceIP: range is full");
 }
 
 Result<bool> ServiceAllocator::take_address(const IpAddress& address, const Service& service, Claim& claim) {
@@ -309,7 +309,7 @@ Result<std::string> ServiceAllocator::take_any_address(const Service& service, b
       if (allocated) return address.to_string();
     }
   }
-  return Status::internal("failed to allocate a serviceIP: range is full");
+  return api::internal_error("failed to allocate a serviceIP: range is full");
 }
 
 void ServiceAllocator::release_addresses(const std::vector<std::string>& addresses,
@@ -372,7 +372,7 @@ Result<int32_t> ServiceAllocator::any_port(Claim& claim) {
     const uint32_t number = i < upper ? reserved + (start + i) % upper : i - upper;
     if (take_number({ranges_.size(), number}, claim)) return first_port_ + static_cast<int32_t>(number);
   }
-  return Status::internal("failed to allocate a nodePort: range is full");
+  return api::internal_error("failed to allocate a nodePort: range is full");
 }
 
 Status ServiceAllocator::take_port(size_t index, Service& service, Claim& claim) {
@@ -450,7 +450,7 @@ Status ServiceAllocator::take_health_port(const Service* stored, Service& servic
       return {};
     }
     const auto failure = [&](std::string_view why) {
-      return Status::internal(
+      return api::internal_error(
           fmt::format("failed to allocate requested HealthCheck NodePort {}: provided port is {}", port, why));
     };
     if (port < first_port_ || port > last_port_) {
