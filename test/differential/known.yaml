@@ -236,6 +236,9 @@ meant:
   - 'flowschemas status: *does not contain declared merge key'
   - 'flowschemas body.rows*.cells[5]: '
   - 'helm-release.case*PATCH*body.metadata.annotations.[deployment.kubernetes.io/revision]'
+- why: After a service without a name, upstream's allocator tries every address for minutes, and other requests time out.
+  at:
+  - 'services status: 504 Timeout* / 20'
 - why: Upstream's order is random.
   at:
   - 'causes: patch: *illegal base64 data at input byte* / *illegal base64 data at input byte'
