@@ -64,7 +64,7 @@ meant:
   - '500 : map: *does not contain declared merge key* / 400'
   - '500 : unknown patch type* / 400'
   - '500 : strconv.ParseUint* / 400'
-  - '500 : invalid resource name* / 403'
+  - 'pods status: 500 : *resource name* / 403'
   - '500 : resourceVersion* / 400'
   - '500 : ephemeral container * / 403 Forbidden'
   - 'services status: 504 Timeout* / 422 Invalid: Service * is invalid'
