@@ -99,7 +99,7 @@ void FieldSet::attach(std::string_view branch, bool member, FieldSet below) {
     return;
   }
   at->member |= member;
-  at->below = united(std::move(at->below), below);
+  at->below = united(std::move(at->below), std::move(below));
 }
 
 void FieldSet::insert(std::initializer_list<std::string_view> path) {
@@ -110,12 +110,12 @@ void FieldSet::insert(std::initializer_list<std::string_view> path) {
     outer.attach(*step, std::exchange(member, false), std::move(below));
     below = std::move(outer);
   }
-  *this = united(std::move(*this), below);
+  *this = united(std::move(*this), std::move(below));
 }
 
-FieldSet united(FieldSet a, const FieldSet& b) {
+FieldSet united(FieldSet a, FieldSet b) {
   if (a.empty()) return b;
-  for (const FieldNode& node : b.nodes()) a.attach(node.branch, node.member, node.below);
+  for (FieldNode& node : b.nodes_) a.attach(node.branch, node.member, std::move(node.below));
   return a;
 }
 

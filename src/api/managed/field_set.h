@@ -38,6 +38,7 @@ class FieldSet {
   void insert(std::initializer_list<std::string_view> path);
 
   friend bool operator==(const FieldSet&, const FieldSet&);
+  friend FieldSet united(FieldSet a, FieldSet b);
   friend FieldSet without(FieldSet a, const FieldSet& b);
   friend FieldSet without_trees(FieldSet a, const FieldSet& b);
 
@@ -57,7 +58,7 @@ struct FieldNode {
 };
 
 // A set that is moved in is changed in place.
-FieldSet united(FieldSet a, const FieldSet& b);
+FieldSet united(FieldSet a, FieldSet b);
 FieldSet common(const FieldSet& a, const FieldSet& b);
 /// `a` without the fields of `b`; what is below them stays.
 FieldSet without(FieldSet a, const FieldSet& b);

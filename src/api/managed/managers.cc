@@ -118,6 +118,8 @@ class Change {
 
   /// In the version of the request, with what its endpoint does not write.
   const Comparison& own() const { return own_; }
+  /// The added and modified fields of `own()`.
+  FieldSet written() && { return united(std::move(own_.modified), std::move(own_.added)); }
 
   /// Null when that version is not served any more.
   const Comparison* in(const std::string& api_version) {
@@ -147,7 +149,7 @@ class Change {
   const Value& before_;
   const Value& after_;
   const Write& write_;
-  const Comparison own_;
+  Comparison own_;
   std::map<std::string, std::optional<Comparison>> others_;
 };
 
@@ -212,12 +214,10 @@ void note_update(Managers& managers, const Value& before, const Value& after, co
                  const Write& write) {
   Change change(before, after, write);
   take_changed(managers, nullptr, change, nullptr);
-  const Comparison& own = change.own();
-  FieldSet fields = united(own.modified, own.added);
-  fields = without(without_trees(std::move(fields), write.reset), never_managed());
+  FieldSet fields = without(without_trees(std::move(change).written(), write.reset), never_managed());
   if (!fields.empty()) {
     Owned& owned = managers[id_of(kUpdate, name, write.api_version, write.subresource)];
-    owned.fields = united(std::move(owned.fields), fields);
+    owned.fields = united(std::move(owned.fields), std::move(fields));
     owned.api_version = write.api_version;
     owned.time = Time(write.now);
   }
