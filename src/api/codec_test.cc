@@ -50,6 +50,11 @@ TEST(JsonCodec, WritesWhatGoWrites) {
                               R"("terminationGracePeriodSeconds":0},"status":{}})");
 }
 
+TEST(JsonCodec, EscapesHtmlInRawValues) {
+  const auto revision = decode<appsv1::ControllerRevision>(R"({"data":{"<a>":"b && c"}})");
+  EXPECT_THAT(encode_json(revision), HasSubstr(R"("data":{"\u003ca\u003e":"b \u0026\u0026 c"})"));
+}
+
 TEST(JsonCodec, EmptyListsHaveItems) {
   EXPECT_EQ(encode_json(corev1::PodList()), R"({"kind":"PodList","apiVersion":"v1","metadata":{},"items":[]})");
   // Other lists without omitempty are null, as in Go.

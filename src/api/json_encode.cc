@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <optional>
 
 #include "api/codec.h"
@@ -208,8 +209,11 @@ class Writer {
   /// Raw text is valid JSON already (decoders see to it); only the HTML characters in its strings are escaped.
   void raw(std::string_view text) {
     if (text.empty() || text.starts_with('k')) return null();  // nil, or protobuf in a protobuf-only place
-    size_t special;
-    while ((special = text.find_first_of("<>&")) != std::string_view::npos) {
+    while (true) {
+      // find_first_of() would call memchr() for each character.
+      const auto found = std::ranges::find_if(text, [](char c) { return c == '<' || c == '>' || c == '&'; });
+      if (found == text.end()) break;
+      const auto special = static_cast<size_t>(found - text.begin());
       out_ += text.substr(0, special);
       out_ += text[special] == '<' ? "\\u003c" : text[special] == '>' ? "\\u003e" : "\\u0026";
       text.remove_prefix(special + 1);
