@@ -5,9 +5,9 @@
 #include "api/int_or_string.h"
 #include "api/json_text.h"
 #include "api/map.h"
+#include "api/omitted.h"
 #include "api/raw_json.h"
 #include "api/time.h"
-#include "api/union_value.h"
 #include "api/value.h"
 #include "base/base64.h"
 #include "base/box.h"
@@ -57,32 +57,10 @@ class Writer {
         members(as<RawJson>(member).text, first);
       } else if (field.json_name.empty()) {
         fields(*field.type, member, first);
-      } else if (!field.omit_empty || !is_empty(field, member)) {
+      } else if (!is_omitted(field, member)) {
         key(field.json_name, first);
         this->field(field, member);
       }
-    }
-  }
-
-  /// Go's omitempty: zero scalars and empty containers; structs, and what marshals itself, are never empty.
-  static bool is_empty(const FieldInfo& field, const void* member) {
-    if (field.shape != FieldShape::kPlain) return field.ops->size(member) == 0 || is_empty_union(field, member);
-    switch (field.kind) {
-      case FieldKind::kBool:
-        return !as<bool>(member);
-      case FieldKind::kInt32:
-        return as<int32_t>(member) == 0;
-      case FieldKind::kInt64:
-        return as<int64_t>(member) == 0;
-      case FieldKind::kDouble:
-        return as<double>(member) == 0;
-      case FieldKind::kString:
-      case FieldKind::kBytes:
-        return as<std::string>(member).empty();
-      case FieldKind::kTime:
-        return field.omit_zero && as<Time>(member).is_zero();
-      default:
-        return false;
     }
   }
 

@@ -57,6 +57,13 @@ struct FieldNode {
   friend bool operator==(const FieldNode&, const FieldNode&) = default;
 };
 
+/// The branch of a member of a struct or map.
+inline std::string member_branch(std::string_view name) {
+  std::string branch = "f:";
+  branch += name;
+  return branch;
+}
+
 // A set that is moved in is changed in place.
 FieldSet united(FieldSet a, FieldSet b);
 FieldSet common(const FieldSet& a, const FieldSet& b);

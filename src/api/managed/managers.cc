@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "api/managed/created.h"
 #include "api/managed/merging.h"
 
 namespace trireme::api::managed {
@@ -210,17 +211,21 @@ void limit_updaters(Managers& managers) {
   }
 }
 
+/// Makes the updater `name` an owner of the fields that it has written.
+void add_written(Managers& managers, FieldSet fields, const std::string& name, const Write& write) {
+  fields = without(without_trees(std::move(fields), write.reset), never_managed());
+  if (fields.empty()) return;
+  Owned& owned = managers[id_of(kUpdate, name, write.api_version, write.subresource)];
+  owned.fields = united(std::move(owned.fields), std::move(fields));
+  owned.api_version = write.api_version;
+  owned.time = Time(write.now);
+}
+
 void note_update(Managers& managers, const Value& before, const Value& after, const std::string& name,
                  const Write& write) {
   Change change(before, after, write);
   take_changed(managers, nullptr, change, nullptr);
-  FieldSet fields = without(without_trees(std::move(change).written(), write.reset), never_managed());
-  if (!fields.empty()) {
-    Owned& owned = managers[id_of(kUpdate, name, write.api_version, write.subresource)];
-    owned.fields = united(std::move(owned.fields), std::move(fields));
-    owned.api_version = write.api_version;
-    owned.time = Time(write.now);
-  }
+  add_written(managers, std::move(change).written(), name, write);
   limit_updaters(managers);
 }
 
@@ -327,6 +332,12 @@ Entries after_update(const Entries& entries, const Value& before, const Value& a
   Managers managers = read_stored(entries, write).value_or(Managers());
   if (managers.empty() && !created) return {};
   note_update(managers, before, after, write.manager, write);
+  return write_entries(managers);
+}
+
+Entries after_create(const Object& object, const Write& write) {
+  Managers managers;
+  add_written(managers, created_fields(object), write.manager, write);
   return write_entries(managers);
 }
 

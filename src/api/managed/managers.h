@@ -7,6 +7,7 @@
 
 #include "api/managed/field_set.h"
 #include "api/managed/shape.h"
+#include "api/object.h"
 #include "api/types/metav1.h"
 #include "api/value.h"
 #include "base/clock.h"
@@ -41,6 +42,9 @@ struct Write {
 /// others lose it. An object whose fields nobody has managed so far stays so, unless it is `created`: its `before` is
 /// then an object without any values.
 Entries after_update(const Entries& entries, const Value& before, const Value& after, bool created, const Write& write);
+
+/// The same result, at less cost, for a new object of a built-in kind that has no managers yet.
+Entries after_create(const Object& object, const Write& write);
 
 struct Applied {
   Value object;  ///< Without defaults for what is new.

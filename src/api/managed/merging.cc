@@ -13,8 +13,6 @@ namespace {
 
 using Merge = Shape::Merge;
 
-std::string member_branch(const std::string& name) { return "f:" + name; }
-
 bool is_empty(const Value* value) {
   if (value == nullptr || value->is_null()) return true;
   return (value->is_object() && value->as_object().empty()) || (value->is_array() && value->as_array().empty());
@@ -26,17 +24,10 @@ bool fits(Merge merge, const Value& value) {
   return merge == Merge::kMap ? value.is_object() : value.is_array();
 }
 
-/// Elements without a usable key are known by their place: they come from objects that were stored before the type
-/// had keys.
-std::string branch_of(const Shape& list, const Value& element, size_t place) {
-  auto branch = list.branch_of(element);
-  return branch.ok() ? std::move(*branch) : fmt::format("i:{}", place);
-}
-
 std::vector<std::string> branches_of(const Shape& list, const Value* value) {
   std::vector<std::string> out;
   if (value == nullptr || !value->is_array()) return out;
-  for (const Value& element : value->as_array()) out.push_back(branch_of(list, element, out.size()));
+  for (const Value& element : value->as_array()) out.push_back(list.branch_or_index(element, out.size()));
   return out;
 }
 

@@ -216,4 +216,14 @@ Result<std::string> Shape::branch_of(const Value& element) const {
   return "k:" + to_json(keys);
 }
 
+std::string Shape::branch_or_index(const Value& element, size_t index) const {
+  auto branch = branch_of(element);
+  return branch.ok() ? std::move(*branch) : fmt::format("i:{}", index);
+}
+
+bool Shape::has_key(std::string_view member) const {
+  const auto keys = field_->list_map_keys;
+  return keys.empty() ? member == field_->patch_merge_key : std::ranges::find(keys, member) != keys.end();
+}
+
 }  // namespace trireme::api::managed

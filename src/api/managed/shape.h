@@ -19,6 +19,8 @@ class Shape {
   static Shape of(const TypeInfo& type);
   /// An object of a custom kind.
   static Shape of(const structural::Schema& schema);
+  /// A field of a built-in type.
+  static Shape of_field(const FieldInfo& field);
 
   enum class Merge : uint8_t {
     kWhole,  ///< A scalar, or a list or map that has one owner.
@@ -39,13 +41,16 @@ class Shape {
   Shape element() const;
   /// The branch of an element in a FieldSet. BadRequest when it lacks one of its keys.
   Result<std::string> branch_of(const Value& element) const;
+  /// The same, but an element without a usable key is known by its index: it may be older than the type's keys.
+  std::string branch_or_index(const Value& element, size_t index) const;
+  /// Whether `member` is a key of this list, which belongs to a built-in type.
+  bool has_key(std::string_view member) const;
 
  private:
   enum class Kind : uint8_t { kLeaf, kUnknown, kStruct, kList, kMap, kSchema };
   explicit Shape(Kind kind) : kind_(kind) {}
   /// What a field holds, or an element of its list or map.
   static Shape of_value(const FieldInfo& field);
-  static Shape of_field(const FieldInfo& field);
   static Shape of_schema(const structural::Schema& schema, bool open);
   Value key_default(std::string_view key) const;
 

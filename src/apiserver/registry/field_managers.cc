@@ -230,6 +230,12 @@ Result<States> states_of(const WriteRequest& request, const CachedObject* stored
   return states_of(stored, as_read, entries);
 }
 
+/// Whether `object` is of a built-in kind, and `states_of` would take it unchanged.
+bool is_plain_built_in(const WriteRequest& request, const api::Object& object) {
+  return !api::is_custom(object.type()) && &object.type() == &storage_type(request.resource) &&
+         object.as<api::batchv1::Job>() == nullptr;
+}
+
 bool same(const Entries& a, const Entries& b) {
   constexpr auto kTime = &api::metav1::ManagedFieldsEntry::time;
   return api::managed::same_but_for_times(a, b) && std::ranges::equal(a, b, {}, kTime, kTime);
@@ -274,6 +280,10 @@ void note_manager(const WriteRequest& request, const CachedObject* stored, api::
   if (entries.empty() && stored != nullptr) return;
   if (request.subresource == "scale" && !somebody_scales(entries)) {
     metadata.managed_fields = std::move(entries);
+    return;
+  }
+  if (stored == nullptr && entries.empty() && is_plain_built_in(request, after)) {
+    metadata.managed_fields = api::managed::after_create(after, write_of(request, after.type(), now));
     return;
   }
   const auto states = states_of(request, stored, after, entries);
