@@ -336,6 +336,7 @@ emulated:
   - why: Neither server has the resource.
     at:
     - 'device-allocation.case*waited for'
+    - 'device-selector-cost.case*text/plain; charset=utf-8 / application/json'
     - 'service-ranges.case*waited for'
 
 # Cases that need a part that is not there yet, with its name. A case that passes leaves this list.
