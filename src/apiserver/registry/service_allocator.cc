@@ -381,18 +381,9 @@ Status ServiceAllocator::take_port(size_t index, Service& service, Claim& claim)
     TRY_ASSIGN(port, any_port(claim));
     return {};
   }
-  const auto invalid_port = [&](std::string_view why) {
+  return take_given_port(port, claim, [&](std::string_view why) {
     return invalid(service, fmt::format("spec.ports[{}].nodePort", index), port, why);
-  };
-  if (port < first_port_ || port > last_port_) {
-    return refuse(invalid_port(fmt::format("provided port is not in the valid range. The range of valid ports is {}-{}",
-                                           first_port_, last_port_)),
-                  claim);
-  }
-  if (!take_number({ranges_.size(), static_cast<uint32_t>(port - first_port_)}, claim)) {
-    return invalid_port("provided port is already allocated");
-  }
-  return {};
+  });
 }
 
 Status ServiceAllocator::take_ports_of_new(Service& service, Claim& claim) {
@@ -449,19 +440,9 @@ Status ServiceAllocator::take_health_port(const Service* stored, Service& servic
       TRY_ASSIGN(port, any_port(claim));
       return {};
     }
-    const auto failure = [&](std::string_view why) {
-      return api::internal_error(
-          fmt::format("failed to allocate requested HealthCheck NodePort {}: provided port is {}", port, why));
-    };
-    if (port < first_port_ || port > last_port_) {
-      return refuse(
-          failure(fmt::format("not in the valid range. The range of valid ports is {}-{}", first_port_, last_port_)),
-          claim);
-    }
-    if (!take_number({ranges_.size(), static_cast<uint32_t>(port - first_port_)}, claim)) {
-      return failure("already allocated");
-    }
-    return {};
+    return take_given_port(port, claim, [&](std::string_view why) {
+      return api::internal_error(fmt::format("failed to allocate requested HealthCheck NodePort {}: {}", port, why));
+    });
   }
   if (needed && before != 0) {
     add_port(before, claim.freed_);
@@ -481,8 +462,16 @@ Status ServiceAllocator::take(const Service* stored, Service& service, Claim& cl
   return take_health_port(stored, service, claim);
 }
 
-Status ServiceAllocator::refuse(Status refusal, Claim& claim) {
+Status ServiceAllocator::take_given_port(int32_t port, Claim& claim, const PortError& error) {
+  constexpr std::string_view kAllocated = "provided port is already allocated";
+  if (port >= first_port_ && port <= last_port_) {
+    return take_number({ranges_.size(), static_cast<uint32_t>(port - first_port_)}, claim) ? Status()
+                                                                                           : error(kAllocated);
+  }
+  Status refusal = error(fmt::format("provided port is not in the valid range. The range of valid ports is {}-{}",
+                                     first_port_, last_port_));
   if (!claim.dry_run_) return refusal;
+  if (!claim.ports_out_of_range_.insert(port).second) return error(kAllocated);
   if (claim.refusal_.ok()) claim.refusal_ = std::move(refusal);
   return {};
 }
@@ -527,6 +516,7 @@ ServiceAllocator::Claim& ServiceAllocator::Claim::operator=(Claim&& other) noexc
   std::swap(service_, other.service_);
   std::swap(dry_run_, other.dry_run_);
   std::swap(refusal_, other.refusal_);
+  std::swap(ports_out_of_range_, other.ports_out_of_range_);
   return *this;
 }
 

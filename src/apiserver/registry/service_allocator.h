@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -66,6 +67,7 @@ class ServiceAllocator {
     api::metav1::ObjectMeta service_;                 ///< Only its namespace and name.
     bool dry_run_ = false;
     Status refusal_;
+    std::set<int32_t> ports_out_of_range_;
   };
 
   /// Fills in `service.spec`'s address families, cluster IPs, node ports and health check port as its type and policy
@@ -106,8 +108,9 @@ class ServiceAllocator {
   Result<bool> take_address(const IpAddress& address, const api::corev1::Service& service, Claim& claim);
   void release_addresses(const std::vector<std::string>& addresses, const api::metav1::ObjectMeta& service);
   Status take_port(size_t index, api::corev1::Service& service, Claim& claim);
-  /// Refuses a port out of range, in a dry run later.
-  static Status refuse(Status refusal, Claim& claim);
+  using PortError = std::function<Status(std::string_view why)>;
+  /// Upstream's dry run notices a repeated port but not one out of range, so that only sets the claim's refusal.
+  Status take_given_port(int32_t port, Claim& claim, const PortError& error);
   Result<int32_t> any_port(Claim& claim);
   bool take_number(Number number, Claim& claim);
   /// Writes the pools of `taken`; Conflict when another server has written one of them.
