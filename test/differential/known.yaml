@@ -125,6 +125,8 @@ meant:
   - 'projected: [*: conflicting duplicate paths"] / [*: conflicting duplicate paths'
   - 'volumes*.downwarAPI: ['
   - '.downwardAPI: [] / [*may not specify more than 1 volume type'
+  - 'initContainers[0].ports[*].hostPort: ["FieldValueDuplicate*] / []'  # upstream always names the first init container
+  - 'initContainers[*].ports[*].hostPort: [] / ["FieldValueDuplicate'
   - 'rare-rules.case*initContainers[*].ports[1].hostPort'
   - 'Invalid value: *object*: must be a scalar type if parent* / *must be a scalar type if parent'
   - 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
