@@ -239,15 +239,15 @@ class Reader {
       const FieldInfo& field = type.fields[at];
       if (field.json_name.size() == name.size() && field.json_name == name && !name.empty()) {
         hint = at + 1;
-        return {&field, static_cast<char*>(object) + field.offset, at};
+        return {&field, member_at(object, field), at};
       }
     }
     size_t base = count;
     for (const FieldInfo& field : type.fields) {
       if (!field.json_name.empty()) continue;
-      if (field.kind == FieldKind::kRawJson) return {&field, static_cast<char*>(object) + field.offset, base};
+      if (field.kind == FieldKind::kRawJson) return {&field, member_at(object, field), base};
       size_t inner_hint = 0;
-      Found found = find(*field.type, name, static_cast<char*>(object) + field.offset, inner_hint);
+      Found found = find(*field.type, name, member_at(object, field), inner_hint);
       found.index += base;
       if (found.field != nullptr) return found;
       base += field.type->fields.size();
@@ -521,7 +521,7 @@ class Reader {
     if (depth > kMaxDepth) return Status::bad_request("json: exceeded max depth");
     const FieldInfo* chosen = nullptr;
     for (const FieldInfo& field : type.fields) {
-      void* member = static_cast<char*>(target) + field.offset;
+      void* member = member_at(target, field);
       const bool fits = field.shape == FieldShape::kSlice  ? found == json_type::array
                         : field.kind == FieldKind::kStruct ? found == json_type::object
                                                            : found == json_type::boolean;
@@ -540,7 +540,7 @@ class Reader {
     // Nor does it take notes of what is inside. What does not fit there makes the whole unreadable.
     const NoteLists notes = std::exchange(notes_, {});
     Status outside = std::exchange(fault_, {});
-    const Status read = field(type, *chosen, value, static_cast<char*>(target) + chosen->offset, path, depth + 1);
+    const Status read = field(type, *chosen, value, member_at(target, *chosen), path, depth + 1);
     notes_ = notes;
     Status inside = std::exchange(fault_, std::move(outside));
     TRY(read);

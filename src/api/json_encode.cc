@@ -52,7 +52,7 @@ class Writer {
 
   void fields(const TypeInfo& type, const void* object, bool& first) {
     for (const FieldInfo& field : type.fields) {
-      const void* const member = static_cast<const char*>(object) + field.offset;
+      const void* const member = member_at(object, field);
       if (field.json_name.empty() && field.kind == FieldKind::kRawJson) {
         members(as<RawJson>(member).text, first);
       } else if (field.json_name.empty()) {
@@ -163,7 +163,7 @@ class Writer {
 
   /// One of the fields stands for the whole: a schema if there is one, else the list or the boolean beside it.
   void union_value(const TypeInfo& type, const void* object) {
-    const auto member = [&](const FieldInfo& field) { return static_cast<const char*>(object) + field.offset; };
+    const auto member = [&](const FieldInfo& field) { return member_at(object, field); };
     for (const FieldInfo& field : type.fields) {
       if (field.kind == FieldKind::kStruct && field.shape == FieldShape::kPointer &&
           field.ops->size(member(field)) != 0) {

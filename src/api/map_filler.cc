@@ -5,7 +5,7 @@ namespace {
 
 void sort_maps(const TypeInfo& type, void* object) {
   for (const FieldInfo& field : type.fields) {
-    void* member = static_cast<char*>(object) + field.offset;
+    void* member = member_at(object, field);
     const bool is_map = field.shape == FieldShape::kMap || field.shape == FieldShape::kMapOfSlices;
     if (is_map) field.ops->sort(member);
     if (field.kind != FieldKind::kStruct) continue;

@@ -170,7 +170,7 @@ bool is_list_message(const FieldInfo& field) {
 void put_struct(const TypeInfo& type, const void* object, std::string& out) {
   for (const uint16_t index : type.proto_order) {
     const FieldInfo& field = type.fields[index];
-    const void* member = static_cast<const char*>(object) + field.offset;
+    const void* member = member_at(object, field);
     switch (field.shape) {
       case FieldShape::kPlain:
         if (field.kind == FieldKind::kBytes && as<Bytes>(member).empty()) break;
@@ -468,7 +468,7 @@ Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, Ma
       if (!input.skip(wire_type)) return malformed(type.name);
       continue;
     }
-    TRY(get_field(*field, wire_type, input, static_cast<char*>(object) + field->offset, maps, depth));
+    TRY(get_field(*field, wire_type, input, member_at(object, *field), maps, depth));
   }
   return {};
 }

@@ -21,7 +21,7 @@ class Filler {
 
   void fill(const TypeInfo& type, void* object, int depth = 0) {
     for (const FieldInfo& field : type.fields) {
-      void* member = static_cast<char*>(object) + field.offset;
+      void* member = member_at(object, field);
       // Of a union one field is set: the schema, and the boolean that a schema implies.
       if (type.json_union && field.shape == FieldShape::kSlice) continue;
       if (field.shape == FieldShape::kPlain) {

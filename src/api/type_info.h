@@ -101,6 +101,18 @@ struct TypeInfo {
   void (*remove)(void* object);
 };
 
+/// The member of `object` that `field` describes.
+inline void* member_at(void* object, const FieldInfo& field) { return static_cast<char*>(object) + field.offset; }
+inline const void* member_at(const void* object, const FieldInfo& field) {
+  return static_cast<const char*>(object) + field.offset;
+}
+
+/// `type` reduced to one field, to compare it or to encode it as JSON. `field` must outlive the result.
+inline TypeInfo with_only_field(TypeInfo type, const FieldInfo& field) {
+  type.fields = {&field, 1};
+  return type;
+}
+
 /// The table of a generated struct; specialised in its generated header.
 template <typename T>
 const TypeInfo& type_info();

@@ -10,7 +10,7 @@ namespace trireme::api {
 /// `items: "a"` is there while the object is checked, and then neither sent nor stored.
 inline bool holds_nothing(const TypeInfo& type, const void* value) {
   return std::ranges::all_of(type.fields, [&](const FieldInfo& field) {
-    return field.shape != FieldShape::kPlain && field.ops->size(static_cast<const char*>(value) + field.offset) == 0;
+    return field.shape != FieldShape::kPlain && field.ops->size(member_at(value, field)) == 0;
   });
 }
 

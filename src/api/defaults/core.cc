@@ -134,7 +134,7 @@ void default_downward_files(std::vector<corev1::DownwardAPIVolumeFile>& files) {
 
 bool has_source(const corev1::VolumeSource& source) {
   for (const FieldInfo& field : type_info<corev1::VolumeSource>().fields) {
-    if (field.ops->size(reinterpret_cast<const char*>(&source) + field.offset) > 0) return true;
+    if (field.ops->size(member_at(&source, field)) > 0) return true;
   }
   return false;
 }

@@ -4,24 +4,12 @@
 #include <string>
 #include <utility>
 
-#include "api/codec.h"
 #include "api/managed/shape.h"
 #include "api/omitted.h"
+#include "api/validation/equal.h"
 
 namespace trireme::api::managed {
 namespace {
-
-const void* member_at(const void* object, const FieldInfo& field) {
-  return object == nullptr ? nullptr : static_cast<const char*>(object) + field.offset;
-}
-
-/// The JSON of `object` with only one of its fields.
-std::string json_with_field(TypeInfo type, const FieldInfo& field, const void* object) {
-  type.fields = {&field, 1};
-  std::string json;
-  append_json(type, object, json);
-  return json;
-}
 
 /// The keys of lists and the elements of sets are strings or 32-bit integers in all built-in kinds.
 Value key_value(const FieldInfo& field, const void* value) {
@@ -88,14 +76,14 @@ FieldSet fields_below(const FieldInfo& field, const void* member, const void* bl
 void add_struct_fields(const TypeInfo& type, const void* object, const void* blank, FieldSet& out) {
   for (const FieldInfo& field : type.fields) {
     const void* member = member_at(object, field);
-    const void* blank_member = member_at(blank, field);
+    const void* blank_member = blank != nullptr ? member_at(blank, field) : nullptr;
     if (field.json_name.empty()) {
       add_struct_fields(*field.type, member, blank_member, out);
     } else if (!is_omitted(field, member)) {
       FieldSet below = fields_below(field, member, blank_member);
       const bool added = blank == nullptr || is_omitted(field, blank_member);
       const bool modified =
-          !added && below.empty() && json_with_field(type, field, object) != json_with_field(type, field, blank);
+          !added && below.empty() && !validation::semantic_equal(with_only_field(type, field), object, blank);
       out.attach(member_branch(field.json_name), added || modified, std::move(below));
     }
   }

@@ -80,10 +80,6 @@ bool equal_field(const FieldInfo& field, const void* a, const void* b) {
   return true;
 }
 
-const void* at_offset(const void* object, const FieldInfo& field) {
-  return static_cast<const char*>(object) + field.offset;
-}
-
 /// Collects one line for each difference until there are too many.
 class Describer {
  public:
@@ -91,8 +87,8 @@ class Describer {
 
   void compare(const TypeInfo& type, const void* a, const void* b, const std::string& path) {
     for (const FieldInfo& field : type.fields) {
-      const void* old_field = at_offset(a, field);
-      const void* new_field = at_offset(b, field);
+      const void* old_field = member_at(a, field);
+      const void* new_field = member_at(b, field);
       if (equal_field(field, old_field, new_field)) continue;
       std::string below = path;
       if (!field.json_name.empty()) {
@@ -125,9 +121,8 @@ class Describer {
 
   /// The JSON of one field: that of a struct whose table is cut to this field.
   static std::string text(const TypeInfo& type, const void* object, const FieldInfo& field) {
-    TypeInfo one = type;
+    TypeInfo one = with_only_field(type, field);
     one.api_version = one.kind = {};
-    one.fields = std::span(&field, 1);
     std::string json;
     append_json(one, object, json);
     const size_t colon = json.find(':');
@@ -148,7 +143,7 @@ class Describer {
 
 bool semantic_equal(const TypeInfo& type, const void* a, const void* b) {
   for (const FieldInfo& field : type.fields) {
-    if (!equal_field(field, at_offset(a, field), at_offset(b, field))) return false;
+    if (!equal_field(field, member_at(a, field), member_at(b, field))) return false;
   }
   return true;
 }

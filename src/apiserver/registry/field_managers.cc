@@ -178,10 +178,9 @@ struct States {
 /// Two states of an object, without the members at the top that are the same in both: only what differs is compared.
 Result<States> differing(const api::Object& before, const api::Object& after) {
   States states;
-  api::TypeInfo part = after.type();
   for (api::FieldInfo field : after.type().fields) {
     if (field.type == &api::type_info<api::metav1::ObjectMeta>()) field.type = &plain_metadata();
-    part.fields = std::span(&field, 1);
+    const api::TypeInfo part = api::with_only_field(after.type(), field);
     std::string old;
     std::string now;
     api::append_json(part, before.data(), old);

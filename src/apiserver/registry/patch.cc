@@ -163,8 +163,7 @@ Result<api::Object> Registry::apply_patch(RequestContext& context, const api::Re
     if (auto changed = patched(shown); changed.ok()) {
       object = std::move(*changed);
       for (const api::FieldInfo& field : parts->kept) {
-        field.type->copy(static_cast<char*>(object.data()) + field.offset,
-                         static_cast<const char*>(stored.data()) + field.offset);
+        field.type->copy(api::member_at(object.data(), field), api::member_at(stored.data(), field));
       }
     }
   }

@@ -151,13 +151,8 @@ const Plan& plan_of(const TypeInfo& type) {
   return plan;
 }
 
-void* at(Object& object, const FieldInfo& field) { return static_cast<char*>(object.data()) + field.offset; }
-const void* at(const Object& object, const FieldInfo& field) {
-  return static_cast<const char*>(object.data()) + field.offset;
-}
-
 void clear(Object& object, const FieldInfo& field) {
-  void* place = at(object, field);
+  void* place = api::member_at(object.data(), field);
   field.type->destroy(place);
   field.type->construct(place);
 }
@@ -167,9 +162,7 @@ bool specification_changed(const Object& updated, const Object& old) {
   const TypeInfo& type = updated.type();
   for (const FieldInfo& field : type.fields) {
     if (field.json_name == "metadata" || field.json_name == "status") continue;
-    TypeInfo one = type;
-    one.fields = std::span(&field, 1);
-    if (!api::validation::semantic_equal(one, updated.data(), old.data())) return true;
+    if (!api::validation::semantic_equal(api::with_only_field(type, field), updated.data(), old.data())) return true;
   }
   return false;
 }
@@ -193,7 +186,7 @@ void prepare_status_update(Object& updated, const Object& old, const Plan& plan)
   for (const FieldInfo& field : updated.type().fields) {
     if (field.json_name == "metadata" || &field == plan.status) continue;
     if (field.kind == FieldKind::kStruct && field.shape == FieldShape::kPlain) {
-      field.type->copy(at(updated, field), at(old, field));
+      field.type->copy(api::member_at(updated.data(), field), api::member_at(old.data(), field));
     }
   }
   const auto& before = old.metadata();
@@ -253,7 +246,8 @@ void complete_created(Object& object) {
 void prepare_for_update(Object& updated, const Object& old, WallTime now, api::Level level) {
   const Plan& plan = plan_of(updated.type());
   keep_system_metadata(updated, old);
-  if (plan.status != nullptr) plan.status->type->copy(at(updated, *plan.status), at(old, *plan.status));
+  if (plan.status != nullptr)
+    plan.status->type->copy(api::member_at(updated.data(), *plan.status), api::member_at(old.data(), *plan.status));
   const bool asks_for_change = plan.traits.counts_dropped && specification_changed(updated, old);
   drop_disabled_fields(updated, &old, level);
   if (plan.hooks != nullptr && plan.hooks->update != nullptr) plan.hooks->update(updated.data(), old.data(), now);
