@@ -1,5 +1,6 @@
 #include "api/managed/created.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -23,7 +24,7 @@ void add_keys(const Shape& list, const TypeInfo& type, const void* element, Valu
     const void* member = member_at(element, field);
     if (field.json_name.empty()) {
       add_keys(list, *field.type, member, keys);
-    } else if (list.has_key(field.json_name) && !is_omitted(field, member)) {
+    } else if (std::ranges::count(list.key_names(), field.json_name) > 0 && !is_omitted(field, member)) {
       keys[field.json_name] = key_value(field, field.shape == FieldShape::kPlain ? member : field.ops->at(member, 0));
     }
   }

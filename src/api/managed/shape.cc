@@ -206,10 +206,8 @@ Result<std::string> Shape::branch_of(const Value& element) const {
   };
   if (kind_ == Kind::kSchema) {
     for (const std::string& key : schema_->rules().list_map_keys) add(key);
-  } else if (field_->list_map_keys.empty()) {
-    add(field_->patch_merge_key);
   } else {
-    for (const std::string_view key : field_->list_map_keys) add(key);
+    for (const std::string_view key : key_names()) add(key);
   }
   if (keys.as_object().empty())
     return Status::bad_request(fmt::format("an element of a list lacks its key \"{}\"", missing));
@@ -221,9 +219,9 @@ std::string Shape::branch_or_index(const Value& element, size_t index) const {
   return branch.ok() ? std::move(*branch) : fmt::format("i:{}", index);
 }
 
-bool Shape::has_key(std::string_view member) const {
-  const auto keys = field_->list_map_keys;
-  return keys.empty() ? member == field_->patch_merge_key : std::ranges::find(keys, member) != keys.end();
+std::span<const std::string_view> Shape::key_names() const {
+  if (field_->list_map_keys.empty()) return {&field_->patch_merge_key, 1};
+  return field_->list_map_keys;
 }
 
 }  // namespace trireme::api::managed

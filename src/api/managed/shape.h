@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -43,8 +44,8 @@ class Shape {
   Result<std::string> branch_of(const Value& element) const;
   /// The same, but an element without a usable key is known by its index: it may be older than the type's keys.
   std::string branch_or_index(const Value& element, size_t index) const;
-  /// Whether `member` is a key of this list, which belongs to a built-in type.
-  bool has_key(std::string_view member) const;
+  /// The members that identify an element of this list, which belongs to a built-in type.
+  std::span<const std::string_view> key_names() const;
 
  private:
   enum class Kind : uint8_t { kLeaf, kUnknown, kStruct, kList, kMap, kSchema };
