@@ -14,6 +14,9 @@ same:
 - text: '(not found\.) (?:not found|preemption: .*Preemption is not helpful for scheduling\.)'
   is: '\1'
   why: Upstream's plugin for devices replaces what preemption has to say by an internal error.
+- text: '(initContainers\[)[1-9]\d*(\]\.ports\[\d+\]\.hostPort)'
+  is: '\g<1>0\2'
+  why: For a repeated host port upstream always names the first init container, Trireme the one that has the port.
 - text: 'no new claims to deallocate, '
   is: ''
   why: The scheduler's message names only what has prevented the placement.
@@ -125,9 +128,6 @@ meant:
   - 'projected: [*: conflicting duplicate paths"] / [*: conflicting duplicate paths'
   - 'volumes*.downwarAPI: ['
   - '.downwardAPI: [] / [*may not specify more than 1 volume type'
-  - 'initContainers[0].ports[*].hostPort: ["FieldValueDuplicate*] / []'  # upstream always names the first init container
-  - 'initContainers[*].ports[*].hostPort: [] / ["FieldValueDuplicate'
-  - 'rare-rules.case*initContainers[*].ports[1].hostPort'
   - 'Invalid value: *object*: must be a scalar type if parent* / *must be a scalar type if parent'
   - 'resourceslices *unknown field *].attributes.* / *unknown field *].attributes.'
   - 'resourceslices *unknown field *].capacity.* / *unknown field *].capacity.'

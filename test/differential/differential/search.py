@@ -58,7 +58,7 @@ def causes_of(answer):
     details = answer.body.get("details") if isinstance(answer.body, dict) else None
     causes = set()
     for cause in (details or {}).get("causes") or []:
-        field, message = cause.get("field", ""), normal.text(cause.get("message", ""))
+        field, message = normal.text(cause.get("field", "")), normal.text(cause.get("message", ""))
         causes.add((field, cause.get("reason", ""), sorted_fields(message) if field == "patch" else message))
     return causes
 
