@@ -207,32 +207,37 @@ Result<States> states_of(const CachedObject* stored, const api::Object& after, c
   States states;
   TRY_ASSIGN(states.before, live_value(stored, after.type()));
   TRY_ASSIGN(states.after, api::to_value(after));
-  // A new job's default labels are set later (strategy/kinds.cc), and belong to its creator like any default.
-  if (after.as<api::batchv1::Job>() != nullptr && after.metadata().labels.empty()) {
-    if (const api::Value* labels = states.after.at_path({"spec", "template", "metadata", "labels"})) {
-      states.after["metadata"]["labels"] = api::Value(*labels);
-    }
-  }
   return states;
 }
 
-/// `object` as it will be read in its own version. The conversion to the stored version may add or drop fields.
-Result<api::Object> round_trip(const api::Object& object, const api::TypeInfo& stored_type) {
-  TRY_ASSIGN(const api::Object converted, api::convert(object, stored_type));
-  return api::convert(converted, object.type());
+/// `object` as it will be read in its own version: the object itself, or a changed copy that `copy` holds.
+Result<const api::Object*> as_read(const WriteRequest& request, const api::Object& object, api::Object& copy) {
+  if (!request.custom && &object.type() != &storage_type(request.resource)) {
+    // The conversion to the stored version may add or drop fields.
+    TRY_ASSIGN(const api::Object converted, api::convert(object, storage_type(request.resource)));
+    TRY_ASSIGN(copy, api::convert(converted, object.type()));
+    return &copy;
+  }
+  if (const auto* job = object.as<api::batchv1::Job>(); job != nullptr && job->metadata.labels.empty()) {
+    // strategy/kinds.cc sets a job's default labels later. They belong to the writer like any default.
+    copy = object.clone();
+    copy.metadata().labels = job->spec.template_.metadata.labels;
+    return &copy;
+  }
+  return &object;
 }
 
-Result<States> states_of(const WriteRequest& request, const CachedObject* stored, const api::Object& after,
-                         const Entries& entries) {
-  if (request.custom || &after.type() == &storage_type(request.resource)) return states_of(stored, after, entries);
-  TRY_ASSIGN(const api::Object as_read, round_trip(after, storage_type(request.resource)));
-  return states_of(stored, as_read, entries);
-}
-
-/// Whether `object` is of a built-in kind, and `states_of` would take it unchanged.
-bool is_plain_built_in(const WriteRequest& request, const api::Object& object) {
-  return !api::is_custom(object.type()) && &object.type() == &storage_type(request.resource) &&
-         object.as<api::batchv1::Job>() == nullptr;
+/// `entries` after `object` has replaced `stored`, which is null for a create.
+Result<Entries> after_write(const WriteRequest& request, const CachedObject* stored, const api::Object& object,
+                            const Entries& entries, WallTime now) {
+  api::Object copy;
+  TRY_ASSIGN(const api::Object* after, as_read(request, object, copy));
+  const api::managed::Write write = write_of(request, object.type(), now);
+  if (stored == nullptr && entries.empty() && !api::is_custom(object.type())) {
+    return api::managed::after_create(*after, write);
+  }
+  TRY_ASSIGN(const States states, states_of(stored, *after, entries));
+  return api::managed::after_update(entries, states.before, states.after, stored == nullptr, write);
 }
 
 bool same(const Entries& a, const Entries& b) {
@@ -281,17 +286,8 @@ void note_manager(const WriteRequest& request, const CachedObject* stored, api::
     metadata.managed_fields = std::move(entries);
     return;
   }
-  if (stored == nullptr && entries.empty() && is_plain_built_in(request, after)) {
-    metadata.managed_fields = api::managed::after_create(after, write_of(request, after.type(), now));
-    return;
-  }
-  const auto states = states_of(request, stored, after, entries);
-  if (!states.ok()) {
-    metadata.managed_fields = std::move(entries);
-    return;
-  }
-  metadata.managed_fields = api::managed::after_update(entries, states->before, states->after, stored == nullptr,
-                                                       write_of(request, after.type(), now));
+  auto updated = after_write(request, stored, after, entries, now);
+  metadata.managed_fields = updated.ok() ? std::move(*updated) : std::move(entries);
 }
 
 Result<api::managed::Applied> apply_configuration(const WriteRequest& request, const CachedObject* stored,
