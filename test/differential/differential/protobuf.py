@@ -40,6 +40,8 @@ def message(data):
             value, at = content(data[at:at + size]), at + size
         elif kind in (1, 5):
             size = 8 if kind == 1 else 4
+            if at + size > len(data):
+                raise ValueError("too short")
             value, at = data[at:at + size].hex(), at + size
         else:
             raise ValueError("no such type")
