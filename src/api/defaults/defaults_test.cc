@@ -146,8 +146,8 @@ TEST(DefaultsTest, OtherKinds) {
   EXPECT_EQ(
       defaulted<corev1::Namespace>(R"({"metadata": {"name": "n"}})").metadata.labels.at("kubernetes.io/metadata.name"),
       "n");
-  const auto job =
-      defaulted<batchv1::Job>(R"({"spec": {"selector": {}, "template": {"metadata": {"labels": {"a": "b"}}}}})");
+  const auto job = defaulted<batchv1::Job>(
+      R"({"spec": {"manualSelector": true, "template": {"metadata": {"labels": {"a": "b"}}}}})");
   EXPECT_EQ(job.spec.completions, 1);
   EXPECT_EQ(job.spec.parallelism, 1);
   EXPECT_EQ(job.spec.backoff_limit, 6);

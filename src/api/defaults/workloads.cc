@@ -90,9 +90,15 @@ void default_job_spec(batchv1::JobSpec& spec) {
   default_job_parts(spec);
 }
 
+bool has_generated_selector(const batchv1::JobSpec& spec) {
+  if (!spec.selector) return false;
+  const auto& labels = spec.selector->match_labels;
+  return labels.contains(batchv1::kControllerUidLabel) || labels.contains("controller-uid");
+}
+
 void default_job(batchv1::Job& job) {
   // A job whose selector is still to be generated gets its labels then, together with those that its template gets.
-  const bool selects = job.spec.selector || job.spec.manual_selector.value_or(false);
+  const bool selects = has_generated_selector(job.spec) || job.spec.manual_selector.value_or(false);
   if (selects && job.metadata.labels.empty()) job.metadata.labels = job.spec.template_.metadata.labels;
   default_job_spec(job.spec);
 }
