@@ -39,6 +39,13 @@ add_link_options(LINKER:--gc-sections)
 # By this hash a control plane notices an upgrade (src/linux/build_id.h).
 add_link_options(LINKER:--build-id)
 
+# The program runs as root and parses requests from any client. docs/performance.md says what the hardening costs.
+add_compile_options(-fstack-protector-strong -fstack-clash-protection -D_GLIBCXX_ASSERTIONS)
+if(CMAKE_CXX_FLAGS MATCHES "-O2")  # The C library fortifies optimized code only.
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+endif()
+add_link_options(LINKER:-z,relro LINKER:-z,now LINKER:-z,noexecstack)
+
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
   add_compile_options(-fsigned-char)  # as on amd64, where the tests run
 endif()
@@ -65,7 +72,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND megabytes_per_job GREATER 1800)
   add_compile_options(--param=ggc-min-heapsize=1048576)
 endif()
 if(TRIREME_SANITIZE)
-  add_compile_options(-fsanitize=${TRIREME_SANITIZE} -fno-omit-frame-pointer)
+  # Without -fno-sanitize-recover, undefined behaviour is printed and the test still passes.
+  add_compile_options(-fsanitize=${TRIREME_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
   add_link_options(-fsanitize=${TRIREME_SANITIZE})
 endif()
 
