@@ -3,6 +3,7 @@
 #
 #   trireme_VERSION_ARCH.deb              the program, its service, settings and documents
 #   trireme-components_VERSION_all.deb    a program's name, a unit and a file of flags for each component
+#   trireme-dbgsym_VERSION_ARCH.deb       the program's symbols and line tables, for reading a crash's backtrace
 #
 #   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64]
 #
@@ -86,7 +87,7 @@ trireme ($version) unstable; urgency=medium
 CHANGES
 
 # What it would check for is a compiler, which a finished program needs no more.
-if ! (cd "$source" && DEB_BUILD_OPTIONS="nocheck noautodbgsym" SOURCE_DATE_EPOCH=$commit_time \
+if ! (cd "$source" && DEB_BUILD_OPTIONS=nocheck SOURCE_DATE_EPOCH=$commit_time \
       dpkg-buildpackage --build=binary --host-arch="$arch" --no-sign --no-check-builddeps) >"$work/log" 2>&1; then
   tail -n 40 "$work/log" >&2
   echo "The package could not be built" >&2

@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "cmd/commands.h"
 #include "kubecfg/kubecfg.h"
+#include "linux/crash_report.h"
 
 namespace trireme::cmd {
 namespace {
@@ -123,5 +124,6 @@ int main(int argc, char** argv) {
   // Many threads each with a heap of its own would keep megabytes that nobody uses.
   mallopt(M_ARENA_MAX, 2);
   std::signal(SIGPIPE, SIG_IGN);
+  trireme::linux::report_crashes("trireme " + trireme::backup::program_version());
   return trireme::cmd::dispatch({argv, argv + argc});
 }
