@@ -37,6 +37,7 @@ Result<DelegatedAccess::User> DelegatedAccess::authenticate(const net::Request& 
   }
   const std::string token = bearer(request);
   if (!token.empty()) return review_token(token);
+  if (request.peer.certificate_rejected) return api::unauthorized();
   user.name = "system:anonymous";
   user.groups = {"system:unauthenticated"};
   return user;

@@ -82,6 +82,8 @@ void add_serving_flags(FlagSet& flags, ServingOptions& options) {
   flags.add("cert-dir", &options.cert_dir, "folder of the self-signed certificate that is made when none is given");
   flags.add("tls-cert-file", &options.tls_cert_file, "the server's certificate");
   flags.add("tls-private-key-file", &options.tls_private_key_file, "its key");
+  net::add_tls_flags(flags, options.tls_policy);
+  flags.add("http2-max-streams-per-connection", &options.max_streams, "requests on one HTTP/2 connection; 0: 1000");
   flags.add("client-ca-file", &options.client_ca_file,
             "authority of the clients' certificates; empty: the one that the API server publishes");
   flags.add("authentication-kubeconfig", &options.authentication_kubeconfig,
@@ -118,7 +120,8 @@ Result<std::unique_ptr<ComponentServer>> ComponentServer::start(const ServingOpt
   serving.address = options.bind_address;
   serving.port = static_cast<uint16_t>(options.secure_port);
   serving.workers = 2;
-  serving.tls.emplace();
+  serving.tls.emplace().policy = options.tls_policy;
+  if (options.max_streams > 0) serving.max_streams = static_cast<uint32_t>(options.max_streams);
   TRY(made->prepare(options, client, *clock, *serving.tls));
   TRY_ASSIGN(made->server_, net::Server::start(std::move(serving), *made));
   log::info("Serving health and metrics", {{"address", options.bind_address}, {"port", made->server_->port()}});
@@ -194,6 +197,7 @@ void ComponentServer::handle(std::shared_ptr<net::Exchange> exchange) {
   const net::Request& request = exchange->request();
   const auto user = access_.authenticate(request);
   if (!user.ok()) return respond_failure(*exchange, user.status());
+  if (user->name != "system:anonymous") exchange->note_authenticated();
   if (const Status may = access_.authorize(*user, request); !may.ok()) return respond_failure(*exchange, may);
   serve(*exchange);
   keep_files();

@@ -26,6 +26,8 @@ struct ServingOptions {
   int secure_port = 0;   ///< 0: nothing is served.
   std::string cert_dir;  ///< Where a self-signed certificate is made when none is given; empty: a temporary folder.
   std::string tls_cert_file, tls_private_key_file;
+  net::TlsPolicy tls_policy;
+  int max_streams = 0;         ///< Of one HTTP/2 connection; 0: the default.
   std::string client_ca_file;  ///< Empty: the one that the API server publishes.
   bool tolerate_lookup_failure = true;
   std::string authentication_kubeconfig, authorization_kubeconfig;  ///< Empty: the component's own.

@@ -134,7 +134,7 @@ class DnsServerImpl final : public DnsServer, net::Handler {
     server.address = options_.addresses.front();
     server.port = static_cast<uint16_t>(options_.metrics_port);
     server.workers = 1;
-    server.max_connections = 64;
+    server.max_anonymous_connections = 64;
     auto started = net::Server::start(server, *this);
     if (started.ok()) {
       http_ = std::move(*started);

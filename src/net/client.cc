@@ -8,6 +8,7 @@
 
 #include "net/client_connection.h"
 #include "net/http_client.h"
+#include "net/https_proxy.h"
 #include "net/session.h"
 #include "net/splice.h"
 #include "net/transport.h"
@@ -200,8 +201,11 @@ class Pool {
 
 class HttpStream final : public ResponseStream {
  public:
-  HttpStream(std::shared_ptr<Pool> pool, std::unique_ptr<Call> call)
-      : pool_(std::move(pool)), call_(std::move(call)), status_(call_->parser().status) {}
+  HttpStream(std::shared_ptr<Pool> pool, std::unique_ptr<Call> call, size_t bytes_per_second)
+      : pool_(std::move(pool)),
+        call_(std::move(call)),
+        status_(call_->parser().status),
+        bytes_per_second_(bytes_per_second) {}
   ~HttpStream() override {
     if (status_ != 101 && call_->done()) pool_->give(call_->release());
   }
@@ -213,20 +217,23 @@ class HttpStream final : public ResponseStream {
   }
   Status join(const std::shared_ptr<Exchange>& exchange, std::stop_token stop) override {
     if (status_ != 101) return Status::internal("this stream was not upgraded");
-    return splice(exchange, headers(), call_->connection(), call_->take_rest(), std::move(stop));
+    return splice(exchange, headers(), call_->connection(), call_->take_rest(), std::move(stop), bytes_per_second_);
   }
 
  private:
   const std::shared_ptr<Pool> pool_;
   const std::unique_ptr<Call> call_;
   const int status_;
+  const size_t bytes_per_second_;
 };
 
 class HttpTransport final : public HttpClient {
  public:
-  HttpTransport(HttpTransportOptions options, Endpoint endpoint, std::unique_ptr<TlsClientContext> tls)
+  HttpTransport(HttpTransportOptions options, Endpoint endpoint, std::optional<HttpsProxy> proxy,
+                std::unique_ptr<TlsClientContext> tls)
       : options_(std::move(options)),
         endpoint_(std::move(endpoint)),
+        proxy_(std::move(proxy)),
         tls_(std::move(tls)),
         pool_(std::make_shared<Pool>(options_.max_idle_connections)) {}
 
@@ -262,7 +269,8 @@ class HttpTransport final : public HttpClient {
   Result<std::unique_ptr<ResponseStream>> open(const Request& request, const Patience& patience,
                                                bool& reached) override {
     TRY_ASSIGN(std::unique_ptr<Call> call, send(request, patience, reached));
-    return std::unique_ptr<ResponseStream>(std::make_unique<HttpStream>(pool_, std::move(call)));
+    return std::unique_ptr<ResponseStream>(
+        std::make_unique<HttpStream>(pool_, std::move(call), options_.upgraded_bytes_per_second));
   }
 
  private:
@@ -282,7 +290,7 @@ class HttpTransport final : public HttpClient {
         if (patience.deadline && (!connecting.deadline || *patience.deadline < *connecting.deadline)) {
           connecting.deadline = patience.deadline;
         }
-        TRY_ASSIGN(connection, ClientConnection::open(endpoint_, tls_.get(), connecting));
+        TRY_ASSIGN(connection, ClientConnection::open(endpoint_, tls_.get(), connecting, proxy_ ? &*proxy_ : nullptr));
       }
       OutputQueue out;
       out.append(head);
@@ -321,6 +329,7 @@ class HttpTransport final : public HttpClient {
 
   const HttpTransportOptions options_;
   const Endpoint endpoint_;
+  const std::optional<HttpsProxy> proxy_;
   const std::unique_ptr<TlsClientContext> tls_;
   const std::shared_ptr<Pool> pool_;  // streams give their connections back, perhaps after the transport is gone
 };
@@ -333,8 +342,12 @@ Result<std::unique_ptr<HttpClient>> HttpClient::create(HttpTransportOptions opti
   if (endpoint.tls) {
     TRY_ASSIGN(tls, TlsClientContext::create(options.tls));
   }
+  std::optional<HttpsProxy> proxy;
+  if (options.use_proxy) {
+    TRY_ASSIGN(proxy, proxy_from_environment(endpoint));
+  }
   return std::unique_ptr<HttpClient>(
-      std::make_unique<HttpTransport>(std::move(options), std::move(endpoint), std::move(tls)));
+      std::make_unique<HttpTransport>(std::move(options), std::move(endpoint), std::move(proxy), std::move(tls)));
 }
 
 Result<std::unique_ptr<Transport>> http_transport(HttpTransportOptions options) {

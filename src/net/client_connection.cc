@@ -14,6 +14,7 @@
 #include <cstring>
 
 #include "net/http.h"
+#include "net/https_proxy.h"
 
 namespace trireme::net {
 namespace {
@@ -85,7 +86,7 @@ Result<Endpoint> parse_base_url(const std::string& url) {
 }
 
 Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint& endpoint, const TlsClientContext* tls,
-                                                                 const Patience& patience) {
+                                                                 const Patience& patience, const HttpsProxy* proxy) {
   const int wake = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (wake < 0) return Status::unavailable("cannot create an eventfd: " + system_error(errno));
   std::unique_ptr<ClientConnection> connection(new ClientConnection(-1, wake));
@@ -96,19 +97,24 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
     TRY(connection->connect_to(reinterpret_cast<const sockaddr*>(&address), sizeof address, patience)
             .with_context("connect to " + endpoint.unix_path));
   } else {
+    const Endpoint& next_hop = proxy != nullptr ? proxy->endpoint : endpoint;
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     hints.ai_flags = AI_NUMERICSERV;
     addrinfo* found = nullptr;
-    const int code = getaddrinfo(endpoint.host.c_str(), endpoint.port.c_str(), &hints, &found);
-    if (code != 0) return Status::unavailable("cannot resolve " + endpoint.host + ": " + gai_strerror(code));
+    const int code = getaddrinfo(next_hop.host.c_str(), next_hop.port.c_str(), &hints, &found);
+    if (code != 0) return Status::unavailable("cannot resolve " + next_hop.host + ": " + gai_strerror(code));
     const std::unique_ptr<addrinfo, AddressListFree> addresses(found);
     Status outcome;
     for (const addrinfo* address = found; address != nullptr; address = address->ai_next) {
       outcome = connection->connect_to(address->ai_addr, address->ai_addrlen, patience);
       if (outcome.ok() || outcome.is(Reason::kTimeout)) break;
     }
-    TRY(outcome.with_context("connect to " + endpoint.authority));
+    TRY(outcome.with_context("connect to " + next_hop.authority));
+  }
+  if (proxy != nullptr) {
+    connection->stream_ = SocketStream(connection->descriptor_, nullptr);
+    TRY(open_tunnel(*connection, *proxy, endpoint, patience).with_context("proxy " + proxy->endpoint.authority));
   }
   ssl_st* session = nullptr;
   if (tls != nullptr) {

@@ -15,6 +15,8 @@ struct sockaddr;
 
 namespace trireme::net {
 
+struct HttpsProxy;
+
 /// Until when, and how long no longer, a blocking call may wait.
 struct Patience {
   std::optional<std::chrono::steady_clock::time_point> deadline;
@@ -40,9 +42,10 @@ Result<Endpoint> parse_base_url(const std::string& url);
 /// time.
 class ClientConnection {
  public:
-  /// Connects to the first address that answers, and shakes hands. `tls` is null for plain connections.
+  /// Connects to the first address that answers, and shakes hands. `tls` is null for plain connections,
+  /// `proxy` for direct ones.
   static Result<std::unique_ptr<ClientConnection>> open(const Endpoint& endpoint, const TlsClientContext* tls,
-                                                        const Patience& patience);
+                                                        const Patience& patience, const HttpsProxy* proxy = nullptr);
   ~ClientConnection();
   ClientConnection(const ClientConnection&) = delete;
   ClientConnection& operator=(const ClientConnection&) = delete;

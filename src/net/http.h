@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -49,6 +50,7 @@ struct CertificateSubject {
 struct Peer {
   std::string address;                            ///< "127.0.0.1:41234"; empty for in-process callers.
   std::optional<CertificateSubject> certificate;  ///< Only when it chains to the server's client CA.
+  bool certificate_rejected = false;              ///< The client has shown a certificate that does not, or has expired.
 };
 
 struct Request {
@@ -122,6 +124,10 @@ class Exchange {
   /// For answers that last as long as their client wants, as upgraded ones do: the client may pause reading for any
   /// time while it lives, and when it ends its sending it has gone, also before the answer began.
   virtual void follow_client() {}
+  /// The handler has found valid credentials, so the server's limits for anonymous connections no longer apply.
+  virtual void note_authenticated() {}
+  /// Keeps `unsent` raised by the bytes of the answer that wait for the client and are not shared with other answers.
+  virtual void count_unsent(const std::shared_ptr<std::atomic<size_t>>& /*unsent*/) {}
 
   /// Whether the peer is in this process and can be given `LocalPart`s. The next two are only for those that can.
   virtual bool local() const { return false; }
@@ -143,6 +149,9 @@ class Handler {
  public:
   virtual ~Handler() = default;
   virtual void handle(std::shared_ptr<Exchange> exchange) = 0;
+  /// Sees the head of a large request before the server reads its body. Returns the name of the caller whose share of
+  /// the server's memory the request uses, or answers the request and returns an empty name.
+  virtual std::string screen(const std::shared_ptr<Exchange>& /*head*/) { return "anonymous"; }
 };
 
 }  // namespace trireme::net

@@ -6,6 +6,7 @@
 #include <cctype>
 #include <optional>
 
+#include "net/incoming_request.h"
 #include "net/session.h"
 
 namespace trireme::net {
@@ -16,20 +17,20 @@ using boost::beast::error_code;
 using boost::beast::string_view;
 
 // While a request is answered, this much of the pipelined rest is read ahead; it also bounds what is kept.
-constexpr size_t kReadAhead = 64 * 1024;
+constexpr size_t kReadAhead = 16 * 1024;
 // The most one chunk of a streamed body holds, so that a slow reader's connection keeps little in its own queue.
 constexpr size_t kMostChunk = 256 * 1024;
 
 /// Beast's parser, filling a Request.
 class RequestParser final : public http::basic_parser<true> {
  public:
-  explicit RequestParser(const ServerOptions& options) {
+  explicit RequestParser(SessionHost& host) : incoming(host, 0) {
     eager(true);
-    header_limit(static_cast<std::uint32_t>(std::min<size_t>(options.max_header_bytes, UINT32_MAX)));
-    body_limit(options.max_body_bytes);
+    header_limit(static_cast<std::uint32_t>(std::min<size_t>(host.options().max_header_bytes, UINT32_MAX)));
+    body_limit(host.options().max_body_bytes);
   }
 
-  Request request;
+  IncomingRequest incoming;
   int version = 11;
   bool has_transfer_encoding = false;
   bool expects_continue = false;
@@ -37,8 +38,10 @@ class RequestParser final : public http::basic_parser<true> {
 
  private:
   void on_request_impl(http::verb, string_view method, string_view target, int parsed_version, error_code&) override {
-    request.method.assign(method.data(), method.size());
-    request.target.assign(target.data(), target.size());
+    if (Request* request = incoming.grow_head(method.size() + target.size())) {
+      request->method.assign(method.data(), method.size());
+      request->target.assign(target.data(), target.size());
+    }
     version = parsed_version;
   }
   void on_response_impl(int, string_view, int, error_code&) override {}
@@ -47,20 +50,19 @@ class RequestParser final : public http::basic_parser<true> {
     if (name == http::field::transfer_encoding) has_transfer_encoding = true;
     if (name == http::field::expect && boost::beast::iequals(value, "100-continue")) expects_continue = true;
     if (name == http::field::host) ++hosts;
-    request.headers.add(std::string(name_text), std::string(value));
+    if (Request* request = incoming.grow_head(name_text.size() + value.size())) {
+      request->headers.add(std::string(name_text), std::string(value));
+    }
   }
   void on_header_impl(error_code&) override { in_body_ = true; }
-  void on_body_init_impl(const boost::optional<std::uint64_t>& length, error_code&) override {
-    // Memory follows what arrives, not what is announced; a small announced body is worth one allocation.
-    if (length) request.body.reserve(std::min<std::uint64_t>(*length, kReadAhead));
-  }
+  void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code&) override {}
   size_t on_body_impl(string_view part, error_code&) override {
-    request.body.append(part.data(), part.size());
+    incoming.append_body({part.data(), part.size()});
     return part.size();
   }
   void on_chunk_header_impl(std::uint64_t, string_view, error_code&) override {}
   size_t on_chunk_body_impl(std::uint64_t, string_view part, error_code&) override {
-    request.body.append(part.data(), part.size());
+    incoming.append_body({part.data(), part.size()});
     return part.size();
   }
   void on_finish_impl(error_code&) override {}
@@ -91,6 +93,7 @@ class Http1Session final : public Session {
       input_.append(bytes);
       parse_input();
     }
+    if (parser_) parser_->incoming.hold(input_.size());
   }
 
   void receive_end() override {
@@ -105,6 +108,10 @@ class Http1Session final : public Session {
   }
 
   void wake(int32_t) override {
+    if (parser_) {
+      advance();
+      parse_input();
+    }
     if (!exchange_) return;
     exchange_->acknowledge_wake();
     const bool left_alone = input_ended_ && !upgraded_ && exchange_->follows_client();
@@ -129,6 +136,7 @@ class Http1Session final : public Session {
   }
 
   bool wants_input() const override {
+    if (parser_ && parser_->incoming.screening()) return false;
     return upgraded_ ? exchange_->wants_input() : !exchange_ || input_.size() < kReadAhead;
   }
   Waiting waiting() const override {
@@ -148,6 +156,7 @@ class Http1Session final : public Session {
     upgraded_ = false;
     if (exchange_) exchange_->close();
     exchange_.reset();
+    parser_.reset();
     closing_ = true;
   }
 
@@ -155,18 +164,19 @@ class Http1Session final : public Session {
   void parse_input() {
     if (input_.empty() || exchange_ || closing_) return;
     input_.erase(0, parse(input_));
-    if (input_.empty()) std::string().swap(input_);
+    if (input_.empty() || closing_) std::string().swap(input_);
   }
 
   /// Parses requests until one is complete (and dispatched) or bytes are missing; returns how many bytes were used.
   size_t parse(std::string_view bytes) {
     size_t used = 0;
     while (!exchange_ && !closing_ && used < bytes.size()) {
+      if (parser_ && parser_->is_done()) break;  // It waits for its screening.
       if (!parser_) {
         // Empty lines before a request are to be ignored (RFC 9112, 2.2).
         while (used < bytes.size() && (bytes[used] == '\r' || bytes[used] == '\n')) ++used;
         if (used == bytes.size()) break;
-        parser_.emplace(host_.options());
+        parser_.emplace(host_);
         ++progress_;
       }
       const bool head_was_done = parser_->is_header_done();
@@ -181,11 +191,9 @@ class Http1Session final : public Session {
         if (head_was_done) ++progress_;
         if (!head_was_done && !check_head(bytes.size() == used)) return bytes.size();
       }
-      if (parser_->is_done()) {
-        dispatch();
-      } else if (error || count == 0) {
-        break;
-      }
+      advance();
+      if (closing_) return bytes.size();
+      if (parser_ && (error || count == 0)) break;
     }
     return used;
   }
@@ -193,30 +201,42 @@ class Http1Session final : public Session {
   /// After the head: refuses what Beast lets pass but must not be guessed at, and answers Expect.
   bool check_head(bool body_is_missing) {
     ++progress_;
-    const RequestParser& parser = *parser_;
+    RequestParser& parser = *parser_;
     if ((parser.has_transfer_encoding && (!parser.chunked() || parser.version < 11)) ||
         (parser.version >= 11 && parser.hosts != 1) || parser.hosts > 1) {
       refuse(400);
       return false;
     }
-    if (parser.expects_continue && parser.version >= 11 && body_is_missing && !parser.is_done()) {
-      preamble_ += "HTTP/1.1 100 Continue\r\n\r\n";
-    }
+    owes_continue_ = parser.expects_continue && parser.version >= 11 && body_is_missing && !parser.is_done();
+    parser.incoming.end_head(parser.content_length().value_or(0));
     return true;
   }
 
-  void dispatch() {
-    keep_alive_ = parser_->keep_alive() && !last_request_;
-    version_ = parser_->version;
-    Request request = std::move(parser_->request);
-    parser_.reset();
-    head_request_ = request.method == "HEAD";
-    head_sent_ = streaming_ = chunked_ = false;
-    request.peer = host_.peer();
-    const bool upgradable = version_ >= 11 && request.headers.has("Upgrade");
-    exchange_ = std::make_shared<ServerExchange>(std::move(request), host_.waker(), 0);
-    if (upgradable) exchange_->allow_upgrade();
+  /// Acts on the state of the request that is arriving.
+  void advance() {
+    if (auto refused = parser_->incoming.poll()) {
+      // The rest of the request is not parsed, so the connection ends with the answer.
+      begin_answer(std::move(refused));
+      keep_alive_ = false;
+      closing_ = true;
+      std::string().swap(input_);
+      return;
+    }
+    if (parser_->incoming.screening()) return;
+    if (std::exchange(owes_continue_, false)) preamble_ += "HTTP/1.1 100 Continue\r\n\r\n";
+    if (!parser_->is_done()) return;
+    begin_answer(parser_->incoming.finish());
+    if (version_ >= 11 && exchange_->request().headers.has("Upgrade")) exchange_->allow_upgrade();
     host_.dispatch(exchange_);
+  }
+
+  void begin_answer(std::shared_ptr<ServerExchange> exchange) {
+    keep_alive_ = parser_->is_header_done() && parser_->keep_alive() && !last_request_;
+    version_ = parser_->version;
+    parser_.reset();
+    exchange_ = std::move(exchange);
+    head_request_ = exchange_->request().method == "HEAD";
+    head_sent_ = streaming_ = chunked_ = false;
   }
 
   /// Answers in the server's own name and closes.
@@ -340,6 +360,7 @@ class Http1Session final : public Session {
   std::string preamble_;  // interim answers and refusals, sent before the exchange's answer
   std::shared_ptr<ServerExchange> exchange_;
   uint64_t progress_ = 0;
+  bool owes_continue_ = false;
 
   // Of the request being answered.
   int version_ = 11;

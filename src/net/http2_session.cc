@@ -7,16 +7,15 @@
 #include <vector>
 
 #include "base/log.h"
+#include "net/incoming_request.h"
 #include "net/session.h"
 
 namespace trireme::net {
 namespace {
 
-constexpr uint32_t kMaxStreams = 1000;          // as upstream's server
 constexpr uint32_t kStreamWindow = 256 * 1024;  // of a request's body
 constexpr int32_t kConnectionWindow = 1024 * 1024;
-constexpr size_t kMaxUnfinishedBodies = 64 * 1024 * 1024;  // of all requests still arriving on one connection
-constexpr size_t kMostIgnored = 16 * 1024 * 1024;          // of a refused body
+constexpr size_t kMostIgnored = 16 * 1024 * 1024;  // of a refused body
 // A client may reset this many streams at once, and this many a second: more is CVE-2023-44487, not a client.
 constexpr uint64_t kResetBurst = 1000;
 constexpr uint64_t kResetRate = 33;
@@ -51,6 +50,7 @@ class Http2Session final : public Session {
     nghttp2_option* options = nullptr;
     nghttp2_option_new(&options);
     nghttp2_option_set_no_closed_streams(options, 1);
+    nghttp2_option_set_no_auto_window_update(options, 1);  // A body waits while its head is screened.
     // Go's clients send values with blanks around them as they are, and answer a reset with retries for a minute.
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);
     nghttp2_option_set_stream_reset_rate_limit(options, kResetBurst, kResetRate);
@@ -63,7 +63,7 @@ class Http2Session final : public Session {
       return;
     }
     const auto header_limit = static_cast<uint32_t>(std::min<size_t>(host_.options().max_header_bytes, UINT32_MAX));
-    const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kMaxStreams},
+    const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, host_.options().max_streams},
                                                {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
                                                {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, header_limit}};
     nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, std::size(settings));
@@ -92,6 +92,8 @@ class Http2Session final : public Session {
     const auto found = streams_.find(id);
     if (found == streams_.end()) return;
     Stream& stream = found->second;
+    if (stream.incoming) advance(id, stream);
+    if (!stream.exchange) return;
     stream.exchange->acknowledge_wake();
     if (stream.exchange->available(0).aborted) {
       nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_INTERNAL_ERROR);
@@ -140,11 +142,12 @@ class Http2Session final : public Session {
 
  private:
   struct Stream {
-    Request request;  // until it is complete
+    std::unique_ptr<IncomingRequest> incoming;  // until it is dispatched or refused
     size_t header_bytes = 0;
-    size_t ignored = 0;  // bytes of a refused body
+    size_t withheld = 0;  // bytes of the body for which the window has not been opened again
+    size_t ignored = 0;   // bytes of a refused body
     bool head_complete = false;
-    bool too_large = false;  // of its head
+    bool owes_continue = false;
     bool arriving = true;
     bool head_request = false;
     bool answered = false;                     // its response was submitted
@@ -161,7 +164,8 @@ class Http2Session final : public Session {
 
   static int on_begin_headers(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
-      self(user).streams_.try_emplace(frame->hd.stream_id);
+      self(user).streams_[frame->hd.stream_id].incoming =
+          std::make_unique<IncomingRequest>(self(user).host_, frame->hd.stream_id);
       ++self(user).arriving_;
     }
     return 0;
@@ -170,17 +174,17 @@ class Http2Session final : public Session {
   static int on_header(nghttp2_session*, const nghttp2_frame* frame, const uint8_t* name_data, size_t name_size,
                        const uint8_t* value_data, size_t value_size, uint8_t, void* user) {
     Stream* stream = self(user).find(frame->hd.stream_id);
-    if (stream == nullptr || stream->head_complete) return 0;  // trailers must not pose as headers
+    if (stream == nullptr || stream->head_complete || !stream->incoming) return 0;  // trailers must not pose as headers
     const std::string_view name = view(name_data, name_size);
     const std::string_view value = view(value_data, value_size);
     stream->header_bytes += name_size + value_size + 32;  // counted as RFC 9113, 6.5.2 does
-    if (stream->header_bytes > self(user).host_.options().max_header_bytes) {
-      stream->too_large = true;
-      return 0;
-    }
-    Request& request = stream->request;
+    if (stream->header_bytes > self(user).host_.options().max_header_bytes) stream->incoming->refuse(431);
+    Request* const grown = stream->incoming->grow_head(name_size + value_size);
+    if (grown == nullptr) return 0;
+    Request& request = *grown;
     if (name == ":method") {
       request.method = value;
+      stream->head_request = value == "HEAD";
     } else if (name == ":path") {
       request.target = value;
     } else if (name == ":authority") {
@@ -193,78 +197,65 @@ class Http2Session final : public Session {
     return 0;
   }
 
-  static int on_frame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+  static int on_frame(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     Http2Session& me = self(user);
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     Stream* stream = me.find(frame->hd.stream_id);
     if (stream == nullptr) return 0;
-    const bool end = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
-    if (frame->hd.type == NGHTTP2_HEADERS && !stream->head_complete) {
-      stream->head_complete = true;
-      stream->head_request = stream->request.method == "HEAD";
-      me.check_head(session, frame->hd.stream_id, *stream, end);
-    }
-    if (end) me.request_complete(frame->hd.stream_id, *stream);
+    if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 && std::exchange(stream->arriving, false)) --me.arriving_;
+    if (!stream->incoming) return 0;
+    if (!std::exchange(stream->head_complete, true)) me.check_head(*stream);
+    me.advance(frame->hd.stream_id, *stream);
     return 0;
   }
 
-  void check_head(nghttp2_session* session, int32_t id, Stream& stream, bool end) {
-    if (stream.too_large) return refuse(id, stream, 431);
-    if (stream.request.method == "CONNECT" || stream.request.target.empty()) return refuse(id, stream, 400);
-    const std::string_view announced = stream.request.headers.get("content-length");
+  void check_head(Stream& stream) {
+    IncomingRequest& incoming = *stream.incoming;
+    const Request& request = incoming.request();
+    if (request.method == "CONNECT" || request.target.empty()) return incoming.refuse(400);
+    const std::string_view announced = request.headers.get("content-length");
     uint64_t length = 0;
     std::from_chars(announced.data(), announced.data() + announced.size(), length);
-    if (length > host_.options().max_body_bytes) return refuse(id, stream, 413);
-    if (!end && lower(stream.request.headers.get("expect")) == "100-continue") {
-      nghttp2_nv status = field(":status", "100");
-      nghttp2_submit_headers(session, NGHTTP2_FLAG_NONE, id, nullptr, &status, 1, nullptr);
-    }
+    if (length > host_.options().max_body_bytes) return incoming.refuse(413);
+    stream.owes_continue = stream.arriving && lower(request.headers.get("expect")) == "100-continue";
+    incoming.end_head(length);
   }
 
   static int on_data(nghttp2_session* session, uint8_t, int32_t id, const uint8_t* data, size_t size, void* user) {
     Http2Session& me = self(user);
+    nghttp2_session_consume_connection(session, size);
     Stream* stream = me.find(id);
     if (stream == nullptr) return 0;
-    if (stream->exchange) {
+    if (!stream->incoming) {
       // Refused: what still comes is dropped, for some clients lose an answer that a reset follows too closely. One
       // that never ends is told to stop (RFC 9113, 8.1).
       stream->ignored += size;
+      nghttp2_session_consume_stream(session, id, size);
       if (stream->ignored > kMostIgnored) nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
       return 0;
     }
-    if (stream->request.body.size() + size > me.host_.options().max_body_bytes) {
-      me.refuse(id, *stream, 413);
-    } else if (me.arriving_bytes_ + size > std::max(kMaxUnfinishedBodies, me.host_.options().max_body_bytes)) {
-      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_ENHANCE_YOUR_CALM);
-    } else {
-      stream->request.body.append(view(data, size));
-      me.arriving_bytes_ += size;
-    }
+    stream->withheld += size;
+    if (stream->incoming->request().body.size() + size > me.host_.options().max_body_bytes)
+      stream->incoming->refuse(413);
+    stream->incoming->append_body(view(data, size));
     return 0;
   }
 
-  void request_complete(int32_t id, Stream& stream) {
-    if (!std::exchange(stream.arriving, false)) return;
-    --arriving_;
-    if (stream.exchange) return;  // refused
-    take_request(id, stream);
-    host_.dispatch(stream.exchange);
-  }
-
-  void take_request(int32_t id, Stream& stream) {
-    arriving_bytes_ -= stream.request.body.size();
-    Request request = std::move(stream.request);
-    stream.request = {};
-    request.peer = host_.peer();
-    stream.exchange = std::make_shared<ServerExchange>(std::move(request), host_.waker(), id);
-  }
-
-  /// Answers in the server's own name; the rest of the request is ignored.
-  void refuse(int32_t id, Stream& stream, int status) {
-    take_request(id, stream);
-    Response answer = refusal(status, host_.options());
-    stream.exchange->take_body();
-    stream.exchange->respond(answer.status, std::move(answer.headers), std::move(answer.body));
+  /// Acts on the state of a request that is arriving.
+  void advance(int32_t id, Stream& stream) {
+    stream.exchange = stream.incoming->poll();
+    if (stream.incoming->screening()) return;
+    if (stream.withheld > 0) nghttp2_session_consume_stream(session_, id, std::exchange(stream.withheld, 0));
+    if (stream.exchange) {
+      stream.incoming.reset();  // The refusal wakes the stream.
+    } else if (!stream.arriving) {
+      stream.exchange = stream.incoming->finish();
+      stream.incoming.reset();
+      host_.dispatch(stream.exchange);
+    } else if (std::exchange(stream.owes_continue, false)) {
+      nghttp2_nv status = field(":status", "100");
+      nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, id, nullptr, &status, 1, nullptr);
+    }
   }
 
   static int on_stream_close(nghttp2_session*, int32_t id, uint32_t, void* user) {
@@ -273,11 +264,7 @@ class Http2Session final : public Session {
     if (node.empty()) return 0;
     Stream& stream = node.mapped();
     if (stream.arriving) --me.arriving_;
-    if (stream.exchange) {
-      stream.exchange->close();
-    } else {
-      me.arriving_bytes_ -= stream.request.body.size();
-    }
+    if (stream.exchange) stream.exchange->close();
     return 0;
   }
 
@@ -353,7 +340,6 @@ class Http2Session final : public Session {
   nghttp2_session* session_ = nullptr;
   std::unordered_map<int32_t, Stream> streams_;
   size_t arriving_ = 0;         // streams whose request is incomplete
-  size_t arriving_bytes_ = 0;   // of their bodies
   OutputQueue* out_ = nullptr;  // during `produce`
   size_t target_ = 0;
   uint64_t progress_ = 0;

@@ -322,6 +322,20 @@ TEST(Http2Streams, LimitsAndBadRequests) {
   EXPECT_EQ(client.wait(good).status, 200);
 }
 
+TEST(Http2Streams, ALargeBodyIsRefusedAtItsHeadAndTheConnectionGoesOn) {
+  class RefusingLarge final : public Handler {
+    std::string screen(const std::shared_ptr<Exchange>& head) override {
+      head->respond(401, {}, "who?");
+      return {};
+    }
+    void handle(std::shared_ptr<Exchange> exchange) override { echo_back(std::move(exchange)); }
+  } handler;
+  const auto server = start_server(handler);
+  Http2Client client(*server);
+  EXPECT_EQ(client.wait(client.submit("POST", "/1", std::string(2'000'000, 'x'))).status, 401);
+  EXPECT_EQ(client.wait(client.submit("POST", "/2", "small")).status, 200);
+}
+
 TEST(Http2Streams, RapidResetEndsTheConnection) {
   FunctionHandler handler(echo_back);
   const auto server = start_server(handler, {.workers = 1});

@@ -8,10 +8,12 @@
 #include <openssl/hmac.h>
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/sha.h>
 #include <openssl/x509.h>
 #include <simdjson.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "net/openssl_util.h"
@@ -22,20 +24,51 @@ namespace {
 using EcSignaturePtr = std::unique_ptr<ECDSA_SIG, Releaser<ECDSA_SIG_free>>;
 using NumberPtr = std::unique_ptr<BIGNUM, Releaser<BN_free>>;
 
-constexpr size_t kMaxToken = 64 * 1024;
+constexpr size_t kMaxToken = 1024 * 1024;
 constexpr int kCoordinate = 32;  // bytes of a P-256 number
 constexpr char kAlphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 const unsigned char* bytes_of(std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); }
 
-/// "RS256", "ES256", or empty for a key of another kind.
-std::string_view algorithm_of(const EVP_PKEY* key) {
-  if (EVP_PKEY_is_a(key, "RSA") == 1) return "RS256";
+/// A signature algorithm of RFC 7518, 3.1.
+struct JwsAlgorithm {
+  std::string_view name;
+  const EVP_MD* (*digest)();
+  std::string_view curve = {};  ///< OpenSSL's name; empty for RSA.
+  std::string_view jwk_curve = {};
+  size_t coordinate_bytes = 0;
+};
+constexpr JwsAlgorithm kJwsAlgorithms[] = {
+    {"RS256", EVP_sha256},
+    {"RS384", EVP_sha384},
+    {"RS512", EVP_sha512},
+    {"PS256", EVP_sha256},
+    {"PS384", EVP_sha384},
+    {"PS512", EVP_sha512},
+    {"ES256", EVP_sha256, "prime256v1", "P-256", kCoordinate},
+    {"ES384", EVP_sha384, "secp384r1", "P-384", 48},
+    {"ES512", EVP_sha512, "secp521r1", "P-521", 66},
+};
+
+const JwsAlgorithm* find_algorithm(std::string_view name) {
+  const auto* found = std::ranges::find(kJwsAlgorithms, name, &JwsAlgorithm::name);
+  return found == std::end(kJwsAlgorithms) ? nullptr : found;
+}
+
+bool key_fits(const EVP_PKEY* key, const JwsAlgorithm& algorithm) {
+  if (algorithm.curve.empty()) return EVP_PKEY_is_a(key, "RSA") == 1;
   char curve[32] = "";
   size_t size = 0;
-  const bool p256 = EVP_PKEY_is_a(key, "EC") == 1 && EVP_PKEY_get_group_name(key, curve, sizeof curve, &size) == 1 &&
-                    std::string_view(curve, size) == "prime256v1";
-  return p256 ? "ES256" : "";
+  return EVP_PKEY_is_a(key, "EC") == 1 && EVP_PKEY_get_group_name(key, curve, sizeof curve, &size) == 1 &&
+         std::string_view(curve, size) == algorithm.curve;
+}
+
+/// The algorithm that this program signs with: "RS256", "ES256", or empty for a key of another kind.
+std::string_view algorithm_of(const EVP_PKEY* key) {
+  for (const std::string_view name : {"RS256", "ES256"}) {
+    if (key_fits(key, *find_algorithm(name))) return name;
+  }
+  return {};
 }
 
 /// ES256's signature is two plain numbers (RFC 7518, 3.4), OpenSSL's a DER sequence.
@@ -52,11 +85,11 @@ Result<std::string> plain_from_der(std::string_view der) {
 }
 
 /// Empty when `plain` has the wrong length.
-std::string der_from_plain(std::string_view plain) {
-  if (plain.size() != 2 * kCoordinate) return {};
+std::string der_from_plain(std::string_view plain, size_t coordinate_bytes) {
+  if (plain.size() != 2 * coordinate_bytes) return {};
   const EcSignaturePtr signature(ECDSA_SIG_new());
-  BIGNUM* r = BN_bin2bn(bytes_of(plain), kCoordinate, nullptr);
-  BIGNUM* s = BN_bin2bn(bytes_of(plain) + kCoordinate, kCoordinate, nullptr);
+  BIGNUM* r = BN_bin2bn(bytes_of(plain), static_cast<int>(coordinate_bytes), nullptr);
+  BIGNUM* s = BN_bin2bn(bytes_of(plain) + coordinate_bytes, static_cast<int>(coordinate_bytes), nullptr);
   ECDSA_SIG_set0(signature.get(), r, s);
   unsigned char* der = nullptr;
   const int size = i2d_ECDSA_SIG(signature.get(), &der);
@@ -66,12 +99,17 @@ std::string der_from_plain(std::string_view plain) {
   return text;
 }
 
-bool signature_fits(std::string_view message, std::string_view signature, EVP_PKEY* key, std::string_view algorithm) {
-  const std::string der = algorithm == "ES256" ? der_from_plain(signature) : std::string(signature);
+bool signature_fits(std::string_view message, std::string_view signature, EVP_PKEY* key,
+                    const JwsAlgorithm& algorithm) {
+  const std::string der =
+      algorithm.curve.empty() ? std::string(signature) : der_from_plain(signature, algorithm.coordinate_bytes);
   if (der.empty()) return false;
   const DigestContextPtr context(EVP_MD_CTX_new());
-  const bool fits = EVP_DigestVerifyInit(context.get(), nullptr, EVP_sha256(), nullptr, key) == 1 &&
-                    EVP_DigestVerify(context.get(), bytes_of(der), der.size(), bytes_of(message), message.size()) == 1;
+  EVP_PKEY_CTX* parameters = nullptr;
+  const bool fits =
+      EVP_DigestVerifyInit(context.get(), &parameters, algorithm.digest(), nullptr, key) == 1 &&
+      (!algorithm.name.starts_with("PS") || EVP_PKEY_CTX_set_rsa_padding(parameters, RSA_PKCS1_PSS_PADDING) == 1) &&
+      EVP_DigestVerify(context.get(), bytes_of(der), der.size(), bytes_of(message), message.size()) == 1;
   ERR_clear_error();
   return fits;
 }
@@ -211,7 +249,8 @@ Result<std::string> sign_jwt(std::string_view claims_json, std::string_view key_
   return token + "." + base64url_encode(signature);
 }
 
-Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> keys) {
+Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> keys,
+                       std::span<const std::string> algorithms) {
   if (token.size() > kMaxToken) return Status::unauthorized("token is too long");
   const size_t first = token.find('.');
   const size_t second = first == std::string_view::npos ? first : token.find('.', first + 1);
@@ -223,17 +262,26 @@ Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> 
   const Result<std::string> signature = base64url_decode(token.substr(second + 1));
   if (!header_json.ok() || !claims_json.ok() || !signature.ok()) return Status::unauthorized("malformed token");
   TRY_ASSIGN(const Header header, parse_header(*header_json));
+  const JwsAlgorithm* algorithm = find_algorithm(header.algorithm);
+  const bool accepted = algorithms.empty() ? header.algorithm == "RS256" || header.algorithm == "ES256"
+                                           : std::ranges::count(algorithms, header.algorithm) > 0;
   for (const VerificationKey& candidate : keys) {
+    if (algorithm == nullptr || !accepted) break;
     if (!candidate.id.empty() && !header.key_id.empty() && candidate.id != header.key_id) continue;
     const Result<KeyPtr> key = public_key_from_pem(candidate.public_key_pem);
     if (!key.ok()) return key.status().with_context("verification key");
-    const std::string_view algorithm = algorithm_of(key->get());
-    if (algorithm.empty() || header.algorithm != algorithm) continue;
-    if (signature_fits(token.substr(0, second), *signature, key->get(), algorithm)) {
+    if (!key_fits(key->get(), *algorithm)) continue;
+    if (signature_fits(token.substr(0, second), *signature, key->get(), *algorithm)) {
       return Jwt{.header_json = *header_json, .claims_json = *claims_json, .key_id = candidate.id};
     }
   }
   return Status::unauthorized("token signature does not fit any key");
+}
+
+std::vector<std::string> jwt_algorithms() {
+  std::vector<std::string> names;
+  for (const JwsAlgorithm& algorithm : kJwsAlgorithms) names.emplace_back(algorithm.name);
+  return names;
 }
 
 Result<std::string> rsa_public_key(std::string_view n, std::string_view e) {
@@ -247,12 +295,16 @@ Result<std::string> rsa_public_key(std::string_view n, std::string_view e) {
   return public_key_of("RSA", builder);
 }
 
-Result<std::string> p256_public_key(std::string_view x, std::string_view y) {
+Result<std::string> ec_public_key(std::string_view curve, std::string_view x, std::string_view y) {
+  const auto* algorithm = std::ranges::find(kJwsAlgorithms, curve, &JwsAlgorithm::jwk_curve);
+  if (curve.empty() || algorithm == std::end(kJwsAlgorithms))
+    return Status::bad_request("unknown curve of a JSON Web Key");
   TRY_ASSIGN(const std::string x_bytes, base64url_decode(x));
   TRY_ASSIGN(const std::string y_bytes, base64url_decode(y));
   const std::string point = '\x04' + x_bytes + y_bytes;  // uncompressed (SEC 1, 2.3.3)
   const ParameterBuilder builder(OSSL_PARAM_BLD_new());
-  OSSL_PARAM_BLD_push_utf8_string(builder.get(), OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1", 0);
+  OSSL_PARAM_BLD_push_utf8_string(builder.get(), OSSL_PKEY_PARAM_GROUP_NAME, algorithm->curve.data(),
+                                  algorithm->curve.size());
   OSSL_PARAM_BLD_push_octet_string(builder.get(), OSSL_PKEY_PARAM_PUB_KEY, point.data(), point.size());
   return public_key_of("EC", builder);
 }

@@ -3,6 +3,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
@@ -37,15 +38,18 @@ struct Jwt {
   std::string key_id;  ///< Of the key whose signature it bears: `VerificationKey::id`.
 };
 
-/// A token whose signature fits one of `keys`; Unauthorized otherwise. The key's kind decides the algorithm, and the
-/// header must name the same: a token cannot choose how it is checked.
-Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> keys);
+/// A token whose signature fits one of `keys`; Unauthorized otherwise. Its header must name one of `algorithms` (empty:
+/// RS256 and ES256) that fits the key's kind: a token cannot choose how it is checked.
+Result<Jwt> verify_jwt(std::string_view token, std::span<const VerificationKey> keys,
+                       std::span<const std::string> algorithms = {});
+/// All that `verify_jwt` knows: RS, PS and ES with 256, 384 and 512 bits.
+std::vector<std::string> jwt_algorithms();
 
 /// The public half as a JSON Web Key (RFC 7517), for the issuer's key set: {"use":"sig","kty":…,"kid":…,"alg":…,…}.
 Result<std::string> public_key_jwk(std::string_view key_pem, std::string_view id);
 
 /// The public keys of JSON Web Keys as PEM, from their members in base64url.
 Result<std::string> rsa_public_key(std::string_view n, std::string_view e);
-Result<std::string> p256_public_key(std::string_view x, std::string_view y);
+Result<std::string> ec_public_key(std::string_view curve, std::string_view x, std::string_view y);
 
 }  // namespace trireme::net

@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <boost/asio/io_context.hpp>
@@ -12,6 +13,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <condition_variable>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -40,6 +42,15 @@ constexpr size_t kTurn = 1024 * 1024;        // read or written before other con
 constexpr Duration kLinger = std::chrono::seconds(2);         // for the peer to read a last answer
 constexpr Duration kWakeTurn = std::chrono::milliseconds(1);  // of serving wakes before the loop reads sockets again
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
+/// A new connection has this long to show credentials before another one may replace it.
+constexpr Duration kTimeToAuthenticate = std::chrono::seconds(2);
+/// A rejected certificate may only have been too new for this machine's clock.
+constexpr Duration kVerifyRejectedAgain = std::chrono::seconds(5);
+
+size_t budget_bytes(const ServerOptions& options) {
+  constexpr size_t kMargin = 2 * 1024 * 1024;
+  return std::max(options.max_buffered_bytes, 2 * (options.max_body_bytes + options.max_header_bytes) + kMargin);
+}
 
 /// A peer that vanished ends its watches within a minute, whether something is on its way to it or not. But TCP counts
 /// one that lives and does not read among the vanished.
@@ -78,10 +89,12 @@ class Loop {
     if (options.is_quick && options.is_quick(exchange->request())) return workers_.handle(std::move(exchange));
     workers_.enqueue(std::move(exchange));
   }
+  void screen(std::shared_ptr<ServerExchange> head) { workers_.enqueue_screening(std::move(head)); }
   void schedule(Connection& connection, Steady::time_point when);
   void unschedule(Connection& connection);
 
   const ServerOptions options;
+  const std::shared_ptr<RequestBudget> budget = std::make_shared<RequestBudget>(budget_bytes(options));
   std::unique_ptr<TlsServerContext> tls;  // null without TLS
   asio::io_context io{1};
   std::array<char, kReadBuffer> read_buffer;
@@ -104,7 +117,8 @@ class Loop {
   WorkerPool& workers_;  // the server's: alive while the loop runs
 };
 
-/// One accepted connection: its socket, TLS and session. Lives on the loop; only `wake` may come from elsewhere.
+/// One accepted connection: its socket, TLS and session. Lives on the loop; only the calls of Waker may come from
+/// elsewhere.
 class Connection final : public Waker, public SessionHost, public std::enable_shared_from_this<Connection> {
  public:
   Connection(std::shared_ptr<Loop> loop, tcp::socket socket, ssl_st* tls, Peer peer, std::function<void()> on_gone)
@@ -128,11 +142,16 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     allow_pauses(false);  // that was for the answer before
     loop_->dispatch(std::move(exchange));
   }
+  std::shared_ptr<RequestBudget> budget() const override { return loop_->budget; }
+  bool authenticated() const override { return authenticated_; }
+  void screen(std::shared_ptr<ServerExchange> head) override { loop_->screen(std::move(head)); }
+  void note_authenticated() override { authenticated_ = true; }
   void wake(int32_t stream) override { loop_->enqueue_wake(*this, stream); }
 
   /// The connection's turn among those that were woken.
   void deliver_wakes(const std::vector<int32_t>& streams) {
     for (const int32_t stream : streams) {
+      if (stream == kCloseConnection) return close();
       if (session_ && !closed_) session_->wake(stream);
     }
     pump();
@@ -208,7 +227,10 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
 
   void on_ready() {
     if (!established_ && !handshake()) return;
+    const bool lost_trust = !is_trust_current() && !verify_client();
     read();
+    // The requests at hand are answered 401. The client then connects again, with a renewed certificate if it has one.
+    if (lost_trust && session_ && !closed_) session_->shut_down();
     if (!closed_) pump();
   }
 
@@ -216,9 +238,7 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     switch (stream_.handshake()) {
       case Io::kDone:
         established_ = true;
-        peer_.certificate = stream_.verified_subject();
-        if (peer_.certificate && options().on_client_certificate) tell_of_certificate();
-        if (options().on_proxy_certificate) note_proxy();
+        if (stream_.has_peer_certificate()) verify_client();
         if (stream_.protocol() == "h2") session_ = new_http2_session(*this);
         return true;
       case Io::kWantRead:
@@ -234,17 +254,38 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     }
   }
 
+  /// Whether the last verification of the client's certificate still holds: the certificate has not expired, and the
+  /// server's authorities are the same.
+  bool is_trust_current() {
+    return !trust_ ||
+           (loop_->tls->generation() == trust_->generation && std::chrono::system_clock::now() <= trust_->until);
+  }
+
+  /// Verifies the client's certificate as that of a user and of a proxy. False if it counted before and no longer does.
+  bool verify_client() {
+    const TlsServerContext& tls = *loop_->tls;
+    const uint64_t generation = loop_->tls->generation();
+    const bool was_trusted = peer_.certificate || is_proxy_;
+    const auto user = stream_.verify_peer(tls.client_authorities());
+    const auto proxy = stream_.verify_peer(options().on_proxy_certificate ? tls.proxy_authorities() : nullptr);
+    trust_ = {generation, user || proxy ? WallTime::max() : std::chrono::system_clock::now() + kVerifyRejectedAgain};
+    if (user) trust_->until = user->not_after;
+    if (proxy) trust_->until = std::min(trust_->until, proxy->not_after);
+    peer_.certificate = user ? std::optional(user->subject) : std::nullopt;
+    peer_.certificate_rejected = !user;
+    if (user && options().on_client_certificate && !certificate_told_) tell_of_certificate();
+    const std::string proxy_name = proxy ? proxy->subject.common_name : std::string();
+    if (is_proxy_ || !proxy_name.empty()) options().on_proxy_certificate(peer_.address, proxy_name);
+    is_proxy_ = !proxy_name.empty();
+    if (user || is_proxy_) authenticated_ = true;
+    return user || is_proxy_ || !was_trusted;
+  }
+
   void tell_of_certificate() {
-    const auto info = parse_certificate(stream_.verified_certificate());
+    const auto info = parse_certificate(stream_.peer_certificate());
     if (!info.ok()) return;
     certificate_told_ = true;
     options().on_client_certificate(peer_.address, &*info);
-  }
-
-  void note_proxy() {
-    const std::string name = stream_.name_verified_by(loop_->tls->proxy_authorities());
-    is_proxy_ = !name.empty();
-    if (is_proxy_) options().on_proxy_certificate(peer_.address, name);
   }
 
   void read() {
@@ -280,7 +321,8 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     // The first bytes tell the versions apart; usually they come at once.
     preface_.append(bytes);
     const size_t size = std::min(preface_.size(), kHttp2Preface.size());
-    if (preface_.compare(0, size, kHttp2Preface, 0, size) == 0) {
+    const bool http2_allowed = !options().tls || !options().tls->policy.disable_http2;
+    if (http2_allowed && preface_.compare(0, size, kHttp2Preface, 0, size) == 0) {
       if (size < kHttp2Preface.size()) return;
       session_ = new_http2_session(*this);
     } else {
@@ -395,6 +437,12 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
   std::unique_ptr<Session> session_;
   OutputQueue output_;
   std::string preface_;
+  struct Trust {
+    uint64_t generation;
+    WallTime until;
+  };
+  std::optional<Trust> trust_;  // none without a client certificate
+  std::atomic<bool> authenticated_ = false;
 
   std::optional<Steady::time_point> deadline_;
   Steady::time_point sent_progress_{};
@@ -557,6 +605,7 @@ class HttpServer final : public Server {
 
   void accept() {
     if (accepting_ || stopping_ || connections_.size() >= loop_->options.max_connections) return;
+    if (!has_room_for_anonymous()) return accept_later();
     accepting_ = true;
     acceptor_.async_accept([this](const error_code& error, tcp::socket socket) {
       accepting_ = false;
@@ -567,11 +616,31 @@ class HttpServer final : public Server {
       }
       // Out of descriptors, most likely: the backlog waits until some are free.
       log::warning("Cannot accept a connection", {{"error", error.message()}});
-      accept_pause_.expires_after(kAcceptPause);
-      accept_pause_.async_wait([this](const error_code& cancelled) {
-        if (!cancelled) accept();
-      });
+      accept_later();
     });
+  }
+
+  void accept_later() {
+    accept_pause_.expires_after(kAcceptPause);
+    accept_pause_.async_wait([this](const error_code& cancelled) {
+      if (!cancelled) accept();
+    });
+  }
+
+  /// Whether one more connection can be accepted: below the limit, or in place of the oldest anonymous one.
+  bool has_room_for_anonymous() {
+    const size_t limit = loop_->options.max_anonymous_connections;
+    if (anonymous_.size() >= limit) {
+      std::erase_if(anonymous_, [](const auto& entry) { return entry.second.connection->authenticated(); });
+    }
+    return anonymous_.size() < limit || Steady::now() - anonymous_.begin()->second.since >= kTimeToAuthenticate;
+  }
+
+  void close_oldest_anonymous() {
+    while (anonymous_.size() > loop_->options.max_anonymous_connections) {
+      Connection* oldest = anonymous_.extract(anonymous_.begin()).mapped().connection;
+      if (!oldest->authenticated()) oldest->close();
+    }
   }
 
   void admit(tcp::socket socket) {
@@ -600,8 +669,10 @@ class HttpServer final : public Server {
     auto connection = std::make_shared<Connection>(loop_, std::move(socket), tls, Peer{text_of(remote), std::nullopt},
                                                    [this, id] { remove(id); });
     connections_.emplace(id, connection);
+    anonymous_.emplace(id, Anonymous{connection.get(), Steady::now()});
     count();
     connection->begin();
+    close_oldest_anonymous();
   }
 
   static std::string text_of(const tcp::endpoint& endpoint) {
@@ -613,6 +684,7 @@ class HttpServer final : public Server {
   }
 
   void remove(uint64_t id) {
+    anonymous_.erase(id);
     connections_.erase(id);
     count();
     accept();
@@ -635,6 +707,11 @@ class HttpServer final : public Server {
   bool accepting_ = false;
   uint64_t last_id_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<Connection>> connections_;
+  struct Anonymous {
+    Connection* connection;
+    Steady::time_point since;
+  };
+  std::map<uint64_t, Anonymous> anonymous_;  // the oldest first; some may have authenticated since
 
   std::atomic<bool> stopping_ = false;
   std::mutex mutex_;

@@ -32,7 +32,13 @@ struct ServerOptions {
   std::function<void(const std::string& address, const std::string& common_name)> on_proxy_certificate;
   size_t max_body_bytes = 3 * 1024 * 1024;  ///< Larger bodies are answered 413.
   size_t max_header_bytes = 64 * 1024;
+  /// For all requests that are arriving, and for large ones until they are answered (net/request_budget.h). The server
+  /// raises it to what its largest request needs.
+  size_t max_buffered_bytes = 8 * 1024 * 1024;
   size_t max_connections = 20'000;
+  /// Connections that have not shown credentials (Exchange::note_authenticated). A further one replaces the oldest.
+  size_t max_anonymous_connections = 512;
+  uint32_t max_streams = 1000;                         ///< Of one HTTP/2 connection.
   Duration header_timeout = std::chrono::seconds(30);  ///< To receive a request's head, and its body's progress.
   Duration idle_timeout = std::chrono::seconds(120);
 };

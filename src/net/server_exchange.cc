@@ -29,7 +29,7 @@ void ServerExchange::respond(int status, Headers headers, std::vector<SharedByte
   if (answered_ || closed_ || aborted_) return;
   answered_ = finished_ = true;
   std::erase(body, nullptr);
-  for (const SharedBytes& piece : body) queued_ += piece->size();
+  for (const SharedBytes& piece : body) note_queued(piece);
   queue_ = std::move(body);
   head_ = Head{status, std::move(headers), queued_};
   wake(lock);
@@ -47,7 +47,7 @@ size_t ServerExchange::write(SharedBytes bytes) {
   std::unique_lock lock(mutex_);
   if (!answered_ || finished_ || closed_ || aborted_) return 0;
   if (bytes && !bytes->empty()) {
-    queued_ += bytes->size();
+    note_queued(bytes);
     queue_.push_back(std::move(bytes));
   }
   const size_t waiting = queued_;
@@ -125,6 +125,47 @@ void ServerExchange::follow_client() {
   wake(lock);
 }
 
+void ServerExchange::note_authenticated() {
+  if (share_until_ == Until::kAuthenticated) share_.reset();
+  if (const auto connection = connection_.lock()) connection->note_authenticated();
+}
+
+void ServerExchange::count_unsent(const std::shared_ptr<std::atomic<size_t>>& unsent) {
+  const std::lock_guard lock(mutex_);
+  unsent_ = unsent;
+}
+
+void ServerExchange::note_queued(const SharedBytes& piece) {
+  queued_ += piece->size();
+  if (!unsent_ || piece.use_count() > 1) return;
+  counted_ += piece->size();
+  *unsent_ += piece->size();
+}
+
+void ServerExchange::note_dequeued() {
+  if (counted_ <= queued_) return;
+  *unsent_ -= counted_ - queued_;
+  counted_ = queued_;
+}
+
+void ServerExchange::pass(std::string caller) {
+  std::unique_lock lock(mutex_);
+  if (answered_ || closed_) return;
+  answered_ = finished_ = true;
+  passed_for_ = std::move(caller);
+  wake(lock);
+}
+
+void ServerExchange::keep(std::unique_ptr<RequestBudget::Share> share, Until until) {
+  share_ = std::move(share);
+  share_until_ = until;
+}
+
+bool ServerExchange::answered() const {
+  const std::lock_guard lock(mutex_);
+  return answered_;
+}
+
 bool ServerExchange::follows_client() const {
   std::lock_guard lock(mutex_);
   return follows_client_ && !finished_;
@@ -169,6 +210,7 @@ void ServerExchange::take(size_t count, OutputQueue& out) {
     std::lock_guard lock(mutex_);
     assert(count <= queued_);
     queued_ -= count;
+    note_dequeued();
     while (count > 0) {
       SharedBytes& front = queue_[first_];
       const size_t rest = front->size() - offset_;
@@ -209,6 +251,7 @@ void ServerExchange::close() {
     input = std::move(input_);
     queue.swap(queue_);
     queued_ = 0;
+    note_dequeued();
   }
   if (closed) closed();
 }

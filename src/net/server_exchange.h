@@ -10,6 +10,7 @@
 
 #include "net/http.h"
 #include "net/output_queue.h"
+#include "net/request_budget.h"
 
 namespace trireme::net {
 
@@ -18,6 +19,11 @@ class Waker {
  public:
   virtual ~Waker() = default;
   virtual void wake(int32_t stream) = 0;
+  /// A request of the connection had valid credentials.
+  virtual void note_authenticated() {}
+
+  /// In place of a stream: closes the connection.
+  static constexpr int32_t kCloseConnection = -1;
 };
 
 /// The server's Exchange: handlers fill it from their threads, the connection's session empties it on the event loop.
@@ -45,6 +51,10 @@ class ServerExchange final : public Exchange {
   bool upgrade(Headers headers, Input input) override;
   void resume_input() override;
   void follow_client() override;
+  void note_authenticated() override;
+  void count_unsent(const std::shared_ptr<std::atomic<size_t>>& unsent) override;
+  /// Ends the screening of a head without an answer: the request may go on, in the name of `caller`.
+  void pass(std::string caller);
 
   // The session's side, on the event loop.
   struct Head {
@@ -58,6 +68,14 @@ class ServerExchange final : public Exchange {
     bool aborted = false;  ///< The answer must not look finished.
   };
 
+  enum class Until { kAuthenticated, kDestroyed };
+
+  /// Keeps the request's memory counted. Called before the handler sees the exchange.
+  void keep(std::unique_ptr<RequestBudget::Share> share, Until until);
+  /// Whether the handler has begun an answer, or called `pass`.
+  bool answered() const;
+  /// The caller that `pass` has named, or empty. Valid once `answered` is true.
+  const std::string& passed_for() const { return passed_for_; }
   /// The request asked for an upgrade, and its connection can be handed over.
   void allow_upgrade() { upgradable_ = true; }
   /// After an upgrade: gives the handler what the peer sent, empty at the end.
@@ -79,10 +97,16 @@ class ServerExchange final : public Exchange {
  private:
   void wake(std::unique_lock<std::mutex>& lock);
   void abandon();
+  /// Both need the mutex.
+  void note_queued(const SharedBytes& piece);
+  void note_dequeued();
 
   Request request_;
   const std::weak_ptr<Waker> connection_;
   const int32_t stream_;
+  std::unique_ptr<RequestBudget::Share> share_;
+  Until share_until_ = Until::kDestroyed;
+  std::string passed_for_;
 
   mutable std::mutex mutex_;
   std::optional<Head> head_;
@@ -98,6 +122,8 @@ class ServerExchange final : public Exchange {
   size_t first_ = 0;                // of the queue: pieces before it are taken
   size_t offset_ = 0;               // into that piece
   size_t queued_ = 0;               // bytes
+  std::shared_ptr<std::atomic<size_t>> unsent_;
+  size_t counted_ = 0;  // of `queued_`, in `unsent_`
   std::shared_ptr<Input> input_;
   std::function<void()> closed_callback_;
   std::shared_ptr<std::function<void()>> drained_callback_;

@@ -122,6 +122,13 @@ Response refusal(int status, const ServerOptions& options) {
                                 R"("code":413}})",
                                 options.max_body_bytes)};
   }
+  if (status == 429) {
+    return {.status = status,
+            .headers = {{"Content-Type", "application/json"}, {"Retry-After", "1"}},
+            .body = R"({"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"Too many )"
+                    R"(requests are being received, please try again later.","reason":"TooManyRequests",)"
+                    R"("details":{"retryAfterSeconds":1},"code":429})"};
+  }
   return {.status = status,
           .headers = {{"Content-Type", "text/plain; charset=utf-8"}},
           .body = fmt::format("{} {}", status, reason_phrase(status))};

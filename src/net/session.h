@@ -21,6 +21,11 @@ class SessionHost {
   virtual const Peer& peer() const = 0;
   /// Who exchanges report to.
   virtual std::weak_ptr<Waker> waker() = 0;
+  virtual std::shared_ptr<RequestBudget> budget() const = 0;
+  /// Whether the connection has shown valid credentials.
+  virtual bool authenticated() const = 0;
+  /// Hands a request's head to Handler::screen, on a worker.
+  virtual void screen(std::shared_ptr<ServerExchange> head) = 0;
   /// Hands a complete request to the handler's workers.
   virtual void dispatch(std::shared_ptr<ServerExchange> exchange) = 0;
 };
@@ -74,7 +79,7 @@ std::string_view reason_phrase(int status);
 std::string_view http_date();
 /// Whether a field can be sent as it is: no control characters, a token as name.
 bool valid_field(std::string_view name, std::string_view value);
-/// The server's own refusal of a request: a metav1.Status for 413, as API clients expect, else plain text.
+/// The server's own refusal of a request: a metav1.Status for 413 and 429, as API clients expect, else plain text.
 Response refusal(int status, const ServerOptions& options);
 
 }  // namespace trireme::net

@@ -25,6 +25,9 @@ class FakeHost final : public SessionHost, public Waker, public std::enable_shar
     handle->write(share(handle->take_body()));
     handle->finish();
   }
+  std::shared_ptr<RequestBudget> budget() const override { return budget_; }
+  bool authenticated() const override { return false; }
+  void screen(std::shared_ptr<ServerExchange> head) override { head->pass("user"); }
   void wake(int32_t stream) override { woken.push_back(stream); }
 
   std::vector<int32_t> woken;
@@ -33,6 +36,7 @@ class FakeHost final : public SessionHost, public Waker, public std::enable_shar
  private:
   ServerOptions options_{.max_body_bytes = 4096, .max_header_bytes = 4096};
   Peer peer_;
+  const std::shared_ptr<RequestBudget> budget_ = std::make_shared<RequestBudget>(1 << 20);
 };
 
 /// Feeds `input` in pieces of random size and returns all that the session sends.

@@ -160,36 +160,44 @@ std::string_view SocketStream::protocol() const {
   return {reinterpret_cast<const char*>(name), size};
 }
 
-std::optional<CertificateSubject> SocketStream::verified_subject() const {
-  if (tls_ == nullptr || SSL_get_verify_result(tls_) != X509_V_OK) return std::nullopt;
-  const X509* certificate = SSL_get0_peer_certificate(tls_);
-  if (certificate == nullptr) return std::nullopt;
-  const X509_NAME* name = X509_get_subject_name(certificate);
-  CertificateSubject subject;
-  if (auto names = name_entries(name, NID_commonName); !names.empty()) subject.common_name = std::move(names.back());
-  subject.organizations = name_entries(name, NID_organizationName);
-  return subject;
+bool SocketStream::has_peer_certificate() const {
+  return tls_ != nullptr && SSL_get0_peer_certificate(tls_) != nullptr;
 }
 
-std::string SocketStream::verified_certificate() const {
-  if (tls_ == nullptr || SSL_get_verify_result(tls_) != X509_V_OK) return {};
-  const X509* certificate = SSL_get0_peer_certificate(tls_);
-  if (certificate == nullptr) return {};
+std::string SocketStream::peer_certificate() const {
+  if (!has_peer_certificate()) return {};
   const BioPtr text(BIO_new(BIO_s_mem()));
-  return PEM_write_bio_X509(text.get(), certificate) == 1 ? bio_text(text.get()) : std::string();
+  return PEM_write_bio_X509(text.get(), SSL_get0_peer_certificate(tls_)) == 1 ? bio_text(text.get()) : std::string();
 }
 
-std::string SocketStream::name_verified_by(X509_STORE* authorities) const {
+std::optional<SocketStream::Verified> SocketStream::verify_peer(X509_STORE* authorities) const {
+  if (authorities == nullptr || !has_peer_certificate()) return std::nullopt;
   X509* certificate = SSL_get0_peer_certificate(tls_);
-  if (certificate == nullptr) return {};
-  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> chain(X509_STORE_CTX_new(),
-                                                                              X509_STORE_CTX_free);
-  const bool verified =
-      chain && X509_STORE_CTX_init(chain.get(), authorities, certificate, SSL_get_peer_cert_chain(tls_)) == 1 &&
-      X509_STORE_CTX_set_default(chain.get(), "ssl_client") == 1 && X509_verify_cert(chain.get()) == 1;
+  const StoreContextPtr context(X509_STORE_CTX_new());
+  bool valid = context &&
+               X509_STORE_CTX_init(context.get(), authorities, certificate, SSL_get_peer_cert_chain(tls_)) == 1 &&
+               X509_STORE_CTX_set_default(context.get(), "ssl_client") == 1;
+  if (valid) {
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context.get()), SSL_get_security_level(tls_));
+    valid = X509_verify_cert(context.get()) == 1;
+  }
   ERR_clear_error();
-  const auto names = name_entries(X509_get_subject_name(certificate), NID_commonName);
-  return verified && !names.empty() ? names.back() : std::string();
+  if (!valid) return std::nullopt;
+  // A time point holds fewer years than a certificate. One that lasts longer than this is verified again in a year.
+  Verified verified{.not_after = std::chrono::system_clock::now() + std::chrono::years(1)};
+  const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context.get());
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    std::tm expiry{};
+    ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &expiry);
+    const std::time_t earliest = std::min(::timegm(&expiry), std::chrono::system_clock::to_time_t(verified.not_after));
+    verified.not_after = std::chrono::system_clock::from_time_t(earliest);
+  }
+  const X509_NAME* name = X509_get_subject_name(certificate);
+  if (auto names = name_entries(name, NID_commonName); !names.empty()) {
+    verified.subject.common_name = std::move(names.back());
+  }
+  verified.subject.organizations = name_entries(name, NID_organizationName);
+  return verified;
 }
 
 }  // namespace trireme::net

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "net/http.h"
 #include "net/output_queue.h"
 
@@ -49,12 +50,15 @@ class SocketStream {
   bool has_pending() const;
   /// The protocol agreed on by ALPN, or empty.
   std::string_view protocol() const;
-  /// The client's subject when it showed a certificate that was verified.
-  std::optional<CertificateSubject> verified_subject() const;
-  /// That certificate as PEM; empty without one.
-  std::string verified_certificate() const;
-  /// The common name of the client's certificate if `authorities` vouch for it; else empty.
-  std::string name_verified_by(x509_store_st* authorities) const;
+  bool has_peer_certificate() const;
+  /// The peer's certificate as PEM, verified or not; empty without one.
+  std::string peer_certificate() const;
+  struct Verified {
+    CertificateSubject subject;
+    WallTime not_after;  ///< The earliest expiry in the chain.
+  };
+  /// The client's certificate, if it chains to `authorities` at this moment. With null it does not.
+  std::optional<Verified> verify_peer(x509_store_st* authorities) const;
   const std::string& error() const { return error_; }
 
  private:

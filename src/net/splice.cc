@@ -4,17 +4,21 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <functional>
 #include <mutex>
+#include <thread>
 
 namespace trireme::net {
 namespace {
 
 constexpr size_t kMostQueued = 256 * 1024;  // of each direction, before its source has to wait
 constexpr size_t kReadSize = 64 * 1024;
-constexpr int kReads = 16;  // before the client and a stop are looked at again
+constexpr int kReads = 16;                               // before the client and a stop are looked at again
+constexpr std::chrono::milliseconds kThrottleStep{100};  // likewise
 
 /// What the event loop tells the thread that splices. Shared with the exchange's callbacks, which may outlive it.
 class Mailbox {
@@ -95,20 +99,30 @@ class Mailbox {
 
 class Splice {
  public:
-  Splice(std::shared_ptr<Exchange> exchange, ClientConnection& server, std::shared_ptr<Mailbox> mailbox)
-      : exchange_(std::move(exchange)), server_(server), mailbox_(std::move(mailbox)) {}
+  Splice(std::shared_ptr<Exchange> exchange, ClientConnection& server, std::shared_ptr<Mailbox> mailbox,
+         size_t bytes_per_second)
+      : exchange_(std::move(exchange)),
+        server_(server),
+        mailbox_(std::move(mailbox)),
+        bytes_per_second_(bytes_per_second) {}
 
   Status run(std::string first, const std::stop_token& stop) {
     server_.allow_pauses();
     if (!first.empty()) to_client(std::move(first));
     for (;;) {
-      const bool takes = to_server_.empty();
+      const bool throttled = is_throttled();
+      const bool takes = to_server_.empty() && !throttled;
       const auto letters = mailbox_->collect(takes);
       if (letters.closed || stop.stop_requested()) {
         exchange_->abort();
         return {};
       }
+      if (throttled) {
+        std::this_thread::sleep_until(std::min(resume_at_, std::chrono::steady_clock::now() + kThrottleStep));
+        continue;
+      }
       if (letters.drains != drains_seen_) client_has_room_ = true;
+      note_passed(letters.bytes.size());
       if (!letters.bytes.empty()) to_server_.append(letters.bytes);
       if (letters.resume) exchange_->resume_input();
       short events = 0;  // NOLINT: poll's type
@@ -136,7 +150,15 @@ class Splice {
   }
 
  private:
+  bool is_throttled() const { return bytes_per_second_ > 0 && std::chrono::steady_clock::now() < resume_at_; }
+  void note_passed(size_t bytes) {
+    if (bytes_per_second_ == 0 || bytes == 0) return;
+    resume_at_ = std::max(resume_at_, std::chrono::steady_clock::now()) +
+                 std::chrono::microseconds(bytes * 1'000'000 / bytes_per_second_);
+  }
+
   void to_client(std::string bytes) {
+    note_passed(bytes.size());
     drains_seen_ = mailbox_->drains();
     client_has_room_ = exchange_->write(share(std::move(bytes))) < kMostQueued;
   }
@@ -162,6 +184,7 @@ class Splice {
       await(read, events);
       if (read != Io::kDone) return read;
       to_client(std::string(buffer.data(), count));
+      if (is_throttled()) break;
     }
     return Io::kDone;
   }
@@ -174,6 +197,8 @@ class Splice {
   const std::shared_ptr<Exchange> exchange_;
   ClientConnection& server_;
   const std::shared_ptr<Mailbox> mailbox_;
+  const size_t bytes_per_second_;
+  std::chrono::steady_clock::time_point resume_at_;
   OutputQueue to_server_;
   bool client_has_room_ = true;
   bool deaf_ = false;  // the server takes nothing more
@@ -183,7 +208,7 @@ class Splice {
 }  // namespace
 
 Status splice(const std::shared_ptr<Exchange>& exchange, const Headers& headers, ClientConnection& server,
-              std::string first, std::stop_token stop) {
+              std::string first, std::stop_token stop, size_t bytes_per_second) {
   const auto mailbox = std::make_shared<Mailbox>();
   if (mailbox->event() < 0) return Status::unavailable("cannot create an eventfd");
   exchange->on_closed([mailbox] { mailbox->closed(); });
@@ -192,7 +217,7 @@ Status splice(const std::shared_ptr<Exchange>& exchange, const Headers& headers,
     return Status::bad_request("Upgrade request required");
   }
   const std::stop_callback on_stop(stop, [mailbox] { mailbox->ring(); });
-  return Splice(exchange, server, mailbox).run(std::move(first), stop);
+  return Splice(exchange, server, mailbox, bytes_per_second).run(std::move(first), stop);
 }
 
 }  // namespace trireme::net

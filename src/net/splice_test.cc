@@ -32,9 +32,9 @@ class RudeServer {
 /// A server that echoes what comes after an upgrade, and one before it that passes connections on to it.
 class Relay {
  public:
-  explicit Relay(FunctionHandler::Function behind = echo) : behind_(std::move(behind)) {
+  explicit Relay(FunctionHandler::Function behind = echo, size_t bytes_per_second = 0) : behind_(std::move(behind)) {
     back_ = start(behind_);
-    connect_to(back_->port());
+    connect_to(back_->port(), bytes_per_second);
   }
   /// To a server of the test's own.
   explicit Relay(uint16_t port) { connect_to(port); }
@@ -67,8 +67,10 @@ class Relay {
 
  private:
   static std::unique_ptr<Server> start(Handler& handler) { return Server::start({}, handler).value(); }
-  void connect_to(uint16_t port) {
-    transport_ = http_transport({.base_url = "http://127.0.0.1:" + std::to_string(port)}).value();
+  void connect_to(uint16_t port, size_t bytes_per_second = 0) {
+    transport_ = http_transport({.base_url = "http://127.0.0.1:" + std::to_string(port),
+                                 .upgraded_bytes_per_second = bytes_per_second})
+                     .value();
     front_ = start(before_);
   }
 
@@ -103,6 +105,15 @@ TEST(Splice, PassesBytesBothWaysFromTheFirstOne) {
   EXPECT_EQ(client.read_until("\r\n\r\n"), "GET / HTTP/1.1\r\n\r\n");
   client.close();
   EXPECT_TRUE(relay.outcomes().take().ok());
+}
+
+TEST(Splice, ALimitedConnectionIsNoFasterThanItsLimit) {
+  Relay relay(Relay::echo, 1'000'000);
+  RawClient client(relay.port());
+  const auto start = std::chrono::steady_clock::now();
+  client.send(std::string(kAsk) + std::string(200'000, 'x') + "end");
+  EXPECT_GT(client.read_until("xend").size(), 200'000U);
+  EXPECT_GT(std::chrono::steady_clock::now() - start, std::chrono::milliseconds(200));
 }
 
 TEST(Splice, KeepsUpWithASlowReader) {

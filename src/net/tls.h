@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "net/tls_policy.h"
+
 namespace trireme::net {
 
 /// What a server shows and whom it trusts. Files are PEM; they are read again when they change (SIGHUP-free renewal).
@@ -9,6 +11,7 @@ struct TlsServerOptions {
   std::string certificate_file;
   std::string key_file;
   std::string client_ca_file;  ///< Client certificates are asked for, not required; only verified ones reach Peer.
+  TlsPolicy policy;
 };
 
 /// How a client proves itself and whom it trusts. PEM text, as a kubeconfig's decoded `*-data` holds it.

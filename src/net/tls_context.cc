@@ -133,27 +133,19 @@ int select_protocol(SSL*, const unsigned char** out, unsigned char* out_size, co
   return SSL_TLSEXT_ERR_OK;
 }
 
-/// Verifies a client's chain but lets the handshake go on: the outcome stands in SSL_get_verify_result, and an
-/// unverified caller is merely nobody (upstream answers it with 401, not with an alert).
-int verify_client(X509_STORE_CTX* chain, void*) {
-  const int verified = X509_verify_cert(chain);
-  if (verified == 1) {
-    X509_STORE_CTX_set_error(chain, X509_V_OK);
-  } else if (X509_STORE_CTX_get_error(chain) == X509_V_OK) {
-    X509_STORE_CTX_set_error(chain, X509_V_ERR_UNSPECIFIED);
-  }
-  ERR_clear_error();
-  return 1;
-}
+/// Lets the handshake go on with any certificate. The connection verifies it (SocketStream::verify_peer), now and
+/// whenever the outcome may change, and answers a rejected one with 401 as upstream does, not with an alert.
+int defer_verification(X509_STORE_CTX*, void*) { return 1; }
 
 /// Makes the server ask clients for a certificate of the authorities in `file`, and returns those.
 Result<StorePtr> ask_for_certificates(SSL_CTX* context, const std::string& file) {
+  if (file.empty()) return StorePtr();
   TRY_ASSIGN(const std::string authorities, read_file(file));
   TRY_ASSIGN(const std::vector<CertificatePtr> certificates, certificates_from_pem(authorities));
   // Their names tell a client that has several certificates which one to show.
   for (const CertificatePtr& certificate : certificates) SSL_CTX_add_client_CA(context, certificate.get());
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
-  SSL_CTX_set_cert_verify_callback(context, verify_client, nullptr);
+  SSL_CTX_set_cert_verify_callback(context, defer_verification, nullptr);
   return trust_store(authorities);
 }
 
@@ -167,11 +159,8 @@ Result<SslContextPtr> server_context(const TlsServerOptions& options) {
   // The cheapest first, as Go's servers choose; clients without instructions for AES still get ChaCha20.
   SSL_CTX_set_options(context.get(), SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_ciphersuites(context.get(), "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
-  SSL_CTX_set_alpn_select_cb(context.get(), select_protocol, nullptr);
-  if (!options.client_ca_file.empty()) {
-    TRY_ASSIGN(StorePtr store, ask_for_certificates(context.get(), options.client_ca_file));
-    SSL_CTX_set_cert_store(context.get(), store.release());
-  }
+  TRY(apply_policy(options.policy, context.get()));
+  if (!options.policy.disable_http2) SSL_CTX_set_alpn_select_cb(context.get(), select_protocol, nullptr);
   return context;
 }
 
@@ -201,9 +190,10 @@ Result<std::unique_ptr<TlsServerContext>> TlsServerContext::load(TlsServerOption
 /// Changes nothing when it fails.
 Status TlsServerContext::read_files() {
   TRY_ASSIGN(SslContextPtr context, server_context(options_));
-  if (!proxy_ca_file_.empty()) {
-    TRY_ASSIGN(proxy_authorities_, ask_for_certificates(context.get(), proxy_ca_file_));
-  }
+  TRY_ASSIGN(StorePtr clients, ask_for_certificates(context.get(), options_.client_ca_file));
+  TRY_ASSIGN(proxy_authorities_, ask_for_certificates(context.get(), proxy_ca_file_));
+  client_authorities_ = std::move(clients);
+  ++generation_;
   SSL_CTX_free(context_);
   context_ = context.release();
   return {};
@@ -239,6 +229,11 @@ void TlsServerContext::reload_if_changed() {
     return;
   }
   log::info("Reloaded TLS files", {{"certificate", options_.certificate_file}});
+}
+
+uint64_t TlsServerContext::generation() {
+  reload_if_changed();
+  return generation_;
 }
 
 ssl_st* TlsServerContext::accept(int descriptor) {

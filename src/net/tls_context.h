@@ -28,7 +28,10 @@ class TlsServerContext {
   /// Files are looked at once a second at most. A change that cannot be loaded is logged, and the old content serves
   /// on.
   ssl_st* accept(int descriptor);
-  /// Null without such a file. Valid until the next `accept`.
+  /// Changes whenever the files have been read again. Looks at the files as `accept` does.
+  uint64_t generation();
+  /// Null without such a file. Valid until the next `accept` or `generation`.
+  x509_store_st* client_authorities() const { return client_authorities_.get(); }
   x509_store_st* proxy_authorities() const { return proxy_authorities_.get(); }
 
  private:
@@ -48,7 +51,9 @@ class TlsServerContext {
 
   const TlsServerOptions options_;
   const std::string proxy_ca_file_;
+  std::shared_ptr<x509_store_st> client_authorities_;
   std::shared_ptr<x509_store_st> proxy_authorities_;
+  uint64_t generation_ = 0;
   ssl_ctx_st* context_ = nullptr;
   Stamps loaded_{};
   std::chrono::steady_clock::time_point next_look_{};

@@ -66,6 +66,8 @@ struct HttpTransportOptions {
   Duration timeout = std::chrono::seconds(60);  ///< For a whole round trip; `open` applies it to the headers only.
   size_t max_response_bytes = size_t{1} << 30;
   size_t max_idle_connections = 8;
+  bool use_proxy = false;                ///< Whether HTTPS_PROXY and NO_PROXY apply.
+  size_t upgraded_bytes_per_second = 0;  ///< The most that ResponseStream::join passes on. 0: no limit.
 };
 
 /// HTTP/1.1 over TCP, TLS, or a Unix socket ("unix:///path"), with kept-alive connections.

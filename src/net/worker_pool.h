@@ -18,10 +18,15 @@ class WorkerPool {
   ~WorkerPool();
 
   void enqueue(std::shared_ptr<ServerExchange> exchange);
+  /// Has the handler screen a request's head.
+  void enqueue_screening(std::shared_ptr<ServerExchange> head);
   /// Runs the handler on the calling thread.
   void handle(std::shared_ptr<ServerExchange> exchange);
 
  private:
+  template <typename Call>
+  void run(std::shared_ptr<ServerExchange> exchange, const Call& call);
+
   Handler& handler_;
   std::atomic<bool> stopping_ = false;
   TaskPool pool_;

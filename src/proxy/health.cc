@@ -75,7 +75,7 @@ class HealthCheckPorts::Port final : public net::Handler {
     options.address = address;
     options.port = number;
     options.workers = 1;
-    options.max_connections = 256;
+    options.max_anonymous_connections = 256;
     TRY_ASSIGN(server_, net::Server::start(std::move(options), *this));
     return {};
   }

@@ -79,13 +79,18 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
 
   void open() override { open_ = true; }
 
+  std::string screen(const std::shared_ptr<Exchange>& head) override {
+    const TaskPool::Waiting waiting;
+    return admit(*head, segments(head->request().path())) ? "authorized" : "";
+  }
+
   void handle(std::shared_ptr<Exchange> exchange) override {
     const TaskPool::Waiting waiting;  // Reviews, drivers and the runtime may take long.
     const net::Request& request = exchange->request();
     std::vector<std::string> path = segments(request.path());
     if (path.size() > 1 && path.back().empty()) path.pop_back();
     const std::string first = path.empty() ? "" : path[0];
-    if (const Status allowed = access_.check(request, first); !allowed.ok()) return respond_failure(*exchange, allowed);
+    if (!admit(*exchange, path)) return;
     if (first == "healthz") {
       health_.count("ping", "healthz", true);
       return respond_text(*exchange, 200, "ok");
@@ -105,6 +110,17 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
   }
 
  private:
+  /// Answers a request without the right, and then returns false.
+  bool admit(Exchange& exchange, const std::vector<std::string>& path) {
+    const Status allowed = access_.check(exchange.request(), path.empty() ? "" : path[0]);
+    if (allowed.ok()) {
+      exchange.note_authenticated();
+    } else {
+      respond_failure(exchange, allowed);
+    }
+    return allowed.ok();
+  }
+
   void respond_state(Exchange& exchange, const std::string& path) {
     if (path == "pods" || path == "runningpods") return respond_pods(exchange, path != "pods");
     if (path == "configz") return respond_generated(exchange, kJsonType, configz(node_.options));
