@@ -30,6 +30,7 @@ using simdjson::ondemand::json_type;
 constexpr int kMaxDepth = 300;
 /// Upstream too stops collecting notes somewhere.
 constexpr size_t kMaxNotes = 100;
+constexpr size_t kMaxNotedPath = 4096;
 /// A parser takes six times the size of its largest input: one that grew beyond this is not kept.
 constexpr size_t kKeptCapacity = 128 << 10;
 constexpr size_t kKeptParsers = 4;
@@ -180,13 +181,13 @@ struct NoteLists {
 
 void add_note(std::vector<std::string>* list, std::string_view what, const Path& path) {
   if (list == nullptr || list->size() >= kMaxNotes) return;
-  list->push_back(fmt::format("{} field \"{}\"", what, path.to_string(true)));
+  list->push_back(fmt::format("{} field \"{}\"", what, path.to_string(true).substr(0, kMaxNotedPath)));
 }
 
 class Reader {
  public:
-  Reader(Scratch& scratch, MapFiller& maps, NoteLists notes, FirstFault first)
-      : scratch_(scratch), maps_(maps), notes_(notes), first_(first) {}
+  Reader(Scratch& scratch, MapFiller& maps, DecodeBudget& budget, NoteLists notes, FirstFault first)
+      : scratch_(scratch), maps_(maps), budget_(budget), notes_(notes), first_(first) {}
 
   /// Why the document does not fit, when reading it has come to its end.
   Status fault() && { return std::move(fault_); }
@@ -338,6 +339,7 @@ class Reader {
         return element(owner, field, type, value, member, path, depth);
       case FieldShape::kPointer: {
         const void* present = field.ops->at(member, 0);
+        if (present == nullptr && field.kind == FieldKind::kStruct) TRY(budget_.add_element(field));
         void* target = present != nullptr ? const_cast<void*>(present) : field.ops->add(member);
         return element(owner, field, type, value, target, path, depth);
       }
@@ -361,6 +363,7 @@ class Reader {
     for (auto entry : array) {
       ondemand::value item;
       TRY_JSON(std::move(entry).get(item));
+      TRY(budget_.add_element(field));
       TRY(nullable_element(owner, field, item, field.ops->add(member), Path{&path, {}, index++}, depth));
     }
     return {};
@@ -378,6 +381,7 @@ class Reader {
       TRY_JSON(item.unescaped_key().get(key));
       const Path here{&path, key, 0, true};
       if (notes_.duplicate != nullptr && !seen.insert(key).second) add_note(notes_.duplicate, "duplicate", here);
+      TRY(budget_.add_element(field));
       void* target = maps_.add(field, member, key);
       ondemand::value inner = item.value();
       if (field.shape == FieldShape::kMap) {
@@ -616,8 +620,7 @@ class Reader {
   /// A member of a custom kind's object, added to the raw object that holds all but the metadata.
   Status member_of_rest(std::string_view name, ondemand::value& value, std::string& rest, const Path& path) {
     if (notes_.duplicate != nullptr) {
-      if (std::ranges::find(rest_names_, name) != rest_names_.end()) add_note(notes_.duplicate, "duplicate", path);
-      rest_names_.emplace_back(name);
+      if (!rest_names_.emplace(name).second) add_note(notes_.duplicate, "duplicate", path);
     }
     std::string text;
     TRY(raw(value, text));
@@ -644,14 +647,16 @@ class Reader {
 
   Scratch& scratch_;
   MapFiller& maps_;
+  DecodeBudget& budget_;
   NoteLists notes_;
   const FirstFault first_;
   Status fault_;
   std::vector<size_t> fault_place_;
-  std::vector<std::string> rest_names_;
+  std::set<std::string> rest_names_;
 };
 
-Status parse_document(const TypeInfo& type, std::string_view json, void* object, NoteLists notes, FirstFault first) {
+Status parse_document(const TypeInfo& type, std::string_view json, void* object, NoteLists notes, FirstFault first,
+                      DecodeBudget& budget) {
   const ScratchLease lease;
   Scratch& space = *lease;
   space.buffer.reserve(json.size() + simdjson::SIMDJSON_PADDING);
@@ -668,7 +673,7 @@ Status parse_document(const TypeInfo& type, std::string_view json, void* object,
   ondemand::object root;
   TRY_JSON(document.get_object().get(root));
   MapFiller maps(type, object);
-  Reader reader(space, maps, notes, first);
+  Reader reader(space, maps, budget, notes, first);
   TRY(reader.object(type, root, object, nullptr, 0));
   // In bounds means that something follows the top-level value.
   const char* rest = nullptr;
@@ -689,8 +694,9 @@ bool is_json(std::string_view text) {
 namespace {
 
 Status parse_with_notes(const TypeInfo& type, std::string_view json, void* object, NoteLists notes,
-                        FirstFault first = FirstFault::kOfDocument) {
-  const Status status = parse_document(type, json, object, notes, first);
+                        FirstFault first = FirstFault::kOfDocument, DecodeBudget* budget = nullptr) {
+  DecodeBudget unlimited;
+  const Status status = parse_document(type, json, object, notes, first, budget != nullptr ? *budget : unlimited);
   if (status.ok() || type.kind.empty()) return status;
   const std::string_view version = type.api_version.substr(type.api_version.find('/') + 1);
   return status.with_context(
@@ -705,8 +711,8 @@ Status parse_json(const TypeInfo& type, std::string_view json, void* object, Dec
 }
 
 Status parse_json_strictly(const TypeInfo& type, std::string_view json, void* object,
-                           std::vector<std::string>& problems, FirstFault first) {
-  return parse_with_notes(type, json, object, {&problems, &problems}, first);
+                           std::vector<std::string>& problems, FirstFault first, DecodeBudget* budget) {
+  return parse_with_notes(type, json, object, {&problems, &problems}, first, budget);
 }
 
 }  // namespace trireme::api

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "base/log.h"
 #include "base/text.h"
@@ -61,7 +62,44 @@ void Level::log_fixed_gates(const std::vector<std::string>& gates) {
   }
 }
 
+Status Level::apply_runtime_config(const std::vector<std::string>& items) {
+  std::map<std::string, bool> enabled;
+  for (const std::string& item : items) {
+    const size_t equals = std::min(item.find('='), item.size());
+    std::string key(trimmed(std::string_view(item).substr(0, equals)));
+    const std::string value = lowered(trimmed(std::string_view(item).substr(std::min(equals + 1, item.size()))));
+    const bool on = value.empty() || value == "true" || value == "t" || value == "1";
+    if (!on && value != "false" && value != "f" && value != "0") {
+      return Status::bad_request(fmt::format("flag --runtime-config: \"{}\" must end with =true or =false", item));
+    }
+    // The core group has three spellings.
+    if (key == "api/legacy") key = "v1";
+    if (key.starts_with("api/v1") || key.starts_with("/v1")) key.erase(0, key.find('/') + 1);
+    enabled[key] = on;
+  }
+  std::map<std::string, bool> unused = enabled;
+  for (size_t i = 0; i < resources().size(); ++i) {
+    const ResourceInfo& resource = resources()[i];
+    const std::string version = resource.api_version();
+    for (const std::string& key :
+         {std::string("api/all"), std::string("api/ga"), version, version + "/" + resource.resource}) {
+      // Upstream's metrics come from an add-on, which the wildcards do not reach. All other versions are stable.
+      if (!enabled.contains(key) || (key.starts_with("api/") && resource.group == "metrics.k8s.io")) continue;
+      switched_off.set(i, !enabled[key]);
+      unused.erase(key);
+    }
+  }
+  for (const auto& [key, on] : unused) {
+    if (on) log::warning("Flag --runtime-config enables an API that this server does not have", {{"api", key}});
+  }
+  return {};
+}
+
 bool Level::serves(const ResourceInfo& resource, std::string_view subresource) const {
+  if (switched_off.any()) {
+    const ResourceInfo* built_in = find_resource(resource.group, resource.version, resource.resource);
+    if (built_in != nullptr && switched_off.test(static_cast<size_t>(built_in - resources().data()))) return false;
+  }
   return std::ranges::none_of(kAdditions, [&](const Addition& each) {
     return !has(each.feature) && each.group == resource.group &&
            (each.resource.empty() || each.resource == resource.resource) &&

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bitset>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,13 +46,18 @@ struct Level {
   static constexpr int kNewest = 34;
 
   int minor = kNewest;
-  bool image_volumes = false;  ///< The feature gate ImageVolume.
+  bool image_volumes = false;          ///< The feature gate ImageVolume.
+  std::bitset<128> switched_off = {};  ///< By the index in `api::resources()`: --runtime-config.
 
   /// `version` is "1.33", upstream's "kube=1.33", or empty for the newest. `gates` are the items of --feature-gates,
   /// such as "ImageVolume=true". BadRequest names the flag and the values that are possible.
   static Result<Level> parse(std::string_view version, const std::vector<std::string>& gates = {});
   /// Logs those of `gates` that `parse` ignores.
   static void log_fixed_gates(const std::vector<std::string>& gates);
+
+  /// Applies the items of --runtime-config, such as "batch/v1=false", "api/all=false" or "apps/v1/daemonsets=false".
+  /// The most specific item decides. An item that names nothing that this server has is logged.
+  Status apply_runtime_config(const std::vector<std::string>& items);
 
   bool has(Feature feature) const { return minor >= static_cast<int>(feature); }
   bool serves(const ResourceInfo& resource, std::string_view subresource = {}) const;

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "api/codec.h"
+#include "api/decode_budget.h"
 #include "api/int_or_string.h"
 #include "api/json_syntax.h"
 #include "api/map.h"
@@ -277,7 +278,13 @@ Status each_field(std::string_view bytes, std::string_view what, const Visit& vi
   return {};
 }
 
-Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, MapFiller& maps, int depth);
+/// The state of decoding one object.
+struct ProtoDecoder {
+  MapFiller maps;
+  DecodeBudget& budget;
+};
+
+Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, ProtoDecoder& decoder, int depth);
 
 /// One of the small messages with an integer or bytes in each field; other fields are skipped.
 struct Small {
@@ -298,8 +305,8 @@ struct Small {
 bool representable(int64_t seconds) { return seconds >= -62'167'219'200 && seconds <= 253'402'300'799; }
 constexpr int64_t kGoZeroSeconds = -62'135'596'800;
 
-Status get_message(const FieldInfo& field, std::string_view bytes, void* target, MapFiller& maps, int depth) {
-  if (field.kind == FieldKind::kStruct) return get_struct(*field.type, bytes, target, maps, depth + 1);
+Status get_message(const FieldInfo& field, std::string_view bytes, void* target, ProtoDecoder& decoder, int depth) {
+  if (field.kind == FieldKind::kStruct) return get_struct(*field.type, bytes, target, decoder, depth + 1);
   Small small;
   TRY(small.read(bytes, field.json_name));
   const int64_t seconds = static_cast<int64_t>(small.integers[1]);
@@ -333,6 +340,7 @@ Status get_message(const FieldInfo& field, std::string_view bytes, void* target,
     default: {
       // Where protobuf carries protobuf (watch events), the bytes pass; anything else will be written as JSON.
       const std::string_view text = small.texts[1];
+      TRY(decoder.budget.add_raw(text));
       if (!text.empty() && !text.starts_with(kMagic) && !is_json(text)) return malformed("JSON value");
       static_cast<RawJson*>(target)->text = text;
       return {};
@@ -341,7 +349,7 @@ Status get_message(const FieldInfo& field, std::string_view bytes, void* target,
 }
 
 /// Reads one value of any kind from the input into `target`.
-Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* target, MapFiller& maps, int depth) {
+Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* target, ProtoDecoder& decoder, int depth) {
   uint64_t number = 0;
   std::string_view bytes;
   switch (field.kind) {
@@ -364,7 +372,7 @@ Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* targ
     default:
       if (type != kLengthDelimited || !input.bytes(bytes)) return malformed(field.json_name);
       if (field.kind != FieldKind::kString && field.kind != FieldKind::kBytes) {
-        return get_message(field, bytes, target, maps, depth);
+        return get_message(field, bytes, target, decoder, depth);
       }
       static_cast<std::string*>(target)->assign(bytes);
       return {};
@@ -373,80 +381,88 @@ Status get_value(const FieldInfo& field, uint32_t type, Input& input, void* targ
 
 /// Reads a message of texts, as put_texts writes it. Earlier releases wrote each text of a field by itself instead;
 /// those are read, too, because no such text begins like a message: with the tag of its first text, a line feed.
-bool get_texts(uint32_t type, Input& input, std::vector<std::string>& texts) {
+bool get_texts(const FieldInfo& field, uint32_t type, Input& input, std::vector<std::string>& texts,
+               DecodeBudget& budget) {
   constexpr char kFirstTag = '\x0a';
   std::string_view bytes;
   if (type != kLengthDelimited || !input.bytes(bytes)) return false;
   if (!bytes.empty() && bytes.front() != kFirstTag) {
     texts.emplace_back(bytes);
-    return true;
+    return budget.add_element(field).ok();
   }
   const Status read = each_field(bytes, "list", [&](uint32_t item, uint32_t item_type, Input& items) {
     if (item != 1) return items.skip(item_type);
     std::string_view text;
     if (item_type != kLengthDelimited || !items.bytes(text)) return false;
     texts.emplace_back(text);
-    return true;
+    return budget.add_element(field).ok();
   });
   return read.ok();
 }
 
-Status get_map_entry(const FieldInfo& field, std::string_view entry, void* member, MapFiller& maps, int depth) {
+Status get_map_entry(const FieldInfo& field, std::string_view entry, void* member, ProtoDecoder& decoder, int depth) {
   std::string_view key;
   // The key comes first in practice, but need not.
   TRY(each_field(entry, field.json_name, [&](uint32_t number, uint32_t type, Input& input) {
     return number == 1 && type == kLengthDelimited ? input.bytes(key) : input.skip(type);
   }));
-  void* target = maps.add(field, member, key);
+  TRY(decoder.budget.add_element(field));
+  void* target = decoder.maps.add(field, member, key);
   Status inner;
   TRY(each_field(entry, field.json_name, [&](uint32_t number, uint32_t type, Input& input) {
     if (number != 2) return input.skip(type);
     if (field.shape == FieldShape::kMap) {
-      inner = get_value(field, type, input, target, maps, depth);
+      inner = get_value(field, type, input, target, decoder, depth);
       return inner.ok();
     }
-    return get_texts(type, input, *static_cast<std::vector<std::string>*>(target));
+    return get_texts(field, type, input, *static_cast<std::vector<std::string>*>(target), decoder.budget);
   }));
   return {};
 }
 
 /// Repeated integers may come packed.
-Status get_packed(const FieldInfo& field, Input& input, void* member, MapFiller& maps, int depth) {
+Status get_packed(const FieldInfo& field, Input& input, void* member, ProtoDecoder& decoder, int depth) {
   std::string_view bytes;
   if (!input.bytes(bytes)) return malformed(field.json_name);
   Input items(bytes);
   const uint32_t type = field.kind == FieldKind::kDouble ? kFixed64 : kVarint;
-  while (!items.at_end()) TRY(get_value(field, type, items, field.ops->add(member), maps, depth));
+  while (!items.at_end()) {
+    TRY(decoder.budget.add_element(field));
+    TRY(get_value(field, type, items, field.ops->add(member), decoder, depth));
+  }
   return {};
 }
 
 bool is_number(FieldKind kind) { return kind <= FieldKind::kDouble; }
 
-Status get_field(const FieldInfo& field, uint32_t type, Input& input, void* member, MapFiller& maps, int depth) {
+Status get_field(const FieldInfo& field, uint32_t type, Input& input, void* member, ProtoDecoder& decoder, int depth) {
   switch (field.shape) {
     case FieldShape::kPlain:
-      return get_value(field, type, input, member, maps, depth);
+      return get_value(field, type, input, member, decoder, depth);
     case FieldShape::kPointer: {
       const void* present = field.ops->at(member, 0);
+      if (present == nullptr && field.kind == FieldKind::kStruct) TRY(decoder.budget.add_element(field));
       return get_value(field, type, input, present != nullptr ? const_cast<void*>(present) : field.ops->add(member),
-                       maps, depth);
+                       decoder, depth);
     }
     case FieldShape::kSlice:
       if (is_list_message(field)) {
-        const bool read = get_texts(type, input, *static_cast<std::vector<std::string>*>(member));
+        const bool read =
+            get_texts(field, type, input, *static_cast<std::vector<std::string>*>(member), decoder.budget);
         return read ? Status() : malformed(field.json_name);
       }
-      if (type == kLengthDelimited && is_number(field.kind)) return get_packed(field, input, member, maps, depth);
-      return get_value(field, type, input, field.ops->add(member), maps, depth);
+      if (type == kLengthDelimited && is_number(field.kind)) return get_packed(field, input, member, decoder, depth);
+      TRY(decoder.budget.add_element(field));
+      return get_value(field, type, input, field.ops->add(member), decoder, depth);
     default: {
       std::string_view entry;
       if (type != kLengthDelimited || !input.bytes(entry)) return malformed(field.json_name);
-      return get_map_entry(field, entry, member, maps, depth);
+      return get_map_entry(field, entry, member, decoder, depth);
     }
   }
 }
 
-Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, MapFiller& maps, int depth) {
+Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, ProtoDecoder& decoder, int depth) {
   if (depth > kMaxDepth) return malformed("message: nested too deeply");
   Input input(bytes);
   size_t next = 0;  // in proto_order: messages are written in that order
@@ -468,7 +484,7 @@ Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, Ma
       if (!input.skip(wire_type)) return malformed(type.name);
       continue;
     }
-    TRY(get_field(*field, wire_type, input, member_at(object, *field), maps, depth));
+    TRY(get_field(*field, wire_type, input, member_at(object, *field), decoder, depth));
   }
   return {};
 }
@@ -478,8 +494,13 @@ Status get_struct(const TypeInfo& type, std::string_view bytes, void* object, Ma
 void append_proto(const TypeInfo& type, const void* object, std::string& out) { put_struct(type, object, out); }
 
 Status parse_proto(const TypeInfo& type, std::string_view bytes, void* object) {
-  MapFiller maps(type, object);
-  return get_struct(type, bytes, object, maps, 0);
+  DecodeBudget unlimited;
+  return parse_proto(type, bytes, object, unlimited);
+}
+
+Status parse_proto(const TypeInfo& type, std::string_view bytes, void* object, DecodeBudget& budget) {
+  ProtoDecoder decoder{{type, object}, budget};
+  return get_struct(type, bytes, object, decoder, 0);
 }
 
 std::string wrap_proto(std::string_view api_version, std::string_view kind, std::string_view raw) {

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/decode_budget.h"
 #include "api/type_info.h"
 #include "base/result.h"
 
@@ -19,6 +20,7 @@ enum class FirstFault : uint8_t {
 /// parse_json (api/codec.h) for `fieldValidation=Strict|Warn`: `problems` gets the unknown and the repeated fields in
 /// the document's order, such as `unknown field "spec.foo"` and `duplicate field "spec.bar"`.
 Status parse_json_strictly(const TypeInfo& type, std::string_view json, void* object,
-                           std::vector<std::string>& problems, FirstFault first = FirstFault::kOfDocument);
+                           std::vector<std::string>& problems, FirstFault first = FirstFault::kOfDocument,
+                           DecodeBudget* budget = nullptr);
 
 }  // namespace trireme::api

@@ -112,6 +112,9 @@ class Parser {
   }
 
  private:
+  static constexpr size_t kMaxRepeatedKeys = 100;
+  static constexpr size_t kMaxRepeatedPath = 4096;
+
   static Status failed(simdjson::error_code error) { return malformed(simdjson::error_message(error)); }
 
   Status parse_object(ondemand::value& json, int depth, Value& out) {
@@ -129,7 +132,7 @@ class Parser {
       if (repeated_ != nullptr) {
         path_ += parent == 0 ? "" : ".";
         path_ += member->first;
-        if (!added) repeated_->push_back(path_);
+        if (!added && repeated_->size() < kMaxRepeatedKeys) repeated_->push_back(path_.substr(0, kMaxRepeatedPath));
       }
       TRY(parse(field.value(), depth + 1, member->second));
       path_.resize(parent);

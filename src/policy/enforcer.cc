@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "api/slim_pod.h"
 #include "api/types/corev1.h"
 #include "api/types/networkingv1.h"
 #include "api/version_number.h"
@@ -17,7 +18,6 @@
 #include "client/informer_factory.h"
 #include "policy/kernel_table.h"
 #include "policy/model.h"
-#include "policy/slim_pod.h"
 
 namespace trireme::policy {
 namespace {
@@ -300,7 +300,8 @@ class EnforcerImpl final : public Enforcer {
   bool activate(std::stop_token stop) {
     const bool first = pods_ == nullptr;
     // Where the server is in this process its own objects are shared, and a copy would cost more.
-    pods_ = client_.raw().local() ? &factory_.informer<corev1::Pod>() : &factory_.informer<corev1::Pod>({}, slim_pod);
+    const auto slim = [](corev1::Pod& pod) { pod = api::slim_pod(pod); };
+    pods_ = client_.raw().local() ? &factory_.informer<corev1::Pod>() : &factory_.informer<corev1::Pod>({}, slim);
     auto& namespaces = factory_.informer<corev1::Namespace>();
     inbox_->collect(true);
     if (first) {

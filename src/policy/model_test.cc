@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 
-#include "policy/slim_pod.h"
+#include "api/slim_pod.h"
 #include "policy/testing/naive.h"
 #include "policy/testing/objects.h"
 #include "policy/testing/table.h"
@@ -398,8 +398,7 @@ TEST_F(ModelTest, ASlimPodIsAsGoodAsAWholeOne) {
   port.protocol = "TCP";
   port.container_port = 81;
   whole.metadata.annotations["note"] = "long";
-  api::corev1::Pod slim = whole;
-  slim_pod(slim);
+  const api::corev1::Pod slim = api::slim_pod(whole);
   EXPECT_TRUE(slim.metadata.annotations.empty());
   EXPECT_TRUE(slim.spec.init_containers.at(0).image.empty());
   model_.set_pod(std::make_shared<const api::corev1::Pod>(whole));

@@ -1,0 +1,45 @@
+#include "api/decode_budget.h"
+
+#include <algorithm>
+
+namespace trireme::api {
+
+Status DecodeBudget::add_raw(std::string_view json) {
+  const bool unlimited = left_ > SIZE_MAX / 2;
+  return unlimited ? Status() : spend(count_json_values(json) * kBytesPerValue);
+}
+
+size_t count_json_values(std::string_view json) {
+  size_t values = 1;
+  bool quoted = false;
+  for (size_t i = 0; i < json.size(); ++i) {
+    const char c = json[i];
+    if (c == '"') {
+      quoted = !quoted;
+    } else if (quoted) {
+      if (c == '\\') ++i;
+    } else if (c == ',' || c == '[' || c == '{') {
+      ++values;
+    }
+  }
+  return values;
+}
+
+size_t count_yaml_values(std::string_view yaml) {
+  size_t values = 1;
+  for (size_t i = 0; i < yaml.size(); ++i) {
+    const char c = yaml[i];
+    const bool blank_follows = i + 1 == yaml.size() || static_cast<unsigned char>(yaml[i + 1]) <= ' ';
+    if (c == ',' || c == '[' || c == '{' || (blank_follows && (c == '-' || c == ':' || c == '?'))) ++values;
+  }
+  return values;
+}
+
+size_t count_proto_values(std::string_view bytes) {
+  // A value either is shorter than this, and then has a length byte below it, or fills this many bytes.
+  constexpr unsigned char kShort = 32;
+  const auto short_values = std::ranges::count_if(bytes, [](char c) { return static_cast<unsigned char>(c) < kShort; });
+  return static_cast<size_t>(short_values) + bytes.size() / kShort;
+}
+
+}  // namespace trireme::api
