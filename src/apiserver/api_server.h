@@ -41,6 +41,18 @@ struct Options {
   /// Requests from other processes that are executed at a time, shared among the priority levels. 0: any number.
   int seats = 0;
 
+  size_t max_body_values = 250'000;   ///< In one request body, and in all large bodies that are decoded at a time.
+  size_t max_streams_per_user = 250;  ///< Logs, exec, port forwarding and proxies; as many again to aggregated APIs.
+  size_t max_watches_per_user = 10'000;
+  size_t max_unsent_bytes = 64 << 20;          ///< Of one user's answers; beyond it that user's requests are refused.
+  size_t max_connection_bytes_per_second = 0;  ///< Of upgraded connections to pods and services. 0: no limit.
+  /// In lower case: the headers in which an authenticating proxy names a user. They are never passed on.
+  std::vector<std::string> identity_headers;
+  std::vector<std::string> identity_header_prefixes;
+  std::string strict_transport_security;           ///< The value of that header; empty: none.
+  Duration max_token_lifetime = Duration::zero();  ///< Of service account tokens. 0: no limit.
+  bool extend_pod_tokens = true;                   ///< Whether pods' tokens stay valid after they are due for renewal.
+
   api::Level level;  ///< --emulated-version
   std::string service_cidr = "10.96.0.0/16";
   uint16_t first_node_port = 30000;
@@ -63,6 +75,7 @@ struct Options {
 struct Call {
   std::shared_ptr<net::Exchange> exchange;
   authn::UserInfo user;  ///< After impersonation.
+  std::string audit_id;  ///< For the header Audit-ID of the requests that the handler makes on the user's behalf.
 };
 
 /// Serves a path of its own below the API server (the 2014 API, aggregated APIs). Called on worker threads.

@@ -37,6 +37,7 @@ struct ServerFlags {
   std::string kubelet_key_file;
   std::string emulated_version;
   std::vector<std::string> feature_gates;
+  std::vector<std::string> runtime_config;
   std::string node_ports = "30000-32767";
   components::CommonOptions common;
 };
@@ -44,6 +45,7 @@ struct ServerFlags {
 FlagSet server_flags(ServerFlags& given) {
   controlplane::ApiSettings& settings = given.settings;
   settings.service_cidr = "10.0.0.0/24";
+  settings.nodes_run_network = false;
   FlagSet flags("kube-apiserver --etcd-servers URL[,URL] [flags]");
   flags.add("v", &given.common.verbosity, "verbosity of the log; 2 and more show debugging lines");
   controlplane::add_etcd_flags(flags, given.etcd);
@@ -79,10 +81,13 @@ FlagSet server_flags(ServerFlags& given) {
   flags.section("Cluster");
   flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
   flags.add("feature-gates", &given.feature_gates, "features to switch on or off: ImageVolume=true; others are fixed");
+  flags.add("runtime-config", &given.runtime_config,
+            "APIs to switch off or on: batch/v1=false, apps/v1/daemonsets=false, api/all=false");
   flags.add("service-cluster-ip-range", &settings.service_cidr, "addresses of services; one range a family");
   flags.add("service-node-port-range", &given.node_ports, "ports of services on nodes: FIRST-LAST");
   flags.add("event-ttl", &settings.event_ttl, "time for which events are kept");
-  flags.add("kubelet-certificate-authority", &given.kubelet_ca_file, "authority of the kubelets' certificates");
+  flags.add("kubelet-certificate-authority", &given.kubelet_ca_file,
+            "authority of the kubelets' certificates; without it they are not verified");
   flags.add("kubelet-client-certificate", &given.kubelet_certificate_file, "certificate for connections to kubelets");
   flags.add("kubelet-client-key", &given.kubelet_key_file, "its key");
   components::add_upstream_flags(flags, "kube-apiserver");
@@ -166,6 +171,11 @@ Status complete(ServerFlags& given, Clock& clock) {
   settings.tokens.accepted_issuers = {given.issuers.begin() + 1, given.issuers.end()};
   TRY_ASSIGN(settings.level, api::Level::parse(given.emulated_version, given.feature_gates));
   api::Level::log_fixed_gates(given.feature_gates);
+  TRY(settings.level.apply_runtime_config(given.runtime_config));
+  settings.verify_kubelets = !given.kubelet_ca_file.empty();
+  if (!settings.verify_kubelets) {
+    log::warning("The certificates of kubelets are not verified; set --kubelet-certificate-authority to verify them");
+  }
   return read_node_ports(given.node_ports, settings);
 }
 

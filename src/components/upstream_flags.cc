@@ -24,8 +24,8 @@ constexpr Group kGroups[] = {
      "log-flush-frequency log-json-info-buffer-size log-json-split-stream? log-text-info-buffer-size "
      "log-text-split-stream? logging-format vmodule"},
     {"*", false, "addresses and ports are never shared", "permit-address-sharing? permit-port-sharing?"},
-    {"*", false, "HTTP/2 is always served", "disable-http2-serving? http2-max-streams-per-connection"},
-    {"*", false, "OpenSSL's choice of versions and ciphers holds", "tls-cipher-suites tls-min-version"},
+    {"*", false, "this component has no such HTTPS server",
+     "disable-http2-serving? http2-max-streams-per-connection tls-cipher-suites tls-min-version"},
     {"*", true, "one certificate is served to all clients: --tls-cert-file, with all names in it", "tls-sni-cert-key"},
     {"*", false, "front proxies are not taken for users",
      "requestheader-allowed-names requestheader-extra-headers-prefix requestheader-group-headers "
@@ -41,14 +41,13 @@ constexpr Group kGroups[] = {
      "audit-log-batch-buffer-size audit-log-batch-max-size audit-log-batch-max-wait "
      "audit-log-batch-throttle-burst audit-log-batch-throttle-enable? audit-log-batch-throttle-qps "
      "audit-log-compress? audit-log-format "
-     "audit-log-mode audit-log-truncate-enabled? audit-log-truncate-max-batch-size "
+     "audit-log-truncate-enabled? audit-log-truncate-max-batch-size "
      "audit-log-truncate-max-event-size audit-log-version audit-webhook-batch-buffer-size "
      "audit-webhook-batch-max-size audit-webhook-batch-max-wait audit-webhook-batch-throttle-burst "
      "audit-webhook-batch-throttle-enable? audit-webhook-batch-throttle-qps audit-webhook-initial-backoff "
-     "audit-webhook-mode audit-webhook-truncate-enabled? audit-webhook-truncate-max-batch-size "
+     "audit-webhook-truncate-enabled? audit-webhook-truncate-max-batch-size "
      "audit-webhook-truncate-max-event-size audit-webhook-version"},
     {"kube-apiserver", false, "the file is read at the start", "encryption-provider-config-automatic-reload?"},
-    {"kube-apiserver", false, "RS256 and ES256 are accepted", "oidc-signing-algs"},
     {"kube-apiserver", true, "tokens are signed by --service-account-signing-key-file",
      "service-account-signing-endpoint"},
     {"kube-apiserver", true, "there is no ABAC: use RBAC or a webhook", "authorization-policy-file"},
@@ -60,11 +59,8 @@ constexpr Group kGroups[] = {
     {"kube-apiserver", true, "all resources are stored in --etcd-servers", "etcd-servers-overrides"},
     {"kube-apiserver", true, "connections to nodes and webhooks are direct", "egress-selector-config-file"},
     {"kube-apiserver", true, "browsers of other origins are not answered", "cors-allowed-origins"},
-    {"kube-apiserver", false, "privileged containers are allowed; pod security admission restricts them by namespace",
-     "allow-privileged?"},
-    {"kube-apiserver", false, "all served groups and versions are always served", "runtime-config"},
-    {"kube-apiserver", false, "connections are neither throttled nor ended at random",
-     "goaway-chance max-connection-bytes-per-sec"},
+    {"kube-apiserver", false, "connections are not ended at random", "goaway-chance"},
+    {"kube-apiserver", false, "a token's service account and secret are always looked up", "service-account-lookup?"},
     {"kube-apiserver", false, "the watch cache has the size that it needs", "watch-cache? watch-cache-sizes"},
     {"kube-apiserver", false, "objects are stored as protobuf in etcd 3",
      "storage-backend storage-media-type storage-initialization-timeout"},
@@ -74,9 +70,7 @@ constexpr Group kGroups[] = {
      "etcd-count-metric-poll-period etcd-db-metric-poll-interval etcd-healthcheck-timeout "
      "etcd-readycheck-timeout external-hostname kubelet-preferred-address-types kubelet-timeout "
      "kubernetes-service-node-port lease-reuse-duration-seconds livez-grace-period min-request-timeout "
-     "request-timeout service-account-extend-token-expiration? service-account-jwks-uri "
-     "service-account-lookup? service-account-max-token-expiration shutdown-send-retry-after? "
-     "strict-transport-security-directives tracing-config-file"},
+     "request-timeout service-account-jwks-uri shutdown-send-retry-after? tracing-config-file"},
     {"kube-controller-manager", true, "one authority signs for all signers: --cluster-signing-cert-file",
      "cluster-signing-kube-apiserver-client-cert-file cluster-signing-kube-apiserver-client-key-file "
      "cluster-signing-kubelet-client-cert-file cluster-signing-kubelet-client-key-file "

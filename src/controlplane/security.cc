@@ -1,7 +1,10 @@
 #include "controlplane/security.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "base/text.h"
 #include "linux/file.h"
 
 namespace trireme::controlplane {
@@ -15,6 +18,13 @@ Result<apiserver::authn::OidcIssuer> issuer_of_flags(const cluster::SecurityOpti
                                       .audiences = {options.oidc_client_id},
                                       .username = {options.oidc_username_claim, options.oidc_username_prefix},
                                       .groups = {options.oidc_groups_claim, options.oidc_groups_prefix}};
+  for (const std::string& algorithm : options.oidc_signing_algorithms) {
+    if (std::ranges::count(issuer.algorithms, algorithm) == 0) {
+      return Status::bad_request(fmt::format("flag --oidc-signing-algs: \"{}\" is not one of {}", algorithm,
+                                             fmt::join(issuer.algorithms, ", ")));
+    }
+  }
+  issuer.algorithms = options.oidc_signing_algorithms;
   if (options.oidc_username_prefix == "-") issuer.username.prefix.clear();
   if (options.oidc_username_prefix.empty() && options.oidc_username_claim != "email")
     issuer.username.prefix = issuer.url + "#";
@@ -29,7 +39,40 @@ Result<apiserver::authn::OidcIssuer> issuer_of_flags(const cluster::SecurityOpti
   return issuer;
 }
 
+Result<apiserver::audit::Mode> audit_mode_of(std::string_view flag, const std::string& name) {
+  if (name == "batch") return apiserver::audit::Mode::kBatch;
+  if (name == "blocking") return apiserver::audit::Mode::kBlocking;
+  if (name == "blocking-strict") return apiserver::audit::Mode::kBlockingStrict;
+  return Status::bad_request(fmt::format("flag --{}: \"{}\" is not batch, blocking or blocking-strict", flag, name));
+}
+
 }  // namespace
+
+void apply_restrictions(const cluster::SecurityOptions& security, apiserver::Options& options) {
+  options.max_body_values = static_cast<size_t>(security.max_request_values);
+  options.max_streams_per_user = static_cast<size_t>(security.max_streams_per_user);
+  options.max_connection_bytes_per_second = static_cast<size_t>(security.max_connection_bytes_per_second);
+  options.max_watches_per_user = static_cast<size_t>(security.max_watches_per_user);
+  options.max_unsent_bytes = static_cast<size_t>(security.max_buffered_megabytes) << 20;
+  options.max_token_lifetime = security.max_token_expiration;
+  options.extend_pod_tokens = security.extend_token_expiration;
+  options.strict_transport_security = fmt::format("{}", fmt::join(security.strict_transport_security, "; "));
+  for (const auto* names :
+       {&security.proxy_username_headers, &security.proxy_uid_headers, &security.proxy_group_headers}) {
+    for (const std::string& name : *names) options.identity_headers.push_back(lowered(name));
+  }
+  for (const std::string& prefix : security.proxy_extra_prefixes)
+    options.identity_header_prefixes.push_back(lowered(prefix));
+}
+
+void apply_restrictions(const cluster::SecurityOptions& security, net::ServerOptions& options) {
+  options.tls->policy = security.tls;
+  options.max_header_bytes = static_cast<size_t>(security.max_header_bytes);
+  options.max_buffered_bytes = static_cast<size_t>(security.max_buffered_megabytes) << 20;
+  options.max_anonymous_connections = static_cast<size_t>(security.max_anonymous_connections);
+  if (security.max_streams_per_connection > 0)
+    options.max_streams = static_cast<uint32_t>(security.max_streams_per_connection);
+}
 
 Result<apiserver::authn::Configuration> authentication_of(const cluster::SecurityOptions& options) {
   const bool by_flags = !options.oidc_issuer_url.empty() || !options.oidc_client_id.empty();
@@ -83,16 +126,19 @@ Result<std::shared_ptr<apiserver::audit::Auditor>> auditor_of(const cluster::Sec
   TRY_ASSIGN(auto policy, audit::read_policy(options.audit_policy_file));
   std::vector<std::unique_ptr<audit::Sink>> sinks;
   if (!options.audit_log_path.empty()) {
+    TRY_ASSIGN(const audit::Mode mode, audit_mode_of("audit-log-mode", options.audit_log_mode));
     const audit::LogSettings log{options.audit_log_path, options.audit_log_max_megabytes, options.audit_log_max_backups,
-                                 options.audit_log_max_age_days};
+                                 options.audit_log_max_age_days, mode};
     TRY_ASSIGN(sinks.emplace_back(), audit::log_sink(log, clock));
   }
   if (!options.audit_webhook_file.empty()) {
     TRY_ASSIGN(auto remote,
                apiserver::webhook::Remote::from_kubeconfig(options.audit_webhook_file, std::chrono::seconds(10)));
-    sinks.push_back(audit::webhook_sink(std::move(remote), clock));
+    TRY_ASSIGN(const audit::Mode mode, audit_mode_of("audit-webhook-mode", options.audit_webhook_mode));
+    sinks.push_back(audit::webhook_sink(std::move(remote), mode, clock));
   }
-  return std::make_shared<audit::Auditor>(std::move(policy), std::move(sinks), clock);
+  return std::make_shared<audit::Auditor>(std::move(policy), std::move(sinks), clock,
+                                          static_cast<size_t>(options.max_audit_object_bytes));
 }
 
 }  // namespace trireme::controlplane

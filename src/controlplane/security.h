@@ -3,11 +3,13 @@
 #include <memory>
 #include <vector>
 
+#include "apiserver/api_server.h"
 #include "apiserver/audit/auditor.h"
 #include "apiserver/authn/oidc_configuration.h"
 #include "apiserver/authn/request_header.h"
 #include "apiserver/authz/webhook.h"
 #include "cluster/security_options.h"
+#include "net/server.h"
 
 /// The API server's parts that the security flags describe.
 namespace trireme::controlplane {
@@ -24,5 +26,9 @@ Result<std::vector<apiserver::authz::Mode>> authorization_of(const cluster::Secu
 /// Null when no audit is asked for.
 Result<std::shared_ptr<apiserver::audit::Auditor>> auditor_of(const cluster::SecurityOptions& options,
                                                               const std::shared_ptr<Clock>& clock);
+
+/// Both copy the limits and restrictions, which `cluster::check_limits` has accepted. The listener's options have TLS.
+void apply_restrictions(const cluster::SecurityOptions& security, apiserver::Options& options);
+void apply_restrictions(const cluster::SecurityOptions& security, net::ServerOptions& options);
 
 }  // namespace trireme::controlplane

@@ -65,6 +65,7 @@ Result<std::unique_ptr<ServedApi>> ServedApi::start(ApiSettings settings, std::s
 }
 
 Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepare) {
+  TRY(cluster::check_limits(settings_.security));
   uint16_t port = settings_.port;
   if (port == 0) {
     TRY_ASSIGN(port, free_port(settings_.bind_address));
@@ -76,6 +77,7 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
   options.address = settings_.bind_address;
   options.port = port;
   options.tls = settings_.tls;
+  apply_restrictions(settings_.security, options);
   // A worker waits while its write is committed, and one commit takes in all that wait.
   options.workers = 16;
   options.on_client_certificate = [seen = client_certificates_](const auto& address, const auto* certificate) {
@@ -170,6 +172,8 @@ void ServedApi::settle_roles() {
 Result<std::unique_ptr<net::Transport>> ServedApi::connect_to_kubelet(const std::string& base_url) {
   net::HttpTransportOptions options;
   options.base_url = base_url;
+  options.tls.insecure_skip_verify = !settings_.verify_kubelets;
+  options.upgraded_bytes_per_second = static_cast<size_t>(settings_.security.max_connection_bytes_per_second);
   {
     const std::lock_guard lock(credentials_mutex_);
     const ApiCredentials& credentials = settings_.credentials;
@@ -265,15 +269,14 @@ Status ServedApi::create_server(uint16_t port) {
   TRY(set_authentication(options));
   TRY_ASSIGN(options.auditor, auditor_of(settings_.security, clock_));
   TRY_ASSIGN(options.authorizer, authorizer());
-  TRY_ASSIGN(const auto admission, apiserver::admission::read_configuration(settings_.admission));
+  asks_others_ |= !settings_.security.audit_webhook_file.empty() && settings_.security.audit_webhook_mode != "batch";
+  TRY_ASSIGN(auto admission, apiserver::admission::read_configuration(settings_.admission));
+  admission.allow_privileged = settings_.security.allow_privileged;
   options.admission =
       apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission, settings_.level);
   TRY_ASSIGN(options.token_issuer, apiserver::authn::service_account_issuer(settings_.tokens));
   const cluster::SecurityOptions& load = settings_.security;
-  if (load.max_requests < 0 || load.max_mutating_requests < 0) {
-    return Status::bad_request(
-        "flags --max-requests-inflight and --max-mutating-requests-inflight must not be negative");
-  }
+  apply_restrictions(load, options);
   if (load.priority_and_fairness)
     options.seats = std::min(load.max_requests, kMostSeats) + std::min(load.max_mutating_requests, kMostSeats);
   options.level = settings_.level;
@@ -332,7 +335,8 @@ bool ServedApi::write_defaults(const std::stop_token& stop) {
     });
     const std::jthread flows(
         [&] { write(flow_objects_written_, "the flow schemas", [this] { return api_->keep_flow_objects(); }); });
-    write(roles_ready_, "the default roles", [&] { return apiserver::authz::reconcile_bootstrap_policy(*api_, stop); });
+    write(roles_ready_, "the default roles",
+          [&] { return apiserver::authz::reconcile_bootstrap_policy(*api_, stop, settings_.nodes_run_network); });
   }
   if (roles_ready_) settle_roles();
   return authorities_published_ && groups_registered_ && flow_objects_written_ && roles_ready_;

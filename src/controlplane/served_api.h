@@ -53,6 +53,8 @@ struct ApiSettings {
   std::string token_auth_file;
   bool anonymous = true;
   bool bootstrap_tokens = true;
+  bool verify_kubelets = true;    ///< False: any certificate of a kubelet is accepted.
+  bool nodes_run_network = true;  ///< Nodes get the rights that Trireme's overlay, proxy, DNS and policies need.
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
   cluster::SecurityOptions security;
@@ -114,7 +116,7 @@ class ServedApi {
       std::make_shared<apiserver::authn::ClientCertificates>();
   std::shared_ptr<apiserver::encryption::EncryptedStore> encrypted_;       ///< Null without encryption.
   std::shared_ptr<apiserver::authn::RequestHeaderAuthenticator> proxies_;  ///< Null without an authenticating proxy.
-  bool asks_others_ = false;  ///< Authentication or authorization may wait for another server.
+  bool asks_others_ = false;  ///< Authentication, authorization or audit may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;
   std::unique_ptr<apiserver::ApiServer> api_;
   std::shared_ptr<apiserver::authn::IssuerDiscovery> issuer_;

@@ -47,7 +47,8 @@ struct Attributes {
   const api::ResourceInfo* resource = nullptr;  ///< As requested (its version is the object's).
   std::string subresource;
   std::string ns;
-  std::string name;  ///< Empty while a name is yet to be generated.
+  std::string name;          ///< Empty while a name is yet to be generated.
+  bool named_in_url = true;  ///< False for a POST: the name comes from the body, and authorizers have not seen it.
   const authn::UserInfo* user = nullptr;
   bool dry_run = false;
   /// The object to be written, or a subresource's body; null for deletes. `admit` sees it as the client sent it, with

@@ -44,6 +44,7 @@ struct Configuration {
   NodeSelectors node_selectors;
   WebhookUsers mutating_webhook_users;
   WebhookUsers validating_webhook_users;
+  bool allow_privileged = true;
 };
 
 /// Reads the file, and those that it names (relative to its own folder). BadRequest in upstream's words for unknown

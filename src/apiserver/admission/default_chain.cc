@@ -23,6 +23,7 @@ Chain default_chain(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Autho
   for (auto& plugin : optional_plugins(caches, authorizer, configuration)) {
     if (configuration.enabled.contains(plugin->name())) chain.add(std::move(plugin));
   }
+  if (!configuration.allow_privileged) chain.add(no_privileged_plugin());
   chain.provisions_namespaces = configuration.enabled.contains("NamespaceAutoProvision");
   const WebhookPlugins webhooks = webhook_plugins(caches, authorizer, configuration);
   // The quota comes last, so that nothing is charged for what another plugin refuses.

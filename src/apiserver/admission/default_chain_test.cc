@@ -91,6 +91,41 @@ TEST_F(DefaultChainTest, CallersAreKnownOrRefused) {
   EXPECT_EQ(admin("GET", kPods).status, 200);
 }
 
+TEST_F(DefaultChainTest, ANodeSeesOfOtherPodsOnlyWhatPoliciesNeed) {
+  ASSERT_EQ(admin("POST", "/api/v1/namespaces/default/serviceaccounts", R"({"metadata":{"name":"default"}})").status,
+            201);
+  ASSERT_EQ(admin("POST", kPods, R"({"metadata":{"name":"db","labels":{"app":"db"},"annotations":{"a":"hidden"}},
+      "spec":{"nodeName":"n2","containers":[{"name":"hidden","image":"hidden","env":[{"name":"P","value":"hidden"}],
+      "ports":[{"name":"sql","containerPort":5432}]}]}})")
+                .status,
+            201);
+  const auto node = net::in_process_transport(*server_, {.certificate = {{"system:node:n1", {"system:nodes"}}}});
+  for (const char* accept :
+       {"application/json", "application/vnd.kubernetes.protobuf", "application/json;as=Table;g=meta.k8s.io;v=v1"}) {
+    for (const char* query : {"?includeObject=Object", "?includeObject=Object&watch=1"}) {
+      auto stream = node->open({.target = std::string("/api/v1/pods") + query, .headers = {{"Accept", accept}}});
+      const std::string shown = *(*stream)->read({});
+      EXPECT_NE(shown.find("sql"), std::string::npos) << accept << query << shown;
+      EXPECT_EQ(shown.find("hidden"), std::string::npos) << accept << query << shown;
+    }
+  }
+  EXPECT_EQ(kubelet("GET", std::string(kPods) + "/db").status, 403);
+  EXPECT_EQ(kubelet("GET", "/api/v1/pods?fieldSelector=spec.serviceAccountName=default").status, 403);
+  EXPECT_EQ(send("Bearer t0ken", "GET", "/api/v1/pods").status, 403);
+}
+
+TEST_F(DefaultChainTest, TheRightOfEarlierBuildsToReadAllPodsIsRevoked) {
+  const std::string role = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:trireme-node-network";
+  ASSERT_EQ(admin("PUT", role, R"({"metadata":{"name":"system:trireme-node-network"},"rules":[{"apiGroups":[""],
+      "verbs":["get","list","watch"],"resources":["services","nodes","namespaces","pods"]}]})")
+                .status,
+            200);
+  EXPECT_EQ(kubelet("GET", std::string(kPods) + "/db").status, 404);
+  ASSERT_TRUE(authz::reconcile_bootstrap_policy(*server_, {}).ok());
+  EXPECT_EQ(kubelet("GET", std::string(kPods) + "/db").status, 403);
+  EXPECT_EQ(kubelet("GET", "/api/v1/namespaces").status, 200);
+}
+
 TEST_F(DefaultChainTest, APodGetsAnAccountWhoseTokenSpeaksForIt) {
   const std::string pod = R"({"metadata":{"name":"web"},"spec":{"containers":[{"name":"c","image":"i"}]}})";
   net::Response early = admin("POST", kPods, pod);

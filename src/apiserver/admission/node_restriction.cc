@@ -171,7 +171,12 @@ class NodeRestrictionPlugin final : public Plugin {
     const bool same_claims =
         std::ranges::equal(updated.status.resource_claim_statuses, before.status.resource_claim_statuses,
                            [](const auto& a, const auto& b) { return semantic_equal(a, b); });
-    return same_claims ? Status() : refuse(attributes, node, "cannot update resource claim statues");
+    if (!same_claims) return refuse(attributes, node, "cannot update resource claim statues");
+    const auto& extended = updated.status.extended_resource_claim_status;
+    const auto& extended_before = before.status.extended_resource_claim_status;
+    const bool same_extended =
+        extended && extended_before ? semantic_equal(*extended, *extended_before) : !extended && !extended_before;
+    return same_extended ? Status() : refuse(attributes, node, "cannot update extended resource claim status");
   }
 
   Status admit_mirror_pod(const std::string& node, const Attributes& attributes) {

@@ -63,6 +63,9 @@ std::shared_ptr<Plugin> certificate_subject_restriction_plugin();
 std::shared_ptr<Plugin> rbac_escalation_plugin(std::shared_ptr<Caches> caches,
                                                std::shared_ptr<authz::Authorizer> authorizer);
 
+/// --allow-privileged=false: refuses privileged containers in pods and templates, as upstream's validation does.
+std::shared_ptr<Plugin> no_privileged_plugin();
+
 /// PodSecurity: holds pods to the Pod Security Standards that their namespace's labels name, and warns of workloads
 /// whose pods would be refused, and of running pods when a namespace becomes stricter.
 /// Source: https://kubernetes.io/docs/concepts/security/pod-security-admission/

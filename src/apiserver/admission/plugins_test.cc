@@ -450,6 +450,12 @@ TEST_F(NodeRestrictionTest, AKubeletCreatesOnlyMirrorsOfItsStaticPods) {
   EXPECT_EQ(refusal(R"({"apiVersion":"v1","kind":"Node","name":"n1","controller":true,"uid":"u"})", here),
             "node n1 UID mismatch: expected u got " + uid);
   EXPECT_EQ(refusal(own, here + R"(,"serviceAccountName":"a")"), refers + "a service account");
+  EXPECT_EQ(refusal(own, here + R"(,"volumes":[{"name":"v","ephemeral":{}}])"),
+            refers + "persistentvolumeclaims (via ephemeral volumes)");
+  EXPECT_EQ(refusal(own, here + R"(,"volumes":[{"name":"v","csi":{"driver":"d"}}])"),
+            refers + "csidrivers (via CSI volumes)");
+  EXPECT_EQ(refusal(own, here + R"(,"volumes":[{"name":"v","glusterfs":{}}])"),
+            refers + "endpoints (via glusterFS volumes)");
   EXPECT_EQ(refusal(own, here + R"(,"imagePullSecrets":[{"name":"a"}])"), refers + "secrets");
   EXPECT_EQ(refusal(own, here + R"(,"volumes":[{"name":"v","cephfs":{"secretRef":{"name":"a"}}}])"),
             refers + "secrets");
@@ -498,6 +504,9 @@ TEST_F(NodeRestrictionTest, AStatusCarriesNoLabels) {
     EXPECT_EQ(admit(*plugin_, Operation::kUpdate, &relabelled, &before, "status").message(),
               "pods \"p\" is forbidden: node \"n1\" cannot update labels through pod status");
   }
+  same.as<Pod>()->status.extended_resource_claim_status.emplace().resource_claim_name = "another";
+  EXPECT_EQ(admit(*plugin_, Operation::kUpdate, &same, &before, "status").message(),
+            "pods \"p\" is forbidden: node \"n1\" cannot update extended resource claim status");
 }
 
 TEST_F(NodeRestrictionTest, AKubeletTellsOnlyTheSizeOfAClaim) {

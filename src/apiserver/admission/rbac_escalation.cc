@@ -83,7 +83,7 @@ class RbacEscalation final : public Plugin {
 
   Status check_role(const Attributes& attributes, std::string_view resource, const std::string& name,
                     const std::vector<rbac::PolicyRule>& rules) {
-    if (may(attributes, "escalate", resource, name)) return {};
+    if (may(attributes, "escalate", resource, attributes.named_in_url ? name : "")) return {};
     return check_rules(attributes, rules);
   }
 

@@ -17,12 +17,8 @@ bool is_built_in_group(std::string_view group) {
   return std::ranges::count(api::resources(), group, &api::ResourceInfo::group) > 0;
 }
 
-/// The extension server believes these headers, so none of the client's own may reach it.
-net::Headers headers_as(const net::Request& request, const authn::UserInfo& user) {
-  net::Headers headers;
-  for (const auto& [name, value] : forwarded_headers(request)) {
-    if (!lowered(name).starts_with("x-remote-")) headers.add(name, value);
-  }
+/// Adds the headers by which the extension server knows the user.
+net::Headers headers_as(net::Headers headers, const authn::UserInfo& user) {
   headers.add("X-Remote-User", user.name);
   if (!user.uid.empty()) headers.add("X-Remote-Uid", user.uid);
   for (const std::string& group : user.groups) headers.add("X-Remote-Group", group);
@@ -79,16 +75,19 @@ bool Forwarder::forward(const std::shared_ptr<RequestContext>& context) {
 Status Forwarder::start(const std::shared_ptr<RequestContext>& context,
                         const api::apiregistrationv1::APIService& service) {
   const net::Request& asked = context->request();
-  net::Request request{.method = asked.method, .target = asked.target, .headers = headers_as(asked, context->user)};
+  net::Request request{.method = asked.method,
+                       .target = asked.target,
+                       .headers = headers_as(forwarded_headers(asked, options_), context->user)};
   if (has_line_break(request.headers))
     return Status::bad_request("the user's name or groups cannot be sent in a header");
   request.headers.set("Audit-ID", context->audit_id());
   request.body = context->exchange()->take_body();
   auto transport = groups_.connect(service, Duration::zero());
   if (!transport.ok()) return Status::unavailable(transport.status().message());
-  return streams_.start([context, transport = *transport, request = std::move(request)](const std::stop_token& stop) {
-    relay(*context, *transport, request, stop);
-  });
+  return streams_.start(context->user,
+                        [context, transport = *transport, request = std::move(request)](const std::stop_token& stop) {
+                          relay(*context, *transport, request, stop);
+                        });
 }
 
 }  // namespace trireme::apiserver::aggregation

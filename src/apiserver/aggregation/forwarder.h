@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "apiserver/aggregation/remote_groups.h"
+#include "apiserver/api_server.h"
 #include "apiserver/http/context.h"
 #include "apiserver/streaming/streams.h"
 
@@ -15,8 +16,9 @@ bool takes_over(const ServicePointer& service, const Snapshot& snapshot);
 /// Passes authorized requests on to extension API servers, with the user in headers. Thread-safe.
 class Forwarder {
  public:
-  /// `groups` must outlive it.
-  explicit Forwarder(RemoteGroups& groups) : groups_(groups) {}
+  /// Both must outlive it.
+  Forwarder(const Options& options, RemoteGroups& groups)
+      : options_(options), groups_(groups), streams_(options.max_streams_per_user) {}
 
   /// False, with nothing answered, when the request is for this server.
   bool forward(const std::shared_ptr<RequestContext>& context);
@@ -26,6 +28,7 @@ class Forwarder {
  private:
   Status start(const std::shared_ptr<RequestContext>& context, const api::apiregistrationv1::APIService& service);
 
+  const Options& options_;
   RemoteGroups& groups_;
   Streams streams_;
 };

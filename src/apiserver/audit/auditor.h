@@ -16,12 +16,17 @@ class Record;
 /// Decides by the policy which requests are recorded, and writes their events to all sinks. Thread-safe.
 class Auditor : public std::enable_shared_from_this<Auditor> {
  public:
-  Auditor(std::vector<Rule> policy, std::vector<std::unique_ptr<Sink>> sinks, std::shared_ptr<Clock> clock)
-      : policy_(std::move(policy)), sinks_(std::move(sinks)), clock_(std::move(clock)) {}
+  /// An event leaves out an object of more than `max_object_bytes`.
+  Auditor(std::vector<Rule> policy, std::vector<std::unique_ptr<Sink>> sinks, std::shared_ptr<Clock> clock,
+          size_t max_object_bytes)
+      : policy_(std::move(policy)),
+        sinks_(std::move(sinks)),
+        clock_(std::move(clock)),
+        max_object_bytes_(max_object_bytes) {}
 
-  /// Writes the stage RequestReceived. Null when the request is not recorded.
-  std::shared_ptr<Record> begin(const net::Request& request, const authz::Attributes& attributes, const std::string& id,
-                                const authn::UserInfo* impersonated);
+  /// Writes the stage RequestReceived. Null when the request is not recorded. Fails if a strict sink has failed.
+  Result<std::shared_ptr<Record>> begin(const net::Request& request, const authz::Attributes& attributes,
+                                        const std::string& id);
 
  private:
   friend class Record;
@@ -29,9 +34,12 @@ class Auditor : public std::enable_shared_from_this<Auditor> {
   const std::vector<Rule> policy_;
   const std::vector<std::unique_ptr<Sink>> sinks_;
   const std::shared_ptr<Clock> clock_;
+  const size_t max_object_bytes_;
 };
 
 /// The event of one request. The stage ResponseComplete is written by `complete`, or else at the record's end.
+///
+/// What a client chooses (URL, names, headers) is cut to 1 KB a field, so that refused requests cannot flood the log.
 class Record {
  public:
   using Annotations = std::map<std::string, std::string>;
@@ -42,6 +50,10 @@ class Record {
   Record(const Record&) = delete;
   Record& operator=(const Record&) = delete;
 
+  /// The request has been authorized. Unless the user is anonymous, the event gets the whole URL.
+  void note_authorized(const net::Request& request, const authz::Attributes& attributes);
+  /// The body has passed the server's limits and is about to be decoded. `max_values` is that limit.
+  void note_body(const net::Request& request, size_t max_values);
   /// A streamed answer begins.
   void start(int code, const Annotations& annotations);
   void complete(int code, const Annotations& annotations, std::string_view content_type,
@@ -50,12 +62,18 @@ class Record {
  private:
   friend class Auditor;
   void note_answer(int code, const Annotations& annotations);
-  void write(std::string_view stage);
+  void add_object(const char* member, api::Value object, size_t bytes);
+  bool write(std::string_view stage);
 
   const std::shared_ptr<const Auditor> auditor_;
   const Rule& rule_;
   api::Value event_;
+  size_t max_field_bytes_ = 1024;
   bool completed_ = false;
 };
+
+/// Completes `record` with the status of the answer, for a handler that writes to the exchange directly.
+std::shared_ptr<net::Exchange> recorded_exchange(std::shared_ptr<net::Exchange> exchange,
+                                                 std::shared_ptr<Record> record, Record::Annotations annotations);
 
 }  // namespace trireme::apiserver::audit

@@ -35,7 +35,7 @@ class LogSink final : public Sink {
     return {};
   }
 
-  void write(const api::Value& event) override {
+  bool write(const api::Value& event, bool before_request) override {
     const std::string line = api::to_json(event) + '\n';
     const std::lock_guard lock(mutex_);
     if (to_file() && settings_.max_megabytes > 0 && ::lseek(file_, 0, SEEK_END) >= settings_.max_megabytes << 20)
@@ -44,6 +44,7 @@ class LogSink final : public Sink {
     if (failed && !failing_)
       log::error("Cannot write the audit log", {{"path", settings_.path}, {"error", std::strerror(errno)}});
     failing_ = failed;
+    return !(failed && before_request && settings_.mode == Mode::kBlockingStrict);
   }
 
  private:
@@ -86,23 +87,31 @@ class LogSink final : public Sink {
 
 class WebhookSink final : public Sink {
  public:
-  WebhookSink(webhook::Remote remote, std::shared_ptr<Clock> clock)
-      : remote_(std::move(remote)), clock_(std::move(clock)) {}
+  WebhookSink(webhook::Remote remote, Mode mode, std::shared_ptr<Clock> clock)
+      : remote_(std::move(remote)), mode_(mode), clock_(std::move(clock)) {}
 
-  void write(const api::Value& event) override {
+  bool write(const api::Value& event, bool before_request) override {
+    const bool blocks = before_request && mode_ != Mode::kBatch;
+    if (blocks && remote_.send(event_list(api::Value::Array(1, event))).ok()) return true;
     std::string json = api::to_json(event);
     const std::lock_guard lock(mutex_);
     if (waiting_bytes_ + json.size() > kMaxWaitingBytes) {
       ++dropped_;
-      return;
+    } else {
+      waiting_bytes_ += json.size();
+      waiting_.push_back(std::move(json));
     }
-    waiting_bytes_ += json.size();
-    waiting_.push_back(std::move(json));
+    return !blocks || mode_ != Mode::kBlockingStrict;
   }
 
  private:
   static constexpr size_t kMaxWaitingBytes = size_t{32} << 20;
   static constexpr size_t kBatch = 400;
+  static constexpr size_t kBatchBytes = size_t{1} << 20;
+
+  static api::Value event_list(api::Value::Array events) {
+    return api::Value::Map{{"apiVersion", "audit.k8s.io/v1"}, {"kind", "EventList"}, {"items", std::move(events)}};
+  }
 
   void run(const std::stop_token& stop) {
     for (bool last = false; !last;) {
@@ -113,12 +122,13 @@ class WebhookSink final : public Sink {
 
   /// Whether any events were sent.
   bool send_batch() {
-    api::Value list =
-        api::Value::Map{{"apiVersion", "audit.k8s.io/v1"}, {"kind", "EventList"}, {"items", api::Value::array()}};
+    api::Value list = event_list({});
     api::Value::Array& items = list["items"].as_array();
     std::unique_lock lock(mutex_);
-    while (items.size() < std::min(waiting_.size(), kBatch))
+    for (size_t bytes = 0; items.size() < std::min(waiting_.size(), kBatch) && bytes < kBatchBytes;) {
+      bytes += waiting_[items.size()].size();
       items.push_back(api::parse_value(waiting_[items.size()]).value_or(api::Value()));
+    }
     if (dropped_ > 0)
       log::error("Dropped audit events that the webhook did not take", {{"count", std::exchange(dropped_, 0)}});
     if (items.empty()) return false;
@@ -136,6 +146,7 @@ class WebhookSink final : public Sink {
   }
 
   const webhook::Remote remote_;
+  const Mode mode_;
   const std::shared_ptr<Clock> clock_;
   std::mutex mutex_;
   std::deque<std::string> waiting_;
@@ -155,8 +166,8 @@ Result<std::unique_ptr<Sink>> log_sink(LogSettings settings, std::shared_ptr<Clo
   return std::unique_ptr<Sink>(std::move(sink));
 }
 
-std::unique_ptr<Sink> webhook_sink(webhook::Remote remote, std::shared_ptr<Clock> clock) {
-  return std::make_unique<WebhookSink>(std::move(remote), std::move(clock));
+std::unique_ptr<Sink> webhook_sink(webhook::Remote remote, Mode mode, std::shared_ptr<Clock> clock) {
+  return std::make_unique<WebhookSink>(std::move(remote), mode, std::move(clock));
 }
 
 }  // namespace trireme::apiserver::audit

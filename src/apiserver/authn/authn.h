@@ -25,6 +25,8 @@ struct UserInfo {
   std::string uid;
   std::vector<std::string> groups;
   std::map<std::string, std::vector<std::string>> extra;
+  /// The authenticated user that acts under this name; null without impersonation.
+  std::shared_ptr<const UserInfo> impersonator = nullptr;
 
   bool in_group(std::string_view group) const;
 };

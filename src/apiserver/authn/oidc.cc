@@ -3,23 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <mutex>
 
 #include "apiserver/authn/bearer.h"
-#include "apiserver/webhook/client.h"
-#include "base/log.h"
-#include "base/task_pool.h"
+#include "apiserver/authn/oidc_keys.h"
 #include "base/text.h"
 #include "net/jwt.h"
 
 namespace trireme::apiserver::authn {
 namespace {
 
-using ProviderKeys = std::vector<net::VerificationKey>;
-
-constexpr Duration kKeysLifetime = std::chrono::hours(1);
-/// Unauthenticated clients can send tokens that fit no key, which must not make this server flood the provider.
-constexpr Duration kFetchPause = std::chrono::seconds(10);
 constexpr double kNotBeforeLeewaySeconds = 300;
 
 /// The claims of a token whose signature has not been checked; null for a text that is no JWT.
@@ -29,8 +21,9 @@ api::Value unverified_claims(std::string_view token) {
   return json.ok() ? api::parse_value(*json).value_or(api::Value()) : api::Value();
 }
 
-/// A claim or an expression's value that is a text, a list of texts, or null.
-Result<std::vector<std::string>> mapped_texts(const ClaimMapping& mapping, const api::Value& claims) {
+/// A claim or an expression's value that is a text, null, or with `may_be_list` a list of texts.
+Result<std::vector<std::string>> mapped_texts(const ClaimMapping& mapping, const api::Value& claims,
+                                              bool may_be_list = true) {
   cel::Value value;
   if (mapping.expression) {
     TRY_ASSIGN(value, mapping.expression.evaluate(claims));
@@ -39,7 +32,7 @@ Result<std::vector<std::string>> mapped_texts(const ClaimMapping& mapping, const
   }
   std::vector<std::string> texts;
   if (value.as<cel::Null>() != nullptr) return texts;
-  for (const cel::Value& each : value.is_list() ? value.elements() : std::vector{value}) {
+  for (const cel::Value& each : may_be_list&& value.is_list() ? value.elements() : std::vector{value}) {
     const auto* text = each.as<std::string>();
     if (text == nullptr)
       return Status::unauthorized(fmt::format("{}{} is no string", mapping.claim, mapping.expression.text()));
@@ -78,7 +71,10 @@ api::Value user_variable(const UserInfo& user) {
 class OidcAuthenticator final : public Authenticator {
  public:
   OidcAuthenticator(OidcIssuer issuer, std::shared_ptr<Clock> clock)
-      : issuer_(std::move(issuer)), clock_(std::move(clock)) {}
+      : issuer_(std::move(issuer)),
+        clock_(std::move(clock)),
+        keys_(
+            issuer_.url, [this](const std::stop_token& stop) { return fetch_provider_keys(issuer_, stop); }, clock_) {}
 
   Result<std::optional<UserInfo>> authenticate(const net::Request& request) override {
     const std::string token = bearer_token(request).value_or("");
@@ -92,7 +88,9 @@ class OidcAuthenticator final : public Authenticator {
 
  private:
   Status verify(const std::string& token, const api::Value& claims) {
-    if (!net::verify_jwt(token, *keys(kKeysLifetime)).ok()) TRY(net::verify_jwt(token, *keys(kFetchPause)).status());
+    if (!net::verify_jwt(token, *keys_.known(), issuer_.algorithms).ok()) {
+      TRY(net::verify_jwt(token, *keys_.refreshed(), issuer_.algorithms).status());
+    }
     const double now = std::chrono::duration<double>(clock_->now().time_since_epoch()).count();
     const api::Value* expires = claims.find("exp");
     if (expires == nullptr || !expires->is_number() || expires->as_double() < now)
@@ -108,7 +106,7 @@ class OidcAuthenticator final : public Authenticator {
   }
 
   Result<UserInfo> user_of(const api::Value& claims) const {
-    TRY_ASSIGN(const auto names, mapped_texts(issuer_.username, claims));
+    TRY_ASSIGN(const auto names, mapped_texts(issuer_.username, claims, /*may_be_list=*/false));
     if (names.size() != 1) return Status::unauthorized("the token has no user name");
     const api::Value* verified = claims.find("email_verified");
     if (issuer_.username.claim == "email" && verified != nullptr && *verified != api::Value(true)) {
@@ -116,7 +114,7 @@ class OidcAuthenticator final : public Authenticator {
     }
     UserInfo user{.name = names.front()};
     TRY_ASSIGN(user.groups, mapped_texts(issuer_.groups, claims));
-    TRY_ASSIGN(const auto uids, mapped_texts(issuer_.uid, claims));
+    TRY_ASSIGN(const auto uids, mapped_texts(issuer_.uid, claims, /*may_be_list=*/false));
     if (!uids.empty()) user.uid = uids.front();
     for (const auto& [key, mapping] : issuer_.extra) {
       TRY_ASSIGN(auto values, mapped_texts(mapping, claims));
@@ -128,58 +126,9 @@ class OidcAuthenticator final : public Authenticator {
     return user;
   }
 
-  /// Fetched again when the last attempt is older than `age`. Known keys stay in use while the provider is down.
-  std::shared_ptr<const ProviderKeys> keys(Duration age) {
-    const TaskPool::Waiting waiting;
-    const std::lock_guard lock(mutex_);
-    if (attempted_ && clock_->monotonic() - *attempted_ < age) return keys_;
-    auto fetched = fetch_keys();
-    attempted_ = clock_->monotonic();
-    if (fetched.ok()) {
-      keys_ = std::make_shared<const ProviderKeys>(std::move(*fetched));
-    } else {
-      log::warning("Cannot fetch the keys of an OIDC provider", {{"issuer", issuer_.url}, {"error", fetched.status()}});
-    }
-    return keys_;
-  }
-
-  Result<api::Value> fetch(const std::string& url) const {
-    if (!url.starts_with("https://")) return Status::bad_request(fmt::format("\"{}\" is no https URL", url));
-    const auto [base, path] = webhook::split_url(url);
-    TRY_ASSIGN(const auto transport, net::http_transport({.base_url = base,
-                                                          .tls = {.ca_pem = issuer_.ca_pem},
-                                                          .timeout = kFetchPause,
-                                                          .max_response_bytes = size_t{1} << 20}));
-    TRY_ASSIGN(const net::Response response, transport->round_trip({.target = path}));
-    if (response.status != 200) return Status::unavailable(fmt::format("{} answered {}", url, response.status));
-    return api::parse_value(response.body);
-  }
-
-  Result<ProviderKeys> fetch_keys() const {
-    const std::string well_known =
-        issuer_.url + (issuer_.url.ends_with('/') ? "" : "/") + ".well-known/openid-configuration";
-    TRY_ASSIGN(const api::Value provider, fetch(issuer_.discovery_url.empty() ? well_known : issuer_.discovery_url));
-    if (const std::string_view named = provider.text_at({"issuer"}); named != issuer_.url) {
-      return Status::bad_request(fmt::format("the provider calls itself \"{}\"", named));
-    }
-    TRY_ASSIGN(const api::Value set, fetch(std::string(provider.text_at({"jwks_uri"}))));
-    const api::Value* listed = set.find("keys");
-    if (listed == nullptr || !listed->is_array()) return Status::bad_request("the provider lists no keys");
-    ProviderKeys found;
-    for (const api::Value& key : listed->as_array()) {
-      const auto member = [&](std::string_view name) { return std::string(key.text_at({name})); };
-      const auto pem = member("kty") == "RSA" ? net::rsa_public_key(member("n"), member("e"))
-                                              : net::p256_public_key(member("x"), member("y"));
-      if (pem.ok() && member("use") != "enc") found.push_back({member("kid"), *pem});
-    }
-    return found;
-  }
-
   const OidcIssuer issuer_;
   const std::shared_ptr<Clock> clock_;
-  std::mutex mutex_;
-  std::optional<Duration> attempted_;
-  std::shared_ptr<const ProviderKeys> keys_ = std::make_shared<ProviderKeys>();
+  ProviderKeyCache keys_;
 };
 
 }  // namespace

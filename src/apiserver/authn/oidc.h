@@ -7,8 +7,8 @@
 
 namespace trireme::apiserver::authn {
 
-/// Accepts the ID tokens of an OpenID Connect provider that are signed by RS256 or ES256. The provider's keys are
-/// fetched with the first token, after an hour, and when a token fits none of them.
+/// Accepts the ID tokens of an OpenID Connect provider. The provider's keys are fetched with the first token, after an
+/// hour, and when a token fits none of them. A token that fits a known key never waits for the provider.
 std::shared_ptr<Authenticator> oidc_authenticator(OidcIssuer issuer, std::shared_ptr<Clock> clock);
 
 }  // namespace trireme::apiserver::authn

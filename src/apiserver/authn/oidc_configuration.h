@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cel/setting.h"
+#include "net/jwt.h"
 
 namespace trireme::apiserver::authn {
 
@@ -29,6 +30,7 @@ struct OidcIssuer {
   std::string discovery_url;  ///< Empty: the well-known place below `url`.
   std::string ca_pem;         ///< Empty: the system's authorities.
   std::vector<std::string> audiences;
+  std::vector<std::string> algorithms = net::jwt_algorithms();
   std::vector<TokenRule> claim_rules;
   ClaimMapping username;
   ClaimMapping groups;

@@ -17,4 +17,8 @@ inline const UserInfo& server_itself() {
   return user;
 }
 
+inline bool is_server_itself(const UserInfo& user) {
+  return user.name == server_itself().name && user.in_group(kMastersGroup);
+}
+
 }  // namespace trireme::apiserver::authn

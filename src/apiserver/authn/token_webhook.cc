@@ -49,7 +49,7 @@ class TokenWebhook final : public Authenticator {
     review["spec"]["audiences"] = api::Value::Array(audiences.begin(), audiences.end());
     std::string digest = token_digest(api::to_json(review));
     if (auto known = answers_.find(digest, clock_->monotonic())) return std::move(*known);
-    TRY_ASSIGN(api::Value reviewed, remote_.post(review));
+    TRY_ASSIGN(api::Value reviewed, remote_.post_with_retries(review, *clock_));
     TRY_ASSIGN(Answer answer, api::decode_json<Answer>(api::to_json(reviewed["status"])));
     answers_.add(std::move(digest), answer, clock_->monotonic() + ttl_);
     return answer;

@@ -43,6 +43,9 @@ std::string ClientCertificates::signer() const {
 }
 
 Result<std::optional<UserInfo>> X509Authenticator::authenticate(const net::Request& request) {
+  if (request.peer.certificate_rejected) {
+    return Status::unauthorized("x509: the client certificate has expired, or its authority is not trusted");
+  }
   const auto& certificate = request.peer.certificate;
   // A certificate without a name says nothing about who calls.
   if (!certificate || certificate->common_name.empty()) return std::optional<UserInfo>();

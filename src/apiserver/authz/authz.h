@@ -21,6 +21,7 @@ struct Attributes {
   std::string namespace_;
   std::string name;
   std::string field_selector;  ///< Of a collection, as in the query: "spec.nodeName=n1".
+  std::string label_selector;  ///< Likewise.
   std::string path;            ///< Of a request that names no resource: "/healthz".
   bool is_resource = false;
 };

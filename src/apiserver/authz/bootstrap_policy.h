@@ -25,6 +25,7 @@ std::vector<api::rbacv1::PolicyRule> node_rules(api::Level level = {});
 
 /// Creates what is missing and adds what existing roles and bindings lack (rights, subjects, labels), except where the
 /// annotation rbac.authorization.kubernetes.io/autoupdate is "false". Nothing is ever taken away.
-Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop);
+/// With `nodes_run_network`, nodes get the rights that the overlay, proxy, DNS and network policies need.
+Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop, bool nodes_run_network = true);
 
 }  // namespace trireme::apiserver::authz

@@ -69,10 +69,20 @@ bool add_missing(std::vector<PolicyRule>& current, const std::vector<PolicyRule>
   return added;
 }
 
+constexpr std::string_view kNodeNetwork = "system:trireme-node-network";
+
+/// Takes back the right to read whole pods, which earlier builds gave to all nodes. True when the role had it.
+bool revoke_whole_pods(api::rbacv1::ClusterRole& role) {
+  if (role.metadata.name != kNodeNetwork) return false;
+  const std::vector<std::string> earlier = {"services", "nodes", "namespaces", "pods"};
+  return std::erase_if(role.rules, [&](const PolicyRule& rule) { return rule.resources == earlier; }) > 0;
+}
+
 /// True when `current` lacked something of `wanted`, which it has now.
 template <typename T>
 bool complete(T& current, const T& wanted) {
   bool changed = add_missing(current.metadata.labels, wanted.metadata.labels);
+  if constexpr (std::is_same_v<T, api::rbacv1::ClusterRole>) changed = revoke_whole_pods(current) || changed;
   changed = add_missing(current.metadata.annotations, wanted.metadata.annotations) || changed;
   if constexpr (requires { current.rules; }) {
     changed = add_missing(current.rules, wanted.rules) || changed;
@@ -126,7 +136,7 @@ class Reconciler {
 
 }  // namespace
 
-Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop) {
+Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop, bool nodes_run_network) {
   Reconciler reconciler(server, std::move(stop));
   std::vector<std::function<Status()>> tasks;
   const auto add = [&](auto objects) {
@@ -136,7 +146,9 @@ Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop) {
   };
   add(bootstrap_cluster_roles(server.level()));
   add(bootstrap_roles());
-  add(bootstrap_cluster_role_bindings(server.level()));
+  auto bindings = bootstrap_cluster_role_bindings(server.level());
+  if (!nodes_run_network) std::erase_if(bindings, [](const auto& each) { return each.metadata.name == kNodeNetwork; });
+  add(std::move(bindings));
   add(bootstrap_role_bindings());
 
   // The store commits waiting writes together: several writers at once make a first start several times faster.

@@ -463,7 +463,8 @@ system:trireme-ingress
   get | core | secrets
   create patch update | core events.k8s.io | events
 system:trireme-node-network
-  get list watch | core | services nodes namespaces pods
+  get list watch | core | services nodes namespaces
+  list watch | core | pods/network
   get list watch | discovery.k8s.io | endpointslices
   get list watch | networking.k8s.io | networkpolicies
 )";

@@ -121,7 +121,15 @@ std::string_view object_used_by(const Pod& pod) {
         })) {
       return "clustertrustbundles";
     }
+    if (source.projected && std::ranges::any_of(source.projected->sources, [](const auto& part) {
+          return static_cast<bool>(part.service_account_token);
+        })) {
+      return "serviceaccounts (via projected volumes)";
+    }
     if (source.persistent_volume_claim) return "persistentvolumeclaims";
+    if (source.ephemeral) return "persistentvolumeclaims (via ephemeral volumes)";
+    if (source.csi) return "csidrivers (via CSI volumes)";
+    if (source.glusterfs) return "endpoints (via glusterFS volumes)";
   }
   if (!pod.spec.resource_claims.empty()) return "resourceclaims";
   return {};

@@ -1,5 +1,6 @@
 #include "apiserver/authz/webhook.h"
 
+#include "api/selectors.h"
 #include "apiserver/authn/bearer.h"
 #include "apiserver/webhook/client.h"
 #include "apiserver/webhook/remote.h"
@@ -7,6 +8,38 @@
 
 namespace trireme::apiserver::authz {
 namespace {
+
+api::Value requirement_value(const std::string& key, std::string_view operation,
+                             const std::vector<std::string>& values) {
+  api::Value requirement = api::Value::Map{{"key", key}, {"operator", operation}};
+  if (!values.empty()) requirement["values"] = api::Value::Array(values.begin(), values.end());
+  return requirement;
+}
+
+/// A requirement that cannot be expressed is left out, which makes the question wider, never narrower.
+void add_selectors(const Attributes& attributes, api::Value& resource) {
+  using Operator = api::SelectorOperator;
+  const auto add = [&](const char* selector, api::Value requirement) {
+    api::Value& requirements = resource[selector]["requirements"];
+    if (!requirements.is_array()) requirements = api::Value::array();
+    requirements.push_back(std::move(requirement));
+  };
+  if (const auto fields = api::FieldSelector::parse(attributes.field_selector); fields.ok()) {
+    for (const api::FieldRequirement& each : fields->requirements()) {
+      add("fieldSelector", requirement_value(each.field, each.equals ? "In" : "NotIn", {each.value}));
+    }
+  }
+  const auto labels = api::LabelSelector::parse(attributes.label_selector);
+  if (!labels.ok()) return;
+  for (const api::LabelRequirement& each : labels->requirements()) {
+    if (each.op == Operator::kGreaterThan || each.op == Operator::kLessThan) continue;
+    const std::string_view operation = each.op == Operator::kExists                                     ? "Exists"
+                                       : each.op == Operator::kDoesNotExist                             ? "DoesNotExist"
+                                       : each.op == Operator::kNotEquals || each.op == Operator::kNotIn ? "NotIn"
+                                                                                                        : "In";
+    add("labelSelector", requirement_value(each.key, operation, each.values));
+  }
+}
 
 /// A SubjectAccessReviewSpec of version v1, with its empty members, which conditions may then compare.
 api::Value review_spec(const Attributes& attributes) {
@@ -28,6 +61,7 @@ api::Value review_spec(const Attributes& attributes) {
                                                {"resource", attributes.resource},
                                                {"subresource", attributes.subresource},
                                                {"name", attributes.name}};
+  add_selectors(attributes, spec["resourceAttributes"]);
   return spec;
 }
 
@@ -66,7 +100,7 @@ class WebhookAuthorizer final : public Authorizer {
     const api::Value review = api::Value::Map{{"apiVersion", "authorization.k8s.io/" + settings_.version},
                                               {"kind", "SubjectAccessReview"},
                                               {"spec", std::move(spec)}};
-    TRY_ASSIGN(const api::Value answer, remote_.post(review));
+    TRY_ASSIGN(const api::Value answer, remote_.post_with_retries(review, *clock_));
     const auto says = [&](std::string_view name) {
       const api::Value* flag = answer.at_path({"status", name});
       return flag != nullptr && *flag == api::Value(true);

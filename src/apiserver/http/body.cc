@@ -14,6 +14,7 @@
 #include "api/value.h"
 #include "api/yaml.h"
 #include "apiserver/extensions/custom_objects.h"
+#include "apiserver/http/body_gate.h"
 
 namespace trireme::apiserver {
 
@@ -153,6 +154,10 @@ Status check_custom_type(const TypeMeta& given, const api::TypeInfo& expected, s
                       name != nullptr ? name->string_or_empty() : "", errors.take());
 }
 
+api::DecodeBudget budget_of(const RequestContext& context) {
+  return api::DecodeBudget(context.max_values * api::DecodeBudget::kBytesPerValue);
+}
+
 /// `repeated_keys` are those that the body had before it was converted from YAML.
 Result<api::Object> from_json(RequestContext& context, std::string_view json, const TypeMeta& given,
                               const api::TypeInfo& expected, std::vector<std::string> repeated_keys,
@@ -161,11 +166,14 @@ Result<api::Object> from_json(RequestContext& context, std::string_view json, co
   const bool ignore = validation == FieldValidation::kIgnore;
   std::vector<std::string> problems;
   api::Object object(expected);
-  if (ignore && first == api::FirstFault::kOfDocument) {
-    TRY(api::parse_json(expected, json, object.data()));
-  } else {
-    TRY(api::parse_json_strictly(expected, json, object.data(), problems, first));
+  // The gate has seen the body, but not what a patch or YAML's aliases have made of it.
+  if (json.size() > context.max_values && api::count_json_values(json) > context.max_values) {
+    return too_many_values(context.max_values);
   }
+  api::DecodeBudget budget = budget_of(context);
+  const Status parsed = api::parse_json_strictly(expected, json, object.data(), problems, first, &budget);
+  if (budget.exhausted()) return too_many_values(context.max_values);
+  TRY(parsed);
   if (api::CustomResource* custom = api::as_custom(object); custom != nullptr && context.custom) {
     std::vector<std::string> unknown;
     const Status refined = extensions::refine(*context.custom, *custom, ignore ? nullptr : &unknown);
@@ -255,7 +263,9 @@ Result<api::Object> decode_body(RequestContext& context, std::string body, const
                   "application/yaml");
   }
   api::Object object(expected);
-  Status parsed = api::parse_proto(expected, unwrapped->raw, object.data());
+  api::DecodeBudget budget = budget_of(context);
+  Status parsed = api::parse_proto(expected, unwrapped->raw, object.data(), budget);
+  if (budget.exhausted()) return too_many_values(context.max_values);
   if (!parsed.ok()) return unusable(given, expected, parsed.message());
   return object;
 }
@@ -291,7 +301,8 @@ Result<api::metav1::DeleteOptions> delete_options(RequestContext& context, std::
     if (media == Media::kProto) {
       TRY_ASSIGN(auto unwrapped, api::unwrap_proto(body));
       given = {std::string(unwrapped.api_version), std::string(unwrapped.kind)};
-      TRY(api::parse_proto(api::type_info<DeleteOptions>(), unwrapped.raw, &options));
+      api::DecodeBudget budget = budget_of(context);
+      TRY(api::parse_proto(api::type_info<DeleteOptions>(), unwrapped.raw, &options, budget));
     } else {
       if (media == Media::kYaml) {
         std::vector<std::string> repeated_keys;  // as in Go, the last one counts

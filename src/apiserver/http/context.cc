@@ -82,6 +82,8 @@ net::Headers RequestContext::common_headers(std::string_view content_type, net::
   headers.add("Audit-Id", audit_id_);
   if (!headers.has("Cache-Control")) headers.add("Cache-Control", "no-cache, private");
   if (!content_type.empty()) headers.add("Content-Type", std::string(content_type));
+  if (!strict_transport_security.empty())
+    headers.set("Strict-Transport-Security", std::string(strict_transport_security));
   if (!flow_schema_uid.empty()) headers.set("X-Kubernetes-Pf-Flowschema-Uid", flow_schema_uid);
   if (!priority_level_uid.empty()) headers.set("X-Kubernetes-Pf-Prioritylevel-Uid", priority_level_uid);
   for (const std::string_view warning : warnings.header_texts()) {

@@ -51,6 +51,15 @@ class RequestContext {
   /// For the audit log.
   std::map<std::string, std::string> annotations;
 
+  /// Counts a watch for its user. The watch keeps it until its end.
+  std::shared_ptr<void> watch_slot;
+  /// Pods are shown as api::slim_pod, because the user may read only `pods/network`.
+  bool slim_pods = false;
+  /// The most values that a body, or an object after a patch, may have.
+  size_t max_values = 0;
+  /// Sent as a header, unless it is empty. Lives as long as the server.
+  std::string_view strict_transport_security;
+
   /// Sent as headers; empty without priority and fairness.
   std::string flow_schema_uid;
   std::string priority_level_uid;

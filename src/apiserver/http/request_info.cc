@@ -118,11 +118,12 @@ Result<RequestInfo> parse_request_info(std::string_view method, std::string_view
     info.verb = query.flag("watch") ? "watch" : "list";
   }
   if (info.name.empty() && info.verb == "delete") info.verb = "deletecollection";
-  // A collection narrowed to one name is authorized as that name.
   if (info.name.empty() && (info.verb == "list" || info.verb == "watch" || info.verb == "deletecollection")) {
     info.field_selector = query.get("fieldSelector");
+    info.label_selector = query.get("labelSelector");
+    // A list or watch that is narrowed to one name is authorized as that name.
     auto selector = api::FieldSelector::parse(info.field_selector);
-    if (selector.ok()) {
+    if (selector.ok() && info.verb != "deletecollection") {
       if (const std::string* name = selector->exact("metadata.name")) info.name = *name;
     }
   }
@@ -145,6 +146,7 @@ authz::Attributes attributes_of(const RequestInfo& info, const authn::UserInfo& 
   attributes.namespace_ = info.ns;
   attributes.name = info.name;
   attributes.field_selector = info.field_selector;
+  attributes.label_selector = info.label_selector;
   attributes.path = info.path;
   attributes.is_resource = info.is_resource;
   return attributes;

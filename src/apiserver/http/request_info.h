@@ -48,6 +48,7 @@ struct RequestInfo {
   std::string subresource;
   std::string name;
   std::string field_selector;      ///< Of a collection, as given.
+  std::string label_selector;      ///< Likewise.
   std::vector<std::string> parts;  ///< From the resource on.
   bool watch_path = false;         ///< The /watch/ form.
 };

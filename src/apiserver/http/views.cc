@@ -2,6 +2,7 @@
 
 #include "api/codec.h"
 #include "api/custom_resource.h"
+#include "api/slim_pod.h"
 #include "api/status_convert.h"
 #include "api/types/flowcontrolv1.h"
 #include "api/yaml.h"
@@ -54,6 +55,11 @@ void respond_pieces(RequestContext& context, int code, std::vector<SharedBytes> 
     return context.respond(code, content_type(media), indent_json(join(pieces)) + '\n');
   }
   context.respond(code, content_type(media), std::move(pieces));
+}
+
+CachedPointer slimmed(const CachedObject& pod) {
+  const api::Object slim = api::Object::of(api::slim_pod(*pod.outline().as<api::corev1::Pod>()));
+  return std::make_shared<const CachedObject>(pod.key(), pod.revision(), slim);
 }
 
 /// Whether the objects must go through a webhook before they are shown. Their metadata alone need not.
@@ -270,6 +276,10 @@ void respond_list(RequestContext& context, const api::ResourceInfo& resource, Li
     if (Status status = extensions::convert_stored(*context.custom, page.items); !status.ok())
       return context.fail(status);
   }
+  // A node in this process shares the server's objects, to which it has access anyway.
+  if (context.slim_pods && !context.accepted.local) {
+    for (CachedPointer& item : page.items) item = slimmed(*item);
+  }
   api::metav1::ListMeta metadata;
   metadata.resource_version = page.resource_version;
   metadata.continue_ = page.continue_token;
@@ -315,12 +325,14 @@ class Format : public WatchFormat {
         encoding_(encoding_of(context.accepted.media)),
         accepted_(context.accepted),
         include_(include),
+        slim_pods_(context.slim_pods),
         clock_(clock) {
     identity_ = std::string(resource.type->schema_name);
     identity_ += static_cast<char>('0' + static_cast<int>(encoding_));
     identity_ += static_cast<char>('0' + static_cast<int>(accepted_.view));
     identity_ += static_cast<char>('0' + static_cast<int>(include_));
     if (accepted_.beta_view) identity_ += 'b';
+    if (slim_pods_) identity_ += 's';
   }
 
   std::string_view identity() const override { return identity_; }
@@ -328,7 +340,7 @@ class Format : public WatchFormat {
   bool blocks() const override { return needs_webhook(custom_.get(), accepted_); }
 
   Result<Frame> frame(std::string_view event, const CachedPointer& stored, bool first) const override {
-    CachedPointer object = stored;
+    CachedPointer object = slim_pods_ ? slimmed(*stored) : stored;
     if (blocks()) TRY(extensions::convert_stored(*custom_, {&object, 1}));
     if (accepted_.view == View::kObject) {
       TRY_ASSIGN(SharedBytes body, object->body(*resource_.type, encoding_));
@@ -400,6 +412,7 @@ class Format : public WatchFormat {
   const Encoding encoding_;
   const Accepted accepted_;
   const RowObject include_;
+  const bool slim_pods_;
   const Clock& clock_;
   std::string identity_;
 };

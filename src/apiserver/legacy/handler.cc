@@ -78,6 +78,9 @@ class Handler final : public PathHandler {
     const net::Request& request = call.exchange->request();
     TRY(parse(request, target));
     if (target.resource == "operations") {
+      if (call.user.in_group(authn::kUnauthenticatedGroup)) {
+        return authz::forbidden({.user = call.user, .verb = "list", .resource = "operations", .is_resource = true}, "");
+      }
       if (!target.id.empty()) return api::not_found({"", "operations"}, target.id);
       Value list = Value::object();
       list["kind"] = "ServerOpList";
@@ -92,6 +95,7 @@ class Handler final : public PathHandler {
     // An id that leaves no name can name nothing, and must not address the whole collection.
     if (!target.id.empty() && name_of_id(target.id).empty()) return api::not_found({"", target.resource}, target.id);
     TRY_ASSIGN(net::Request translated, translate(request, *kind, target));
+    translated.headers.set("Audit-ID", call.audit_id);
     if (request.method == "POST" || request.method == "PUT") {
       TRY(translate_body(call, *kind, target, translated));
     } else if (request.method == "DELETE" && kind->kind == "ReplicationController") {
@@ -175,10 +179,7 @@ class Handler final : public PathHandler {
     // The body may still name another namespace, in which a known user has rights.
     const bool settled = target.ns || !kind.namespaced || translated.method == "PUT";
     if (!settled && !call.user.in_group(authn::kUnauthenticatedGroup)) return {};
-    net::Request bare;
-    bare.method = translated.method;
-    bare.target = translated.target;
-    bare.headers.set("Accept", std::string(kProtocolJson));
+    net::Request bare = translated;
     bare.headers.set("Content-Type", std::string(kProtocolJson));
     const net::Response answer = server_.call(std::move(bare), call.user);
     if (answer.status != 403) return {};
@@ -194,9 +195,8 @@ class Handler final : public PathHandler {
     if (!legacy.is_object()) return Status::bad_request("the body must be an object");
     Value object;
     if (translated.method == "PUT") {
-      net::Request get;
-      get.target = translated.target;
-      get.headers.set("Accept", std::string(kProtocolJson));
+      net::Request get = translated;
+      get.method = "GET";
       net::Response stored = server_.call(std::move(get), call.user);
       if (stored.status != 200) {
         return api::parse_status(stored.status, stored.body, "get", {"", kind.v1_resource}, name_of_id(target.id));

@@ -169,7 +169,10 @@ Result<Asked> read_question(const AccessQuestion& question) {
   if (wanted.field_selector) {
     note("fieldSelector", read_selector(*wanted.field_selector, attributes.field_selector));
   }
-  if (wanted.label_selector) note("labelSelector", read_selector(*wanted.label_selector));
+  if (wanted.label_selector) {
+    note("labelSelector", read_selector(*wanted.label_selector));
+    attributes.label_selector = wanted.label_selector->raw_selector;
+  }
   return out;
 }
 

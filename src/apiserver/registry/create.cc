@@ -88,6 +88,7 @@ admission::Attributes Writer::attributes_of(const WriteRequest& request, admissi
   attributes.subresource = request.subresource;
   attributes.ns = request.ns;
   attributes.name = request.name;
+  attributes.named_in_url = !request.name.empty();
   attributes.user = &request.user;
   attributes.dry_run = request.dry_run;
   attributes.warnings = request.warnings;

@@ -154,11 +154,14 @@ Result<Writer::Deleted> Writer::remove_once(const WriteRequest& request, const a
     return api::forbidden(request.resource, request.name, "this namespace may not be deleted");
   }
   if (options.preconditions) TRY(check_deletion(request.resource, stored->metadata(), *options.preconditions));
-  admission::Attributes attributes = attributes_of(request, admission::Operation::kDelete);
-  attributes.old_object = &stored->object();
-  attributes.options = [&options] { return api::to_value(api::Object::of(options)).value_or(api::Value()); };
-  TRY(admission_.admit(attributes));
-  TRY(admission_.validate(attributes));
+  // The deletion behind an eviction is no request of its own: the eviction has been admitted.
+  if (request.subresource.empty()) {
+    admission::Attributes attributes = attributes_of(request, admission::Operation::kDelete);
+    attributes.old_object = &stored->object();
+    attributes.options = [&options] { return api::to_value(api::Object::of(options)).value_or(api::Value()); };
+    TRY(admission_.admit(attributes));
+    TRY(admission_.validate(attributes));
+  }
 
   api::Object object = stored->object().clone();
   apply_propagation(request.resource, object, options);

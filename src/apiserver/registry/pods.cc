@@ -109,7 +109,9 @@ void respond_success(RequestContext& context) {
 
 void Registry::bind(const Context& context) {
   auto run = [&]() -> Status {
-    auto request = write_request(context, pods());
+    // Admission sees the resource that the URL names.
+    const bool of_pod = !context->info.subresource.empty();
+    auto request = write_request(context, of_pod ? pods() : api::resource_of<corev1::Binding>());
     TRY(request.status());
     TRY_ASSIGN(api::Object body,
                decode_body(*context, context->exchange()->take_body(), api::type_info<corev1::Binding>()));
@@ -134,7 +136,6 @@ void Registry::bind(const Context& context) {
       return api::invalid("", "Binding", name, errors.take());
     }
     request->name = name;
-    request->subresource = "binding";
     TRY(writer_->admit_body(*request, body));
     return writer_
         ->edit(pods(), request->ns, name, request->dry_run,
@@ -250,12 +251,10 @@ void Registry::evict(const Context& context) {
     if (eviction.delete_options) options = *eviction.delete_options;
     TRY(check_delete_options(options));
     if (!options.dry_run.empty()) request->dry_run = true;
-    // Before anything is spent or marked: the deletion that follows is admitted too, but comes last.
     TRY(writer_->admit_body(*request, body));
     if (eviction.metadata.name != request->name) {
       return Status::bad_request("name in URL does not match name in Eviction object");
     }
-    request->subresource.clear();
     return evict_pod(*request, options);
   };
   if (Status status = run(); !status.ok()) return context->fail(status);

@@ -312,7 +312,9 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
   }();
   if (!prepared.ok()) return context->fail(prepared);
 
-  options.on_end = [audited = context->audit, metrics = metrics_] { metrics->watch_ended(); };
+  options.on_end = [audited = context->audit, slot = context->watch_slot, metrics = metrics_] {
+    metrics->watch_ended();
+  };
   auto watcher = std::make_shared<Watcher>(std::move(options));
   context->start_stream(200,
                         context->accepted.local ? net::kLocalMediaType : content_type(context->accepted.media, true));

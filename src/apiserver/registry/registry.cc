@@ -7,6 +7,7 @@
 #include "api/status_convert.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/validation/meta.h"
+#include "apiserver/authn/server_itself.h"
 #include "apiserver/discovery/subresources.h"
 #include "apiserver/extensions/conversion.h"
 #include "apiserver/http/body.h"
@@ -116,6 +117,7 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
       reader_(options.caches, options.clock, std::move(metrics), options.random),
       usage_(options.caches, options.clock, options.kubelet_transport),
       components_(options.caches),
+      streams_(options.max_streams_per_user),
       streaming_(options, streams_),
       remote_groups_({options.caches, options.clock, options.front_proxy_identity,
                       [this](const auto& name, const auto& condition) {
@@ -158,7 +160,12 @@ void Registry::stop() {
 void Registry::serve(const Context& context) {
   const RequestInfo& info = context->info;
   const api::ResourceInfo* resource = api::find_resource(info.group, info.version, info.resource);
-  if (resource != nullptr && !options_.level.serves(*resource, info.subresource)) resource = nullptr;
+  if (resource != nullptr && !options_.level.serves(*resource, info.subresource)) {
+    // The server keeps its default objects also of the kinds that --runtime-config has switched off.
+    const bool kept =
+        authn::is_server_itself(context->user) && api::Level{options_.level.minor}.serves(*resource, info.subresource);
+    if (!kept) resource = nullptr;
+  }
   if (resource == nullptr) {
     auto found = definitions_->find(info.group, info.version, info.resource);
     if (!found.ok()) return context->fail(found.status());
@@ -223,8 +230,8 @@ void Registry::serve(const Context& context) {
 void Registry::usage(const Context& context, const api::ResourceInfo& resource) {
   if (!usage_.may_wait()) return usage_.serve(*context, resource, {});
   // It waits for kubelets: not on one of the server's workers.
-  Status started =
-      measurements_.start([this, context, &resource](std::stop_token stop) { usage_.serve(*context, resource, stop); });
+  Status started = measurements_.start(
+      context->user, [this, context, &resource](std::stop_token stop) { usage_.serve(*context, resource, stop); });
   if (!started.ok()) context->fail(started);
 }
 

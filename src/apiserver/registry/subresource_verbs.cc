@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "api/defaults/defaults.h"
 #include "api/status_convert.h"
@@ -11,6 +12,7 @@
 #include "apiserver/discovery/subresources.h"
 #include "apiserver/http/body.h"
 #include "apiserver/registry/registry.h"
+#include "base/text.h"
 
 namespace trireme::apiserver {
 
@@ -37,8 +39,23 @@ api::Object proxy_options(const RequestInfo& info) {
   return api::Object::of(std::move(options));
 }
 
+Result<api::Object> port_forward_options(const Query& query) {
+  api::corev1::PodPortForwardOptions options;
+  for (const std::string& list : query.all("ports")) {
+    for (const std::string_view text : split_list(list)) {
+      uint16_t port = 0;
+      const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
+      if (error != std::errc() || end != text.data() + text.size()) {
+        return Status::bad_request(fmt::format("cannot convert to []int32: {} is not a port", api::go_quote(text)));
+      }
+      options.ports.push_back(port);
+    }
+  }
+  return api::Object::of(std::move(options));
+}
+
 /// What admission sees of a request that connects to a pod, a service or a node; null for other requests.
-api::Object connection_options(const RequestContext& context) {
+Result<api::Object> connection_options(const RequestContext& context) {
   namespace corev1 = api::corev1;
   const RequestInfo& info = context.info;
   if (info.subresource == "attach") return api::Object::of(stream_options<corev1::PodAttachOptions>(context.query));
@@ -47,8 +64,8 @@ api::Object connection_options(const RequestContext& context) {
     options.command = context.query.all("command");
     return api::Object::of(std::move(options));
   }
-  if (info.subresource == "portforward") return api::Object::of(corev1::PodPortForwardOptions());
-  if (info.subresource != "proxy") return {};
+  if (info.subresource == "portforward") return port_forward_options(context.query);
+  if (info.subresource != "proxy") return api::Object();
   if (info.resource == "pods") return proxy_options<corev1::PodProxyOptions>(info);
   return info.resource == "nodes" ? proxy_options<corev1::NodeProxyOptions>(info)
                                   : proxy_options<corev1::ServiceProxyOptions>(info);
@@ -70,9 +87,11 @@ void Registry::serve_subresource(const Context& context, const api::ResourceInfo
   if (found == known.end()) return context->fail(no_such_resource());
   bool deep = info.parts.size() > 3;
   if (deep && name != "proxy") return context->fail(no_such_resource());
-  if (api::Object options = connection_options(*context)) {
+  Result<api::Object> options = connection_options(*context);
+  if (!options.ok()) return context->fail(options.status());
+  if (*options) {
     const auto request = write_request(context, resource);
-    const Status admitted = request.ok() ? writer_->admit_connection(*request, std::move(options)) : request.status();
+    const Status admitted = request.ok() ? writer_->admit_connection(*request, std::move(*options)) : request.status();
     if (!admitted.ok()) return context->fail(admitted);
   }
   if (name == "proxy") return streaming_.proxy(context, resource);  // takes every method there is
@@ -128,6 +147,12 @@ void Registry::issue_token(const Context& context) {
                                                 : "may not specify a duration larger than 2^32 seconds");
       return api::invalid("authentication.k8s.io", "TokenRequest", "", errors.take());
     }
+    const int64_t longest = std::chrono::duration_cast<std::chrono::seconds>(options_.max_token_lifetime).count();
+    if (longest > 0 && seconds > longest) {
+      context->warnings.add(
+          fmt::format("requested expiration of {} seconds shortened to {} seconds", seconds, longest));
+      seconds = longest;
+    }
     authn::TokenParameters parameters{.ns = ns,
                                       .service_account = account->metadata.name,
                                       .service_account_uid = account->metadata.uid,
@@ -171,7 +196,8 @@ void Registry::issue_token(const Context& context) {
       parameters.bound_uid = uid;
       // Many programs read their pod's token once and never again. As upstream, the kubelet is told to renew it within
       // the hour, and the old one stays good as long as the pod is there, up to a year.
-      if (bound.kind == "Pod" && seconds == authn::kPodTokenSeconds && request.spec.audiences.empty()) {
+      if (options_.extend_pod_tokens && bound.kind == "Pod" && seconds == authn::kPodTokenSeconds &&
+          request.spec.audiences.empty()) {
         parameters.expiration_seconds = kExtendedTokenSeconds;
         parameters.warn_after_seconds = seconds;
       }

@@ -37,6 +37,14 @@ bool is_read_by_people(std::string_view user_agent) {
 /// Requests that last as long as the client likes have no time limit.
 bool is_long_running(const RequestInfo& info) { return info.verb == "watch" || is_answered_elsewhere(info); }
 
+/// Whether a request could be answered with slim pods (api/slim_pod.h). A field selector would tell what they leave
+/// out.
+bool lists_pods(const authz::Attributes& attributes) {
+  return attributes.is_resource && attributes.group.empty() && attributes.resource == "pods" &&
+         attributes.subresource.empty() && attributes.name.empty() && attributes.field_selector.empty() &&
+         (attributes.verb == "list" || attributes.verb == "watch");
+}
+
 /// The server keeps its own time, but what is no duration is refused.
 Status check_timeout(const RequestContext& context) {
   const std::string& timeout = context.query.get("timeout");
@@ -51,6 +59,8 @@ Status check_timeout(const RequestContext& context) {
 Server::Server(Options options)
     : options_(std::move(options)),
       metrics_(std::make_shared<Metrics>(options_.clock->now())),
+      body_gate_(options_.max_body_values, options_.clock),
+      user_loads_(options_.max_watches_per_user, options_.max_unsent_bytes),
       address_(options_.advertise_address) {
   if (!options_.caches) {
     options_.caches = std::make_shared<Caches>(CachesOptions{
@@ -58,7 +68,7 @@ Server::Server(Options options)
   }
   if (!options_.authorizer) options_.authorizer = authz::always_allow();
   registry_ = std::make_unique<Registry>(options_, metrics_);
-  forwarder_ = std::make_unique<aggregation::Forwarder>(registry_->remote_groups());
+  forwarder_ = std::make_unique<aggregation::Forwarder>(options_, registry_->remote_groups());
   metrics_->add_collector([this](std::string& out) { options_.admission.print_metrics(out); });
   if (options_.seats > 0) {
     fairness_ = std::make_unique<fairness::Dispatcher>(options_.caches, options_.seats,
@@ -112,6 +122,8 @@ std::shared_ptr<RequestContext> Server::make_context(std::shared_ptr<net::Exchan
   auto context = std::make_shared<RequestContext>(std::move(exchange), metrics_, *options_.clock, options_.random);
   const net::Request& request = context->request();
   context->query = Query(request.query());
+  context->max_values = options_.max_body_values;
+  context->strict_transport_security = options_.strict_transport_security;
   context->accepted.pretty = context->query.has("pretty") ? context->query.flag("pretty")
                                                           : is_read_by_people(request.headers.get("User-Agent"));
   auto info = parse_request_info(request.method, request.path(), context->query);
@@ -131,21 +143,30 @@ std::shared_ptr<RequestContext> Server::make_context(std::shared_ptr<net::Exchan
 void Server::handle(std::shared_ptr<net::Exchange> exchange) {
   auto context = make_context(std::move(exchange));
   if (!context) return;
-  const Status authenticated = authenticate(*context);
-  auto other = authenticated.ok() ? impersonated(*context) : authenticated;
-  begin_audit(*context, other.ok() && *other ? &**other : nullptr);
-  if (!other.ok()) return context->fail(other.status());
-  if (*other) context->user = std::move(**other);
+  const Status identified = identify(*context);
+  if (!begin_audit(*context)) return;
+  if (!identified.ok()) return context->fail(identified);
   if (fairness_ && !context->exchange()->local()) return fairness_->dispatch(context);
   route(context);
+}
+
+/// A request that passes is authenticated and authorized again when it is complete, and audited only then.
+std::string Server::screen(const std::shared_ptr<net::Exchange>& head) {
+  const auto context = make_context(head);
+  if (!context) return {};
+  Status allowed = identify(*context);
+  if (allowed.ok()) allowed = authorize_request(*context, find_path(context->info.path));
+  // The prefix keeps the name from being empty. An impersonator uses its own share, whichever names it takes.
+  if (allowed.ok()) return "user " + (context->user.impersonator ? *context->user.impersonator : context->user).name;
+  if (begin_audit(*context)) refuse(*context, allowed);
+  return {};
 }
 
 void Server::dispatch(std::shared_ptr<net::Exchange> exchange, const authn::UserInfo& user) {
   auto context = make_context(std::move(exchange));
   if (!context) return;
   context->user = user;
-  begin_audit(*context, nullptr);
-  route(context);
+  if (begin_audit(*context)) route(context);
 }
 
 net::Response Server::call(net::Request request, const authn::UserInfo& user) {
@@ -166,6 +187,7 @@ Status Server::authenticate(RequestContext& context) {
     if (user->has_value()) {
       context.user = std::move(**user);
       authn::add_authenticated_group(context.user);
+      context.exchange()->note_authenticated();
       return {};
     }
   }
@@ -174,6 +196,15 @@ Status Server::authenticate(RequestContext& context) {
     return api::unauthorized();
   context.user.name = authn::kAnonymous;
   context.user.groups = {std::string(authn::kUnauthenticatedGroup)};
+  return {};
+}
+
+Status Server::identify(RequestContext& context) {
+  TRY(authenticate(context));
+  TRY_ASSIGN(std::optional<authn::UserInfo> other, impersonated(context));
+  if (!other) return {};
+  other->impersonator = std::make_shared<const authn::UserInfo>(std::move(context.user));
+  context.user = std::move(*other);
   return {};
 }
 
@@ -186,7 +217,6 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
   auto need = [&](std::string group, std::string resource, std::string subresource, std::string_view ns,
                   std::string_view what) {
     authz::Attributes attributes;
-    attributes.user = context.user;
     attributes.verb = "impersonate";
     attributes.group = std::move(group);
     attributes.version = "v1";
@@ -229,7 +259,11 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
   } else {
     need("", "users", "", "", name);
   }
-  for (const authz::Attributes& attributes : needed) TRY(authorize(attributes));
+  for (authz::Attributes& each : needed) {
+    authz::Attributes attributes = std::move(each);
+    attributes.user = context.user;
+    TRY(authorize(attributes));
+  }
   authn::add_authenticated_group(target);
   if (name == authn::kAnonymous && !target.in_group(authn::kUnauthenticatedGroup)) {
     target.groups.emplace_back(authn::kUnauthenticatedGroup);
@@ -237,19 +271,48 @@ Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext
   return std::optional(std::move(target));
 }
 
-void Server::begin_audit(RequestContext& context, const authn::UserInfo* impersonated) const {
-  if (!options_.auditor) return;
-  context.audit = options_.auditor->begin(context.request(), attributes_of(context.info, context.user),
-                                          context.audit_id(), impersonated);
+bool Server::begin_audit(RequestContext& context) const {
+  if (!options_.auditor) return true;
+  auto record =
+      options_.auditor->begin(context.request(), attributes_of(context.info, context.user), context.audit_id());
+  if (record.ok()) {
+    context.audit = std::move(*record);
+  } else {
+    context.fail(record.status());
+  }
+  return record.ok();
 }
 
-Status Server::authorize_request(RequestContext& context, const authz::Attributes& attributes) {
-  const authz::Decision decision = options_.authorizer->authorize(attributes);
-  if (context.audit) {
+Status Server::authorize_request(RequestContext& context, const PathEntry* entry) {
+  // Such a handler authorizes each request that it makes for the user.
+  if (entry != nullptr && !entry->authorize) return {};
+  authz::Attributes attributes = attributes_of(context.info, context.user);
+  if (entry != nullptr) {
+    attributes.is_resource = false;
+    attributes.verb = lowered(context.request().method);
+  }
+  authz::Decision decision = options_.authorizer->authorize(attributes);
+  if (decision.verdict == authz::Decision::Verdict::kNoOpinion && lists_pods(attributes)) {
+    authz::Attributes network = attributes;
+    network.subresource = "network";
+    authz::Decision slim = options_.authorizer->authorize(network);
+    context.slim_pods = slim.allowed();
+    if (context.slim_pods) decision = std::move(slim);
+  }
+  if (options_.auditor) {
     context.annotations["authorization.k8s.io/decision"] = decision.allowed() ? "allow" : "forbid";
     context.annotations["authorization.k8s.io/reason"] = decision.reason;
   }
-  return decision.allowed() ? Status() : authz::forbidden(attributes, decision.reason);
+  if (!decision.allowed()) return authz::forbidden(attributes, decision.reason);
+  if (context.audit) context.audit->note_authorized(context.request(), attributes);
+  return {};
+}
+
+void Server::refuse(RequestContext& context, const Status& status) {
+  if (auto accepted = negotiate(context.request().headers.get("Accept"), {.views = true}); accepted.ok()) {
+    context.accepted.media = accepted->media;
+  }
+  context.fail(status);
 }
 
 Status Server::authorize(const authz::Attributes& attributes) {
@@ -274,21 +337,24 @@ void Server::add_path(std::string path, std::shared_ptr<PathHandler> handler, bo
 
 void Server::route(const std::shared_ptr<RequestContext>& context) {
   RequestInfo& info = context->info;
-  if (const PathEntry* entry = find_path(info.path)) {
-    if (entry->authorize) {
-      authz::Attributes attributes = attributes_of(info, context->user);
-      attributes.is_resource = false;
-      attributes.verb = lowered(context->request().method);
-      if (Status status = authorize_request(*context, attributes); !status.ok()) return context->fail(status);
-    }
-    return entry->handler->handle({context->exchange(), context->user});
+  const PathEntry* entry = find_path(info.path);
+  if (Status status = authorize_request(*context, entry); !status.ok()) return refuse(*context, status);
+  // Administrators must be able to act under any load.
+  if (!context->exchange()->local() && !context->user.in_group(authn::kMastersGroup)) {
+    if (Status status = user_loads_.admit(*context); !status.ok()) return refuse(*context, status);
   }
-  if (Status status = authorize_request(*context, attributes_of(info, context->user)); !status.ok()) {
-    if (auto accepted = negotiate(context->request().headers.get("Accept"), {.views = true}); accepted.ok()) {
-      context->accepted.media = accepted->media;
-    }
-    return context->fail(status);
+  // The body of a GET is never decoded, and such a request may run on the event loop, where nothing may wait.
+  const bool decoded = context->request().method != "GET" && !is_answered_elsewhere(info);
+  const Result<BodyGate::Pass> pass =
+      decoded || entry != nullptr ? body_gate_.enter(context->request()) : BodyGate::Pass();
+  if (!pass.ok()) return refuse(*context, pass.status());
+  if (entry != nullptr) {
+    const auto exchange = context->audit
+                              ? audit::recorded_exchange(context->exchange(), context->audit, context->annotations)
+                              : context->exchange();
+    return entry->handler->handle({exchange, context->user, context->audit_id()});
   }
+  if (context->audit && decoded) context->audit->note_body(context->request(), options_.max_body_values);
   if (draining_ && info.verb == "watch")
     return context->fail(api::too_many_requests("the API server is shutting down", 1));
   if (forwarder_->forward(context)) return;

@@ -11,9 +11,11 @@
 #include "apiserver/api_server.h"
 #include "apiserver/discovery/published.h"
 #include "apiserver/fairness/dispatcher.h"
+#include "apiserver/http/body_gate.h"
 #include "apiserver/http/context.h"
 #include "apiserver/http/health.h"
 #include "apiserver/http/metrics.h"
+#include "apiserver/http/user_loads.h"
 #include "apiserver/registry/registry.h"
 
 namespace trireme::apiserver {
@@ -26,6 +28,7 @@ class Server : public ApiServer {
   Status start();
 
   void handle(std::shared_ptr<net::Exchange> exchange) override;
+  std::string screen(const std::shared_ptr<net::Exchange>& head) override;
   void dispatch(std::shared_ptr<net::Exchange> exchange, const authn::UserInfo& user) override;
   net::Response call(net::Request request, const authn::UserInfo& user) override;
   void add_path(std::string path, std::shared_ptr<PathHandler> handler, bool authorize) override;
@@ -52,13 +55,17 @@ class Server : public ApiServer {
   };
   std::shared_ptr<RequestContext> make_context(std::shared_ptr<net::Exchange> exchange);
   Status authenticate(RequestContext& context);
+  /// Sets the context's user: the authenticated one, or the one whom that user may impersonate.
+  Status identify(RequestContext& context);
   /// The user that the request asks to act as, if any.
   Result<std::optional<authn::UserInfo>> impersonated(const RequestContext& context);
   Status authorize(const authz::Attributes& attributes);
-  /// The context's user is still the authenticated one. `impersonated` is null for a request without impersonation.
-  void begin_audit(RequestContext& context, const authn::UserInfo* impersonated) const;
-  /// Authorizes the request itself, and notes the decision for the audit log.
-  Status authorize_request(RequestContext& context, const authz::Attributes& attributes);
+  /// False if the request has been answered, because it cannot be recorded.
+  bool begin_audit(RequestContext& context) const;
+  /// Authorizes the request itself, and notes the decision for the audit log. `entry` is null for the server's own
+  /// paths.
+  Status authorize_request(RequestContext& context, const PathEntry* entry);
+  void refuse(RequestContext& context, const Status& status);
   void route(const std::shared_ptr<RequestContext>& context);
   void serve_path(RequestContext& context);
   const PathEntry* find_path(std::string_view path) const;
@@ -66,6 +73,8 @@ class Server : public ApiServer {
   Options options_;
   std::shared_ptr<Metrics> metrics_;
   Health health_;
+  BodyGate body_gate_;
+  UserLoads user_loads_;
   /// What discovery says as of now. Made anew when definitions of custom resources have changed.
   Result<std::shared_ptr<const Published>> published();
 

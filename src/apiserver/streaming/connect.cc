@@ -62,7 +62,7 @@ void Streaming::connect(const Context& context, const std::string& node, std::st
   const auto client = translated(*context, request);
   // One session may last for days: not on one of the server's workers.
   const Status started =
-      streams_.start([context, client, transport = *transport, request](const std::stop_token& stop) {
+      streams_.start(context->user, [context, client, transport = *transport, request](const std::stop_token& stop) {
         const Status passed = net::pass_on(client, *transport, request, stop, [&](int code, net::Headers& headers) {
           headers = context->begin(code, std::move(headers));
         });

@@ -106,7 +106,8 @@ void Streaming::log(const Context& context) {
   if (Status status = prepare(); !status.ok()) return context->fail(status);
   // Not scheduled yet: nothing has been logged.
   if (!transport) return reader->respond(200, context->begin(200, {{"Content-Type", "text/plain"}}), std::string());
-  Status started = streams_.start([=](std::stop_token stop) { stream(context, reader, *transport, request, stop); });
+  Status started =
+      streams_.start(context->user, [=](std::stop_token stop) { stream(context, reader, *transport, request, stop); });
   if (!started.ok()) context->fail(started);
 }
 

@@ -101,6 +101,7 @@ void Streaming::proxy(const Context& context, const api::ResourceInfo& resource)
     prefix.target_host = target.base_url.substr(target.base_url.find("://") + 3);
     net::HttpTransportOptions options;
     options.base_url = target.base_url;
+    options.upgraded_bytes_per_second = options_.max_connection_bytes_per_second;
     options.timeout = Duration::zero();       // the client decides how long it waits
     options.tls.insecure_skip_verify = true;  // a pod's certificate is for names that its own clients use
     TRY_ASSIGN(transport, net::http_transport(std::move(options)));
@@ -110,11 +111,12 @@ void Streaming::proxy(const Context& context, const api::ResourceInfo& resource)
   net::Request request;
   request.method = asked.method;
   request.target = (path.empty() ? "/" : std::string(path)) + query;
-  request.headers = forwarded_headers(asked);
+  request.headers = forwarded_headers(asked, options_);
   request.body = context->exchange()->take_body();
-  const Status started = streams_.start([context, transport, request, prefix](const std::stop_token& stop) {
-    answer(context, *transport, request, prefix, stop);
-  });
+  const Status started = streams_.start(
+      context->user, [context, transport, request = std::move(request), prefix](const std::stop_token& stop) {
+        answer(context, *transport, request, prefix, stop);
+      });
   if (!started.ok()) context->fail(started);
 }
 

@@ -17,8 +17,6 @@ namespace trireme::apiserver::webhook {
 namespace {
 
 constexpr size_t kMaxTransports = 256;
-/// Of one target. Each call holds a thread, so a webhook that hangs must not get them all.
-constexpr int kMaxCallsUnderWay = 128;
 /// A batch of converted objects is the largest answer.
 constexpr size_t kMaxAnswerBytes = size_t{64} << 20;
 constexpr size_t kMaxQuotedAnswer = 256;
@@ -71,6 +69,7 @@ Result<std::shared_ptr<net::Transport>> Client::connect(const Target& target, Du
     options.tls.server_name = fmt::format("{}.{}.svc", target.service, target.ns);
   } else {
     options.base_url = split_url(target.url).first;
+    options.use_proxy = true;
   }
   Key key(options.base_url, options.tls.server_name, target.ca_bundle, identity.certificate_pem, target.insecure,
           timeout);
@@ -109,9 +108,6 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
   const auto failed = [&](const Status& status) {
     return status.with_context(fmt::format("Post \"{}{}\"", url, query));
   };
-  const client::KubeconfigUser& user = user_for(target);
-  const auto transport = connect(target, timeout, {user.certificate_pem, user.key_pem});
-  if (!transport.ok()) return failed(transport.status());
   {
     const std::lock_guard lock(mutex_);
     int& calls = under_way_[url];
@@ -120,16 +116,46 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
     }
     ++calls;
   }
-  net::Request request;
-  request.target = split_url(url).second + query;
-  if (!user.username.empty())
-    request.headers.set("Authorization", "Basic " + base64_encode(user.username + ":" + user.password));
-  if (!user.token.empty()) request.headers.set("Authorization", "Bearer " + user.token);
-  auto answer = post_json(**transport, std::move(request), review);
-  const std::lock_guard lock(mutex_);
-  if (--under_way_[url] == 0) under_way_.erase(url);
-  if (answer.status().is(Reason::kTimeout)) return failed(Status::timeout("context deadline exceeded"));
-  return answer.status().is(Reason::kServiceUnavailable) ? failed(answer.status()) : answer;
+  const auto response = send_following_redirects(target, url + query, review, timeout);
+  {
+    const std::lock_guard lock(mutex_);
+    if (--under_way_[url] == 0) under_way_.erase(url);
+  }
+  if (response.status().is(Reason::kTimeout)) return failed(Status::timeout("context deadline exceeded"));
+  return response.ok() ? object_of(*response) : failed(response.status());
+}
+
+/// Only 307 and 308 keep the method and the body. Another host gets the credentials that are configured for that host.
+Result<net::Response> Client::send_following_redirects(Target target, std::string url, const api::Value& review,
+                                                       std::chrono::seconds timeout) {
+  const Clock& clock = *caches_->options().clock;
+  const Duration deadline = clock.monotonic() + timeout;
+  for (int redirects = 0; redirects <= kMaxRedirects; ++redirects) {
+    const client::KubeconfigUser& user = user_for(target);
+    TRY_ASSIGN(const auto transport, connect(target, timeout, {user.certificate_pem, user.key_pem}));
+    const auto [base, path] = split_url(url);
+    net::Request request{.target = path};
+    if (!user.username.empty())
+      request.headers.set("Authorization", "Basic " + base64_encode(user.username + ":" + user.password));
+    if (!user.token.empty()) request.headers.set("Authorization", "Bearer " + user.token);
+    TRY_ASSIGN(net::Response response, send_json(*transport, std::move(request), review));
+    if ((response.status != 307 && response.status != 308) || !response.headers.has("Location")) return response;
+    if (clock.monotonic() >= deadline) return Status::timeout("the redirects took too long");
+    url = resolve_location(url, response.headers.get("Location"));
+    if (!url.starts_with("https://")) return Status::unavailable("the redirect does not lead to an https URL");
+    if (const std::string next = split_url(url).first; next != base && next + ":443" != base) target.url = url;
+  }
+  return Status::unavailable(fmt::format("stopped after {} redirects", kMaxRedirects));
+}
+
+std::string resolve_location(std::string_view url, std::string_view location) {
+  location = location.substr(0, location.find('#'));
+  if (location.substr(0, location.find('/')).ends_with(':')) return std::string(location);
+  if (location.starts_with("//")) return "https:" + std::string(location);
+  const auto [base, target] = split_url(url);
+  const std::string path = target.substr(0, target.find('?'));
+  if (location.starts_with('/')) return base + std::string(location);
+  return base + (location.starts_with('?') ? path : path.substr(0, path.rfind('/') + 1)) + std::string(location);
 }
 
 std::pair<std::string, std::string> split_url(std::string_view url) {
@@ -137,24 +163,25 @@ std::pair<std::string, std::string> split_url(std::string_view url) {
   return {std::string(url.substr(0, slash)), std::string(slash == std::string_view::npos ? "/" : url.substr(slash))};
 }
 
-Result<std::string> send_json(net::Transport& transport, net::Request request, const api::Value& body) {
+Result<net::Response> send_json(net::Transport& transport, net::Request request, const api::Value& body) {
   request.method = "POST";
   request.headers.set("Content-Type", "application/json");
   request.headers.set("Accept", "application/json, */*");
   request.headers.set("User-Agent", "kube-apiserver-admission");
   request.body = api::to_json(body);
   const Waiting waiting;
-  TRY_ASSIGN(net::Response response, transport.round_trip(request));
-  if (response.status < 200 || response.status > 206) {
-    return Status::internal(fmt::format("an error on the server ({}) has prevented the request from succeeding",
-                                        api::go_quote(response.body.substr(0, kMaxQuotedAnswer))));
-  }
-  return std::move(response.body);
+  return transport.round_trip(request);
 }
 
-Result<api::Value> post_json(net::Transport& transport, net::Request request, const api::Value& body) {
-  TRY_ASSIGN(const std::string text, send_json(transport, std::move(request), body));
-  auto answer = api::parse_value(text);
+Status check_success(const net::Response& response) {
+  if (response.status >= 200 && response.status <= 206) return {};
+  return Status::internal(fmt::format("an error on the server ({}) has prevented the request from succeeding",
+                                      api::go_quote(response.body.substr(0, kMaxQuotedAnswer))));
+}
+
+Result<api::Value> object_of(const net::Response& response) {
+  TRY(check_success(response));
+  auto answer = api::parse_value(response.body);
   if (answer.ok() && answer->is_object()) return answer;
   return Status::internal("couldn't get version/kind; json parse error: the answer is no JSON object");
 }

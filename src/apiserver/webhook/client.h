@@ -18,6 +18,9 @@
 /// Calls from the API server to servers that extend it.
 namespace trireme::apiserver::webhook {
 
+/// Of one webhook. Each call holds a thread, so a webhook that hangs must not get them all.
+inline constexpr int kMaxCallsUnderWay = 128;
+
 /// A server that an object names: by `url`, or else by a service.
 struct Target {
   std::string url;
@@ -68,6 +71,8 @@ class Client {
   /// Base URL, server name, authorities, client certificate, insecure, timeout.
   using Key = std::tuple<std::string, std::string, std::string, std::string, bool, Duration>;
 
+  Result<net::Response> send_following_redirects(Target target, std::string url, const api::Value& review,
+                                                 std::chrono::seconds timeout);
   const client::KubeconfigUser& user_for(const Target& target) const;
 
   const std::shared_ptr<Caches> caches_;
@@ -80,10 +85,17 @@ class Client {
 /// "https://host/path" as "https://host" and "/path". The path is at least "/".
 std::pair<std::string, std::string> split_url(std::string_view url);
 
-/// Posts JSON and returns the body of a successful answer. `request` has the target and any credentials.
-Result<std::string> send_json(net::Transport& transport, net::Request request, const api::Value& body);
-/// The same for an answer that must be a JSON object.
-Result<api::Value> post_json(net::Transport& transport, net::Request request, const api::Value& body);
+/// As many as Go's client follows.
+inline constexpr int kMaxRedirects = 10;
+/// The URL that the Location header of an answer from `url` names.
+std::string resolve_location(std::string_view url, std::string_view location);
+
+/// Posts JSON and returns any answer. `request` has the target and any credentials.
+Result<net::Response> send_json(net::Transport& transport, net::Request request, const api::Value& body);
+/// Fails, in upstream's words, for an answer whose status is no success.
+Status check_success(const net::Response& response);
+/// The JSON object of a successful answer.
+Result<api::Value> object_of(const net::Response& response);
 
 /// The first of a webhook's versions of reviews that this server speaks. Both have the same members.
 std::string review_version(const std::vector<std::string>& accepted);

@@ -1,6 +1,7 @@
 #include "apiserver/webhook/remote.h"
 
 #include "apiserver/webhook/client.h"
+#include "apiserver/webhook/waiting.h"
 #include "client/kubeconfig.h"
 
 namespace trireme::apiserver::webhook {
@@ -17,6 +18,7 @@ Result<Remote> Remote::from_kubeconfig(const std::string& file, Duration timeout
     remote.request_ = {.target = path, .headers = std::move(config.headers)};
     config.transport.base_url = base;
     config.transport.timeout = timeout;
+    config.transport.use_proxy = true;
     TRY_ASSIGN(remote.transport_, net::http_transport(std::move(config.transport)));
     return remote;
   };
@@ -24,8 +26,36 @@ Result<Remote> Remote::from_kubeconfig(const std::string& file, Duration timeout
   return remote.ok() ? std::move(remote) : remote.status().with_context(file);
 }
 
-Status Remote::send(const api::Value& body) const { return send_json(*transport_, request_, body).status(); }
+Result<net::Response> Remote::call(const api::Value& body, Clock* clock) const {
+  // Upstream's steps.
+  constexpr int kAttempts = 5;
+  Duration pause = std::chrono::milliseconds(500);
+  Result<net::Response> response = Status::unavailable("too many earlier calls have not been answered");
+  const bool has_room = ++*under_way_ <= kMaxCallsUnderWay;
+  for (int attempt = 1; has_room; ++attempt, pause += pause / 2) {
+    response = send_json(*transport_, request_, body);
+    const bool transient = response.ok() && (response->status == 429 || response->status >= 500);
+    if (!transient || clock == nullptr || attempt == kAttempts) break;
+    const Waiting waiting;
+    clock->sleep_for(pause, {});
+  }
+  --*under_way_;
+  return response;
+}
 
-Result<api::Value> Remote::post(const api::Value& review) const { return post_json(*transport_, request_, review); }
+Status Remote::send(const api::Value& body) const {
+  TRY_ASSIGN(const net::Response response, call(body, nullptr));
+  return check_success(response);
+}
+
+Result<api::Value> Remote::post(const api::Value& review) const {
+  TRY_ASSIGN(const net::Response response, call(review, nullptr));
+  return object_of(response);
+}
+
+Result<api::Value> Remote::post_with_retries(const api::Value& review, Clock& clock) const {
+  TRY_ASSIGN(const net::Response response, call(review, &clock));
+  return object_of(response);
+}
 
 }  // namespace trireme::apiserver::webhook

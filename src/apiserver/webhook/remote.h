@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -18,10 +19,16 @@ class Remote {
  public:
   static Result<Remote> from_kubeconfig(const std::string& file, Duration timeout);
   Result<api::Value> post(const api::Value& review) const;
+  /// `post` that repeats a call which was answered 429 or 5xx, up to four times within about four seconds.
+  Result<api::Value> post_with_retries(const api::Value& review, Clock& clock) const;
   /// For a webhook whose answer has no content.
   Status send(const api::Value& body) const;
 
  private:
+  /// With a clock, failed calls are repeated.
+  Result<net::Response> call(const api::Value& body, Clock* clock) const;
+
+  std::shared_ptr<std::atomic<int>> under_way_ = std::make_shared<std::atomic<int>>(0);
   std::shared_ptr<net::Transport> transport_;
   net::Request request_;  ///< Target and headers.
 };

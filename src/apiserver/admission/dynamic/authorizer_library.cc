@@ -64,6 +64,7 @@ class Question final : public Opaque {
                                                                               {"namespace", &Asked::namespace_},
                                                                               {"name", &Asked::name},
                                                                               {"fieldSelector", &Asked::field_selector},
+                                                                              {"labelSelector", &Asked::label_selector},
                                                                               {"check", &Asked::verb}};
     const std::string* first = arguments.empty() ? nullptr : arguments.front().as<std::string>();
     if (first == nullptr) return cel::Optional();
@@ -73,7 +74,7 @@ class Question final : public Opaque {
       next->asked_.is_resource |= function == "group";
     } else if (const auto* name = arguments.back().as<std::string>(); function == "serviceAccount" && name != nullptr) {
       next->asked_.user = authn::account_user(*first, *name, /*uid=*/"");
-    } else if (function != "labelSelector") {  // which none of the built-in authorizers looks at
+    } else {
       return cel::Optional();
     }
     if (function != "check") return some(cel::LazyMapPointer(next));

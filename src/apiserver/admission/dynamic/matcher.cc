@@ -103,10 +103,7 @@ Result<const api::ResourceInfo*> Matcher::match(const Attributes& attributes, Ca
 }
 
 bool is_exempt(const Attributes& attributes) {
-  // The deletion behind an eviction is no request of its own.
-  if (attributes.operation == Operation::kDelete && !attributes.subresource.empty()) return true;
-  return attributes.resource->group == registration::kGroupName ||
-         (attributes.user->name == authn::server_itself().name && attributes.user->in_group(authn::kMastersGroup));
+  return attributes.resource->group == registration::kGroupName || authn::is_server_itself(*attributes.user);
 }
 
 std::string_view operation_name(Operation operation) {

@@ -5,10 +5,9 @@
 #include <set>
 #include <utility>
 
-#include "api/types/appsv1.h"
-#include "api/types/batchv1.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/admission/pod_security/checks.h"
+#include "apiserver/admission/pod_template.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -26,25 +25,6 @@ constexpr size_t kMaxPodsChecked = 3000;
 
 bool contains(const std::vector<std::string>& list, const std::string& name) {
   return !name.empty() && std::ranges::find(list, name) != list.end();
-}
-
-/// The pods that a workload will make; null for other kinds.
-struct TemplateView {
-  const ObjectMeta* metadata = nullptr;
-  const PodSpec* spec = nullptr;
-};
-
-TemplateView template_of(const api::Object& object) {
-  const auto of = [](const api::corev1::PodTemplateSpec& each) { return TemplateView{&each.metadata, &each.spec}; };
-  if (const auto* each = object.as<api::appsv1::Deployment>()) return of(each->spec.template_);
-  if (const auto* each = object.as<api::appsv1::ReplicaSet>()) return of(each->spec.template_);
-  if (const auto* each = object.as<api::appsv1::StatefulSet>()) return of(each->spec.template_);
-  if (const auto* each = object.as<api::appsv1::DaemonSet>()) return of(each->spec.template_);
-  if (const auto* each = object.as<api::batchv1::Job>()) return of(each->spec.template_);
-  if (const auto* each = object.as<api::batchv1::CronJob>()) return of(each->spec.job_template.spec.template_);
-  if (const auto* each = object.as<api::corev1::PodTemplate>()) return of(each->template_);
-  const auto* controller = object.as<api::corev1::ReplicationController>();
-  return controller != nullptr && controller->spec.template_ ? of(*controller->spec.template_) : TemplateView();
 }
 
 /// Whether an update changes anything that a standard looks at: of a pod that exists only images and ephemeral

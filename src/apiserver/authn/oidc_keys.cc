@@ -1,0 +1,95 @@
+#include "apiserver/authn/oidc_keys.h"
+
+#include <fmt/format.h>
+
+#include "apiserver/webhook/client.h"
+#include "apiserver/webhook/waiting.h"
+#include "base/log.h"
+#include "base/thread_name.h"
+
+namespace trireme::apiserver::authn {
+namespace {
+
+constexpr Duration kKeysLifetime = std::chrono::hours(1);
+/// Unauthenticated clients can send tokens that fit no key, which must not make this server flood the provider.
+constexpr Duration kFetchPause = std::chrono::seconds(10);
+/// Each request that waits for a fetch holds a thread.
+constexpr int kMaxWaitingForKeys = 256;
+
+Result<api::Value> fetch_document(std::string url, const std::string& ca_pem, const std::stop_token& stop) {
+  for (int redirects = 0; redirects <= webhook::kMaxRedirects; ++redirects) {
+    if (!url.starts_with("https://")) return Status::bad_request(fmt::format("\"{}\" is no https URL", url));
+    const auto [base, path] = webhook::split_url(url);
+    TRY_ASSIGN(const auto transport, net::http_transport({.base_url = base,
+                                                          .tls = {.ca_pem = ca_pem},
+                                                          .timeout = kFetchPause,
+                                                          .max_response_bytes = size_t{1} << 20,
+                                                          .use_proxy = true}));
+    TRY_ASSIGN(const net::Response response, transport->round_trip({.target = path}, stop));
+    if (response.status == 200) return api::parse_value(response.body);
+    if (response.status / 100 != 3 || !response.headers.has("Location")) {
+      return Status::unavailable(fmt::format("{} answered {}", url, response.status));
+    }
+    url = webhook::resolve_location(url, response.headers.get("Location"));
+  }
+  return Status::unavailable(fmt::format("stopped after {} redirects", webhook::kMaxRedirects));
+}
+
+}  // namespace
+
+Result<ProviderKeys> fetch_provider_keys(const OidcIssuer& issuer, const std::stop_token& stop) {
+  const std::string well_known =
+      issuer.url + (issuer.url.ends_with('/') ? "" : "/") + ".well-known/openid-configuration";
+  TRY_ASSIGN(const api::Value provider,
+             fetch_document(issuer.discovery_url.empty() ? well_known : issuer.discovery_url, issuer.ca_pem, stop));
+  if (const std::string_view named = provider.text_at({"issuer"}); named != issuer.url) {
+    return Status::bad_request(fmt::format("the provider calls itself \"{}\"", named));
+  }
+  TRY_ASSIGN(const api::Value set, fetch_document(std::string(provider.text_at({"jwks_uri"})), issuer.ca_pem, stop));
+  const api::Value* listed = set.find("keys");
+  if (listed == nullptr || !listed->is_array()) return Status::bad_request("the provider lists no keys");
+  ProviderKeys found;
+  for (const api::Value& key : listed->as_array()) {
+    const auto member = [&](std::string_view name) { return std::string(key.text_at({name})); };
+    const auto pem = member("kty") == "RSA" ? net::rsa_public_key(member("n"), member("e"))
+                                            : net::ec_public_key(member("crv"), member("x"), member("y"));
+    if (pem.ok() && member("use") != "enc") found.push_back({member("kid"), *pem});
+  }
+  return found;
+}
+
+std::shared_ptr<const ProviderKeys> ProviderKeyCache::known() {
+  const std::lock_guard lock(mutex_);
+  start_fetch_if_older(kKeysLifetime);
+  return keys_;
+}
+
+std::shared_ptr<const ProviderKeys> ProviderKeyCache::refreshed() {
+  const webhook::Waiting waiting;
+  std::unique_lock lock(mutex_);
+  start_fetch_if_older(kFetchPause);
+  if (waiting_ < kMaxWaitingForKeys) {
+    ++waiting_;
+    fetched_.wait(lock, [this] { return !fetching_; });
+    --waiting_;
+  }
+  return keys_;
+}
+
+void ProviderKeyCache::start_fetch_if_older(Duration age) {
+  if (fetching_ || (attempted_ && clock_->monotonic() - *attempted_ < age)) return;
+  fetching_ = true;
+  fetcher_ = named_thread("oidc-keys", [this](const std::stop_token& stop) {
+    auto fetched = fetch_(stop);
+    if (!fetched.ok()) {
+      log::warning("Cannot fetch the keys of an OIDC provider", {{"issuer", issuer_}, {"error", fetched.status()}});
+    }
+    const std::lock_guard lock(mutex_);
+    if (fetched.ok()) keys_ = std::make_shared<const ProviderKeys>(std::move(*fetched));
+    attempted_ = clock_->monotonic();
+    fetching_ = false;
+    fetched_.notify_all();
+  });
+}
+
+}  // namespace trireme::apiserver::authn

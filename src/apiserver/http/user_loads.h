@@ -1,0 +1,40 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <unordered_map>
+
+#include "apiserver/http/context.h"
+#include "base/status.h"
+
+namespace trireme::apiserver {
+
+/// Bounds what one user's requests keep in memory after they were executed: open watches, and answers that the client
+/// does not read. Thread-safe.
+class UserLoads {
+ public:
+  UserLoads(size_t max_watches, size_t max_unsent_bytes)
+      : max_watches_(max_watches), max_unsent_bytes_(max_unsent_bytes) {}
+
+  /// Fails with TooManyRequests for a user at a limit. Otherwise counts the request's answer, and its watch for as long
+  /// as RequestContext::watch_slot lives.
+  Status admit(RequestContext& context);
+
+ private:
+  struct Load {
+    std::atomic<size_t> watches = 0;
+    std::atomic<size_t> unsent_bytes = 0;
+  };
+  std::shared_ptr<Load> load_of(const std::string& user);
+
+  const size_t max_watches_;
+  const size_t max_unsent_bytes_;
+  std::mutex mutex_;
+  std::unordered_map<std::string, std::shared_ptr<Load>> loads_;
+  size_t sweep_at_ = 0;  ///< The number of users at which those without requests are forgotten.
+};
+
+}  // namespace trireme::apiserver
