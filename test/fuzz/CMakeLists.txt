@@ -1,16 +1,19 @@
-# Fuzzers of every parser of outside bytes. With clang they are libFuzzer programs; elsewhere a small driver mutates
-# the seeds for a bounded number of runs. `ctest -L fuzz` runs each briefly; the asan preset makes them worth most.
-#   build/asan/bin/fuzz_yaml -runs=1000000 -seed=7 [file...]
+# Fuzzers of every parser of outside bytes. With clang they are libFuzzer programs, which tools/fuzz.sh runs under the
+# sanitizers; elsewhere a small driver mutates the seeds for a bounded number of runs. `ctest -L fuzz` runs each briefly.
 set(fuzz_runs 3000)
+add_custom_target(fuzzers)
 
 function(trireme_fuzzer name)
   add_executable(fuzz_${name} ${name}_fuzz.cc)
+  add_dependencies(fuzzers fuzz_${name})
   target_link_libraries(fuzz_${name} PRIVATE ${ARGN} trireme_api trireme_linux trireme_base)
   if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+    target_sources(fuzz_${name} PRIVATE corpus.cc)
     target_compile_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
   else()
     target_sources(fuzz_${name} PRIVATE driver.cc)
+    target_compile_options(fuzz_${name} PRIVATE -Og)
   endif()
   add_test(NAME fuzz_${name} COMMAND fuzz_${name} -runs=${fuzz_runs} -seed=1)
   set_tests_properties(fuzz_${name} PROPERTIES LABELS fuzz TIMEOUT 120)
@@ -19,6 +22,12 @@ endfunction()
 foreach(target json yaml proto patch apply selector schema quantity cron netlink)
   trireme_fuzzer(${target})
 endforeach()
+find_package(ZLIB REQUIRED)
+trireme_fuzzer(backup trireme_backup ZLIB::ZLIB)
 trireme_fuzzer(cel trireme_cel)
 trireme_fuzzer(dns trireme_dns)
+trireme_fuzzer(http trireme_net)
 trireme_fuzzer(join trireme_join)
+trireme_fuzzer(request trireme_apiserver)
+trireme_fuzzer(settings trireme_apiserver trireme_kubelet trireme_overlay trireme_proxy trireme_scheduler)
+trireme_fuzzer(stream trireme_apiserver trireme_kubelet)

@@ -11,7 +11,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size);
 
 namespace trireme::fuzz {
 
-/// Inputs to start from, ended by null. The driver needs them; libFuzzer finds its own way.
+/// Inputs to start from, ended by null.
 extern const char* const kSeeds[];
 
 inline std::string_view text_of(const uint8_t* data, size_t size) {
