@@ -1,0 +1,9 @@
+# access_table.py needs a machine of its own: test/scripts/nodes/access-table.test runs it.
+# The bound of memory and the fortified C library are those of the release build.
+if(CMAKE_CXX_FLAGS MATCHES "-O2")
+  add_test(NAME security.hardened_program COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/hardened_program.sh" $<TARGET_FILE:trireme>)
+  set_tests_properties(security.hardened_program PROPERTIES TIMEOUT 30 LABELS unit)
+  add_test(NAME security.hostile_inputs COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py"
+    --trireme $<TARGET_FILE:trireme> "${CMAKE_CURRENT_SOURCE_DIR}/hostile_inputs.py")
+  set_tests_properties(security.hostile_inputs PROPERTIES TIMEOUT 300 LABELS scripts)
+endif()
