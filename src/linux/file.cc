@@ -29,6 +29,15 @@ Status write_all(int fd, const std::string& path, std::string_view data) {
   return {};
 }
 
+/// Makes a rename to `path` durable. EINVAL: the file system cannot sync folders.
+Status sync_parent(const std::string& path) {
+  const size_t slash = path.find_last_of('/');
+  const std::string parent = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+  const Descriptor folder(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder.valid()) return errno_status("open", parent, errno);
+  return ::fsync(folder.get()) == 0 || errno == EINVAL ? Status() : errno_status("sync", parent, errno);
+}
+
 struct FtsCloser {
   void operator()(FTS* tree) const { ::fts_close(tree); }
 };
@@ -102,7 +111,7 @@ Status replace_file(const std::string& path, std::string_view data, mode_t mode)
     TRY(write_all(file.get(), temporary, data));
     if (::fsync(file.get()) != 0) return errno_status("sync", temporary, errno);
     if (::rename(temporary.c_str(), path.c_str()) != 0) return errno_status("rename to", path, errno);
-    return {};
+    return sync_parent(path);
   }
 }
 
