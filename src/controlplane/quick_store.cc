@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "store/checks.h"
 
 namespace trireme::controlplane {
 namespace {
@@ -65,7 +66,8 @@ class QuickStore final : public store::Store {
     if (Status known = failure(); !known.ok()) return known;
     auto answer = inner();
     const Status& status = status_of(answer);
-    if (status.is(Reason::kServiceUnavailable) || status.is(Reason::kTimeout)) fail(status);
+    const bool unanswered = status.is(Reason::kServiceUnavailable) || status.is(Reason::kTimeout);
+    if (unanswered && !store::is_full(status)) fail(status);
     return answer;
   }
 

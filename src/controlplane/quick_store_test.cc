@@ -4,6 +4,7 @@
 
 #include <atomic>
 
+#include "store/checks.h"
 #include "store/memory_store.h"
 
 namespace trireme::controlplane {
@@ -13,6 +14,7 @@ namespace {
 class Failing final : public store::Store {
  public:
   std::atomic<bool> works = true;
+  std::atomic<bool> full = false;
   std::atomic<int> calls = 0;
 
   Result<store::RangeResult> range(std::string_view start, std::string_view end,
@@ -22,6 +24,7 @@ class Failing final : public store::Store {
   Result<store::Revision> put(std::string_view key, SharedBytes value, store::Revision expected,
                               store::LeaseId lease) override {
     ++calls;
+    if (full) return store::store_full("no space");
     if (!works) return Status::unavailable("no leader");
     return inner_->put(key, std::move(value), expected, lease);
   }
@@ -66,6 +69,15 @@ TEST(QuickStore, RefusesAtOnceWhileEtcdFailsAndResumesByItself) {
     if (!resumed) real_clock()->sleep_for(std::chrono::milliseconds(10), {});
   }
   EXPECT_TRUE(resumed);
+}
+
+TEST(QuickStore, AWriteThatAFullEtcdRefusesDoesNotFailReads) {
+  const auto etcd = std::make_shared<Failing>();
+  const auto store = quick_to_refuse(etcd);
+  etcd->full = true;
+  etcd->works = false;  // If the refusal counted as a failure, nothing could end that.
+  EXPECT_TRUE(store::is_full(store->put("/a", share("1"), 0).status()));
+  EXPECT_TRUE(store->range("", "", {}).ok());
 }
 
 }  // namespace

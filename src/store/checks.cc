@@ -2,7 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <utility>
+
 namespace trireme::store {
+namespace {
+
+constexpr std::string_view kFullCause = "StoreFull";
+
+}  // namespace
 
 Status check_write(std::string_view key, const SharedBytes& value) {
   if (key.empty()) return Status::bad_request("a key must not be empty");
@@ -45,6 +53,14 @@ Status conflict(std::string_view key, Revision expected, Revision actual) {
 }
 
 Status lease_not_found(LeaseId lease) { return Status::not_found(fmt::format("lease {} not found", lease)); }
+
+Status store_full(std::string message) {
+  return {Reason::kServiceUnavailable, std::move(message), {.causes = {{std::string(kFullCause), "", ""}}}};
+}
+
+bool is_full(const Status& status) {
+  return !status.ok() && std::ranges::count(status.details().causes, kFullCause, &StatusCause::type) > 0;
+}
 
 bool is_single_key(std::string_view start, std::string_view end) {
   return end.size() == start.size() + 1 && end.back() == '\0' && end.starts_with(start);

@@ -19,6 +19,10 @@ Status check_compaction(Revision revision, Revision current);
 /// The key's mod revision is `actual` (0: absent) instead of `expected`.
 Status conflict(std::string_view key, Revision expected, Revision actual);
 Status lease_not_found(LeaseId lease);
+/// ServiceUnavailable for a write that the store has no room for. Such a store still answers reads and deletions.
+Status store_full(std::string message);
+/// Whether `status` came from `store_full`.
+bool is_full(const Status& status);
 
 /// True when [start, end) holds exactly the key `start`.
 bool is_single_key(std::string_view start, std::string_view end);

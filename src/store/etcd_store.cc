@@ -69,16 +69,27 @@ class EtcdStore final : public Store {
 
   Result<RangeResult> range(std::string_view start, std::string_view end, const RangeOptions& options) override {
     const auto [first, last] = keys_.range_to_etcd(start, end);
+    const etcd::Feed::Mark before = feed_.mark();
     TRY_ASSIGN(RangeResult result, client_->range(first, last, options));
     for (KeyValue& entry : result.entries) keys_.from_etcd(entry.key);
-    feed_.expect(result.revision);
+    TRY(feed_.answered(result.revision, before));
     return result;
   }
 
   Result<Revision> put(std::string_view key, SharedBytes value, Revision expected, LeaseId lease) override {
     TRY(check_write(key, value));
     TRY(check_held(key));
-    return written(client_->put(keys_.to_etcd(key), value, expected, lease));
+    const etcd::Feed::Mark before = feed_.mark();
+    auto revision = written(client_->put(keys_.to_etcd(key), value, expected, lease), before);
+    if (!is_full(revision.status())) return revision;
+    // A full etcd refuses before it compares. A starting component must still learn that its object exists.
+    const auto found = get(key);
+    if (!found.ok() && !found.status().is(Reason::kNotFound)) return revision;
+    const Revision actual = found.ok() ? found->mod_revision : 0;
+    if (actual == expected) return revision;
+    // etcd may carry out the one write that raises its alarm, and still report it as refused.
+    const bool was_written = found.ok() && value && *found->value == *value;
+    return was_written ? revision.status().with_context("the outcome is unknown") : conflict(key, expected, actual);
   }
 
   Result<Revision> remove(std::string_view key, Revision expected) override {
@@ -89,7 +100,8 @@ class EtcdStore final : public Store {
       if (!found.ok() && !found.status().is(Reason::kNotFound)) return found.status();
       return conflict(key, expected, found.ok() ? found->mod_revision : 0);
     }
-    return written(client_->remove(keys_.to_etcd(key), expected));
+    const etcd::Feed::Mark before = feed_.mark();
+    return written(client_->remove(keys_.to_etcd(key), expected), before);
   }
 
   Result<std::unique_ptr<Watch>> watch(std::string_view start, std::string_view end, Revision after,
@@ -104,8 +116,9 @@ class EtcdStore final : public Store {
   Result<Revision> current_revision() override {
     return question_.answer([this]() -> Result<Revision> {
       const std::string key = keys_.range_to_etcd("", "").first;
+      const etcd::Feed::Mark before = feed_.mark();
       TRY_ASSIGN(const RangeResult result, client_->range(key, key + '\0', {.count_only = true}));
-      feed_.expect(result.revision);
+      TRY(feed_.answered(result.revision, before));
       return result.revision;
     });
   }
@@ -132,8 +145,9 @@ class EtcdStore final : public Store {
     return Status::bad_request(fmt::format("key \"{}\" is not below /registry", key));
   }
 
-  Result<Revision> written(Result<Revision> revision) {
-    if (revision.ok()) feed_.expect(*revision);
+  Result<Revision> written(Result<Revision> revision, etcd::Feed::Mark before) {
+    // The write has happened, also if the feed is slow to follow.
+    if (revision.ok()) static_cast<void>(feed_.answered(*revision, before));
     return revision;
   }
 

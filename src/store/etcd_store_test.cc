@@ -9,9 +9,11 @@
 #include <thread>
 
 #include "net/x509.h"
+#include "store/checks.h"
 #include "store/etcd/client.h"
 #include "store/etcd/feed.h"
 #include "store/etcd/key_space.h"
+#include "store/snapshot.h"
 #include "store/store_test_support.h"
 #include "support/broken_grpc_server.h"
 #include "support/etcd_server.h"
@@ -108,6 +110,104 @@ TEST_F(EtcdStoreTest, LargeRangesAreReadInPagesOfOneRevision) {
   ASSERT_EQ(all->entries.size(), 1300u);
   EXPECT_EQ(all->entries[1299].key, "/registry/1299");
   EXPECT_EQ(store->range("/registry/", prefix_end("/registry/"), {.limit = 700})->entries.size(), 700u);
+}
+
+TEST_F(EtcdStoreTest, LargeValuesAreNotReadInOnePage) {
+  const EtcdServer server;
+  const auto store = open(server);
+  for (int i = 0; i < 40; ++i) must_put(*store, fmt::format("/registry/{:02}", i), std::string(1 << 20, 'x'));
+  const auto ranges_served = [&] {
+    const std::string metrics =
+        (*net::http_transport({.base_url = server.url()}))->round_trip({.target = "/metrics"})->body;
+    constexpr std::string_view kCounter = "grpc_server_started_total{grpc_method=\"Range\"";
+    return std::stoi(metrics.substr(metrics.find("} ", metrics.find(kCounter)) + 2, 10));
+  };
+  const int before = ranges_served();
+  EXPECT_EQ(store->range("/registry/", prefix_end("/registry/"), {})->entries.size(), 40u);
+  EXPECT_GE(ranges_served() - before, 7) << "16 values, then pages of 4 MiB";
+}
+
+/// Copies the data of a stopped member, which has the effect of `etcdctl snapshot restore` with the same name and URL.
+class RestoredEtcdTest : public EtcdStoreTest {
+ protected:
+  static void save(EtcdServer& server) {
+    server.stop();
+    std::filesystem::copy(server.folder() + "/m0", server.folder() + "/saved",
+                          std::filesystem::copy_options::recursive);
+    server.start_all();
+  }
+  static void stop_and_restore(EtcdServer& server) {
+    server.stop();
+    std::filesystem::remove_all(server.folder() + "/m0");
+    std::filesystem::rename(server.folder() + "/saved", server.folder() + "/m0");
+  }
+  /// Writes ten keys, and returns when `sink` has them.
+  static std::unique_ptr<Watch> write_lost_keys(Store& store, const std::shared_ptr<Recorder>& sink) {
+    auto running = watch(store, store.current_revision().value(), sink);
+    for (int i = 0; i < 10; ++i) must_put(store, fmt::format("/registry/lost{}", i), "1");
+    EXPECT_EQ(sink->wait_for_events(10).size(), 10u);
+    return running;
+  }
+};
+
+TEST_F(RestoredEtcdTest, WatchesOfTheLostStateEndAndNewWritesAreSeen) {
+  EtcdServer server;
+  save(server);
+  const auto store = open(server);
+  const auto lost = std::make_shared<Recorder>();
+  const auto old_watch = write_lost_keys(*store, lost);
+  stop_and_restore(server);
+  server.start_all();
+  ASSERT_TRUE(eventually([&] { return store->current_revision().ok(); }));
+  ASSERT_TRUE(lost->wait_for_end().has_value());
+
+  const auto sink = std::make_shared<Recorder>();
+  const auto running = watch(*store, store->current_revision().value(), sink);
+  must_put(*store, "/registry/fresh", "1");
+  EXPECT_THAT(keys(sink->wait_for_events(1)), ElementsAre("/registry/fresh"));
+}
+
+TEST_F(RestoredEtcdTest, IsNoticedAfterOtherClientsHaveWrittenBeyondTheLostRevisions) {
+  EtcdServer server;
+  save(server);
+  const auto store = open(server);
+  const auto lost = std::make_shared<Recorder>();
+  const auto old_watch = write_lost_keys(*store, lost);
+  stop_and_restore(server);
+  const uint16_t elsewhere = EtcdServer::free_port();
+  server.start(0, elsewhere);
+  server.wait_until_healthy(elsewhere);
+  {
+    const auto other = etcd_store({.servers = {fmt::format("http://127.0.0.1:{}", elsewhere)}}).value();
+    for (int i = 0; i < 20; ++i) must_put(*other, fmt::format("/registry/other{}", i), "1");
+  }
+  server.stop();
+  server.start_all();
+  EXPECT_TRUE(lost->wait_for_end().has_value());
+}
+
+TEST_F(EtcdStoreTest, AFullEtcdRefusesWritesOnlyAndStillTellsConflicts) {
+  const EtcdServer server({.flags = {"--quota-backend-bytes=1000000"}});
+  const auto store = open(server);
+  const Revision a = must_put(*store, "/registry/a", "1");
+  Status refused;
+  for (int i = 0; i < 100 && refused.ok(); ++i) {
+    refused = store->put(fmt::format("/registry/large{}", i), share(std::string(1'100'000, 'x')), 0).status();
+  }
+  EXPECT_TRUE(is_full(refused)) << refused.to_string();
+  EXPECT_TRUE(is_full(store->put("/registry/b", share("1"), 0).status()));
+  EXPECT_TRUE(store->put("/registry/a", share("2"), 0).status().is(Reason::kConflict));
+  EXPECT_TRUE(store->remove("/registry/a", a).ok());
+}
+
+TEST_F(EtcdStoreTest, AnImportLeavesOutTheNotesOfAnEmbeddedStore) {
+  const EtcdServer server;
+  const auto store = open(server);
+  const auto import = import_into(*store);
+  ASSERT_TRUE(import->add({"/registry/a", share("1")}).ok());
+  ASSERT_TRUE(import->add({"/trireme/encoding", share("1.34")}).ok());
+  EXPECT_TRUE(import->finish().ok());
+  EXPECT_EQ(store->range("", "", {})->count, 1);
 }
 
 TEST_F(EtcdStoreTest, WatchesGoOnAfterEtcdWasAway) {
@@ -291,7 +391,7 @@ TEST_F(EtcdStoreTest, AUserMayBeConfinedToThePrefix) {
   EXPECT_THAT(keys(sink->wait_for_events(1)), ElementsAre("/registry/b"));
   auto root = *etcd::connect({.endpoints = server.urls(), .username = "root", .password = "r"});
   const Revision elsewhere = root->put("/elsewhere", share("1"), 0).value();
-  feed.expect(elsewhere);
+  ASSERT_TRUE(feed.answered(elsewhere, feed.mark()).ok());
   running->request_progress();
   EXPECT_EQ(sink->wait_for_progress(elsewhere), elsewhere);
 }

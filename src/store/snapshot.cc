@@ -7,7 +7,7 @@ namespace trireme::store {
 namespace {
 
 constexpr std::size_t kPageBytes = 4u << 20;
-constexpr int64_t kFirstPage = 250;
+constexpr int64_t kFirstPage = 16;  // Each value may have 1.5 MiB.
 constexpr int64_t kLargestPage = 500;
 
 constexpr int64_t kUnknownTtlSeconds = 3600;

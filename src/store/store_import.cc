@@ -18,6 +18,8 @@ namespace {
 // Stores commit together what waits together.
 constexpr int kImportThreads = 32;
 constexpr std::size_t kMostWaiting = 128;
+/// The keys of an embedded store's notes about itself. They are no objects, and etcd holds nothing outside /registry.
+constexpr std::string_view kEmbeddedNotes = "/trireme/";
 
 /// Runs writes on several threads. The first failure stops the rest.
 class ParallelWrites {
@@ -74,6 +76,7 @@ class StoreImport final : public Import {
   explicit StoreImport(Store& store) : store_(store) {}
 
   Status add(const SnapshotEntry& entry) override {
+    if (entry.key.starts_with(kEmbeddedNotes)) return {};
     TRY(remove_before(&entry.key));
     LeaseId lease = 0;
     if (entry.ttl_seconds > 0) {
@@ -86,7 +89,7 @@ class StoreImport final : public Import {
       expected = present.mod_revision;
     }
     return writes_.add([&store = store_, key = entry.key, value = entry.value, expected, lease] {
-      return store.put(key, value, expected, lease).status();
+      return store.put(key, value, expected, lease).status().with_context(key);
     });
   }
 

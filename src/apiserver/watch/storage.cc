@@ -54,6 +54,11 @@ Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Objec
   auto revision = caches_->options().store->put(key, value, expected, lease);
   if (!revision.ok()) {
     cache->abandon_write(write);
+    if (lease != 0 && revision.status().is(Reason::kNotFound)) {
+      // An etcd that was restored from a snapshot has lost the lease. The next event gets a new one.
+      const std::scoped_lock lock(lease_mutex_);
+      if (lease_ == lease) lease_ = 0;
+    }
     catch_up(*cache, *caches_->options().store, revision.status());
     return revision.status();
   }

@@ -40,8 +40,25 @@ Result<std::shared_ptr<WatchHub>> Feed::hub(std::chrono::milliseconds patience) 
   return failure_.ok() ? Status::unavailable("etcd has not answered yet") : failure_;
 }
 
-void Feed::expect(Revision revision) {
+Feed::Mark Feed::mark() {
   const std::lock_guard lock(mutex_);
+  return {epoch_, position_};
+}
+
+Status Feed::answered(Revision revision, Mark before) {
+  std::unique_lock lock(mutex_);
+  const bool restored = revision < before.position;
+  if (before.epoch == epoch_) {
+    if (!restored) expect_locked(revision);
+    restored_ = restored_ || restored;
+    if (restored && stream_ != nullptr) stream_->cancel();
+    if (stream_ == nullptr && !std::exchange(retry_now_, true)) changed_.notify_all();
+  }
+  if (!restored || changed_.wait_for(lock, kLongestLag, [&] { return ended_epochs_ >= before.epoch; })) return {};
+  return Status::unavailable("etcd was restored to an earlier state, which this server has not read yet");
+}
+
+void Feed::expect_locked(Revision revision) {
   if (revision <= position_) return;
   expected_ = std::max(expected_, revision);
   if (hub_) hub_->expect(revision);
@@ -87,9 +104,12 @@ void Feed::run() {
     {
       const std::lock_guard lock(mutex_);
       failure_ = status;
+      retry_now_ = false;
     }
     changed_.notify_all();
-    if (!real_clock()->sleep_for(pause, stop)) return;
+    if (!real_clock()->sleep_for(kFirstPause, stop)) return;
+    std::unique_lock lock(mutex_);
+    changed_.wait_for(lock, stop, pause - kFirstPause, [&] { return retry_now_ || restored_; });
     pause = std::min(pause * 2, kLongestPause);
   }
 }
@@ -105,18 +125,29 @@ Status Feed::check_history(Revision revision) const {
   // revision before fails then.
   const std::string key = keys_.range_to_etcd("", "").first;
   const RangeOptions options{.revision = revision, .count_only = true};
-  const Status status = client_->range(key, key + '\0', options).status();
-  return status.is(Reason::kExpired) ? status : Status();
+  return client_->range(key, key + '\0', options).status();
 }
 
 Status Feed::follow() {
-  TRY_ASSIGN(const std::unique_ptr<WatchStream> stream, watch_all(position_));
-  TRY(begin(*stream));
+  TRY_ASSIGN(std::unique_ptr<WatchStream> stream, watch_all(position_));
+  TRY_ASSIGN(const bool resumes, hub_ ? has_same_history(*stream) : Result<bool>(false));
+  if (resumes) {
+    log::info("The etcd watch has resumed", {{"revision", position_}});
+  } else {
+    if (hub_) {
+      log::warning("Another etcd answers, or a restored one: starting again", {{"revision", stream->began_at()}});
+      TRY_ASSIGN(stream, watch_all(0));  // The first stream begins at a revision of the lost history.
+    }
+    start_epoch(*stream);
+  }
   const auto make_known = [&](WatchStream* known) {
     const std::lock_guard lock(mutex_);
     stream_ = known;
+    if (known != nullptr) failure_ = {};
+    if (known != nullptr && restored_) known->cancel();
   };
   make_known(stream.get());
+  changed_.notify_all();
   const auto hold_up = [&](bool held_up) {
     const std::lock_guard lock(mutex_);
     held_up_ = held_up;
@@ -135,37 +166,49 @@ Status Feed::follow() {
   }
 }
 
-Status Feed::begin(const WatchStream& stream) {
-  std::shared_ptr<WatchHub> replaced;  // its end waits for calls of sinks
-  if (hub_ && stream.cluster() == cluster_) {
-    TRY(check_history(position_));
-    log::info("The etcd watch has resumed", {{"revision", position_}});
-  } else {
-    if (hub_)
-      log::warning("Another etcd answers, or a restored one: starting again", {{"revision", stream.began_at()}});
-    auto fresh = std::make_shared<WatchHub>(
-        stream.began_at(), [this](std::string_view start, std::string_view end, Revision after, std::size_t limit) {
-          return history(start, end, after, limit);
-        });
-    const std::lock_guard lock(mutex_);
-    replaced = std::exchange(hub_, std::move(fresh));
-    cluster_ = stream.cluster();
-    position_ = last_event_ = recent_after_ = stream.began_at();
-    expected_ = awaited_ = compacted_ = 0;
-    recent_.clear();
-    recent_bytes_ = 0;
-  }
-  {
-    const std::lock_guard lock(mutex_);
-    failure_ = {};
-  }
-  changed_.notify_all();
-  return {};
+Result<bool> Feed::has_same_history(const WatchStream& stream) {
+  if (const std::lock_guard lock(mutex_); restored_ || stream.cluster() != cluster_) return false;
+  const Status kept = check_history(position_);
+  if (kept.is(Reason::kBadRequest)) return false;
+  TRY(kept);
+  if (!last_put_.value) return true;
+  // Other clients may have written a restored etcd beyond the feed's position already.
+  const auto found = client_->range(last_put_.key, last_put_.key + '\0', {.revision = last_put_.mod_revision});
+  if (found.status().is(Reason::kExpired)) return true;
+  TRY(found.status());
+  if (found->entries.empty()) return false;
+  const KeyValue& stored = found->entries.front();
+  return stored.mod_revision == last_put_.mod_revision && stored.lease == last_put_.lease &&
+         *stored.value == *last_put_.value;
+}
+
+void Feed::start_epoch(const WatchStream& stream) {
+  auto other = std::make_shared<WatchHub>(
+      stream.began_at(), [this](std::string_view start, std::string_view end, Revision after, std::size_t limit) {
+        return history(start, end, after, limit);
+      });
+  std::unique_lock lock(mutex_);
+  std::swap(hub_, other);
+  ++epoch_;
+  cluster_ = stream.cluster();
+  restored_ = false;
+  last_put_ = {};
+  position_ = last_event_ = recent_after_ = stream.began_at();
+  expected_ = awaited_ = compacted_ = 0;
+  recent_.clear();
+  recent_bytes_ = 0;
+  lock.unlock();
+  other.reset();  // This ends the old hub's watches, and waits for the calls of their sinks.
+  lock.lock();
+  ended_epochs_ = epoch_ - 1;
 }
 
 void Feed::take(WatchStream& stream, WatchStream::Batch batch) {
   if (!batch.events.empty()) {
     const Revision newest = batch.events.back().entry.mod_revision;
+    for (const Event& event : batch.events) {
+      if (event.type == Event::Type::kPut) last_put_ = event.entry;
+    }
     std::erase_if(batch.events, [&](Event& event) { return !keys_.from_etcd(event.entry.key); });
     const std::lock_guard lock(mutex_);
     last_event_ = newest;
@@ -240,7 +283,7 @@ Result<HistorySlice> Feed::replay(std::string_view start, std::string_view end, 
   }
   if (newest <= after) return slice;
   slice.through = after;
-  TRY(check_history(after));
+  if (const Status kept = check_history(after); kept.is(Reason::kExpired)) return kept;
   TRY_ASSIGN(const std::unique_ptr<WatchStream> stream, watch_all(after));
   while (slice.through < newest && slice.events.size() < limit) {
     auto batch = stream->next();

@@ -34,8 +34,17 @@ class Feed {
 
   /// Where watches are added. Waits up to `patience` for the first contact; fails as that did.
   Result<std::shared_ptr<WatchHub>> hub(std::chrono::milliseconds patience);
-  /// etcd has come to `revision`, as an answer of it said.
-  void expect(Revision revision);
+
+  /// How far the feed has come. Each restored or replaced etcd begins a new epoch, with revisions of its own.
+  struct Mark {
+    uint64_t epoch = 0;
+    Revision position = 0;
+  };
+  Mark mark();
+  /// etcd has come to `revision`, as its answer to a linearizable request said; `before` is the mark from before that
+  /// request. A revision below the mark proves that etcd was restored. The call then returns when all watches of the
+  /// lost state have ended, and fails with ServiceUnavailable if that takes some seconds.
+  Status answered(Revision revision, Mark before);
   /// etcd has forgotten what was before `revision`.
   void compacted(Revision revision);
 
@@ -44,11 +53,15 @@ class Feed {
 
   void run();
   Status follow();
-  Status begin(const WatchStream& stream);
+  /// Whether the etcd that answers has the history that the feed has followed.
+  Result<bool> has_same_history(const WatchStream& stream);
+  /// Ends all watches, and begins a new epoch where `stream` begins.
+  void start_epoch(const WatchStream& stream);
+  void expect_locked(Revision revision);
   void take(WatchStream& stream, WatchStream::Batch batch);
   /// Begins again at the newest revision, because etcd has compacted the next one.
   Status skip_gap();
-  /// Expired when etcd may have forgotten events after `revision`.
+  /// Expired when etcd may have forgotten events after `revision`, BadRequest when it has not reached it.
   Status check_history(Revision revision) const;
   Result<HistorySlice> history(std::string_view start, std::string_view end, Revision after, std::size_t limit);
   Result<HistorySlice> replay(std::string_view start, std::string_view end, Revision after, std::size_t limit);
@@ -67,8 +80,13 @@ class Feed {
   WatchStream* stream_ = nullptr;  ///< While the feed follows etcd.
   bool held_up_ = false;           ///< Until the watches have taken what they were given.
   uint64_t cluster_ = 0;
-  Revision position_ = 0;    ///< Everything up to here was handed on.
-  Revision last_event_ = 0;  ///< The newest revision that had an event.
+  uint64_t epoch_ = 0;
+  uint64_t ended_epochs_ = 0;  ///< The watches of epochs up to this one have ended.
+  bool restored_ = false;      ///< An answer has shown that etcd is behind `position_`.
+  bool retry_now_ = false;     ///< etcd answers again, so the feed need not wait out its pause.
+  KeyValue last_put_;          ///< With etcd's key. An etcd that was restored to an earlier time does not have it.
+  Revision position_ = 0;      ///< Everything up to here was handed on.
+  Revision last_event_ = 0;    ///< The newest revision that had an event.
   Revision expected_ = 0;
   Revision compacted_ = 0;
   Revision awaited_ = 0;  ///< A revision that etcd has reached, and since when the feed has not.

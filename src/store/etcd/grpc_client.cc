@@ -30,10 +30,12 @@ constexpr Duration kReadPatience = std::chrono::seconds(3);
 constexpr milliseconds kFirstBackOff{100};
 constexpr milliseconds kLongestBackOff{1'000};
 
-/// A page of a range begins with so many entries and then aims at so many bytes.
-constexpr int64_t kFirstPage = 500;
-constexpr int64_t kLargestPage = 10'000;
-constexpr std::size_t kPageBytes = 4u << 20;
+/// etcd limits a page by its entries only, and each may have 1.5 MiB. So a range begins with a small page, and each
+/// further page aims at kRangePageBytes, by the sizes in the page before it.
+constexpr int64_t kSmallPage = 16;
+constexpr int64_t kPageGrowth = 4;
+constexpr int64_t kLongestPage = 1000;
+constexpr std::size_t kRangePageBytes = 4u << 20;
 constexpr int kRangeTries = 3;
 
 constexpr const char* kSystemAuthorities = "/etc/ssl/certs/ca-certificates.crt";
@@ -220,8 +222,9 @@ const Failure* known_failure(const grpc::Status& status) {
       {"larger than max",
        {Status(Reason::kRequestEntityTooLarge, "the object is above etcd's limit (--max-request-bytes)")}},
       {"database space exceeded",
-       {Status::unavailable("etcd's database is full (--quota-backend-bytes): compact and defragment it, then run "
-                            "\"etcdctl alarm disarm\"")}},
+       {store_full("etcd's database is full: delete objects. The cluster's own etcd then resumes by itself "
+                   "(--store-quota); compact and defragment another one (--quota-backend-bytes), then run "
+                   "\"etcdctl alarm disarm\"")}},
       {"too many requests", {Status::unavailable("etcd has too many requests to do")}},
       {"no leader", {Status::unavailable("etcd has no leader: most of its members are down or cut off"), true}},
       {"not supported for learner", {Status::unavailable("this member of etcd only learns yet"), true}},
@@ -508,13 +511,20 @@ class GrpcClient final : public Client {
     request.set_count_only(options.count_only);
     request.set_keys_only(options.keys_only);
     RangeResult result;
-    int64_t page = kFirstPage;
+    int64_t page = options.keys_only ? kLongestPage : kSmallPage;
     for (;;) {
       const int64_t left = options.limit > 0 ? options.limit - static_cast<int64_t>(result.entries.size()) : page;
       request.set_limit(options.count_only ? 0 : std::min(page, left));
-      TRY_ASSIGN(auto response, call<wire::RangeResponse>(Effect::kReads, [&](Link& link, auto* context, auto* out) {
-                   return link.kv->Range(context, request, out);
-                 }));
+      auto answer = call<wire::RangeResponse>(
+          Effect::kReads, [&](Link& link, auto* context, auto* out) { return link.kv->Range(context, request, out); });
+      // Large values after small ones can make a page too slow or too large for etcd.
+      const bool too_much =
+          answer.status().is(Reason::kServiceUnavailable) || answer.status().is(Reason::kRequestEntityTooLarge);
+      if (too_much && !options.keys_only && request.limit() > kSmallPage) {
+        page = kSmallPage;
+        continue;
+      }
+      TRY_ASSIGN(auto response, std::move(answer));
       if (result.revision == 0) {
         result.revision = response.header().revision();
         result.count = response.count();
@@ -529,7 +539,8 @@ class GrpcClient final : public Client {
       if (!response.more() || response.kvs().empty() || complete) return result;
       request.set_key(result.entries.back().key + '\0');
       const std::size_t average = std::max<std::size_t>(bytes / static_cast<std::size_t>(response.kvs_size()), 1);
-      page = std::clamp<int64_t>(static_cast<int64_t>(kPageBytes / average), 1, kLargestPage);
+      page = std::clamp<int64_t>(static_cast<int64_t>(kRangePageBytes / average), 1,
+                                 std::min(page * kPageGrowth, kLongestPage));
     }
   }
 
