@@ -8,10 +8,13 @@
 
 #include "base/host_port.h"
 #include "base/log.h"
+#include "base/thread_name.h"
 #include "controlplane/etcd_members.h"
+#include "controlplane/etcd_upkeep.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "net/x509.h"
+#include "store/store.h"
 
 namespace trireme::controlplane {
 namespace {
@@ -24,7 +27,10 @@ constexpr Duration kReportedWait = std::chrono::seconds(10);
 constexpr Duration kJoinTimeout = std::chrono::minutes(5);  // a learner receives the whole store first
 constexpr Duration kPause = std::chrono::milliseconds(100);
 constexpr Duration kStopGrace = std::chrono::seconds(10);
-constexpr const char* kQuota = "8589934592";  // bytes; the largest that etcd suggests
+constexpr Duration kTendInterval = std::chrono::seconds(5);
+constexpr Duration kTendTimeout = std::chrono::minutes(10);  // of a defragmentation
+/// etcd's limit counts the whole request, which has the key three times beside the largest value.
+constexpr size_t kRequestBytes = store::kMaxValueBytes + 4 * store::kMaxKeyBytes;
 
 Result<net::CertifiedKey> load_pair(const std::string& certificate, const std::string& key) {
   net::CertifiedKey pair;
@@ -136,7 +142,8 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
                     "--peer-trusted-ca-file=" + own.files.authority,
                     "--peer-cert-file=" + own.files.certificate,
                     "--peer-key-file=" + own.files.key,
-                    fmt::format("--quota-backend-bytes={}", kQuota),
+                    fmt::format("--quota-backend-bytes={}", own.quota == 0 ? -1 : own.quota),
+                    fmt::format("--max-request-bytes={}", kRequestBytes),
                     "--logger=zap",
                     "--log-level=warn"};
   member->pid_ = running_member(own.folder);
@@ -149,7 +156,32 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
   member->keeper_->watch(member->pid_);
   if (joins) TRY(member->wait_for_vote(stop));
   TRY(member->wait_ready(begins, stop));
+  TRY(member->start_upkeep(stop));
   return member;
+}
+
+Status EtcdMember::start_upkeep(const std::stop_token& stop) {
+  TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
+  TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({client_url()}, tls, kTendTimeout));
+  auto upkeep = std::make_shared<EtcdUpkeep>(std::move(own), options_.quota, clock_);
+  // Once before the server starts, which then finds a writable etcd if its quota was raised.
+  static_cast<void>(upkeep->tend(stop));
+  upkeep_ = named_thread("etcd-upkeep", [this, upkeep](const std::stop_token& ending) {
+    for (bool failing = false; clock_->sleep_for(kTendInterval, ending);) {
+      const Status tended = upkeep->tend(ending);
+      if (!tended.ok() && !failing && !ending.stop_requested()) {
+        log::warning("Cannot look after etcd's database; trying again", {{"error", tended}});
+      }
+      failing = !tended.ok();
+      if (!failing) continue;
+      // The certificate may have been renewed.
+      const auto renewed = etcd_client_tls(options_.files);
+      if (!renewed.ok()) continue;
+      auto again = EtcdMembers::connect({client_url()}, *renewed, kTendTimeout);
+      if (again.ok()) upkeep->reconnect(*std::move(again));
+    }
+  });
+  return {};
 }
 
 Status EtcdMember::launch() {
@@ -232,6 +264,7 @@ Status EtcdMember::wait_for_vote(const std::stop_token& stop) const {
 }
 
 void EtcdMember::stop() {
+  upkeep_ = {};
   keeper_.reset();
   if (pid_ == 0) return;
   linux::terminate_process(pid_, kStopGrace);

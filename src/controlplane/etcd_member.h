@@ -5,6 +5,7 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "base/clock.h"
@@ -38,6 +39,7 @@ struct EtcdMemberOptions {
   int peer_port = 2380;
   /// URLs of the members of an etcd that this one joins; empty: it is the first.
   std::vector<std::string> join;
+  int64_t quota = int64_t{8} << 30;  ///< Bytes; 0 for none. The default is the largest that etcd suggests.
 };
 
 /// An etcd of Debian's package etcd-server that the control plane runs and minds. It runs in a session of its own, so
@@ -69,12 +71,14 @@ class EtcdMember {
   /// `alone`: it does not have to wait for members on other machines.
   Status wait_ready(bool alone, const std::stop_token& stop) const;
   Status wait_for_vote(const std::stop_token& stop) const;
+  Status start_upkeep(const std::stop_token& stop);
 
   const EtcdMemberOptions options_;
   const std::shared_ptr<Clock> clock_;
   std::vector<std::string> words_;
   pid_t pid_ = 0;  ///< The keeper's, once there is one.
   std::unique_ptr<linux::ProcessKeeper> keeper_;
+  std::jthread upkeep_;  ///< Runs an EtcdUpkeep.
 };
 
 }  // namespace trireme::controlplane

@@ -8,9 +8,13 @@
 #include <filesystem>
 
 #include "controlplane/etcd_members.h"
+#include "controlplane/etcd_upkeep.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "store/checks.h"
+#include "store/etcd_store.h"
 #include "support/raw_listener.h"
+#include "support/virtual_clock.h"
 
 namespace trireme::controlplane {
 namespace {
@@ -28,6 +32,16 @@ TEST(EtcdMembersTest, AnswersAreRead) {
   EXPECT_EQ(initial_cluster(*peers, "b", "https://192.0.2.2:2380"),
             "a=https://192.0.2.1:2380,b=https://192.0.2.2:2380");
   EXPECT_FALSE(read_etcd_peers("{}").ok());
+}
+
+TEST(EtcdMembersTest, FailuresAreReadInTheFormsOfAllVersions) {
+  for (const char* json : {R"({"error":"etcdserver: unhealthy cluster","code":14})",
+                           R"({"code":14,"message":"etcdserver: unhealthy cluster"})"}) {
+    const Status failure = read_etcd_failure(503, json);
+    EXPECT_TRUE(failure.is(Reason::kConflict)) << json;
+    EXPECT_EQ(failure.message(), "etcd: etcdserver: unhealthy cluster");
+  }
+  EXPECT_EQ(read_etcd_failure(502, "<html>").message(), "etcd: answered with status 502");
 }
 
 class EtcdMemberTest : public testing::Test {
@@ -59,6 +73,15 @@ class EtcdMemberTest : public testing::Test {
     return *EtcdMembers::connect({url}, *etcd_client_tls({pki + "ca.crt", pki + "member.crt", pki + "member.key"}));
   }
 
+  std::unique_ptr<store::Store> store_in(const EtcdMember& member) {
+    const std::string pki = folder_ + "/pki/etcd/";
+    return store::etcd_store({{member.client_url()}, pki + "ca.crt", pki + "member.crt", pki + "member.key"}).value();
+  }
+  static void remove_all(store::Store& store) {
+    const store::RangeResult all = store.range("", "", {.keys_only = true}).value();
+    for (const store::KeyValue& entry : all.entries) EXPECT_TRUE(store.remove(entry.key, entry.mod_revision).ok());
+  }
+
   const std::shared_ptr<Clock> clock_ = real_clock();
   std::string folder_;
 };
@@ -82,6 +105,48 @@ TEST_F(EtcdMemberTest, OneJoinsAnotherGetsAVoteAndLeaves) {
   const Status removed = members((*first)->client_url()).remove(own, *clock_);
   ASSERT_TRUE(removed.ok()) << removed.to_string();
   EXPECT_EQ(members((*first)->client_url()).list()->size(), 1U);
+}
+
+TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
+  EtcdMemberOptions small = options("a");
+  small.quota = 8 << 20;
+  auto member = EtcdMember::start(small, clock_).value();
+  Status refused;
+  {
+    const auto store = store_in(*member);
+    for (int i = 0; i < 100 && refused.ok(); ++i) {
+      refused = store->put(fmt::format("/registry/{}", i), share(std::string(store::kMaxValueBytes, 'x')), 0).status();
+    }
+  }
+  ASSERT_TRUE(store::is_full(refused)) << refused.to_string();
+  member.reset();
+  small.quota /= 2;
+  auto again = EtcdMember::start(small, clock_);
+  ASSERT_TRUE(again.ok()) << again.status().to_string();
+  const auto store = store_in(**again);
+  EXPECT_TRUE(store::is_full(store->put("/registry/small", share("1"), 0).status()));
+
+  remove_all(*store);
+  EtcdUpkeep upkeep(members((*again)->client_url()), small.quota, std::make_shared<test::VirtualClock>());
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(upkeep.tend().ok());
+  EXPECT_TRUE(store->put("/registry/small", share("1"), 0).ok());
+}
+
+TEST_F(EtcdMemberTest, AFileOfMostlyFreePagesIsDefragmented) {
+  const auto member = EtcdMember::start(options("a"), clock_).value();
+  const auto store = store_in(*member);
+  for (int i = 0; i < 12; ++i) {
+    ASSERT_TRUE(store->put(fmt::format("/registry/{}", i), share(std::string(1 << 20, 'x')), 0).ok());
+  }
+  remove_all(*store);
+  // etcd counts pages as free only some commits after a compaction.
+  for (int i = 0; i < 4; ++i) {
+    ASSERT_TRUE(store->compact(*store->put(fmt::format("/registry/{}", i), share("1"), 0)).ok());
+  }
+  EtcdMembers own = members(member->client_url());
+  ASSERT_GT(own.space()->file_bytes, 12 << 20);
+  ASSERT_TRUE(EtcdUpkeep(own, 32 << 20, clock_).tend().ok());
+  EXPECT_LT(own.space()->file_bytes, 1 << 20);
 }
 
 TEST_F(EtcdMemberTest, IsStartedAgainWhenItEnds) {

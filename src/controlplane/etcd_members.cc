@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "api/value.h"
@@ -26,32 +27,47 @@ std::string text(const api::Value& value, std::string_view key) {
   return found ? std::string(found->string_or_empty()) : std::string();
 }
 
+/// etcd's JSON has numbers of 64 bits as strings.
+int64_t number_in(std::string_view digits) {
+  int64_t number = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  return number;
+}
+
 std::string with_id(const std::string& id) { return fmt::format(R"({{"ID":"{}"}})", id); }
 
 }  // namespace
 
-Result<EtcdMembers> EtcdMembers::connect(const std::vector<std::string>& servers, const net::TlsClientOptions& tls) {
+Result<EtcdMembers> EtcdMembers::connect(const std::vector<std::string>& servers, const net::TlsClientOptions& tls,
+                                         Duration timeout) {
   net::FailoverOptions options;
   options.http.tls = tls;
-  options.http.timeout = std::chrono::seconds(15);
+  options.http.timeout = timeout;
   options.servers = servers;
   options.check_target = "/health";
   TRY_ASSIGN(auto transport, net::FailoverTransport::create(std::move(options)));
   return EtcdMembers(std::move(transport));
 }
 
-Result<std::string> EtcdMembers::call(const std::string& method, std::string body) {
+Result<std::string> EtcdMembers::call(const std::string& method, std::string body, const std::stop_token& stop) {
   net::Request request;
   request.method = "POST";
-  request.target = "/v3/cluster/member/" + method;
+  request.target = "/v3/" + method;
   request.headers.add("Content-Type", "application/json");
+  request.headers.add("Grpc-Metadata-Hasleader", "true");  // A member without a leader refuses at once.
   request.body = std::move(body);
-  auto answer = transport_->round_trip(request);
+  auto answer = transport_->round_trip(request, stop);
   if (!answer.ok()) return answer.status().with_context("etcd");
-  if (answer->status == 200) return std::move(answer->body);
-  const auto error = api::parse_value(answer->body);
-  std::string message = error.ok() ? text(*error, "error") : std::string();
-  if (message.empty()) message = fmt::format("answered {} to {}", answer->status, request.target);
+  if (answer->status != 200) return read_etcd_failure(answer->status, answer->body);
+  return std::move(answer->body);
+}
+
+Status read_etcd_failure(int code, std::string_view json) {
+  const api::Value error = api::parse_value(json).value_or({});
+  // etcd 3.6 has `message` only, and the gateways of older ones have `error` as well, or instead.
+  std::string message = text(error, "message");
+  if (message.empty()) message = text(error, "error");
+  if (message.empty()) message = fmt::format("answered with status {}", code);
   const bool later = message.find("in sync with leader") != std::string::npos ||
                      message.find("too many learner") != std::string::npos ||
                      message.find("unhealthy cluster") != std::string::npos;
@@ -63,7 +79,48 @@ Status EtcdMembers::check() {
   request.target = "/health";
   const auto answer = transport_->round_trip(request);
   if (!answer.ok()) return answer.status().with_context("etcd");
-  return answer->status == 200 ? Status() : Status::unavailable("etcd has no quorum: " + answer->body);
+  if (answer->status == 200) return {};
+  // /health also fails on any alarm. Only an etcd with a quorum lists its alarms.
+  const auto alarms = call("maintenance/alarm", R"({"action":"GET"})");
+  if (!alarms.ok()) return Status::unavailable("etcd has no quorum: " + answer->body);
+  if (alarms->find("CORRUPT") == std::string::npos) return {};
+  return Status::unavailable("etcd has the alarm CORRUPT: its members' data differ; restore a backup");
+}
+
+Result<EtcdSpace> EtcdMembers::space(const std::stop_token& stop) {
+  TRY_ASSIGN(const std::string answer, call("maintenance/status", "{}", stop));
+  TRY_ASSIGN(const api::Value status, api::parse_value(answer));
+  const auto is_no_space = [](const std::string& error) { return error.find("NOSPACE") != std::string::npos; };
+  return EtcdSpace{.member = std::string(status.text_at({"header", "member_id"})),
+                   .revision = number_in(status.text_at({"header", "revision"})),
+                   .file_bytes = number_in(status.text_at({"dbSize"})),
+                   .used_bytes = number_in(status.text_at({"dbSizeInUse"})),
+                   .alarm = std::ranges::any_of(texts(status.find("errors")), is_no_space)};
+}
+
+Status EtcdMembers::compact(int64_t revision, const std::stop_token& stop) {
+  const Status status =
+      call("kv/compaction", fmt::format(R"({{"revision":"{}","physical":true}})", revision), stop).status();
+  return !status.ok() && status.message().find("has been compacted") != std::string::npos ? Status() : status;
+}
+
+Status EtcdMembers::defragment(const std::stop_token& stop) {
+  return call("maintenance/defragment", "{}", stop).status();
+}
+
+Status EtcdMembers::disarm_no_space(const std::stop_token& stop) {
+  TRY_ASSIGN(const std::string answer, call("maintenance/alarm", R"({"action":"GET"})", stop));
+  TRY_ASSIGN(const api::Value listed, api::parse_value(answer));
+  const api::Value* alarms = listed.find("alarms");
+  if (alarms == nullptr || !alarms->is_array()) return {};
+  for (const api::Value& alarm : alarms->as_array()) {
+    if (text(alarm, "alarm") != "NOSPACE") continue;
+    const std::string member = text(alarm, "memberID");  // JSON leaves a 0 out.
+    const std::string body =
+        fmt::format(R"({{"action":"DEACTIVATE","alarm":"NOSPACE","memberID":"{}"}})", member.empty() ? "0" : member);
+    TRY(call("maintenance/alarm", body, stop).status());
+  }
+  return {};
 }
 
 Result<std::vector<EtcdPeer>> read_etcd_peers(std::string_view json) {
@@ -80,21 +137,22 @@ Result<std::vector<EtcdPeer>> read_etcd_peers(std::string_view json) {
 }
 
 Result<std::vector<EtcdPeer>> EtcdMembers::list() {
-  TRY_ASSIGN(const std::string answer, call("list", "{}"));
+  TRY_ASSIGN(const std::string answer, call("cluster/member/list", "{}"));
   return read_etcd_peers(answer);
 }
 
 Result<std::vector<EtcdPeer>> EtcdMembers::add_learner(const std::string& peer_url) {
-  TRY_ASSIGN(const std::string answer, call("add", fmt::format(R"({{"peerURLs":["{}"],"isLearner":true}})", peer_url)));
+  TRY_ASSIGN(const std::string answer,
+             call("cluster/member/add", fmt::format(R"({{"peerURLs":["{}"],"isLearner":true}})", peer_url)));
   return read_etcd_peers(answer);
 }
 
-Status EtcdMembers::promote(const std::string& id) { return call("promote", with_id(id)).status(); }
+Status EtcdMembers::promote(const std::string& id) { return call("cluster/member/promote", with_id(id)).status(); }
 
 Status EtcdMembers::remove(const std::string& id, Clock& clock, const std::stop_token& stop) {
   const Duration deadline = clock.monotonic() + kRemovalTimeout;
   for (;;) {
-    const Status removed = call("remove", with_id(id)).status();
+    const Status removed = call("cluster/member/remove", with_id(id)).status();
     if (!removed.is(Reason::kConflict) || clock.monotonic() > deadline) return removed;
     if (!clock.sleep_for(kRemovalPause, stop)) return removed;
   }

@@ -20,14 +20,24 @@ struct EtcdPeer {
   bool is_learner = false;  ///< It receives all writes, but has no vote yet.
 };
 
-/// Who belongs to an etcd, and who shall. Over etcd's JSON API (3.4 and later). Thread-safe.
-/// https://etcd.io/docs/v3.4/dev-guide/api_grpc_gateway/
+/// The database of one member.
+struct EtcdSpace {
+  std::string member;  ///< Its id.
+  int64_t revision = 0;
+  int64_t file_bytes = 0;  ///< What etcd's quota counts; only a defragmentation makes it smaller.
+  int64_t used_bytes = 0;
+  bool alarm = false;  ///< NOSPACE: all members refuse writes until the alarm is disarmed.
+};
+
+/// Who belongs to an etcd, and who shall, and the upkeep of a member's database. Over etcd's JSON API (3.4 and later).
+/// Thread-safe. https://etcd.io/docs/v3.4/dev-guide/api_grpc_gateway/
 class EtcdMembers {
  public:
   /// `tls`: of a certificate of etcd's own authority.
-  static Result<EtcdMembers> connect(const std::vector<std::string>& servers, const net::TlsClientOptions& tls);
+  static Result<EtcdMembers> connect(const std::vector<std::string>& servers, const net::TlsClientOptions& tls,
+                                     Duration timeout = std::chrono::seconds(15));
 
-  /// Whether it works: it has a quorum.
+  /// Whether it works: it has a quorum. A full etcd works, since it answers reads and deletions.
   Status check();
   Result<std::vector<EtcdPeer>> list();
   /// Returns all members, the new one among them. Conflict while another one is a learner, which etcd allows one at a
@@ -39,12 +49,24 @@ class EtcdMembers {
   /// when it would lose its quorum.
   Status remove(const std::string& id, Clock& clock, const std::stop_token& stop = {});
 
+  // These concern the member that answers, so they need a connection to one member.
+  Result<EtcdSpace> space(const std::stop_token& stop = {});
+  /// OK also when etcd was compacted that far before.
+  Status compact(int64_t revision, const std::stop_token& stop = {});
+  /// The member answers nothing else meanwhile.
+  Status defragment(const std::stop_token& stop = {});
+  /// Disarms the NOSPACE alarms of all members.
+  Status disarm_no_space(const std::stop_token& stop = {});
+
  private:
   explicit EtcdMembers(std::shared_ptr<net::Transport> transport) : transport_(std::move(transport)) {}
-  Result<std::string> call(const std::string& method, std::string body);
+  Result<std::string> call(const std::string& method, std::string body, const std::stop_token& stop = {});
 
   std::shared_ptr<net::Transport> transport_;
 };
+
+/// The failure in an answer of etcd's JSON API: Conflict for those that pass by themselves.
+Status read_etcd_failure(int code, std::string_view json);
 
 /// The members in an answer of etcd's.
 Result<std::vector<EtcdPeer>> read_etcd_peers(std::string_view json);
