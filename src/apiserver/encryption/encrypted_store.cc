@@ -1,45 +1,76 @@
 #include "apiserver/encryption/encrypted_store.h"
 
-#include <algorithm>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <utility>
 
 #include "apiserver/watch/cached_object.h"
+#include "base/log.h"
 
 namespace trireme::apiserver::encryption {
 namespace {
 
 constexpr int64_t kRewritePage = 200;
+constexpr size_t kMostUnreadable = 100;
 
-const Scope* scope_of(const std::vector<Scope>& scopes, std::string_view key) {
-  const auto found = std::ranges::find_if(scopes, [&](const Scope& each) { return key.starts_with(each.prefix); });
-  return found == scopes.end() ? nullptr : &*found;
+Status no_key_for(const std::string& key) {
+  return Status::internal(key + " is encrypted, and --encryption-provider-config has no key that decrypts it");
 }
 
-Status decrypt_entry(const std::vector<Scope>& scopes, store::KeyValue& entry) {
-  if (!entry.value || !entry.value->starts_with(kEncryptedMarker)) return {};
-  const Scope* scope = scope_of(scopes, entry.key);
-  if (scope == nullptr) return {};
-  for (const Key& key : scope->keys) {
-    if (!key.has_written(*entry.value)) continue;
-    auto plain = key.decrypt(*entry.value, entry.key);
-    if (plain.status().is(Reason::kServiceUnavailable)) return plain.status();
-    if (!plain.ok()) continue;
-    entry.value = share(std::move(*plain));
-    break;
-  }
-  return {};
-}
+}  // namespace
 
-class DecryptingSink final : public store::WatchSink {
+/// Decrypts entries, and remembers some of those that it has no key for. Thread-safe.
+class EncryptedStore::Decrypter {
  public:
-  DecryptingSink(std::shared_ptr<store::WatchSink> next, std::shared_ptr<const std::vector<Scope>> scopes)
-      : next_(std::move(next)), scopes_(std::move(scopes)) {}
+  explicit Decrypter(Keyring keyring) : keys(std::move(keyring)) {}
+
+  /// False, with the entry unchanged, when no key decrypts it.
+  Result<bool> decrypt(store::KeyValue& entry) {
+    if (!entry.value || !entry.value->starts_with(kEncryptedMarker)) return true;
+    auto plain = keys.decrypt(*entry.value, entry.key);
+    if (plain.ok()) {
+      entry.value = share(std::move(plain->value));
+      return true;
+    }
+    if (!plain.status().is(Reason::kNotFound)) return plain.status();
+    const std::lock_guard lock(mutex_);
+    if (unreadable_.empty()) log::error("This server is not ready", {{"error", no_key_for(entry.key)}});
+    if (unreadable_.size() < kMostUnreadable) unreadable_.insert(entry.key);
+    return false;
+  }
+
+  std::optional<std::string> an_unreadable_key() {
+    const std::lock_guard lock(mutex_);
+    return unreadable_.empty() ? std::nullopt : std::optional(*unreadable_.begin());
+  }
+
+  void forget(const std::string& key) {
+    const std::lock_guard lock(mutex_);
+    unreadable_.erase(key);
+  }
+
+  const Keyring keys;
+
+ private:
+  std::mutex mutex_;
+  std::set<std::string> unreadable_;
+};
+
+class EncryptedStore::Sink final : public store::WatchSink {
+ public:
+  Sink(std::shared_ptr<store::WatchSink> next, std::shared_ptr<Decrypter> decrypter)
+      : next_(std::move(next)), decrypter_(std::move(decrypter)) {}
 
   void events(std::vector<store::Event> batch) override {
+    if (ended_) return;
     for (store::Event& event : batch) {
-      if (const Status decrypted = ended_ ? Status() : decrypt_entry(*scopes_, event.entry); !decrypted.ok())
-        ended(decrypted);
+      const auto decrypted = decrypter_->decrypt(event.entry);
+      if (!decrypted.ok()) return ended(decrypted.status());
+      // A watch cache would take an object that it cannot decode for deleted.
+      if (!*decrypted) return ended(no_key_for(event.entry.key));
     }
-    if (!ended_) next_->events(std::move(batch));
+    next_->events(std::move(batch));
   }
   void progress(store::Revision revision) override {
     if (!ended_) next_->progress(revision);
@@ -50,23 +81,24 @@ class DecryptingSink final : public store::WatchSink {
 
  private:
   const std::shared_ptr<store::WatchSink> next_;
-  const std::shared_ptr<const std::vector<Scope>> scopes_;
+  const std::shared_ptr<Decrypter> decrypter_;
   bool ended_ = false;
 };
 
-}  // namespace
+EncryptedStore::EncryptedStore(std::shared_ptr<store::Store> inner, Keyring keys)
+    : inner_(std::move(inner)), decrypter_(std::make_shared<Decrypter>(std::move(keys))) {}
 
 Result<store::RangeResult> EncryptedStore::range(std::string_view start, std::string_view end,
                                                  const store::RangeOptions& options) {
   TRY_ASSIGN(store::RangeResult result, inner_->range(start, end, options));
-  for (store::KeyValue& entry : result.entries) TRY(decrypt_entry(*scopes_, entry));
+  for (store::KeyValue& entry : result.entries) TRY(decrypter_->decrypt(entry).status());
   return result;
 }
 
 Result<store::Revision> EncryptedStore::put(std::string_view key, SharedBytes value, store::Revision expected,
                                             store::LeaseId lease) {
-  if (const Scope* scope = scope_of(*scopes_, key)) {
-    TRY_ASSIGN(std::string encrypted, scope->keys.front().encrypt(*value, key));
+  if (decrypter_->keys.first_key(key) != nullptr) {
+    TRY_ASSIGN(std::string encrypted, decrypter_->keys.encrypt(*value, key));
     value = share(std::move(encrypted));
   }
   return inner_->put(key, std::move(value), expected, lease);
@@ -75,11 +107,11 @@ Result<store::Revision> EncryptedStore::put(std::string_view key, SharedBytes va
 Result<std::unique_ptr<store::Watch>> EncryptedStore::watch(std::string_view start, std::string_view end,
                                                             store::Revision after,
                                                             std::shared_ptr<store::WatchSink> sink) {
-  return inner_->watch(start, end, after, std::make_shared<DecryptingSink>(std::move(sink), scopes_));
+  return inner_->watch(start, end, after, std::make_shared<Sink>(std::move(sink), decrypter_));
 }
 
 Status EncryptedStore::check() const {
-  for (const Scope& scope : *scopes_) {
+  for (const Scope& scope : decrypter_->keys.scopes()) {
     for (const Key& key : scope.keys) {
       if (key.kms) TRY(key.kms->check());
     }
@@ -87,17 +119,28 @@ Status EncryptedStore::check() const {
   return {};
 }
 
+Status EncryptedStore::check_readable() {
+  while (const std::optional<std::string> key = decrypter_->an_unreadable_key()) {
+    const auto entry = get(*key);
+    if (!entry.ok() && !entry.status().is(Reason::kNotFound)) return entry.status();
+    if (entry.ok() && entry->value->starts_with(kEncryptedMarker)) return no_key_for(*key);
+    decrypter_->forget(*key);
+  }
+  return {};
+}
+
 Result<int64_t> EncryptedStore::rewrite_stale(const std::stop_token& stop) {
+  const Keyring& keys = decrypter_->keys;
   int64_t rewritten = 0;
-  for (const Scope& scope : *scopes_) {
+  for (const Scope& scope : keys.scopes()) {
     for (std::string start = scope.prefix; !stop.stop_requested();) {
       TRY_ASSIGN(auto page, inner_->range(start, store::prefix_end(scope.prefix), {.limit = kRewritePage}));
       if (page.entries.empty()) break;
       start = page.entries.back().key + '\0';
       for (store::KeyValue& entry : page.entries) {
-        if (scope_of(*scopes_, entry.key)->keys.front().is_current(*entry.value)) continue;
-        TRY(decrypt_entry(*scopes_, entry));
-        if (entry.value->starts_with(kEncryptedMarker)) return Status::internal("no key decrypts " + entry.key);
+        if (keys.is_current(*entry.value, entry.key)) continue;
+        TRY_ASSIGN(const bool decrypted, decrypter_->decrypt(entry));
+        if (!decrypted) return no_key_for(entry.key);
         // A concurrent write has already used the first key.
         const Status written = put(entry.key, entry.value, entry.mod_revision, entry.lease).status();
         if (!written.ok() && !written.is(Reason::kConflict) && !written.is(Reason::kNotFound)) return written;

@@ -8,15 +8,17 @@
 
 namespace trireme::apiserver::encryption {
 
-/// Encrypts values on their way into another store. A value that no key decrypts is passed on as it is stored;
-/// a read fails while a KMS plugin that it needs is down.
+/// Encrypts values on their way into another store. A range passes a value that no key decrypts on as it is stored, and
+/// a watch ends at such a value. A read fails while a KMS plugin that it needs is down. With an empty keyring nothing
+/// is encrypted, but values without a key are noticed all the same.
 class EncryptedStore final : public store::Store {
  public:
-  EncryptedStore(std::shared_ptr<store::Store> inner, std::vector<Scope> scopes)
-      : inner_(std::move(inner)), scopes_(std::make_shared<const std::vector<Scope>>(std::move(scopes))) {}
+  EncryptedStore(std::shared_ptr<store::Store> inner, Keyring keys);
 
   /// Fails while a KMS plugin is not healthy.
   Status check() const;
+  /// Fails while the store has a value that this server has met and cannot decrypt.
+  Status check_readable();
   /// Writes the values again that are not under their first key, and returns how many.
   Result<int64_t> rewrite_stale(const std::stop_token& stop);
 
@@ -38,8 +40,11 @@ class EncryptedStore final : public store::Store {
   Result<int64_t> size_bytes() override { return inner_->size_bytes(); }
 
  private:
+  class Decrypter;
+  class Sink;
+
   const std::shared_ptr<store::Store> inner_;
-  const std::shared_ptr<const std::vector<Scope>> scopes_;
+  const std::shared_ptr<Decrypter> decrypter_;  ///< Shared with the sinks of watches.
 };
 
 }  // namespace trireme::apiserver::encryption

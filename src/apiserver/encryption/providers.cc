@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "api/config_reader.h"
@@ -71,6 +72,12 @@ void read_provider(api::ConfigReader& provider, const std::shared_ptr<Clock>& cl
   read_keys("secretbox", Cipher::kSecretbox);
 }
 
+bool binds_to_place(const Key& key) { return key.cipher == Cipher::kAesGcm || key.cipher == Cipher::kKms; }
+
+bool begins_like_object(std::string_view plain) {
+  return plain.starts_with(std::string_view("k8s\0", 4)) || plain.starts_with("{\"");
+}
+
 }  // namespace
 
 bool Key::has_written(std::string_view value) const {
@@ -91,6 +98,48 @@ Result<std::string> Key::decrypt(std::string_view value, std::string_view place)
   if (cipher == Cipher::kIdentity) return std::string(value);
   value.remove_prefix(marker.size());
   return kms ? kms->decrypt(value, place) : unseal(cipher, secret, value, place);
+}
+
+const Scope* Keyring::scope_of(std::string_view place) const {
+  const auto found = std::ranges::find_if(scopes_, [&](const Scope& each) { return place.starts_with(each.prefix); });
+  return found == scopes_.end() ? nullptr : &*found;
+}
+
+const Key* Keyring::first_key(std::string_view place) const {
+  const Scope* scope = scope_of(place);
+  return scope == nullptr ? nullptr : &scope->keys.front();
+}
+
+Result<std::string> Keyring::encrypt(std::string_view plain, std::string_view place) const {
+  return first_key(place)->encrypt(plain, etcd_keys_.to_etcd(place));
+}
+
+Result<Keyring::Decrypted> Keyring::decrypt(std::string_view value, std::string_view place) const {
+  if (const Scope* scope = scope_of(place)) {
+    const std::string in_etcd = etcd_keys_.to_etcd(place);
+    for (const Key& key : scope->keys) {
+      if (!key.has_written(value)) continue;
+      const bool has_prefix = binds_to_place(key) && in_etcd != place;
+      auto plain = key.decrypt(value, in_etcd);
+      if (plain.status().is(Reason::kServiceUnavailable)) return plain.status();
+      const bool bound_to_prefix = has_prefix && plain.ok();
+      if (has_prefix && !plain.ok()) plain = key.decrypt(value, place);
+      // AES-CBC authenticates nothing: one in 256 values has a valid padding under a wrong key.
+      if (!plain.ok() || (key.cipher == Cipher::kAesCbc && !begins_like_object(*plain))) continue;
+      return Decrypted{*std::move(plain), &key, bound_to_prefix};
+    }
+  }
+  return Status::not_found(fmt::format("no key decrypts {}", place));
+}
+
+bool Keyring::is_current(std::string_view value, std::string_view place) const {
+  const Key& first = *first_key(place);
+  if (!first.is_current(value)) return false;
+  if (first.cipher == Cipher::kIdentity) return true;
+  // The marker has a key's name only, which a configuration may give to another secret.
+  const auto plain = decrypt(value, place);
+  return plain.ok() && plain->key == &first &&
+         (plain->bound_to_prefix || !binds_to_place(first) || etcd_keys_.to_etcd(place) == place);
 }
 
 Result<std::vector<Scope>> read_scopes(const std::string& file, const std::shared_ptr<Clock>& clock) {

@@ -1,11 +1,13 @@
 #pragma once
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "apiserver/encryption/ciphers.h"
 #include "apiserver/encryption/kms.h"
 #include "base/result.h"
+#include "store/etcd/key_space.h"
 
 /// Encryption at rest, in upstream's formats. https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/
 namespace trireme::apiserver::encryption {
@@ -29,6 +31,39 @@ struct Key {
 struct Scope {
   std::string prefix;
   std::vector<Key> keys;
+};
+
+/// The scopes of one configuration, for the values of one store. Keys of the store begin with /registry. As in
+/// upstream, a value is bound to its key in etcd, which begins with --etcd-prefix instead. Values that are bound to the
+/// store's key are read too, because earlier releases wrote those. Thread-safe.
+class Keyring {
+ public:
+  struct Decrypted {
+    std::string value;
+    const Key* key = nullptr;      ///< The one that has decrypted it.
+    bool bound_to_prefix = false;  ///< A store with another prefix could not decrypt it.
+  };
+
+  /// `etcd_prefix` is empty for the embedded store.
+  explicit Keyring(std::vector<Scope> scopes, std::string_view etcd_prefix = {})
+      : scopes_(std::move(scopes)), etcd_keys_(etcd_prefix) {}
+
+  const std::vector<Scope>& scopes() const { return scopes_; }
+  /// The key that writes the value of `place`; null outside of all scopes.
+  const Key* first_key(std::string_view place) const;
+  /// `place` must be in a scope.
+  Result<std::string> encrypt(std::string_view plain, std::string_view place) const;
+  /// For a value that begins with kEncryptedMarker. NotFound when no key decrypts it, ServiceUnavailable while a KMS
+  /// plugin fails.
+  Result<Decrypted> decrypt(std::string_view value, std::string_view place) const;
+  /// Whether writing the value again would use the same key and bind it to the same place.
+  bool is_current(std::string_view value, std::string_view place) const;
+
+ private:
+  const Scope* scope_of(std::string_view place) const;
+
+  std::vector<Scope> scopes_;
+  store::etcd::KeySpace etcd_keys_;
 };
 
 /// The file --encryption-provider-config. The first scope that has a value decides.
