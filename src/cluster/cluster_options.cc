@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/host_name.h"
 #include "base/ip_address.h"
+#include "base/quantity.h"
 #include "base/text.h"
 #include "components/command_line.h"
 #include "controllers/runtime/flags.h"
@@ -170,6 +171,9 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
   flags.add("etcd-cafile", &options.etcd_ca_file, "authority of that etcd's certificates");
   flags.add("etcd-certfile", &options.etcd_certificate_file, "client certificate for it");
   flags.add("etcd-keyfile", &options.etcd_key_file, "its key");
+  flags.add("store-quota", &options.store_quota,
+            "size of all objects at which writes that add more are refused; 0: none (default: 2Gi; with --etcd, 8Gi "
+            "for its database)");
   flags.section("Controllers");
   flags.add("controllers", &options.controllers, "controllers to run: * for all, name, -name; empty for none");
   controllers::add_flags(flags, options.controller_options);
@@ -195,6 +199,7 @@ Status complete(ClusterOptions& options) {
     return Status::bad_request("flag --node-lease-duration-seconds: at least 1");
   }
   TRY(check_pod_ranges(options));
+  TRY(store_quota_bytes(options, 0).status());
   TRY(api::Level::parse(options.emulated_version, options.feature_gates).status());
   TRY(first_address(options.service_cidr).status());
   for (const std::string& address : options.dns_addresses()) {
@@ -204,6 +209,16 @@ Status complete(ClusterOptions& options) {
   }
   TRY(controllers::check_load_balancer_options(options.controller_options));
   return parse_mirrors(options.registry_mirrors).status();
+}
+
+Result<int64_t> store_quota_bytes(const ClusterOptions& options, int64_t otherwise) {
+  if (options.store_quota.empty()) return otherwise;
+  constexpr int64_t kSmallest = 1'000'000;
+  constexpr int64_t kLargest = int64_t{1} << 60;
+  const auto size = Quantity::parse(options.store_quota);
+  if (size.ok() && (size->is_zero() || size->value() >= kSmallest)) return std::min(size->value(), kLargest);
+  return Status::bad_request(
+      fmt::format("flag --store-quota: \"{}\" is not 0 or a size of at least 1M (example: 4Gi)", options.store_quota));
 }
 
 Status check_node_name(std::string_view name) {

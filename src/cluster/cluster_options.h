@@ -50,6 +50,7 @@ struct ClusterOptions {
   std::string etcd_ca_file;
   std::string etcd_certificate_file;
   std::string etcd_key_file;
+  std::string store_quota;       ///< A quantity: "4Gi". See store_quota_bytes.
   std::string emulated_version;  ///< Empty: the newest.
   std::vector<std::string> feature_gates;
   std::string token_auth_file;
@@ -114,6 +115,9 @@ FlagSet node_flags(std::string usage, ClusterOptions& options);
 
 /// Makes paths absolute, fills in names and addresses, and checks what can be checked early.
 Status complete(ClusterOptions& options);
+
+/// --store-quota, or `otherwise` without the flag; 0 for no quota. BadRequest for a text that is no size.
+Result<int64_t> store_quota_bytes(const ClusterOptions& options, int64_t otherwise);
 
 /// Whether the API server takes a node of this name. Not part of `complete`: `reset` and a control plane alone need
 /// none.

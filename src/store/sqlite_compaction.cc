@@ -29,6 +29,8 @@ constexpr int64_t kForgottenRows = 2 * kSweepRows;
 constexpr int64_t kReservePages = 256;
 constexpr int64_t kReserveDivisor = 8;
 
+constexpr const char* kEmptyLog = "PRAGMA wal_checkpoint(TRUNCATE)";
+
 /// Runs a statement that returns the size of the one row that it changes; 0 when it changes none.
 Result<int64_t> returned_bytes(Statement& statement) {
   ResetAtExit reset(statement);
@@ -53,6 +55,14 @@ Status Writer::apply_compact(Request& request, const Effects& effects) {
     hub_->compacted(revision);
   };
   return {};
+}
+
+void Writer::compact_if_crowded() {
+  const std::optional<Revision> due = space_ ? space_->compaction_due() : std::nullopt;
+  if (!due || *due <= compacted_) return;
+  auto request = std::make_shared<Request>(Request::Kind::kCompact);
+  request->number = *due;
+  commit_batch({std::move(request)});
 }
 
 void Writer::sweep_step() {
@@ -98,14 +108,17 @@ Status Writer::sweep_chunk() {
   if (past_bytes_ != past_before) TRY(set_meta_.bind(1, "past_bytes").bind(2, past_bytes_).run());
   TRY(commit_.run());
   swept_ = swept;
+  if (space_) space_->swept(last ? sweep_target_ : swept);
   vacuuming_ = true;
   return {};
 }
 
 Status Writer::retire(const SweptRow& row, int64_t& moved_bytes) {
-  const bool kept = past_.bytes > 0 && std::ranges::none_of(past_.without, [&](const std::string& prefix) {
-                      return row.key.starts_with(prefix);
-                    });
+  TRY_ASSIGN(const bool erase, must_erase(row));
+  erased_ = erased_ || erase;
+  const bool kept = !erase && past_.bytes > 0 && std::ranges::none_of(past_.without, [&](const std::string& prefix) {
+    return row.key.starts_with(prefix);
+  });
   if (kept) {
     keep_past_.bind(1, row.revision).bind(2, row.create == 0 ? 1 : 0);
     keep_past_.bind(3, row.written == 0 ? now_ : row.written).bind(4, row.previous);
@@ -115,6 +128,44 @@ Status Writer::retire(const SweptRow& row, int64_t& moved_bytes) {
     past_bytes_ += added - removed;
   }
   return delete_row_.bind(1, row.previous).run();
+}
+
+Result<bool> Writer::must_erase(const SweptRow& row) {
+  if (!past_.must_erase) return false;
+  const ResetAtExit reset(value_head_);
+  TRY_ASSIGN(const bool found, value_head_.bind(1, row.previous).step());
+  return found && past_.must_erase(row.key, value_head_.blob(0));
+}
+
+Status Writer::erase_past() {
+  TRY(db_->exec("PRAGMA secure_delete = ON"));  // Freed pages are overwritten.
+  std::vector<Revision> erased;
+  int64_t bytes = 0;
+  {
+    TRY_ASSIGN(Statement rows, db_->prepare("SELECT ended, key, substr(value, 1, 4096), length(value) FROM past"));
+    while (true) {
+      TRY_ASSIGN(const bool row, rows.step());
+      if (!row) break;
+      if (!past_.must_erase(rows.blob(1), rows.blob(2))) continue;
+      erased.push_back(rows.number(0));
+      bytes += rows.number(3);
+    }
+  }
+  if (erased.empty()) return {};
+  const Status committed = [&]() -> Status {
+    TRY(begin_.run());
+    for (const Revision each : erased) TRY(delete_past_.bind(1, each).run());
+    TRY(set_meta_.bind(1, "past_bytes").bind(2, past_bytes_ - bytes).run());
+    return commit_.run();
+  }();
+  if (!committed.ok()) {
+    // A store on a full disk must still open, so that it can be read.
+    db_->rollback();
+    log::error("Cannot erase old versions of encrypted objects; the next start tries again", {{"error", committed}});
+    return {};
+  }
+  past_bytes_ -= bytes;
+  return db_->exec(kEmptyLog);
 }
 
 Status Writer::forget_past() {
@@ -143,6 +194,7 @@ Status Writer::vacuum_chunk() {
   }
   if (surplus > kVacuumPages) return {};
   vacuuming_ = false;
+  if (std::exchange(erased_, false)) TRY(db_->exec(kEmptyLog));
   return db_->checkpoint(false);  // the file shrinks now, not with some later write
 }
 

@@ -18,6 +18,7 @@ class SqliteStore final : public Store {
       : path_(std::move(options.path)),
         writer_cache_kib_(options.writer_cache_kib),
         past_(std::move(options.past)),
+        space_(std::move(options.space)),
         clock_(options.clock),
         readers_(path_, options.reader_connections, options.reader_cache_kib),
         leases_(std::move(options.clock), [this](LeaseId lease) { writer_->expire_lease(lease); }) {}
@@ -30,7 +31,7 @@ class SqliteStore final : public Store {
   Status open() {
     TRY_ASSIGN(sqlite::DatabaseFile file, sqlite::open_database(path_, writer_cache_kib_));
     lock_ = std::move(file.lock);
-    TRY_ASSIGN(writer_, sqlite::Writer::open(std::move(file.writer), past_, clock_));
+    TRY_ASSIGN(writer_, sqlite::Writer::open(std::move(file.writer), past_, space_, clock_));
     hub_ = std::make_unique<WatchHub>(
         writer_->current(), [this](std::string_view start, std::string_view end, Revision after, std::size_t limit) {
           return readers_.history(start, end, after, limit);
@@ -76,6 +77,7 @@ class SqliteStore final : public Store {
   const std::string path_;
   const int writer_cache_kib_;
   const PastOptions past_;
+  const std::shared_ptr<SpaceLedger> space_;
   const std::shared_ptr<Clock> clock_;
   std::unique_ptr<sqlite::FileLock> lock_;  // released last
   sqlite::ReaderPool readers_;

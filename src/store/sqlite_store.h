@@ -2,14 +2,18 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
 #include "store/store.h"
 
 namespace trireme::store {
+
+class SpaceLedger;
 
 /// How long versions are kept that compaction has taken out of the store's history. Reads and watches never see them;
 /// sqlite_past.h does. Nothing is kept of entries with a lease.
@@ -19,6 +23,10 @@ struct PastOptions {
   int64_t versions = 50;      ///< Of one key, so that a key that changes all the time does not push out the others.
   /// Keys that are not worth it: heartbeats.
   std::vector<std::string> without = {"/registry/leases/"};
+  /// Names the versions that must leave no trace in the files, such as secrets from before their encryption: those that
+  /// were kept earlier are erased when the store is opened, the others by the next compaction. It is shown the
+  /// beginning of a value only.
+  std::function<bool(std::string_view key, std::string_view value)> must_erase;
 };
 
 struct SqliteOptions {
@@ -28,6 +36,8 @@ struct SqliteOptions {
   std::shared_ptr<Clock> clock;  ///< For leases.
 
   PastOptions past;
+  /// If there is one, the store counts its bytes in it, and compacts early to keep the ledger's limit.
+  std::shared_ptr<SpaceLedger> space;
 
   int reader_connections = 4;
   int writer_cache_kib = 2048;

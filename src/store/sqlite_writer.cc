@@ -35,10 +35,12 @@ int64_t unix_seconds(const Clock& clock) {
 }  // namespace
 
 Result<std::unique_ptr<Writer>> Writer::open(std::unique_ptr<Connection> db, PastOptions past,
-                                             std::shared_ptr<Clock> clock) {
-  std::unique_ptr<Writer> writer(new Writer(std::move(db), std::move(past), std::move(clock)));
+                                             std::shared_ptr<SpaceLedger> space, std::shared_ptr<Clock> clock) {
+  std::unique_ptr<Writer> writer(new Writer(std::move(db), std::move(past), std::move(space), std::move(clock)));
   TRY(writer->prepare());
   TRY(writer->load());
+  if (writer->space_) TRY(writer->load_space());
+  if (writer->past_.must_erase) TRY(writer->erase_past());
   return writer;
 }
 
@@ -70,6 +72,8 @@ Status Writer::prepare() {
   TRY_ASSIGN(sweep_rows_, db_->prepare("SELECT rev, create_rev, prev_rev, key, written FROM history "
                                        "WHERE rev > ?1 AND rev <= ?2 ORDER BY rev LIMIT ?3"));
   TRY_ASSIGN(delete_row_, db_->prepare("DELETE FROM history WHERE rev = ?1"));
+  TRY_ASSIGN(value_size_, db_->prepare("SELECT length(value) FROM history WHERE rev = ?1"));
+  TRY_ASSIGN(value_head_, db_->prepare("SELECT substr(value, 1, 4096) FROM history WHERE rev = ?1"));
   TRY_ASSIGN(keep_past_, db_->prepare("INSERT OR IGNORE INTO past (ended, key, rev, deleted, written, ended_at, value) "
                                       "SELECT ?1, key, rev, ?2, written, ?3, value FROM history "
                                       "WHERE rev = ?4 AND lease = 0 AND value IS NOT NULL RETURNING length(value)"));
@@ -87,6 +91,17 @@ Status Writer::load() {
   TRY_ASSIGN(swept_, db_->number("SELECT value FROM meta WHERE name = 'swept'"));
   TRY_ASSIGN(past_bytes_, db_->number("SELECT value FROM meta WHERE name = 'past_bytes'"));
   sweep_target_ = compacted_;  // goes on where a compaction was interrupted
+  return {};
+}
+
+/// Counted at each start, because a release that keeps no ledger may have written to the file since the last one.
+Status Writer::load_space() {
+  const std::string sum =
+      fmt::format("SELECT sum(length(key) + ifnull(length(value), 0) + {}) FROM history", SpaceLedger::kRowBytes);
+  TRY_ASSIGN(const int64_t all, db_->number(sum));
+  TRY_ASSIGN(const int64_t live,
+             db_->number(sum + " WHERE create_rev <> 0 AND rev IN (SELECT max(rev) FROM history GROUP BY key)"));
+  space_->committed(current(), all, all - live);
   return {};
 }
 
@@ -178,8 +193,12 @@ void Writer::run(std::stop_token stop) {
     std::vector<RequestPtr> batch = take_batch(stop);
     if (!batch.empty()) commit_batch(batch);
     if (batch.empty() && stop.stop_requested()) break;
-    if (sweeping() && !stop.stop_requested()) sweep_step();
-    checkpoint_if_due();
+    if (!batch.empty()) compact_if_crowded();
+    // Writes wait while there are too many old versions, because they could otherwise outrun the sweep.
+    do {
+      if (sweeping() && !stop.stop_requested()) sweep_step();
+      checkpoint_if_due();
+    } while (space_ && space_->has_too_many_old() && sweeping() && !stop.stop_requested());
   }
   // What is left of a compaction is done after the next start.
   for (const RequestPtr& request : compactions_) answer(*request, Status::unavailable("the store is closed"));
@@ -234,6 +253,7 @@ void Writer::commit_batch(const std::vector<RequestPtr>& batch) {
     return;
   }
 
+  if (space_) space_->committed(effects.current, effects.added_bytes, effects.superseded_bytes);
   for (const Effects::Move& move : effects.moves) leases_->move_key(move.key, move.from, move.to);
   if (!effects.events.empty()) hub_->publish(std::move(effects.events));
   // Last: who reads a revision may ask a watch for its progress and wait until that has come so far.
@@ -356,10 +376,22 @@ Status Writer::write(std::string_view key, const Latest& latest, const Latest& f
   }
   insert_.bind(7, now_);
   TRY(insert_.run());
+  if (space_) TRY(count_bytes(key, latest, value, effects));
   effects.current = fresh.mod;
   if (latest.lease != fresh.lease) effects.moves.push_back({std::string(key), latest.lease, fresh.lease});
   effects.events.push_back({.type = fresh.create == 0 ? Event::Type::kDelete : Event::Type::kPut,
                             .entry = {std::string(key), std::move(value), fresh.create, fresh.mod, fresh.lease}});
+  return {};
+}
+
+Status Writer::count_bytes(std::string_view key, const Latest& latest, const SharedBytes& value, Effects& effects) {
+  const int64_t row = std::ssize(key) + SpaceLedger::kRowBytes;
+  effects.added_bytes += row + (value ? std::ssize(*value) : 0);
+  if (!value) effects.superseded_bytes += row;
+  if (latest.mod == 0) return {};
+  const ResetAtExit reset(value_size_);
+  TRY_ASSIGN(const bool found, value_size_.bind(1, latest.mod).step());
+  if (found) effects.superseded_bytes += row + value_size_.number(0);
   return {};
 }
 

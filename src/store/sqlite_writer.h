@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "store/lease_book.h"
+#include "store/space_ledger.h"
 #include "store/sqlite_db.h"
 #include "store/sqlite_store.h"
 #include "store/store.h"
@@ -24,8 +25,9 @@ namespace trireme::store::sqlite {
 class Writer {
  public:
   /// Reads the store's state. `db` is the writer's own from here on. `clock` tells when a write was made.
+  /// `space` may be null.
   static Result<std::unique_ptr<Writer>> open(std::unique_ptr<Connection> db, PastOptions past,
-                                              std::shared_ptr<Clock> clock);
+                                              std::shared_ptr<SpaceLedger> space, std::shared_ptr<Clock> clock);
 
   ~Writer();
   Writer(const Writer&) = delete;
@@ -69,14 +71,18 @@ class Writer {
     Revision current = 0;
     std::vector<Event> events;
     std::vector<Move> moves;
+    int64_t added_bytes = 0;  ///< As SpaceLedger::committed counts them.
+    int64_t superseded_bytes = 0;
   };
 
-  Writer(std::unique_ptr<Connection> db, PastOptions past, std::shared_ptr<Clock> clock)
-      : db_(std::move(db)), past_(std::move(past)), clock_(std::move(clock)) {}
+  Writer(std::unique_ptr<Connection> db, PastOptions past, std::shared_ptr<SpaceLedger> space,
+         std::shared_ptr<Clock> clock)
+      : db_(std::move(db)), past_(std::move(past)), space_(std::move(space)), clock_(std::move(clock)) {}
 
   Status prepare();
   Status load();
   Status load_leases();
+  Status load_space();
   Result<int64_t> submit(RequestPtr request);
   static void answer(Request& request, Result<int64_t> outcome);
 
@@ -98,6 +104,8 @@ class Writer {
   /// Replaces `latest` with `fresh`, which is a deletion when it has no `value`.
   Status write(std::string_view key, const Latest& latest, const Latest& fresh, SharedBytes value, Effects& effects);
 
+  Status count_bytes(std::string_view key, const Latest& latest, const SharedBytes& value, Effects& effects);
+
   // Compaction, in sqlite_compaction.cc.
   struct SweptRow {
     Revision revision = 0, create = 0, previous = 0;
@@ -105,21 +113,26 @@ class Writer {
     std::string key;
   };
   bool sweeping() const { return swept_ + 1 < sweep_target_ || vacuuming_; }
+  void compact_if_crowded();
   void sweep_step();
   Status sweep_chunk();
   /// Takes a version out of the history because the write in `row` has replaced or deleted it.
   Status retire(const SweptRow& row, int64_t& moved_bytes);
+  Result<bool> must_erase(const SweptRow& row);
+  /// Deletes the rows of `past` that PastOptions::must_erase names.
+  Status erase_past();
   Status forget_past();
   Status vacuum_chunk();
   void finish_sweep(const Status& status);
 
   std::unique_ptr<Connection> db_;  // before its statements
   const PastOptions past_;
+  const std::shared_ptr<SpaceLedger> space_;  // may be null
   const std::shared_ptr<Clock> clock_;
   LeaseBook* leases_ = nullptr;
   WatchHub* hub_ = nullptr;
   Statement begin_, commit_, latest_, insert_, insert_lease_, delete_lease_;
-  Statement set_meta_, sweep_rows_, delete_row_;
+  Statement set_meta_, sweep_rows_, delete_row_, value_size_, value_head_;
   Statement keep_past_, thin_past_, oldest_past_, delete_past_;
 
   std::atomic<Revision> current_ = 1;
@@ -132,6 +145,7 @@ class Writer {
   Revision swept_ = 0;         // what compaction has to look at begins after this revision
   Revision sweep_target_ = 0;  // and ends with this one
   bool vacuuming_ = false;
+  bool erased_ = false;     // the log may still hold a version that must leave no trace
   int64_t past_bytes_ = 0;  // of the values in the table `past`
   int64_t now_ = 0;         // Unix seconds, of the transaction under way
   bool failing_ = false;

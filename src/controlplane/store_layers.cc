@@ -1,0 +1,110 @@
+#include "controlplane/store_layers.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "api/types/corev1.h"
+#include "apiserver/encryption/encrypted_store.h"
+#include "base/log.h"
+#include "controlplane/store_quota.h"
+#include "store/sqlite_store.h"
+
+namespace trireme::controlplane {
+namespace {
+
+namespace encryption = apiserver::encryption;
+
+/// Watches that are only slow need the newest old versions, however small the quota is.
+constexpr int64_t kLeastOldVersionBytes = 16 << 20;
+/// A watch cache that has listed before the rewrite must begin its watch before the compaction.
+constexpr Duration kCompactionGrace = std::chrono::seconds(1);
+
+Result<std::vector<encryption::Scope>> scopes_of(const std::string& config, const std::shared_ptr<Clock>& clock) {
+  if (config.empty()) return std::vector<encryption::Scope>();
+  return encryption::read_scopes(config, clock);
+}
+
+void print_gauge(std::string& out, std::string_view name, std::string_view help, int64_t value) {
+  out += fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0} {2}\n", name, help, value);
+}
+
+}  // namespace
+
+Result<OpenedStore> open_embedded(const std::string& path, int64_t quota, const std::string& encryption_config,
+                                  const std::shared_ptr<Clock>& clock) {
+  store::SqliteOptions options{.path = path, .clock = clock};
+  if (quota > 0) {
+    options.space = std::make_shared<store::SpaceLedger>(std::max(quota / 2, kLeastOldVersionBytes));
+    options.past.bytes = std::min(options.past.bytes, quota / 4);
+  }
+  TRY_ASSIGN(auto scopes, scopes_of(encryption_config, clock));
+  if (!scopes.empty()) {
+    options.past.must_erase = [keys = encryption::Keyring(std::move(scopes))](auto key, auto value) {
+      const encryption::Key* first = keys.first_key(key);
+      return first != nullptr && !first->has_written(value);
+    };
+  }
+  const StoreTraits traits{.embedded = true, .space = options.space, .quota = quota};
+  TRY_ASSIGN(auto opened, store::sqlite_store(std::move(options)));
+  return OpenedStore{std::move(opened), traits};
+}
+
+Result<std::unique_ptr<StoreLayers>> StoreLayers::create(std::shared_ptr<store::Store> store, StoreTraits traits,
+                                                         const std::string& encryption_config,
+                                                         std::shared_ptr<Clock> clock) {
+  std::unique_ptr<StoreLayers> layers(new StoreLayers());
+  TRY_ASSIGN(auto scopes, scopes_of(encryption_config, clock));
+  layers->encrypts_ = !scopes.empty();
+  if (traits.embedded) {
+    TRY_ASSIGN(layers->first_revision_, store->current_revision());
+  }
+  layers->top_ = layers->encrypted_ = std::make_shared<encryption::EncryptedStore>(
+      std::move(store), encryption::Keyring(std::move(scopes), traits.etcd_prefix));
+  if (traits.space) layers->top_ = with_quota(layers->encrypted_, traits.space, traits.quota);
+  layers->traits_ = std::move(traits);
+  layers->clock_ = std::move(clock);
+  return layers;
+}
+
+void StoreLayers::add_to(apiserver::ApiServer& api) const {
+  if (encrypts_) api.add_readiness_check("kms-providers", [store = encrypted_] { return store->check(); });
+  // The check that fails in upstream's server, whose informers cannot list such a resource.
+  api.add_readiness_check("informer-sync", [store = encrypted_, &api]() -> Status {
+    TRY(store->check_readable());
+    // Secrets are followed even before a client asks for one. Other resources are noticed at their first use.
+    return api.caches().of(api::resource_of<api::corev1::Secret>()).status();
+  });
+  if (!traits_.space) return;
+  api.add_metrics([space = traits_.space, quota = traits_.quota](std::string& out) {
+    print_gauge(out, "trireme_store_used_bytes", "Bytes of the current objects.", space->current_bytes());
+    print_gauge(out, "trireme_store_quota_bytes", "Bytes at which writes that add data are refused.", quota);
+  });
+}
+
+void StoreLayers::rewrite_encrypted(const std::stop_token& stop) const {
+  if (!encrypts_) return;
+  const auto rewritten = encrypted_->rewrite_stale(stop);
+  if (!rewritten.ok()) {
+    log::error("Cannot rewrite objects with the first encryption key; keep the older keys",
+               {{"error", rewritten.status()}});
+    return;
+  }
+  if (const Status dropped = drop_old_versions(*rewritten > 0, stop); !dropped.ok()) {
+    log::warning("Old versions of the encrypted objects stay until the next compaction", {{"error", dropped}});
+  }
+  if (stop.stop_requested()) return;
+  log::info("All objects are stored with the first encryption key", {{"rewritten", *rewritten}});
+}
+
+Status StoreLayers::drop_old_versions(bool rewritten, const std::stop_token& stop) const {
+  if (!traits_.may_compact) return {};
+  // Objects that were deleted before, or rewritten by a start that was interrupted, have old versions, too.
+  if (!rewritten) return traits_.embedded ? encrypted_->compact(first_revision_) : Status();
+  TRY_ASSIGN(const store::Revision revision, encrypted_->current_revision());
+  return clock_->sleep_for(kCompactionGrace, stop) ? encrypted_->compact(revision) : Status();
+}
+
+}  // namespace trireme::controlplane
