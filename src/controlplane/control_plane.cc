@@ -24,15 +24,17 @@
 #include "controlplane/etcd_members.h"
 #include "controlplane/handover.h"
 #include "controlplane/open_store.h"
+#include "controlplane/security_digests.h"
 #include "controlplane/served_api.h"
 #include "controlplane/standby_source.h"
 #include "join/control_plane.h"
 #include "scheduler/scheduler.h"
 #include "store/sqlite_snapshot.h"
-#include "store/sqlite_store.h"
 
 namespace trireme::controlplane {
 namespace {
+
+constexpr int64_t kDefaultStoreQuota = int64_t{2} << 30;
 
 class InProcessControlPlane final : public ControlPlane {
  public:
@@ -43,13 +45,9 @@ class InProcessControlPlane final : public ControlPlane {
   Status start(cluster::Pki& pki) {
     TRY(cluster::ensure_server_certificate(options_, pki));
     ApiSettings settings;
-    if (shares_store()) {
-      TRY_ASSIGN(settings.store, open_store());
-    }
+    if (shares_store()) TRY(connect_to_etcd(settings));
     TRY(prepare_snapshots(settings));
-    if (!shares_store()) {
-      TRY_ASSIGN(settings.store, open_store());
-    }
+    if (!shares_store()) TRY(open_file(settings));
     settings.sole_writer = !shares_store();
     if (shares_store()) settings.compaction_interval = Duration::zero();  // the store sees to it
     settings.bind_address = options_.bind_address;
@@ -66,6 +64,9 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(settings.level, api::Level::parse(options_.emulated_version, options_.feature_gates));
     api::Level::log_fixed_gates(options_.feature_gates);
     settings.service_cidr = options_.service_cidr;
+    if (shares_store()) {
+      TRY_ASSIGN(security_, security_digests(options_));
+    }
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);
                  api.add_path(std::string(join::kHandoverPath),
@@ -153,7 +154,7 @@ class InProcessControlPlane final : public ControlPlane {
     standbys_ = std::make_shared<StandbySource>(
         folder, open, [this](const std::string& url) { return announce_standby(url); }, clock_);
     TRY(standbys_->check_not_replaced());
-    TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_));
+    TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, options_.security.encryption_config));
     const std::string snapshots = options_.snapshot_dir.empty() ? folder.snapshot_folder() : options_.snapshot_dir;
     TRY_ASSIGN(snapshots_,
                backup::SnapshotSchedule::create({snapshots, options_.snapshot_schedule, options_.snapshot_retention},
@@ -192,17 +193,27 @@ class InProcessControlPlane final : public ControlPlane {
         std::make_shared<client::RawClient>(transport("kubernetes-admin", {"system:masters"}), "trireme-server"));
   }
 
-  Result<std::shared_ptr<store::Store>> open_store() const {
-    if (!shares_store()) {
-      TRY_ASSIGN(auto embedded, store::sqlite_store({.path = options_.database_file(), .clock = clock_}));
-      return std::shared_ptr<store::Store>(std::move(embedded));
+  Status open_file(ApiSettings& settings) const {
+    TRY_ASSIGN(const int64_t quota, cluster::store_quota_bytes(options_, kDefaultStoreQuota));
+    TRY_ASSIGN(OpenedStore opened,
+               open_embedded(options_.database_file(), quota, options_.security.encryption_config, clock_));
+    settings.store = std::move(opened.store);
+    settings.store_traits = std::move(opened.traits);
+    return {};
+  }
+
+  Status connect_to_etcd(ApiSettings& settings) const {
+    if (!options_.etcd && !options_.store_quota.empty()) {
+      return Status::bad_request(
+          "flag --store-quota cannot limit an etcd that runs elsewhere: set that etcd's --quota-backend-bytes");
     }
     store::EtcdOptions etcd;
     etcd.servers = options_.etcd_servers;
     etcd.ca_file = options_.etcd_ca_file;
     etcd.certificate_file = options_.etcd_certificate_file;
     etcd.key_file = options_.etcd_key_file;
-    return open_etcd(std::move(etcd), clock_);
+    TRY_ASSIGN(settings.store, open_etcd(std::move(etcd), clock_));
+    return {};
   }
 
   /// What a server that joins gets besides the keys.
@@ -215,6 +226,7 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(const auto map, admin().get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts));
     join::Handover handover;
     handover.facts = join::read_facts(map);
+    handover.security = security_;
     if (!options_.etcd) {
       handover.etcd_servers = options_.etcd_servers;
       return handover;
@@ -311,6 +323,7 @@ class InProcessControlPlane final : public ControlPlane {
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
   std::shared_ptr<StandbySource> standbys_;
+  SecurityDigests security_;     ///< Of the settings as they were read at the start.
   std::mutex components_mutex_;  ///< What the server's threads read: the components.
   std::unique_ptr<controllers::Manager> controllers_;
   std::unique_ptr<scheduler::Scheduler> scheduler_;

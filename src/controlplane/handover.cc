@@ -8,6 +8,8 @@
 #include "api/status_convert.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "controlplane/etcd_member.h"
+#include "controlplane/security_digests.h"
 #include "join/discovery.h"
 #include "linux/file.h"
 
@@ -20,9 +22,7 @@ class HandoverHandler final : public apiserver::PathHandler {
       : pki_folder_(std::move(pki_folder)), describe_(std::move(describe)) {}
 
   void handle(apiserver::Call call) override {
-    auto handover = call.exchange->request().method == "GET"
-                        ? describe_()
-                        : Result<join::Handover>(Reason::kMethodNotAllowed, "the keys can only be read");
+    auto handover = describe_to(call);
     const net::Headers headers = {{"Content-Type", "application/json"}, {"Cache-Control", "no-store"}};
     if (!handover.ok()) {
       return call.exchange->respond(handover.status().code(), headers, api::status_json(handover.status()));
@@ -37,11 +37,29 @@ class HandoverHandler final : public apiserver::PathHandler {
   }
 
  private:
+  Result<join::Handover> describe_to(const apiserver::Call& call) const {
+    TRY(check_may_have_keys(call.user));
+    if (call.exchange->request().method != "GET") return Status(Reason::kMethodNotAllowed, "the keys can only be read");
+    return describe_();
+  }
+
   const std::string pki_folder_;
   const std::function<Result<join::Handover>()> describe_;
 };
 
+Status check_security(const join::Handover& handover, const cluster::ClusterOptions& options) {
+  TRY_ASSIGN(const SecurityDigests own, security_digests(options));
+  return check_same_security(own, *handover.security);
+}
+
 }  // namespace
+
+Status check_may_have_keys(const apiserver::authn::UserInfo& user) {
+  if (user.in_group(join::kServerTokenGroup) || user.in_group(apiserver::authn::kMastersGroup)) return {};
+  return {Reason::kForbidden,
+          fmt::format("User \"{}\" cannot have the cluster's keys: only the groups {} and {} can, whatever roles allow",
+                      user.name, join::kServerTokenGroup, apiserver::authn::kMastersGroup)};
+}
 
 std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
                                                          std::function<Result<join::Handover>()> describe) {
@@ -68,6 +86,11 @@ Status join_control_plane(const ServerInvitation& invitation, const cluster::Clu
   }
   TRY_ASSIGN(const join::ClusterAddress cluster, join::discover(discovery, clock));
   TRY_ASSIGN(join::Handover handover, join::fetch_handover(cluster, discovery.token));
+  if (handover.security) {
+    TRY(check_security(handover, options));
+  } else {
+    log::warning("The running server is of an older release: compare the two servers' security settings yourself");
+  }
   TRY_ASSIGN(const client::Client bootstrap, join::bootstrap_client(cluster, discovery.token));
   if (!options.no_node) TRY(join::check_name_is_free(bootstrap, options.node_name));
   for (const auto& [name, content] : handover.files) {
@@ -78,6 +101,15 @@ Status join_control_plane(const ServerInvitation& invitation, const cluster::Clu
   // Last: it says that the others were written.
   handover.files.clear();
   return linux::replace_file(options.control_plane_file(), join::handover_json(handover) + "\n", 0600);
+}
+
+Status check_security_before_first_start(const cluster::ClusterOptions& options) {
+  // Servers that have run may differ for a while: a change of settings reaches them one after the other.
+  const bool has_run = linux::exists(options.kubeconfig_file()) || EtcdMember::exists(options.etcd_folder());
+  if (has_run || !linux::exists(options.control_plane_file())) return {};
+  TRY_ASSIGN(const std::string json, linux::read_file(options.control_plane_file()));
+  TRY_ASSIGN(const join::Handover handover, join::read_settings(json));
+  return handover.security ? check_security(handover, options) : Status();
 }
 
 Status use_cluster_settings(cluster::ClusterOptions& options) {

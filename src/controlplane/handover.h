@@ -14,8 +14,12 @@
 /// One more server for a control plane: what a running one gives, and what the new one does with it.
 namespace trireme::controlplane {
 
-/// Answers join::kHandoverPath with the keys in `pki_folder` and what `describe` says of the cluster. The path has to
-/// be authorized.
+/// Forbidden unless `user` has a server's or standby's token, or is in system:masters. Roles cannot grant the cluster's
+/// keys, because a rule for all non-resource URLs is common in roles that are meant to be read-only.
+Status check_may_have_keys(const apiserver::authn::UserInfo& user);
+
+/// Answers join::kHandoverPath with the keys in `pki_folder` and what `describe` says of the cluster, to the callers
+/// that `check_may_have_keys` lets pass.
 std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
                                                          std::function<Result<join::Handover>()> describe);
 
@@ -26,8 +30,12 @@ struct ServerInvitation {
 };
 
 /// Obtains the keys and settings that the servers of a cluster share. Does nothing on a machine that has them, so that
-/// the same command starts it again. Conflict when the data folder holds another cluster.
+/// the same command starts it again. Conflict, with nothing written, when the data folder holds another cluster or the
+/// security settings in `options` are not the cluster's.
 Status join_control_plane(const ServerInvitation& invitation, const cluster::ClusterOptions& options, Clock& clock);
+
+/// The same comparison for a machine that has the keys and has never served: its flags may have changed since.
+Status check_security_before_first_start(const cluster::ClusterOptions& options);
 
 /// Puts what the cluster has decided in place of the options' defaults, on a machine that has joined one.
 Status use_cluster_settings(cluster::ClusterOptions& options);

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "controlplane/handover.h"
 #include "join/control_plane.h"
 #include "join/discovery.h"
 #include "linux/file.h"
@@ -26,13 +27,15 @@ StandbySource::StandbySource(backup::DataFolder folder, backup::OpenState open,
     : folder_(std::move(folder)), open_(std::move(open)), announce_(std::move(announce)), clock_(std::move(clock)) {}
 
 void StandbySource::handle(apiserver::Call call) {
-  auto response = answer(call.exchange->request());
+  auto response = answer(call);
   if (response.ok()) return call.exchange->respond(response->status, response->headers, std::move(response->body));
   call.exchange->respond(response.status().code(), {{"Content-Type", "application/json"}},
                          api::status_json(response.status()));
 }
 
-Result<net::Response> StandbySource::answer(const net::Request& request) {
+Result<net::Response> StandbySource::answer(const apiserver::Call& call) {
+  TRY(check_may_have_keys(call.user));
+  const net::Request& request = call.exchange->request();
   if (request.method != "POST") return Status(Reason::kMethodNotAllowed, "a standby posts its URL");
   const std::string& url = request.body;
   if (url.size() > kLongestUrl || url.find_first_of(", \n") != url.npos || join::server_url(url).value_or("") != url) {

@@ -27,7 +27,7 @@ class StandbySource final : public apiserver::PathHandler {
   Status check_not_replaced() const;
 
  private:
-  Result<net::Response> answer(const net::Request& request);
+  Result<net::Response> answer(const apiserver::Call& call);
   Status remember(const std::string& url);
   std::string standbys_file() const { return folder_.root + "/standbys"; }
 

@@ -35,6 +35,7 @@ std::string handover_json(const Handover& handover) {
   value["cluster"] = std::move(facts);
   value["etcdServers"] = api::Value::array();
   for (const std::string& server : handover.etcd_servers) value["etcdServers"].push_back(server);
+  if (handover.security) value["security"] = api::Value::Map(handover.security->begin(), handover.security->end());
   return api::to_json(value);
 }
 
@@ -52,6 +53,10 @@ Result<Handover> read_settings(std::string_view json) {
   }
   handover.facts = read_facts(map);
   for (const api::Value& server : servers->as_array()) handover.etcd_servers.emplace_back(server.string_or_empty());
+  if (const api::Value* security = value.find("security"); security != nullptr && security->is_object()) {
+    handover.security.emplace();
+    for (const auto& [flag, digest] : security->as_object()) (*handover.security)[flag] = digest.string_or_empty();
+  }
   return handover;
 }
 

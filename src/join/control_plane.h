@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,8 @@ struct Handover {
   std::map<std::string, std::string> files;
   ClusterFacts facts;
   std::vector<std::string> etcd_servers;  ///< URLs of etcd's members.
+  /// Digests of the server's security settings, by flag. Absent from a server of a release that does not tell them.
+  std::optional<std::map<std::string, std::string>> security;
 };
 
 /// Authorities, their keys and the service account key.
