@@ -9,6 +9,7 @@
 #include "api/value.h"
 #include "backup/archive.h"
 #include "backup/entries_codec.h"
+#include "backup/key_files.h"
 #include "base/host_name.h"
 #include "base/log.h"
 #include "linux/file.h"
@@ -36,6 +37,8 @@ std::string info_json(const BackupInfo& info) {
   value["revision"] = info.revision;
   value["command"] = api::Value::Array(info.command.begin(), info.command.end());
   value["files"] = api::Value::Array(info.files.begin(), info.files.end());
+  if (!info.encryption_config.empty()) value["encryptionConfig"] = info.encryption_config;
+  if (!info.etcd_prefix.empty()) value["etcdPrefix"] = info.etcd_prefix;
   return api::to_json(value) + "\n";
 }
 
@@ -60,6 +63,8 @@ Result<BackupInfo> parse_info(const std::string& path, const std::string& json) 
   }
   info.state_version = text("stateVersion");
   info.host = text("host");
+  info.encryption_config = text("encryptionConfig");
+  info.etcd_prefix = text("etcdPrefix");
   TRY_ASSIGN(info.created, api::Time::parse(text("created")));
   const api::Value* revision = parsed->find("revision");
   if (revision == nullptr || !revision->is_int() || revision->as_int() < 1) return malformed("has no revision");
@@ -88,6 +93,12 @@ Result<std::vector<std::string>> files_below(const std::string& folder) {
   return names;
 }
 
+void count_entry(const store::SnapshotEntry& entry, BackupSummary& summary) {
+  ++summary.entries;
+  summary.state_bytes += static_cast<int64_t>(entry.key.size() + entry.value->size());
+  if (entry.value->starts_with(kEncryptedValue)) ++summary.encrypted;
+}
+
 Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary& summary) {
   std::string part;
   int parts = 0;
@@ -104,8 +115,7 @@ Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary
       // The addresses of API servers that run now, which renew theirs every few seconds.
       if (entry.key.starts_with("/registry/masterleases/")) continue;
       append_entry(entry, part);
-      ++summary.entries;
-      summary.state_bytes += static_cast<int64_t>(entry.key.size() + entry.value->size());
+      count_entry(entry, summary);
       if (part.size() >= kPartBytes) TRY(flush());
     }
   }
@@ -114,28 +124,31 @@ Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary
 }  // namespace
 
 Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const DataFolder& folder,
-                                   const Clock& clock) {
+                                   const Clock& clock, const std::string& etcd_prefix) {
   BackupSummary summary;
   BackupInfo& info = summary.info;
   info.program = program_version();
   info.created = api::Time(clock.now());
   info.host = host_name();
   info.revision = state.revision();
+  info.etcd_prefix = etcd_prefix;
+  auto last = read_last_start(folder.last_start_file());
+  if (!last.ok() && !last.status().is(Reason::kNotFound)) return last.status();
+  const LastStart start = std::move(last).value_or({});
+  const KeyFiles keys(start);
+  info.state_version = start.program;
+  info.command = start.command;
+  info.encryption_config = keys.config();
   std::vector<std::string> contents;
-  if (auto start = read_last_start(folder.last_start_file()); start.ok()) {
-    info.state_version = std::move(start->program);
-    info.command = std::move(start->command);
-    for (std::string& file : start->files) {
-      auto data = linux::read_file(file, kLargestFile);
-      if (!data.ok()) {
-        log::warning("Backup without a file that a flag names", {{"error", data.status()}});
-        continue;
-      }
-      info.files.push_back(std::move(file));
+  for (const std::string& file : start.files) {
+    if (file == keys.config()) continue;
+    auto data = linux::read_file(file, kLargestFile);
+    if (!data.ok()) {
+      log::warning("Backup without a file that a flag names", {{"error", data.status()}});
+    } else if (!keys.holds_key(*data)) {
+      info.files.push_back(file);
       contents.push_back(*std::move(data));
     }
-  } else if (!start.status().is(Reason::kNotFound)) {
-    return start.status();
   }
 
   TRY_ASSIGN(auto archive, ArchiveWriter::create(path));
@@ -143,7 +156,7 @@ Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& sta
   TRY_ASSIGN(const std::vector<std::string> certificates, files_below(folder.pki_folder));
   for (const std::string& name : certificates) {
     TRY_ASSIGN(const std::string data, linux::read_file(folder.pki_folder + "/" + name));
-    TRY(archive->add(std::string(kCertificates) + name, data));
+    if (!keys.holds_key(data)) TRY(archive->add(std::string(kCertificates) + name, data));
   }
   for (std::size_t i = 0; i < contents.size(); ++i) TRY(archive->add(fmt::format("{}{}", kFiles, i), contents[i]));
   TRY(write_state(*archive, state, summary));
@@ -173,10 +186,7 @@ Result<BackupSummary> read_backup(const std::string& path, const BackupVisitor& 
     } else if (name.starts_with(kState)) {
       auto entries = parse_entries(member->data);
       if (!entries.ok()) return entries.status().with_context(fmt::format("{}, {}", path, name));
-      summary.entries += static_cast<int64_t>(entries->size());
-      for (const store::SnapshotEntry& entry : *entries) {
-        summary.state_bytes += static_cast<int64_t>(entry.key.size() + entry.value->size());
-      }
+      for (const store::SnapshotEntry& entry : *entries) count_entry(entry, summary);
       if (visitor.entries) TRY(visitor.entries(*std::move(entries)));
     } else {
       return Status::bad_request(fmt::format("{} has a part that this version does not know: {}", path, name));

@@ -25,17 +25,21 @@ struct BackupInfo {
   store::Revision revision = 0;      ///< The store's, when the backup was made.
   std::vector<std::string> command;  ///< How the control plane was started.
   std::vector<std::string> files;    ///< Paths of the files that the flags named; "files/0" is the first one's part.
+  std::string encryption_config;     ///< Where the keys of the encrypted objects were. The backup does not hold them.
+  std::string etcd_prefix;           ///< To which encrypted values are bound; empty for /registry.
 };
 
 struct BackupSummary {
   BackupInfo info;
   int64_t entries = 0;
   int64_t state_bytes = 0;  ///< Of keys and values.
+  int64_t encrypted = 0;    ///< Entries with an encrypted value.
 };
 
-/// Writes `path` (mode 0600) from `state` and the files in `folder`. Keeps a few megabytes in memory.
+/// Writes `path` (mode 0600) from `state` and the files in `folder`. Keeps a few megabytes in memory. Leaves out every
+/// file that holds a key of the encryption at rest. `etcd_prefix` as in BackupInfo.
 Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const DataFolder& folder,
-                                   const Clock& clock);
+                                   const Clock& clock, const std::string& etcd_prefix = {});
 
 /// What a reader of a backup receives, in the order of the file. Empty functions skip their parts.
 struct BackupVisitor {

@@ -1,8 +1,11 @@
 #include "backup/data_folder.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdio>
 #include <filesystem>
 #include <utility>
 
@@ -12,6 +15,7 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "linux/build_id.h"
+#include "linux/descriptor.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
@@ -45,7 +49,27 @@ void add_file(std::string_view path, LastStart& start) {
   }
 }
 
+Status sync_folder_of(const std::string& path) {
+  const std::string folder = std::filesystem::absolute(path).parent_path().string();
+  const linux::Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return opened.valid() && ::fsync(opened.get()) == 0 ? Status() : linux::errno_status("sync", folder, errno);
+}
+
 }  // namespace
+
+Status move_durably(const std::string& from, const std::string& to) {
+  if (::rename(from.c_str(), to.c_str()) != 0) return linux::errno_status("move", from + " to " + to, errno);
+  TRY(sync_folder_of(to));
+  return sync_folder_of(from);
+}
+
+std::string etcd_prefix_of(const std::vector<std::string>& etcd) {
+  constexpr std::string_view kFlag = "--etcd-prefix=";
+  for (const std::string& word : etcd) {
+    if (word.starts_with(kFlag) && word.substr(kFlag.size()) != "/registry") return word.substr(kFlag.size());
+  }
+  return {};
+}
 
 std::string program_version() { return std::string(kVersion) + " build " + linux::build_id().substr(0, 12); }
 
@@ -64,6 +88,7 @@ Result<LastStart> read_last_start(const std::string& path) {
   start.command = texts(parsed->find("command"));
   start.files = texts(parsed->find("files"));
   start.etcd = texts(parsed->find("etcd"));
+  start.encryption_config = parsed->text_at({"encryptionConfig"});
   return start;
 }
 
@@ -74,6 +99,7 @@ Status write_last_start(const std::string& path, const LastStart& start) {
   value["command"] = array_of(start.command);
   value["files"] = array_of(start.files);
   if (!start.etcd.empty()) value["etcd"] = array_of(start.etcd);
+  if (!start.encryption_config.empty()) value["encryptionConfig"] = start.encryption_config;
   return linux::replace_file(path, api::to_json(value) + "\n");
 }
 

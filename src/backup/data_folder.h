@@ -35,6 +35,7 @@ struct LastStart {
   std::vector<std::string> command;  ///< "trireme", "server", "--service-cluster-ip-range=10.96.0.0/16"
   std::vector<std::string> files;    ///< Files that the flags name, with their full paths.
   std::vector<std::string> etcd;     ///< The flags by which upstream's API server would find the state; none: a file.
+  std::string encryption_config;     ///< Full path of --encryption-provider-config; earlier releases did not note it.
 
   bool operator==(const LastStart&) const = default;
 };
@@ -43,6 +44,12 @@ struct LastStart {
 Result<LastStart> read_last_start(const std::string& path);
 /// Writes only when something has changed.
 Status write_last_start(const std::string& path, const LastStart& start);
+
+/// Renames a file or folder, and returns when both of the folders concerned are on the disk.
+Status move_durably(const std::string& from, const std::string& to);
+
+/// The value of --etcd-prefix among LastStart::etcd; empty when it is not there or the default.
+std::string etcd_prefix_of(const std::vector<std::string>& etcd);
 
 /// This process's own command line, its version, and the files that its flags name. `etcd` as in LastStart.
 LastStart this_start(std::vector<std::string> etcd);

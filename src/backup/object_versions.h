@@ -16,7 +16,7 @@ namespace trireme::backup {
 Result<api::Value> stored_object(std::string_view bytes);
 
 /// False when the bytes can't be an object: a damaged disk may return anything. Kinds that this version does not know
-/// count as whole.
+/// count as whole, as do encrypted values.
 bool is_whole_object(std::string_view bytes);
 
 /// One thing that happened to an object.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
 #include <utility>
 
 #include "base/log.h"
@@ -11,7 +12,7 @@
 namespace trireme::backup {
 
 Status prepare_start(const DataFolder& folder, std::vector<std::string> etcd, const OpenState& open_state,
-                     const Clock& clock) {
+                     const Clock& clock, const std::string& encryption_config) {
   if (linux::exists(folder.restore_mark())) {
     const std::string file = linux::read_file(folder.restore_mark()).value_or("FILE");
     return Status::unavailable(
@@ -22,7 +23,11 @@ Status prepare_start(const DataFolder& folder, std::vector<std::string> etcd, co
   // A cluster that does not start would be worse than an upgrade without a way back.
   const Status saved = new_to_etcd ? Status() : snapshot_before_upgrade(folder, open_state, clock);
   if (!saved.ok()) log::error("The state before this upgrade could not be saved", {{"error", saved}});
-  return write_last_start(folder.last_start_file(), this_start(std::move(etcd)));
+  LastStart start = this_start(std::move(etcd));
+  if (!encryption_config.empty()) {
+    start.encryption_config = std::filesystem::absolute(encryption_config).lexically_normal().string();
+  }
+  return write_last_start(folder.last_start_file(), start);
 }
 
 }  // namespace trireme::backup

@@ -12,8 +12,9 @@ namespace trireme::backup {
 
 /// To be called before a control plane works on the state that `open_state` reads, and before it opens a store in
 /// `folder`. Fails when a restore was interrupted there. Backs up
-/// the data of another version, for `trireme rollback`, and notes this start for backups (`etcd` as in LastStart).
+/// the data of another version, for `trireme rollback`, and notes this start for backups (`etcd` and
+/// `encryption_config` as in LastStart).
 Status prepare_start(const DataFolder& folder, std::vector<std::string> etcd, const OpenState& open_state,
-                     const Clock& clock);
+                     const Clock& clock, const std::string& encryption_config = {});
 
 }  // namespace trireme::backup

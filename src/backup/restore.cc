@@ -1,6 +1,5 @@
 #include "backup/restore.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -8,10 +7,10 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <cstdio>
 #include <filesystem>
 #include <utility>
 
+#include "backup/key_files.h"
 #include "base/log.h"
 #include "linux/file.h"
 #include "store/sqlite_snapshot.h"
@@ -29,17 +28,7 @@ constexpr int64_t kMebibyte = 1 << 20;
 Status move(const std::string& from, const std::string& to) {
   if (!linux::exists(from)) return {};
   TRY(linux::make_dirs(std::filesystem::path(to).parent_path().string(), 0700));
-  if (::rename(from.c_str(), to.c_str()) != 0) return linux::errno_status("move", from, errno);
-  return {};
-}
-
-Status sync_folder(const std::string& folder) {
-  const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return linux::errno_status("open", folder, errno);
-  const int result = ::fsync(fd);
-  const int error = errno;
-  ::close(fd);
-  return result == 0 ? Status() : linux::errno_status("sync", folder, error);
+  return move_durably(from, to);
 }
 
 Status check_space(const std::string& folder, const BackupSummary& summary) {
@@ -67,7 +56,7 @@ constexpr std::string_view kCopies = "files-from-backup";
 
 /// Writes the backup's contents below `fresh`, laid out as the data folder is, and its state into `import`.
 Result<Restored> unpack(const std::string& path, const DataFolder& fresh, store::Import& import,
-                        const std::vector<std::string>& etcd) {
+                        const std::vector<std::string>& etcd, const EntryFilter& filter) {
   Restored restored;
   TRY(linux::make_dirs(fresh.pki_folder, 0700));
   BackupVisitor visitor;
@@ -85,14 +74,21 @@ Result<Restored> unpack(const std::string& path, const DataFolder& fresh, store:
     restored.files.emplace_back(original, name);
     return {};
   };
-  visitor.entries = [&](const std::vector<store::SnapshotEntry>& entries) -> Status {
-    for (const store::SnapshotEntry& entry : entries) TRY(import.add(entry));
+  int64_t left_out = 0;
+  visitor.entries = [&](std::vector<store::SnapshotEntry> entries) -> Status {
+    for (store::SnapshotEntry& entry : entries) {
+      TRY_ASSIGN(const bool wanted, filter ? filter(entry) : Result<bool>(true));
+      if (wanted) TRY(import.add(entry));
+      left_out += wanted ? 0 : 1;
+    }
     return {};
   };
   TRY_ASSIGN(restored.summary, read_backup(path, visitor));
+  restored.summary.entries -= left_out;
   TRY_ASSIGN(restored.revision, import.finish());
   const BackupInfo& info = restored.summary.info;
-  TRY(write_last_start(fresh.last_start_file(), {info.state_version, info.command, info.files, etcd}));
+  TRY(write_last_start(fresh.last_start_file(),
+                       {info.state_version, info.command, info.files, etcd, info.encryption_config}));
   return restored;
 }
 
@@ -115,11 +111,24 @@ Status exchange(const DataFolder& folder, const DataFolder& fresh, const std::st
     TRY(move(each, old_state + relative));
     TRY(move(fresh.root + relative, each));
   }
-  TRY(sync_folder(folder.root));
   if (::unlink(folder.restore_mark().c_str()) != 0) {
     return linux::errno_status("remove", folder.restore_mark(), errno);
   }
   return linux::remove_tree(fresh.root);
+}
+
+/// An encryption configuration among the old certificates is in no backup, so it is copied to the new ones.
+Status keep_key_files(const std::string& old_pki, const std::string& new_pki) {
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator each(old_pki, error), end; !error && each != end;
+       each.increment(error)) {
+    const std::string text = linux::read_file(each->path().string()).value_or("");
+    const std::filesystem::path target = new_pki / each->path().lexically_relative(old_pki);
+    if (!is_encryption_config(text) || linux::exists(target.string())) continue;
+    TRY(linux::make_dirs(target.parent_path().string(), 0700));
+    TRY(linux::replace_file(target.string(), text));
+  }
+  return {};
 }
 
 /// Completes what `restored` says of the folders.
@@ -138,7 +147,8 @@ store::Revision revision_after_restore(const BackupInfo& info, store::Revision e
   return std::max(raised, existing);
 }
 
-Result<Restored> restore(const std::string& path, const DataFolder& folder, const Clock& clock) {
+Result<Restored> restore(const std::string& path, const DataFolder& folder, const Clock& clock,
+                         const EntryFilter& filter) {
   TRY_ASSIGN(const BackupSummary checked, read_backup(path));
   TRY(linux::make_dirs(folder.root, 0700));
   TRY(check_space(folder.root, checked));
@@ -156,7 +166,7 @@ Result<Restored> restore(const std::string& path, const DataFolder& folder, cons
   const auto unpacked = [&]() -> Result<Restored> {
     TRY_ASSIGN(const auto import,
                store::sqlite_import(fresh.database_file, revision_after_restore(checked.info, existing, clock.now())));
-    return unpack(path, fresh, *import, {});
+    return unpack(path, fresh, *import, {}, filter);
   }();
   if (!unpacked.ok()) {
     static_cast<void>(linux::remove_tree(fresh.root));
@@ -166,18 +176,19 @@ Result<Restored> restore(const std::string& path, const DataFolder& folder, cons
   TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
   TRY(exchange(folder, fresh, old_state,
                {std::filesystem::path(folder.database_file).parent_path().string(), folder.pki_folder}));
+  TRY(keep_key_files(old_state + folder.pki_folder.substr(folder.root.size()), folder.pki_folder));
   return in_place(*unpacked, folder, old_state);
 }
 
 Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const DataFolder& folder, const Clock& clock) {
+                              const DataFolder& folder, const Clock& clock, const EntryFilter& filter) {
   TRY(read_backup(path).status());
   TRY(linux::make_dirs(folder.root, 0700));
   const std::string old_state = old_state_folder(folder, clock);
   if (const Status empty = store::check_empty(store); empty.is(Reason::kAlreadyExists)) {
     TRY(linux::make_dirs(old_state, 0700));
     TRY_ASSIGN(const auto old, store::snapshot_of(store));
-    TRY(write_backup(old_state + "/state.backup", *old, folder, clock).status());
+    TRY(write_backup(old_state + "/state.backup", *old, folder, clock, etcd_prefix_of(etcd)).status());
   } else {
     TRY(empty);
   }
@@ -185,7 +196,7 @@ Result<Restored> restore_into(store::Store& store, const std::vector<std::string
   TRY(linux::remove_tree(fresh.root));
   TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
   const auto import = store::import_into(store);
-  TRY_ASSIGN(const Restored unpacked, unpack(path, fresh, *import, etcd));
+  TRY_ASSIGN(const Restored unpacked, unpack(path, fresh, *import, etcd, filter));
   // pki/etcd stays: the parts of pki are exchanged one by one.
   std::vector<std::string> parts;
   for (const std::string& name : linux::list_dir(fresh.pki_folder)) parts.push_back(folder.pki_folder + "/" + name);

@@ -105,6 +105,36 @@ TEST_F(RestoreTest, ABlankMachineGetsEverything) {
   EXPECT_EQ(contents(*store), (Contents{{"/registry/a", "1"}}));
 }
 
+TEST_F(RestoreTest, NoFileWithTheEncryptionKeyIsBackedUp) {
+  ASSERT_NO_FATAL_FAILURE(make_cluster());
+  const std::string secret = "MDEyMzQ1Njc4OWFiY2RlZg==";
+  const std::string config = "kind: EncryptionConfiguration\nresources: [{providers: [{secret: " + secret + "}]}]\n";
+  // An earlier release wrote these notes: they do not say which file has the keys.
+  LastStart start{"v1", {"trireme", "up"}, {}, {}};
+  for (const auto& [name, text] :
+       Contents{{"a-keys", config},
+                {"broken-copy", R"({"kind":"EncryptionConfiguration", "secret": "older)"},
+                {"environment", "KEY=" + secret},
+                {"options.yaml", "# an EncryptionConfiguration: resources that are encrypted\n"}}) {
+    ASSERT_TRUE(linux::write_file(start.files.emplace_back(directory_.file(name)), text).ok());
+  }
+  ASSERT_TRUE(write_last_start(folder_.last_start_file(), start).ok());
+  ASSERT_TRUE(linux::write_file(folder_.pki_folder + "/keys.yaml", config).ok());
+  ASSERT_TRUE(back_up(folder_).ok());
+
+  std::vector<std::string> names;
+  const auto note = [&](const std::string& name, std::string_view) {
+    names.push_back(name);
+    return Status();
+  };
+  EXPECT_EQ(read_backup(file_, {note, note})->info.encryption_config, directory_.file("a-keys"));
+  EXPECT_THAT(names, testing::ElementsAre("ca.key", "etcd/ca.crt", directory_.file("options.yaml")));
+
+  // A restore replaces the folder of certificates, but does not take the key from its place.
+  ASSERT_TRUE(restore(file_, folder_, *clock_).ok());
+  EXPECT_EQ(linux::read_file(folder_.pki_folder + "/keys.yaml").value_or(""), config);
+}
+
 TEST_F(RestoreTest, OldStateIsKeptAndRevisionsOnlyRise) {
   ASSERT_NO_FATAL_FAILURE(make_cluster());
   ASSERT_TRUE(back_up(folder_).ok());

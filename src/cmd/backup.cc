@@ -24,10 +24,17 @@ Status write_backup_file(const cluster::ClusterOptions& options, const std::vect
   TRY_ASSIGN(const auto state, recovery::state_snapshot(options, etcd.store.get()));
   const auto clock = real_clock();
   TRY_ASSIGN(const backup::BackupSummary summary,
-             backup::write_backup(arguments.front(), *state, recovery::data_folder(options), *clock));
+             backup::write_backup(arguments.front(), *state, recovery::data_folder(options), *clock,
+                                  backup::etcd_prefix_of(etcd.flags)));
   std::error_code ignored;
   fmt::print("Backed up {} objects at revision {} to {} ({:.2f} MB)\n", summary.entries, summary.info.revision,
              arguments.front(), static_cast<double>(std::filesystem::file_size(arguments.front(), ignored)) / 1e6);
+  if (const std::string& config = summary.info.encryption_config; summary.encrypted > 0 || !config.empty()) {
+    fmt::print(
+        "The encryption key is not in the backup, and `trireme restore` needs it: keep a copy of {} apart from the "
+        "backups\n",
+        config.empty() ? "the file --encryption-provider-config" : config);
+  }
   return {};
 }
 
@@ -37,7 +44,8 @@ int backup_command(const std::vector<std::string>& words) {
   FlagSet flags(
       "trireme backup FILE [--data-dir DIR]\n\n"
       "Writes the cluster's state, certificates, keys and settings into one file, also while the cluster runs.\n"
-      "`trireme restore FILE` makes a cluster of it. The file holds the cluster's keys: keep it secret.");
+      "`trireme restore FILE` makes a cluster of it. The file holds the cluster's keys: keep it secret.\n"
+      "It does not hold the key of encrypted objects (--encryption-provider-config): keep that apart.");
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {

@@ -48,6 +48,20 @@ void print_settings(const backup::Restored& restored, bool in_etcd) {
   }
 }
 
+void print_keys(const backup::Restored& restored, const recovery::CheckedKeys& keys) {
+  if (keys.dropped > 0) fmt::print("{} objects that no key decrypts were left out\n", keys.dropped);
+  const std::string& old_place = restored.summary.info.encryption_config;
+  if (keys.in_backup) {
+    fmt::print("This backup of an earlier release holds its encryption key, as {}: protect it as you do the key\n",
+               keys.config);
+  } else if (!keys.config.empty()) {
+    fmt::print("The encrypted objects can be read: start the control plane with --encryption-provider-config={}\n",
+               keys.config);
+  } else if (!old_place.empty() && !linux::exists(old_place)) {
+    fmt::print("The control plane was started with {}, which is not in the backup\n", old_place);
+  }
+}
+
 std::string shell_command(const std::vector<std::string>& words) {
   std::string line;
   for (const std::string& word : words) {

@@ -8,6 +8,7 @@
 #include "base/flags.h"
 #include "base/result.h"
 #include "cluster/cluster_options.h"
+#include "recovery/state_keys.h"
 
 /// What the commands about a data folder have in common: backup, restore, history and the like.
 namespace trireme::cmd {
@@ -19,6 +20,9 @@ int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
 
 /// Prints how the control plane of a restored backup was started, and where the files are that its flags name.
 void print_settings(const backup::Restored& restored, bool in_etcd);
+
+/// Prints which encryption configuration the restored control plane needs, and what was left out for lack of one.
+void print_keys(const backup::Restored& restored, const recovery::CheckedKeys& keys);
 
 /// Words as a shell reads them: quoted where that is needed.
 std::string shell_command(const std::vector<std::string>& words);

@@ -8,17 +8,20 @@
 namespace trireme::cmd {
 namespace {
 
-Status promote_standby(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments, bool force) {
+Status promote_standby(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments, bool force,
+                       const recovery::KeyOptions& keys) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   const auto membership = node::read_membership(data.membership_file());
   if (membership.status().is(Reason::kNotFound)) {
     return Status::not_found(fmt::format("{} is not the folder of a standby", data.data_dir));
   }
   TRY(membership.status());
-  TRY_ASSIGN(const recovery::Promoted promoted, recovery::promote(data, membership->server, membership->facts, force));
+  TRY_ASSIGN(const recovery::Promoted promoted,
+             recovery::promote(data, membership->server, membership->facts, force, keys));
   fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n",
              promoted.restored.summary.entries, api::Time(promoted.current_until).to_string());
   print_settings(promoted.restored, /*in_etcd=*/false);
+  print_keys(promoted.restored, promoted.keys);
   fmt::print(
       "Start the server here with the same settings, as node {}: `trireme server`, or with the package\n\n"
       "  systemctl disable trireme-node && systemctl enable --now trireme\n",
@@ -36,8 +39,10 @@ int promote_command(const std::vector<std::string>& words) {
       "containers keep running. Writes since the standby's last copy are lost.");
   bool force = false;
   flags.add("force", &force, "promote although the server still answers");
+  recovery::KeyOptions keys;
+  recovery::add_key_flags(flags, keys);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return promote_standby(data, arguments, force);
+    return promote_standby(data, arguments, force, keys);
   });
 }
 

@@ -24,7 +24,7 @@ Status name_a_backup(const std::string& folder) {
 }
 
 Status restore_file(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
-                    const store::EtcdOptions& given) {
+                    const store::EtcdOptions& given, const recovery::KeyOptions& keys) {
   if (arguments.size() != 1) return name_a_backup(recovery::data_folder(options).snapshot_folder());
   if (linux::exists(options.membership_file())) {
     return Status::bad_request(
@@ -33,7 +33,7 @@ Status restore_file(const cluster::ClusterOptions& options, const std::vector<st
                     options.data_dir));
   }
   const std::string file = std::filesystem::absolute(arguments.front()).lexically_normal().string();
-  TRY_ASSIGN(const recovery::RestoredState state, recovery::restore_state(options, file, given));
+  TRY_ASSIGN(const recovery::RestoredState state, recovery::restore_state(options, file, given, keys));
   const backup::Restored& restored = state.restored;
   fmt::print("Restored {} objects as of {} into {}\n", restored.summary.entries,
              restored.summary.info.created.to_string(), state.in_etcd ? "etcd" : options.data_dir);
@@ -41,6 +41,7 @@ Status restore_file(const cluster::ClusterOptions& options, const std::vector<st
     fmt::print("What was there before is in {}: delete it when you no longer need it\n", restored.old_state);
   }
   print_settings(restored, state.in_etcd);
+  print_keys(restored, state.keys);
   return {};
 }
 
@@ -50,11 +51,14 @@ int restore_command(const std::vector<std::string>& words) {
   FlagSet flags(
       "trireme restore FILE [--data-dir DIR]\n\n"
       "Makes the control plane of this machine what it was when `trireme backup` wrote FILE. It must not run.\n"
-      "The file is checked before anything changes, and the old state is kept in a folder of its own.");
+      "The file is checked before anything changes, and the old state is kept in a folder of its own.\n"
+      "Encrypted objects need their key, which is not in the file.");
+  recovery::KeyOptions keys;
+  recovery::add_key_flags(flags, keys);
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return restore_file(data, arguments, etcd);
+    return restore_file(data, arguments, etcd, keys);
   });
 }
 

@@ -9,7 +9,8 @@
 namespace trireme::cmd {
 namespace {
 
-Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments) {
+Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
+                 const recovery::KeyOptions& keys) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   const backup::DataFolder folder = recovery::data_folder(options);
   const auto snapshots = backup::list_snapshots(folder.snapshot_folder(), backup::kBeforeUpgrade);
@@ -17,11 +18,13 @@ Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::
     return Status::not_found(fmt::format("there is no snapshot of an upgrade in {}", folder.snapshot_folder()));
   }
   const backup::SnapshotFile& newest = snapshots.front();
-  TRY_ASSIGN(const recovery::RestoredState state, recovery::restore_state(options, newest.path, recovery::no_etcd()));
+  TRY_ASSIGN(const recovery::RestoredState state,
+             recovery::restore_state(options, newest.path, recovery::no_etcd(), keys));
   const backup::Restored& restored = state.restored;
   fmt::print("Returned to the state of {}, before the upgrade to {} ({} objects)\n", newest.info.created.to_string(),
              newest.info.program, restored.summary.entries);
   fmt::print("The newer state is in {}\n", restored.old_state);
+  print_keys(restored, state.keys);
   const std::string& version = newest.info.state_version;
   if (version.empty()) {
     fmt::print("Install the version that ran here before, and start that: it was older than {}\n", newest.info.program);
@@ -40,7 +43,11 @@ int rollback_command(const std::vector<std::string>& words) {
       "Returns to the state before the last upgrade of Trireme, which the upgraded version has saved at its first "
       "start,\n"
       "and tells which version belongs to it. The control plane must not run. What has changed since is kept aside.");
-  return run_data_command(flags, words, roll_back);
+  recovery::KeyOptions keys;
+  recovery::add_key_flags(flags, keys);
+  return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
+    return roll_back(data, arguments, keys);
+  });
 }
 
 }  // namespace trireme::cmd

@@ -9,6 +9,7 @@
 #include "components/command_line.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
+#include "recovery/folder_marker.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::recovery {
@@ -81,6 +82,7 @@ Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data) {
   member.folder = options.etcd_folder();
   member.name = options.node_name;
   member.address = options.advertise_address;
+  TRY_ASSIGN(member.quota, cluster::store_quota_bytes(options, member.quota));
   const controlplane::EtcdFiles files = member.files;
   TRY_ASSIGN(auto started, controlplane::EtcdMember::start(std::move(member), clock));
   TRY_ASSIGN(EtcdState state,
@@ -96,6 +98,7 @@ Result<EtcdState> state_in_etcd(const cluster::ClusterOptions& data, store::Etcd
                           "--etcd-cafile=" + given.ca_file, "--etcd-certfile=" + given.certificate_file,
                           "--etcd-keyfile=" + given.key_file, "--etcd-prefix=" + given.prefix});
   }
+  if (stopped) TRY(set_aside_unfinished_move(data));
   if (stopped && controlplane::EtcdMember::exists(data.etcd_folder())) return start_own_etcd(data);
   std::vector<std::string> flags = last_etcd(data_folder(data));
   return flags.empty() ? EtcdState() : open_by_flags(std::move(flags));
@@ -108,16 +111,31 @@ Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOp
 }
 
 Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
-                                    store::EtcdOptions given) {
-  // A backup that can't be read must not leave an empty data folder behind.
-  TRY(backup::read_backup_info(file).status());
+                                    store::EtcdOptions given, const KeyOptions& keys) {
+  // A backup that can't be read or decrypted must not leave an empty data folder behind.
+  const std::string prefix = backup::etcd_prefix_of(
+      given.servers.empty() ? last_etcd(data_folder(data)) : std::vector{"--etcd-prefix=" + given.prefix});
+  TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, prefix));
+  TRY(claim_data_folder(data.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(data));
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
   const backup::DataFolder folder = data_folder(data);
   const auto clock = real_clock();
-  TRY_ASSIGN(backup::Restored restored, etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, folder, *clock)
-                                                   : backup::restore(file, folder, *clock));
-  return RestoredState{std::move(restored), etcd.store != nullptr};
+  TRY_ASSIGN(backup::Restored restored,
+             etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, folder, *clock, checked.filter)
+                        : backup::restore(file, folder, *clock, checked.filter));
+  return RestoredState{std::move(restored), std::move(checked), etcd.store != nullptr};
+}
+
+Status set_aside_unfinished_move(const cluster::ClusterOptions& data) {
+  const bool has_both = linux::exists(data.etcd_folder() + "/data") && linux::exists(data.database_file());
+  if (!has_both) return {};
+  const auto start = backup::read_last_start(data_folder(data).last_start_file());
+  if (!start.ok() || !start->etcd.empty()) return {};
+  controlplane::EtcdMember::end_leftover(data.etcd_folder());
+  const std::string aside = data.data_dir + "/etcd-of-unfinished-move-" + backup::name_stamp(real_clock()->now());
+  log::warning("A move between the stores did not finish; the state is in the embedded store", {{"unused", aside}});
+  return backup::move_durably(data.etcd_folder(), aside);
 }
 
 Status check_embedded(const cluster::ClusterOptions& data) {

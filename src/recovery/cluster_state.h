@@ -9,6 +9,7 @@
 #include "cluster/cluster_options.h"
 #include "components/instance_lock.h"
 #include "controlplane/etcd_member.h"
+#include "recovery/state_keys.h"
 #include "store/etcd_store.h"
 #include "store/snapshot.h"
 
@@ -51,12 +52,18 @@ Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOp
 
 struct RestoredState {
   backup::Restored restored;
+  CheckedKeys keys;
   bool in_etcd = false;
 };
 
-/// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run.
+/// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run. Nothing changes
+/// unless the backup's encrypted objects can be decrypted.
 Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
-                                    store::EtcdOptions given);
+                                    store::EtcdOptions given, const KeyOptions& keys);
+
+/// A move between the stores that did not finish leaves a member of etcd beside the embedded store, which still has the
+/// state. This stops that member and renames its folder. The caller holds the lock.
+Status set_aside_unfinished_move(const cluster::ClusterOptions& data);
 
 /// For commands that read old versions, which only the embedded store keeps: fails, with the remedy, where there is
 /// none.

@@ -7,7 +7,7 @@
 #include "backup/text_diff.h"
 #include "recovery/cluster_state.h"
 #include "recovery/object_arguments.h"
-#include "store/sqlite_past.h"
+#include "recovery/state_keys.h"
 
 namespace trireme::recovery {
 namespace {
@@ -47,7 +47,7 @@ Status print_history(const cluster::ClusterOptions& data, const std::vector<std:
   const auto server = connect_as_administrator(data, options.kubeconfig);
   TRY_ASSIGN(const ObjectArgument object,
              object_argument(arguments, options.ns, server.ok() ? server->get() : nullptr));
-  TRY_ASSIGN(const auto versions, store::past_versions(data.database_file(), object.key(), kVersionsShown));
+  TRY_ASSIGN(const auto versions, readable_versions(data, object.key(), kVersionsShown));
   if (versions.empty()) {
     return Status::not_found(fmt::format(
         "nothing is known of {}{}: versions are kept for a day, and `trireme undelete` lists what was deleted",

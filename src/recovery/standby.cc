@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <utility>
 
 #include "api/value.h"
@@ -124,11 +123,11 @@ Status Standby::keep(const std::string& copy) {
     const std::string path = options_.folder + "/pki/" + name;
     if (linux::read_file(path).value_or("") != data) TRY(linux::replace_file(path, data));
   }
-  return ::rename(unchecked.c_str(), file.c_str()) == 0 ? Status() : linux::errno_status("replace", file, errno);
+  return backup::move_durably(unchecked, file);
 }
 
 Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
-                         const join::ClusterFacts& facts, bool force) {
+                         const join::ClusterFacts& facts, bool force, const KeyOptions& keys) {
   const std::string file = copy_file(data.standby_folder());
   struct stat info = {};
   if (::stat(file.c_str(), &info) != 0) {
@@ -143,12 +142,13 @@ Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string&
                               server));
   }
   TRY_ASSIGN(const auto lock, lock_stopped(data));
-  TRY_ASSIGN(backup::Restored restored, backup::restore(file, data_folder(data), *real_clock()));
+  TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, ""));
+  TRY_ASSIGN(backup::Restored restored, backup::restore(file, data_folder(data), *real_clock(), checked.filter));
   TRY(linux::replace_file(data.control_plane_file(), join::handover_json({.facts = facts}) + "\n"));
   // Until the membership is deleted, an interrupted promotion can be repeated.
   TRY(linux::remove_tree(data.membership_file()));
   TRY(linux::remove_tree(data.standby_folder()));
-  return Promoted{std::move(restored), WallTime(std::chrono::seconds(info.st_mtime))};
+  return Promoted{std::move(restored), std::move(checked), WallTime(std::chrono::seconds(info.st_mtime))};
 }
 
 }  // namespace trireme::recovery

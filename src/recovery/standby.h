@@ -48,12 +48,14 @@ class Standby {
 
 struct Promoted {
   backup::Restored restored;
+  CheckedKeys keys;
   WallTime current_until;  ///< When the server confirmed the copy last.
 };
 
 /// Makes the stopped standby in `data` the cluster's server: restores its copy, and turns the node's folder into a
-/// server's with the cluster's `facts`. Conflict while `server` still answers, unless `force`.
+/// server's with the cluster's `facts`. Conflict while `server` still answers, unless `force`. Nothing changes unless
+/// the encrypted objects can be decrypted.
 Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
-                         const join::ClusterFacts& facts, bool force);
+                         const join::ClusterFacts& facts, bool force, const KeyOptions& keys);
 
 }  // namespace trireme::recovery

@@ -13,7 +13,7 @@
 #include "client/discovery.h"
 #include "recovery/cluster_state.h"
 #include "recovery/object_arguments.h"
-#include "store/sqlite_past.h"
+#include "recovery/state_keys.h"
 
 namespace trireme::recovery {
 namespace {
@@ -103,7 +103,7 @@ bool has_owner_among(const Value& object, const std::set<std::string>& uids) {
 /// Objects that were deleted because `root` was, in an order in which they can be created.
 class Dependents {
  public:
-  Dependents(const std::string& database, const Root& root) : database_(database), root_(root) {
+  Dependents(const cluster::ClusterOptions& data, const Root& root) : data_(data), root_(root) {
     owners_.insert(text_at(root.object, {"metadata", "uid"}));
   }
 
@@ -112,13 +112,13 @@ class Dependents {
     for (std::size_t before = 0; before != owners_.size();) {
       before = owners_.size();
       found_.clear();
-      TRY(store::deleted_keys(database_, "/registry/", [&](const PastVersion& version) {
-        auto object = backup::stored_object(*version.value);
-        if (!object.ok() || version.ended < root_.deletion_began || !belongs(*object)) return;
-        if (backup::returns_by_itself(*object)) return;
-        owners_.insert(text_at(*object, {"metadata", "uid"}));
-        found_.push_back(*std::move(object));
-      }));
+      TRY_ASSIGN(unreadable_, readable_deletions(data_, [&](const PastVersion& version) {
+                   auto object = backup::stored_object(*version.value);
+                   if (!object.ok() || version.ended < root_.deletion_began || !belongs(*object)) return;
+                   if (backup::returns_by_itself(*object)) return;
+                   owners_.insert(text_at(*object, {"metadata", "uid"}));
+                   found_.push_back(*std::move(object));
+                 }));
     }
     // Pods start when what they read is there.
     std::stable_partition(found_.begin(), found_.end(), [](const Value& object) {
@@ -129,6 +129,8 @@ class Dependents {
   }
 
   const std::vector<Value>& found() const { return found_; }
+  /// The keys of deleted objects that may be dependents, too.
+  const std::vector<std::string>& unreadable() const { return unreadable_; }
 
  private:
   bool belongs(const Value& object) const {
@@ -146,22 +148,29 @@ class Dependents {
     return has_owner_among(object, owners_);
   }
 
-  const std::string database_;
+  const cluster::ClusterOptions& data_;
   const Root& root_;
   std::set<std::string> owners_;
   std::vector<Value> found_;
+  std::vector<std::string> unreadable_;
 };
+
+void print_unreadable(const std::vector<std::string>& keys) {
+  for (const std::string& key : keys) fmt::print(stderr, "{} was deleted, and no key decrypts it\n", key);
+}
 
 Status list_deleted(const cluster::ClusterOptions& data, const std::string& ns) {
   std::vector<std::pair<store::Revision, std::string>> lines;
-  TRY(store::deleted_keys(data.database_file(), "/registry/", [&](const PastVersion& version) {
-    const auto object = backup::stored_object(*version.value);
-    if (!object.ok() || backup::returns_by_itself(*object)) return;
-    const std::string own = text_at(*object, {"metadata", "namespace"});
-    if (!ns.empty() && own != ns) return;
-    lines.emplace_back(version.ended, fmt::format("{:<22}{:<20}{}", api::Time::from_unix(version.ended_at).to_string(),
-                                                  own, object_text(*object)));
-  }));
+  TRY_ASSIGN(const auto unreadable, readable_deletions(data, [&](const PastVersion& version) {
+               const auto object = backup::stored_object(*version.value);
+               if (!object.ok() || backup::returns_by_itself(*object)) return;
+               const std::string own = text_at(*object, {"metadata", "namespace"});
+               if (!ns.empty() && own != ns) return;
+               lines.emplace_back(version.ended,
+                                  fmt::format("{:<22}{:<20}{}", api::Time::from_unix(version.ended_at).to_string(), own,
+                                              object_text(*object)));
+             }));
+  print_unreadable(unreadable);
   if (lines.empty()) {
     fmt::print("Nothing was deleted in the last day that would not return by itself.\n");
     return {};
@@ -241,7 +250,7 @@ Status undelete_object(const cluster::ClusterOptions& data, const std::vector<st
   TRY_ASSIGN(const auto server, connect_as_administrator(data, options.kubeconfig));
   TRY_ASSIGN(const ObjectArgument object,
              object_argument(arguments, options.ns.empty() ? "default" : options.ns, server.get()));
-  TRY_ASSIGN(const auto versions, store::past_versions(data.database_file(), object.key(), kVersionsRead));
+  TRY_ASSIGN(const auto versions, readable_versions(data, object.key(), kVersionsRead));
   const auto living = server->get(object.resource, object.ns, object.name);
   if (!living.ok() && !living.status().is(Reason::kNotFound)) return living.status();
   if (living.ok() && !options.with_dependents) {
@@ -257,8 +266,9 @@ Status undelete_object(const cluster::ClusterOptions& data, const std::vector<st
     reviver.keep_living_owners(root.object);
     TRY(reviver.create(root.object));
   }
-  Dependents dependents(data.database_file(), root);
+  Dependents dependents(data, root);
   TRY(dependents.find());
+  if (options.with_dependents) print_unreadable(dependents.unreadable());
   if (dependents.found().empty()) return {};
   if (options.with_dependents) {
     if (object.resource.kind == "CustomResourceDefinition") reviver.expect_new_kinds();

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/restore.h"
+#include "base/flags.h"
+#include "base/result.h"
+#include "cluster/cluster_options.h"
+#include "store/sqlite_past.h"
+
+/// The keys of encrypted objects, for the commands that work on the state itself. No backup holds them.
+namespace trireme::recovery {
+
+struct KeyOptions {
+  std::string config;            ///< Empty: the file where the control plane had it.
+  bool drop_unreadable = false;  ///< Objects that no key decrypts are left out.
+};
+
+/// Binds --encryption-provider-config and --drop-undecryptable.
+void add_key_flags(FlagSet& flags, KeyOptions& options);
+
+/// The outcome of a successful check.
+struct CheckedKeys {
+  std::string config;      ///< The file that decrypts the objects; empty when none was needed or found.
+  bool in_backup = false;  ///< An earlier release has put that file into the backup.
+  int64_t dropped = 0;     ///< Objects that `filter` leaves out.
+  /// Also binds values to /registry, which every store reads, if they are bound to a prefix other than the target's.
+  backup::EntryFilter filter;
+};
+
+/// Finds the configuration that decrypts all of the backup at `file`, and changes nothing. BadRequest, with the remedy,
+/// when there is none. `target_prefix` is the --etcd-prefix of the store that the backup is for.
+Result<CheckedKeys> check_backup_keys(const std::string& file, const cluster::ClusterOptions& data,
+                                      const KeyOptions& options, const std::string& target_prefix);
+
+/// The same for the state in an etcd with `prefix` that moves into the embedded store.
+Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const cluster::ClusterOptions& data,
+                                    const KeyOptions& options);
+
+/// store::past_versions of the control plane in `data`, decrypted with the keys of its last start. Versions without a
+/// key are left out; BadRequest when that leaves none.
+Result<std::vector<store::PastVersion>> readable_versions(const cluster::ClusterOptions& data, std::string_view key,
+                                                          int64_t limit);
+/// The same for store::deleted_keys of all objects. Returns the keys of those that could not be decrypted.
+Result<std::vector<std::string>> readable_deletions(const cluster::ClusterOptions& data,
+                                                    const std::function<void(const store::PastVersion&)>& visit);
+
+}  // namespace trireme::recovery
