@@ -15,13 +15,14 @@
 #include "controlplane/control_plane.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
+#include "recovery/folder_marker.h"
 
 namespace trireme::cmd {
 namespace {
 
 Status serve_api(const cluster::ClusterOptions& options) {
   sigset_t signals = components::block_stop_signals();
-  TRY(linux::make_dirs(options.data_dir, 0700));
+  TRY(recovery::claim_data_folder(options.data_dir));
   TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
   auto clock = real_clock();
   TRY_ASSIGN(cluster::Pki pki, cluster::Pki::open(options.pki_folder(), *clock));

@@ -10,7 +10,11 @@ namespace trireme::cmd {
 int reset(const std::vector<std::string>& words) {
   cluster::ClusterOptions options;
   bool keep_data = false;
-  FlagSet flags = cluster::cluster_flags("trireme reset [--data-dir DIR]", options);
+  FlagSet flags = cluster::cluster_flags(
+      "trireme reset [--data-dir DIR] [--keep-data]\n\n"
+      "Ends this machine's pods, undoes their network, and deletes the data folder with the cluster's state, keys,\n"
+      "images and volumes. A folder that Trireme has not made is left alone.",
+      options);
   flags.add("keep-data", &keep_data, "end the pods and undo their network, but keep state, images and volumes");
   if (components::print_help_if_asked(flags, words)) return 0;
   const auto arguments = components::parse_with_files(flags, words, options.config_files);

@@ -23,6 +23,7 @@
 #include "node/membership.h"
 #include "node/node.h"
 #include "node/server_follower.h"
+#include "recovery/folder_marker.h"
 
 namespace trireme::machine {
 namespace {
@@ -253,7 +254,7 @@ Status run_joined_node(const JoinOptions& options) {
   const sigset_t signals = components::block_stop_signals();
   ::umask(0022);
   const cluster::ClusterOptions& node = options.node;
-  TRY(linux::make_dirs(node.data_dir, 0700));
+  TRY(recovery::claim_data_folder(node.data_dir));
   TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(node.data_dir));
   fmt::print("Joining as node {}, state in {}\n", node.node_name, node.data_dir);
   components::StopListener stop(signals);

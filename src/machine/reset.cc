@@ -1,6 +1,7 @@
 #include "machine/reset.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -23,6 +24,7 @@
 #include "node/overlay.h"
 #include "policy/kernel_table.h"
 #include "proxy/proxy.h"
+#include "recovery/folder_marker.h"
 
 namespace trireme::machine {
 namespace {
@@ -71,13 +73,20 @@ void end_leftovers(const cluster::ClusterOptions& options, const linux::Cgroups&
   for (pid_t pid : cgroups.processes(cgroup)) linux::terminate_process(pid, std::chrono::seconds(1));
 }
 
-/// Empties the data folder. What tells that it is one goes last, so that an interrupted reset can be repeated.
-Status remove_files(const std::string& folder) {
-  const std::vector<std::string> last = {"pki", "lock"};
+/// The entries of the data folder, except those that were there before Trireme.
+std::vector<std::string> own_entries(const std::string& folder, const std::vector<std::string>& foreign) {
   std::vector<std::string> entries = linux::list_dir(folder);
-  std::erase_if(entries, [&](const std::string& entry) { return std::ranges::find(last, entry) != last.end(); });
-  entries.insert(entries.end(), last.begin(), last.end());
+  std::erase_if(entries, [&](const std::string& entry) { return std::ranges::count(foreign, entry) > 0; });
+  return entries;
+}
+
+/// Empties the data folder. The marker goes last, so that an interrupted reset can be repeated.
+Status remove_files(const std::string& folder, const std::vector<std::string>& foreign) {
+  std::vector<std::string> entries = own_entries(folder, foreign);
+  std::ranges::stable_partition(entries, [](const std::string& entry) { return entry != "lock"; });
+  std::ranges::stable_partition(entries, [](const std::string& entry) { return entry != recovery::kFolderMarker; });
   for (const std::string& entry : entries) TRY(linux::remove_tree(fmt::format("{}/{}", folder, entry)));
+  if (!foreign.empty()) return {};
   // A link or a file system that the user has put there stays.
   if (std::filesystem::is_symlink(folder) || linux::is_mount_point(folder)) return {};
   return linux::remove_tree(folder);
@@ -86,18 +95,17 @@ Status remove_files(const std::string& folder) {
 }  // namespace
 
 Status reset(const cluster::ClusterOptions& options, bool keep_data) {
-  if (!linux::exists(options.data_dir)) {
+  const bool is_empty = linux::is_directory(options.data_dir) && ::access(options.data_dir.c_str(), R_OK) == 0 &&
+                        linux::list_dir(options.data_dir).empty();
+  if (!linux::exists(options.data_dir) || is_empty) {
     fmt::print("There is nothing in {}\n", options.data_dir);
     return {};
   }
-  // A folder that trireme did not make is not deleted, however the flag was meant.
-  bool ours = linux::exists(options.pki_folder()) || linux::exists(options.data_dir + "/lock") ||
-              linux::list_dir(options.data_dir).empty();
-  if (!ours) {
-    return Status::bad_request(
-        fmt::format("{} does not look like a data folder of trireme; nothing was removed", options.data_dir));
-  }
+  TRY_ASSIGN(const std::vector<std::string> foreign, recovery::foreign_entries(options.data_dir));
   TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
+  // A folder of an earlier release gets its marker, since this removes what it was recognised by. A full disk must not
+  // keep it from being reset.
+  static_cast<void>(recovery::claim_data_folder(options.data_dir));
   cluster::ClusterOptions joined = options;
   if (auto membership = node::read_membership(options.membership_file()); membership.ok()) {
     cluster::ClusterOptions given;
@@ -125,7 +133,7 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data) {
   }
   TRY(components::step("mounts", [&]() -> Status {
     TRY(node::remove_kubelet_folders(options, keep_data));
-    for (const std::string& entry : linux::list_dir(options.data_dir)) {
+    for (const std::string& entry : own_entries(options.data_dir, foreign)) {
       TRY(linux::unmount_under(options.data_dir + "/" + entry));
     }
     return {};
@@ -135,7 +143,10 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data) {
     TRY(linux::remove_tree(options.network_folder()));
     return pods;
   }
-  TRY(components::step("files", [&] { return remove_files(options.data_dir); }));
+  TRY(components::step("files", [&] { return remove_files(options.data_dir, foreign); }));
+  if (!foreign.empty()) {
+    fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, fmt::join(foreign, ", "));
+  }
   return pods;
 }
 
