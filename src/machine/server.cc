@@ -31,6 +31,8 @@
 #include "node/ingress.h"
 #include "node/node.h"
 #include "node/overlay.h"
+#include "recovery/cluster_state.h"
+#include "recovery/folder_marker.h"
 
 namespace trireme::machine {
 namespace {
@@ -152,6 +154,7 @@ class Cluster {
     member.address = options_.advertise_address;
     member.files = files;
     member.join = options_.etcd_servers;
+    TRY_ASSIGN(member.quota, cluster::store_quota_bytes(options_, member.quota));
     TRY_ASSIGN(etcd_, controlplane::EtcdMember::start(std::move(member), clock_, stop_));
     options_.etcd_servers.insert(options_.etcd_servers.begin(), etcd_->client_url());
     return {};
@@ -258,14 +261,14 @@ class Cluster {
 
 /// A token is a secret: it is printed on a terminal, and when the cluster is new, but not into a service's log
 /// at each of its starts.
-Status print_join_command(Cluster& cluster, bool first_start) {
-  if (!first_start && ::isatty(STDOUT_FILENO) == 0) {
-    fmt::print("Other machines join by what `trireme token create --print-join-command` prints.\n\n");
-    return {};
+void print_join_command(Cluster& cluster, bool first_start) {
+  if (first_start || ::isatty(STDOUT_FILENO) != 0) {
+    const auto command = cluster.new_join_command();
+    if (command.ok()) return fmt::print("On another machine, within 24 hours:\n\n  {}\n\n", *command);
+    // Not fatal: a server that ends takes its member's vote from etcd.
+    log::warning("Cannot make a token for other machines", {{"error", command.status()}});
   }
-  TRY_ASSIGN(const std::string command, cluster.new_join_command());
-  fmt::print("On another machine, within 24 hours:\n\n  {}\n\n", command);
-  return {};
+  fmt::print("Other machines join by what `trireme token create --print-join-command` prints.\n\n");
 }
 
 /// Starts the cluster and tells how to use it.
@@ -279,13 +282,14 @@ Status start(Cluster& cluster, const cluster::ClusterOptions& options) {
              options.no_node || options.stop_pods
                  ? "Ctrl-C stops it."
                  : "Ctrl-C stops it; containers go on until the next start finds them.");
-  if (options.many_machines) TRY(print_join_command(cluster, first_start));
+  if (options.many_machines) print_join_command(cluster, first_start);
   std::fflush(stdout);
   return {};
 }
 
 /// Decides where the objects are kept.
 Status choose_store(cluster::ClusterOptions& options) {
+  TRY(recovery::set_aside_unfinished_move(options));
   const bool member = controlplane::EtcdMember::exists(options.etcd_folder());
   if (options.etcd && !member && linux::exists(options.database_file())) {
     return Status(Reason::kConflict,
@@ -302,13 +306,14 @@ Status choose_store(cluster::ClusterOptions& options) {
 Status run_server(cluster::ClusterOptions options, const controlplane::ServerInvitation& invitation) {
   const sigset_t signals = components::block_stop_signals();
   ::umask(0022);
-  TRY(linux::make_dirs(options.data_dir, 0700));
+  TRY(recovery::claim_data_folder(options.data_dir));
   TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
   fmt::print("Starting Trireme in {}\n", options.data_dir);
   if (!invitation.address.empty()) {
     TRY(components::step("keys of the cluster",
                          [&] { return controlplane::join_control_plane(invitation, options, *real_clock()); }));
   }
+  TRY(controlplane::check_security_before_first_start(options));
   TRY(controlplane::use_cluster_settings(options));
   TRY(choose_store(options));
   TRY(cluster::complete(options));
