@@ -198,10 +198,17 @@ Result<ListPage> Reader::page(const api::ResourceInfo& resource, const ListReque
   if (request.token) start = std::max(start, cache->prefix() + request.token->start);
   // What is newer than the snapshot will do as well, unless that had to be of one revision.
   std::optional<ResourceCache::Candidates> candidates;
-  if (!request.exact()) candidates = cache->candidates(selection.conditions(), start, end);
+  if (selection.needs_conversion()) {
+    // The index knows only the stored labels.
+    TRY_ASSIGN(auto picked,
+               selection.pick(ObjectTree::Cursor(snapshot->tree, start, end), static_cast<size_t>(request.limit)));
+    candidates = ResourceCache::Candidates{*snapshot, std::move(picked)};
+  } else if (!request.exact()) {
+    candidates = cache->candidates(selection.conditions(), start, end);
+  }
   if (candidates) snapshot = candidates->snapshot;
   // Candidates meet one condition; where that is the only one they need not be looked at.
-  const bool matched = candidates && selection.size() == 1;
+  const bool matched = selection.needs_conversion() || (candidates && selection.size() == 1);
   const ObjectTree& tree = snapshot->tree;
   ListPage page;
   page.resource_version = std::to_string(snapshot->revision);
@@ -248,12 +255,7 @@ void Reader::list(RequestContext& context, const api::ResourceInfo& resource) {
 Result<std::vector<CachedPointer>> Reader::select(const api::ResourceInfo& resource, const Selection& selection) {
   TRY_ASSIGN(auto cache, caches_->of(resource));
   TRY_ASSIGN(auto snapshot, cache->current());
-  std::vector<CachedPointer> selected;
-  ObjectTree::Cursor cursor(snapshot.tree, selection.start(), selection.end());
-  while (const CachedPointer* object = cursor.next()) {
-    if (selection.matches((*object)->outline())) selected.push_back(*object);
-  }
-  return selected;
+  return selection.pick(ObjectTree::Cursor(snapshot.tree, selection.start(), selection.end()), /*limit=*/0);
 }
 
 void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::ResourceInfo& resource) {
@@ -283,6 +285,9 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
         return Status::bad_request("fieldSelector metadata.name doesn't match requested name");
       }
       options.scope.key = std::move(key);
+    }
+    if (selection.needs_conversion()) {
+      options.convert = [selection](CachedPointer& object) { return selection.convert({&object, 1}); };
     }
     if (!selection.selects_all()) {
       options.selects = [selection = std::move(selection)](const api::Object& object) {

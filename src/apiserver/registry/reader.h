@@ -27,7 +27,7 @@ class Reader {
   void list(RequestContext& context, const api::ResourceInfo& resource);
   void watch(const std::shared_ptr<RequestContext>& context, const api::ResourceInfo& resource);
 
-  /// The objects that a selection picks, now.
+  /// The objects that a selection picks, now. Fails if the selection needs a conversion that fails.
   Result<std::vector<CachedPointer>> select(const api::ResourceInfo& resource, const Selection& selection);
 
  private:

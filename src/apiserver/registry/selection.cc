@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/custom_resource.h"
 #include "api/value.h"
+#include "apiserver/extensions/conversion.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/strategy/strategy.h"
 #include "net/jwt.h"
@@ -16,12 +19,16 @@ Result<Selection> Selection::parse(const api::ResourceInfo& resource, std::strin
   selection.custom_ = std::move(custom);
   TRY_ASSIGN(selection.labels_, api::LabelSelector::parse(query.get("labelSelector")));
   TRY_ASSIGN(selection.fields_, api::FieldSelector::parse(query.get("fieldSelector")));
+  // A webhook cannot change an object's name or namespace.
+  bool reads_convertible = !selection.labels_.empty();
   for (const api::FieldRequirement& requirement : selection.fields_.requirements()) {
     const bool selectable = selection.custom_ && selection.custom_->selectable.contains(requirement.field);
     if (!selectable && !strategy::field_supported(*resource.type, requirement.field)) {
       return Status::bad_request(strategy::unsupported_field(*resource.type, requirement.field));
     }
+    reads_convertible = reads_convertible || selectable;
   }
+  selection.needs_conversion_ = reads_convertible && selection.custom_ && selection.custom_->definition->converter;
   WatchScope& scope = selection.scope_;
   scope.key_prefix = prefix;
   if (resource.namespaced && !ns.empty()) scope.key_prefix.append(ns) += '/';
@@ -35,7 +42,34 @@ Result<Selection> Selection::parse(const api::ResourceInfo& resource, std::strin
   return selection;
 }
 
+Status Selection::convert(std::span<CachedPointer> objects) const {
+  return needs_conversion_ ? extensions::convert_stored(*custom_, objects) : Status();
+}
+
+Result<std::vector<CachedPointer>> Selection::pick(ObjectTree::Cursor cursor, size_t limit) const {
+  constexpr size_t kLargestBatch = 200;
+  std::vector<CachedPointer> picked;
+  // Batches begin with the size of a page and grow, so that a short page converts few objects beyond its end.
+  for (size_t size = limit > 0 ? limit : kLargestBatch;; size *= 2) {
+    size = std::min(size, kLargestBatch);
+    std::vector<CachedPointer> batch;
+    while (batch.size() < size) {
+      const CachedPointer* object = cursor.next();
+      if (object == nullptr) break;
+      batch.push_back(*object);
+    }
+    TRY(convert(batch));
+    for (CachedPointer& object : batch) {
+      if (!matches(object->outline())) continue;
+      picked.push_back(std::move(object));
+      if (picked.size() == limit) return picked;
+    }
+    if (batch.size() < size) return picked;
+  }
+}
+
 bool Selection::matches(const api::Object& object) const {
+  if (needs_conversion_ && &object.type() != custom_->resource->type) return false;
   if (!labels_.empty() && !labels_.matches(object.metadata().labels)) return false;
   if (fields_.empty()) return true;
   return fields_.matches([&](std::string_view field) {

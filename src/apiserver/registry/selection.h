@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,8 +24,16 @@ class Selection {
   static Result<Selection> parse(const api::ResourceInfo& resource, std::string_view ns, const Query& query,
                                  std::string_view prefix, extensions::CustomVersionPointer custom = nullptr);
 
-  /// Whether an object within the scope is selected.
+  /// Whether the selectors read labels or fields that a conversion webhook may change. `convert` and `pick` then wait
+  /// for that webhook.
+  bool needs_conversion() const { return needs_conversion_; }
+  /// Replaces stored objects by what the selectors have to see.
+  Status convert(std::span<CachedPointer> objects) const;
+  /// Whether an object within the scope is selected. An object that still needs its conversion is not.
   bool matches(const api::Object& object) const;
+  /// The selected objects of `cursor`, as `convert` leaves them: the first `limit`, or all for 0. Fails if a conversion
+  /// fails.
+  Result<std::vector<CachedPointer>> pick(ObjectTree::Cursor cursor, size_t limit) const;
   bool selects_all() const { return labels_.empty() && fields_.empty(); }
   const WatchScope& scope() const { return scope_; }
   /// The keys that can match: [start, end).
@@ -40,6 +49,7 @@ class Selection {
   api::FieldSelector fields_;
   WatchScope scope_;
   extensions::CustomVersionPointer custom_;
+  bool needs_conversion_ = false;
 };
 
 /// Upstream's paging token: the revision and the key, below the resource's prefix, to go on from.

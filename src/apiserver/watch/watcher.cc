@@ -50,8 +50,19 @@ bool Watcher::in_scope(const CachedPointer& object) const {
   const WatchScope& scope = options_.scope;
   if (!object->key().starts_with(scope.key_prefix)) return false;
   if (!scope.key.empty() && object->key() != scope.key) return false;
-  if (scope.node && node_of(object->outline()) != *scope.node) return false;
-  return !options_.selects || options_.selects(object->outline());
+  return !scope.node || node_of(object->outline()) == *scope.node;
+}
+
+Result<const CachedPointer*> Watcher::selected(const CachedPointer& stored, CachedPointer& converted) const {
+  const CachedPointer* const none = nullptr;
+  if (!in_scope(stored)) return none;
+  const CachedPointer* object = &stored;
+  if (options_.convert) {
+    converted = stored;
+    TRY(options_.convert(converted));
+    object = &converted;
+  }
+  return !options_.selects || options_.selects((*object)->outline()) ? object : none;
 }
 
 size_t Watcher::send(Frame frame) {
@@ -67,8 +78,14 @@ size_t Watcher::send(Frame frame) {
 }
 
 void Watcher::send_change(const Change& change, FrameCache& frames) {
-  bool was = in_scope(change.before);
-  bool is = in_scope(change.after);
+  CachedPointer converted_before;
+  const auto before = selected(change.before, converted_before);
+  if (!before.ok()) return close(before.status());
+  CachedPointer converted_after;
+  const auto after = selected(change.after, converted_after);
+  if (!after.ok()) return close(after.status());
+  const bool was = *before != nullptr;
+  const bool is = *after != nullptr;
   if (!was && !is) return;
   std::string_view event = was ? (is ? "MODIFIED" : "DELETED") : "ADDED";
   const WatchFormat& format = *options_.format;
@@ -80,7 +97,10 @@ void Watcher::send_change(const Change& change, FrameCache& frames) {
       return;
     }
   }
-  CachedPointer shown = is ? change.after : change.tombstone();
+  CachedPointer shown = is ? **after : change.tombstone();
+  if (!is && options_.convert) {
+    if (Status status = options_.convert(shown); !status.ok()) return close(status);
+  }
   Result<Frame> frame = format.frame(event, shown, special);
   if (!frame.ok()) return close(frame.status());
   if (!special) frames.add(format.identity(), event, *frame);
@@ -89,7 +109,7 @@ void Watcher::send_change(const Change& change, FrameCache& frames) {
 
 void Watcher::deliver(const ChangePointer& change, FrameCache& frames, ResourceCache& cache) {
   if (closed_ || change->revision <= position_) return;
-  if (options_.format->blocks()) {
+  if (blocks()) {
     if (!live) return;
     position_ = change->revision - 1;
     cache.pause_watcher(*this);
@@ -137,7 +157,7 @@ void Watcher::close(const Status& status) {
 void Watcher::pump(ResourceCache& cache) {
   // Whoever comes while another thread pumps leaves its request to that one.
   if (pump_requests_.fetch_add(1) != 0) return;
-  if (!options_.format->blocks()) return pump_here(cache);
+  if (!blocks()) return pump_here(cache);
   if (const auto pool = options_.pool.lock()) {
     pool->post([self = shared_from_this(), kept = cache.shared_from_this()] { self->pump_here(*kept); });
   }
@@ -157,8 +177,11 @@ void Watcher::pump_once(ResourceCache& cache) {
   while (!closed_ && !full_ && !live) {
     if (initial_) {
       if (const CachedPointer* object = initial_->next()) {
-        if (!in_scope(*object)) continue;
-        auto frame = options_.format->frame("ADDED", *object, std::exchange(first_, false));
+        CachedPointer converted;
+        const auto shown = selected(*object, converted);
+        if (!shown.ok()) return close(shown.status());
+        if (*shown == nullptr) continue;
+        auto frame = options_.format->frame("ADDED", **shown, std::exchange(first_, false));
         if (!frame.ok()) return close(frame.status());
         send(std::move(*frame));
       } else {
@@ -172,6 +195,7 @@ void Watcher::pump_once(ResourceCache& cache) {
     for (const ChangePointer& change : *changes) {
       FrameCache frames;
       send_change(*change, frames);
+      if (closed_) return;
       position_ = change->revision;
     }
   }

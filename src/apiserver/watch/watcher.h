@@ -60,6 +60,9 @@ struct WatcherOptions {
   WatchScope scope;
   /// Whether an object is selected; null selects everything in scope.
   std::function<bool(const api::Object& object)> selects;
+  /// Replaces a stored object by the one that `selects` has to see; null where that is the stored one. It may wait for
+  /// another program, and its failure ends the watch.
+  std::function<Status(CachedPointer& object)> convert;
   std::shared_ptr<const WatchFormat> format;
   std::shared_ptr<net::Exchange> exchange;
   /// Objects to report as ADDED first, as of `after`.
@@ -67,7 +70,7 @@ struct WatcherOptions {
   store::Revision after = 0;
   bool bookmarks = false;
   bool bookmark_after_initial = false;
-  std::weak_ptr<TaskPool> pool;  ///< For a format that blocks.
+  std::weak_ptr<TaskPool> pool;  ///< For `convert`, and for a format that blocks.
   /// Called once, when the watch has ended.
   std::function<void()> on_end;
 };
@@ -105,6 +108,9 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   void send_change(const Change& change, FrameCache& frames);
   size_t send(Frame frame);
   bool in_scope(const CachedPointer& object) const;
+  /// The object as the selectors saw it, which is `stored` or `converted`; null if it is not selected.
+  Result<const CachedPointer*> selected(const CachedPointer& stored, CachedPointer& converted) const;
+  bool blocks() const { return options_.convert || options_.format->blocks(); }
 
   static constexpr size_t kQueueLimit = 256 << 10;  ///< Bytes waiting in the exchange.
 

@@ -55,13 +55,16 @@ def without_noise(value):
 
 
 def convert(item, version):
-    """Version 1 has `address`, version 2 `host` and `port`."""
+    """Version 1 has `address`, version 2 `host` and `port`. The label `shown-as`, if an object has it, names the version."""
     spec = item["spec"]
     if version.endswith("v2"):
         spec = dict(zip(("host", "port"), spec["address"].split(":")))
     else:
         spec = {"address": f"{spec['host']}:{spec['port']}"}
-    return {**item, "apiVersion": version, "spec": spec, "metadata": {**item["metadata"], "finalizers": ["example.com/ignored"]}}
+    metadata = {**item["metadata"], "finalizers": ["example.com/ignored"]}
+    if "shown-as" in metadata.get("labels", {}):
+        metadata["labels"] = {"shown-as": version.partition("/")[2]}
+    return {**item, "apiVersion": version, "spec": spec, "metadata": metadata}
 
 
 def review_conversion(request):
