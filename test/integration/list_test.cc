@@ -32,6 +32,18 @@ TEST(List, IsOrderedAndCarriesItsVersion) {
   EXPECT_THAT(server.get("/api/v1/configmaps").names(), ElementsAre("a", "b", "c", "z"));
 }
 
+TEST(List, OfEventsKeepsItsLimitAtAnyVersion) {
+  TestApiServer server;
+  const std::string events = "/api/v1/namespaces/default/events";
+  for (const std::string name : {"a", "b"}) {
+    const std::string event = R"({"involvedObject":{"namespace":"default"},"metadata":{"name":")" + name + R"("}})";
+    ASSERT_EQ(server.post(events, event).status, 201);
+  }
+  const Answer first = server.get(events + "?resourceVersion=0&limit=1");
+  EXPECT_THAT(first.names(), ElementsAre("a"));
+  EXPECT_THAT(server.get(events + "?continue=" + first.at({"metadata", "continue"})).names(), ElementsAre("b"));
+}
+
 TEST(List, PagesOverOneSnapshot) {
   TestApiServer server;
   for (const char* name : {"a", "b", "c", "d", "e"}) server.post(kMaps, config_map(name));

@@ -120,8 +120,9 @@ struct Reader::ListRequest {
         return Status::bad_request("specifying resource version is not allowed when using continue");
       }
     }
-    // A request for any version gets the whole cached list, as from upstream's watch cache.
-    if (request.revision == 0 && !request.token) request.limit = 0;
+    // A request for any version gets the whole cached list, as from upstream's watch cache, which has no events.
+    const bool of_events = !context.custom && context.info.resource == "events";
+    if (request.revision == 0 && !request.token && !of_events) request.limit = 0;
     return request;
   }
 };
