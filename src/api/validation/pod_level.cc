@@ -55,7 +55,6 @@ void check_nothing_removed(const Container& updated, const Container& old, const
 
 bool differs_beyond_compute(Container updated, Container old) {
   for (Container* each : {&updated, &old}) {
-    each->resize_policy.clear();
     for (const std::string_view name : {corev1::kResourceCPU, corev1::kResourceMemory}) {
       each->resources.limits.erase(name);
       each->resources.requests.erase(name);
