@@ -560,6 +560,10 @@ void check_containers(const corev1::PodSpec& spec, const PodScope& scope, const 
     }
   }
   check_ephemeral(spec, scope, at.child("ephemeralContainers"), errors);
+  // The pod's own resources may have no claims (pod_level.cc), and each is still checked as a container's is.
+  if (spec.resources && !(spec.os && spec.os->name == corev1::kWindows)) {
+    check_claims(spec.resources->claims, scope, at.child("resources", "claims"), errors);
+  }
 }
 
 }  // namespace trireme::api::validation
