@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 
 #include "api/status_convert.h"
 #include "base/text.h"
@@ -36,8 +37,22 @@ Result<std::string> format_collection(const Value& value) {
   return fmt::format("{{{}}}", fmt::join(parts, ", "));
 }
 
+/// "1.234500×10⁰³", as upstream's locale has it. Upstream takes a clause's precision for the width of the text.
+std::string scientific(double number, int width) {
+  if (std::isnan(number)) return fmt::format("{:>{}}", "NaN", width);
+  if (std::isinf(number)) return fmt::format("{:>{}}", number < 0 ? "-∞" : "∞", width);
+  constexpr std::string_view kSuperscripts[] = {"⁰", "¹", "²", "³", "⁴", "⁵", "⁶", "⁷", "⁸", "⁹"};
+  const std::string plain = fmt::format("{:.6e}", number == 0 ? 0.0 : number);  // Zero has no sign.
+  const size_t mark = plain.find('e');
+  std::string text = plain.substr(0, mark) + "×10";
+  if (plain[mark + 1] == '-') text += "⁻";
+  for (const char digit : plain.substr(mark + 2)) text += kSuperscripts[digit - '0'];
+  return fmt::format("{:>{}}", text, width);
+}
+
 /// With commas between the thousands, as upstream's locale has them.
 std::string fixed_point(double number, int precision) {
+  if (!std::isfinite(number)) return scientific(number, 0);
   std::string text = fmt::format("{:.{}f}", number, precision);
   const size_t first = text.starts_with('-') ? 1 : 0;
   for (size_t end = std::min(text.find('.'), text.size()); end > first + 3; end -= 3) text.insert(end - 3, ",");
@@ -48,7 +63,7 @@ Result<std::string> format_clause(char clause, int precision, const Value& value
   if (clause == 's') return format_value(value, /*nested=*/false);
   if (const auto* real = value.as<double>()) {
     if (clause == 'f') return fixed_point(*real, precision);
-    if (clause == 'e') return fmt::format("{:.{}e}", *real, precision);
+    if (clause == 'e') return scientific(*real, precision);
   }
   if (const auto* truth = value.as<bool>(); truth != nullptr && clause == 'b') return std::string(*truth ? "1" : "0");
   if (std::string_view("dboxX").find(clause) == std::string_view::npos) return unfit(clause, value);
