@@ -179,7 +179,7 @@ class Checker {
     if (range.is("map")) return range.parameters;
     if (range.is("list"))
       return node.variables.size() == 1 ? range.parameters : std::vector{Type{"int"}, range.parameters[0]};
-    if (unifier_.unify(Type(), range) && is_dynamic(range)) return {Type(), Type()};
+    if (!range.is_any && unifier_.unify(Type(), range) && is_dynamic(range)) return {Type(), Type()};
     const Type failed =
         report(node.parts[0],
                fmt::format("expression of type '{}' cannot be range of a comprehension (must be list, map, or dynamic)",

@@ -64,7 +64,7 @@ Type device_type() {
   };
   return Type::object("kubernetes.DRADevice",
                       {{"driver", sized(text, dra::kDriverNameMaxLength)},
-                       {"attributes", by_domain_and_name(sized(Type(), dra::kDeviceAttributeMaxValueLength))},
+                       {"attributes", by_domain_and_name(sized({.is_any = true}, dra::kDeviceAttributeMaxValueLength))},
                        {"capacity", by_domain_and_name(Type::parse("kubernetes.Quantity"))}});
 }
 

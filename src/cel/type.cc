@@ -154,6 +154,7 @@ Type Type::object(std::string name, Fields fields) {
 }
 
 std::string Type::to_string() const {
+  if (is_any) return "any";
   if (parameters.empty()) return name;
   std::vector<std::string> shown;
   shown.reserve(parameters.size());

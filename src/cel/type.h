@@ -23,6 +23,7 @@ struct Type {
   int variable = -1;                     ///< The number of a type variable of the checker.
   uint64_t max_size = 0;                 ///< Elements or bytes.
   uint64_t min_json_size = 2;            ///< Bytes.
+  bool is_any = false;                   ///< A dyn that is shown as "any" and cannot be the range of a macro.
 
   /// Of text in the program: "int", "map(string, list(A))", "user{name: string, uid: int}".
   static Type parse(std::string_view text);
