@@ -48,6 +48,8 @@ const ResetFields kResetFields[] = {
     {"Pod", "resize", {}},
     {"Pod", "status", {{"f:spec"}, {"f:metadata", "f:deletionTimestamp"}, {"f:metadata", "f:ownerReferences"}}},
     {"PriorityLevelConfiguration", "status", {{"f:metadata"}, {"f:spec"}}},
+    {"ServiceCIDR", "", {}},
+    {"ServiceCIDR", "status", {}},
     {"ValidatingAdmissionPolicy", "status", {{"f:metadata"}, {"f:spec"}}},
     {"VolumeAttachment", "status", {{"f:metadata"}, {"f:spec"}}},
 };
