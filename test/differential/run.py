@@ -10,7 +10,7 @@
     run.py --trireme PATH kubeadm              our control plane by kubeadm's certificates and command lines
     run.py --trireme PATH generate --seconds 3600 --seed 7 [RESOURCE...]
     run.py --trireme PATH sweep --seconds 1200 [RESOURCE...]   each field with each value
-    run.py --trireme PATH all                  one after the other; names entries of known.yaml that match nothing
+    run.py --trireme PATH all                  one after the other
     run.py --trireme PATH serve                starts both and prints how to reach them, until Ctrl-C
 """
 
@@ -32,6 +32,14 @@ MODES = ["cases", "security", "expressions", "swapped", "kubelet", "handover", "
 JOBS = 4  # cases at the same time
 
 
+def all_needed(options, known, parts):
+    """Whether these parts of a run have used each excuse that names them."""
+    unused = [] if options.control else known.unused(parts)
+    for complaint in unused:
+        print(f"unused: {complaint}")
+    return not unused
+
+
 def run_cases(options, mode, pair, kubectl, folder, known):
     from differential import case
 
@@ -40,17 +48,11 @@ def run_cases(options, mode, pair, kubectl, folder, known):
     together = sum(not each.about.startswith("Alone:") for each in cases)
     show = print if options.show else lambda text: None
     failures = 0
-    run = functools.partial(case.run, pair=pair, kubectl=kubectl, folder=folder, is_known=known.has, show=show)
+    run = functools.partial(case.run, pair=pair, kubectl=kubectl, folder=folder, is_known=known.covers, show=show)
     with concurrent.futures.ThreadPoolExecutor(JOBS) as pool:
         for each, found in zip(cases, itertools.chain(pool.map(run, cases[:together]), map(run, cases[together:]))):
             found = [difference for difference in found if not known.has(difference)]
-            missing = known.pending.get(each.name)
             if not found:
-                if missing and not options.control:
-                    print(f"{each.name}: passes now; remove it from `pending` in known.yaml")
-                continue
-            if missing and not options.names and not options.control:
-                print(f"{each.name}: differs, waits for {missing}")
                 continue
             failures += 1
             print(f"\n{each.name}: {each.about}")
@@ -61,7 +63,7 @@ def run_cases(options, mode, pair, kubectl, folder, known):
                     print(situation)
                 print(difference)
     print(f"{len(cases)} cases, {failures} with unexpected differences", flush=True)
-    return failures == 0
+    return all_needed(options, known, [f"{mode}/{each.name}" for each in cases]) and failures == 0
 
 
 def generate(options, mode, pair, known):
@@ -75,9 +77,14 @@ def generate(options, mode, pair, known):
     for refused in generator.create_seeds(pair, made):
         print(f"a seed is refused: {refused}")
     found = search.Search(pair, made, known)
-    found.run(options.seconds, options.situations, lambda finding: print(f"\n{finding}", flush=True))
+    report = functools.partial(print, flush=True)
+    with_examples = mode == "generate" and not options.names
+    for example in known.examples() if with_examples else ():
+        found.compare(*generator.parse(example), report)
+    needed = all_needed(options, known, ["examples"] if with_examples else [])
+    found.run(options.seconds, options.situations, report)
     print(f"{found.sent} requests, {len(found.findings)} kinds of unexpected differences")
-    return not found.findings
+    return needed and not found.findings
 
 
 def serve(pair):
@@ -128,7 +135,8 @@ def run_mode(options, mode, programs, kubectl, folder, known):
         if mode in GENERATED:
             return generate(options, mode, pair, known)
         if mode == "expressions":
-            return expressions.run(pair, HERE / "expressions.txt", known)
+            fine = expressions.run(pair, HERE / "expressions.txt", known)
+            return all_needed(options, known, ["expressions"]) and fine
         if mode == "swapped":
             for cluster in pair:
                 nodes.enter_context(hollow.HollowNode(cluster))
@@ -159,7 +167,7 @@ def main():
         print("skipped: needs python3-yaml")
         return SKIPPED
     from differential import clusters
-    from differential.known import Known
+    from differential.known import Known, TableError
     from cluster.processes import exit_on_sigterm
 
     programs, missing = clusters.upstream_programs(options.emulate)
@@ -169,7 +177,11 @@ def main():
     if missing:
         print(f"skipped: {missing}")
         return SKIPPED
-    known = Known(HERE / "known.yaml", emulated=bool(options.emulate))
+    try:
+        known = Known(HERE / "known.yaml", emulated=bool(options.emulate))
+    except TableError as error:
+        print(error)
+        return 1
     exit_on_sigterm()
     memory = pathlib.Path("/dev/shm")  # etcd's writes need not survive the test
     folder = pathlib.Path(tempfile.mkdtemp(prefix="differential-", dir=memory if memory.is_dir() else None))
@@ -178,9 +190,6 @@ def main():
         fine = [run_mode(options, mode, programs, kubectl, folder / mode, known) for mode in modes]
     finally:
         shutil.rmtree(folder, ignore_errors=True)
-    if options.mode == "all":
-        for entry in known.unused():
-            print(f"known.yaml: nothing matches {entry}")
     if False in fine:
         return 1
     return 0 if True in fine else SKIPPED

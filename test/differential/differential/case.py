@@ -14,6 +14,8 @@
 
     until 1 kubectl get rs -o name | wc -l     waits until the command prints this word
 
+    needs /apis/resource.k8s.io/v1             the case ends here if neither cluster serves the path, as with an older release
+
 Words after a request's path: `merge`, `strategic`, `apply`, `json-patch` (the patch's type); `yaml`, `json` (the body is
 sent as it is); `table`, `metadata`, `metadata-list`, `protobuf` (the form of the answer); `as=USER`; or any header as
 'Name: value'.
@@ -50,8 +52,11 @@ FORMS = {"table": "application/json;as=Table;g=meta.k8s.io;v=v1,application/json
 HEADERS = ("content-type", "warning", "location", "retry-after", "allow", "www-authenticate")
 READS = re.compile(r"GET |kubectl (-\S+ \S+ )*(get|describe|top|explain|api-resources|auth|rollout (status|history))\b")
 COLLECTION = re.compile(r"/(api/v1|apis/[^/]+/[^/]+)(/namespaces/[^/]+)?/[^/]+")
+OUTCOMES = ("status", "exit code", "waited for")  # places at which one side may have refused what the other has done
+CONTROLLERS = ("kube-controller-manager", "kube-scheduler", "ResourceClaimController")  # as managers of fields
 PATIENCE = 5.0  # seconds in which a read's answers may become equal
 WAIT = 60.0
+LONGEST_PAUSE = 0.6  # seconds between the runs of a command that is waited for
 RECONCILED = {"Pod", "Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job"}
 COMMAND_TIMEOUT = 60.0
 
@@ -65,9 +70,8 @@ class Step:
         if text.startswith("until "):
             _, self.expected, self.text = text.split(" ", 2)
             self.kind = "until"
-        elif text.startswith("finally "):
-            self.text = text.split(" ", 1)[1]
-            self.kind = "finally"
+        elif text.startswith(("finally ", "needs ")):
+            self.kind, self.text = text.split(" ", 1)
         elif text.split(" ", 1)[0] in METHODS:
             self.kind = "request"
 
@@ -87,11 +91,11 @@ class Step:
 
 
 class Case:
-    def __init__(self, path):
-        self.name = path.stem
+    def __init__(self, name, text):
+        self.name = name
         self.about = ""
         self.steps = []
-        for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+        for number, line in enumerate(text.splitlines(), 1):
             if line.startswith("#"):
                 self.about = self.about or line.lstrip("# ")
             elif line[:1] in (" ", "\t") or not line:
@@ -102,8 +106,11 @@ class Case:
 
 
 class Difference:
-    def __init__(self, situation, where, upstream, ours):
+    def __init__(self, situation, where, upstream, ours, whole=None, body=""):
+        """`whole`: all of our answer. `body`: what a step of a case has sent."""
         self.situation = situation
+        self.whole = whole
+        self.body = body
         self.where = where
         self.upstream = upstream
         self.ours = ours
@@ -179,17 +186,20 @@ def drop_controllers_status(body):
 
 
 def stored(cluster, path):
-    """What a write has left; the status is the controllers' unless it was written."""
+    """What a write has left. Unless the status was written, it is the controllers', and so are its field managers."""
     body = normal.value(attempt(cluster, "GET", path, None, {}).body)
     if isinstance(body, dict) and not path.endswith("/status"):
         body.pop("status", None)
+        metadata = body.get("metadata", {})
+        metadata["managedFields"] = [entry for entry in metadata.get("managedFields", [])
+                                     if entry.get("subresource") != "status" or entry.get("manager") not in CONTROLLERS]
     return {"stored": body}
 
 
 def unequal(theirs, mine):
     """Where the status codes differ, the answers have nothing else in common."""
     if theirs.get("status") != mine.get("status"):
-        return [("answer", *map(in_one_line, (theirs, mine)))]
+        return [("status", *map(in_one_line, (theirs, mine)))]
     return normal.differences(theirs, mine)
 
 
@@ -209,12 +219,15 @@ class Side:
         folder.mkdir(parents=True)
         self.folder = folder
         self.environment = {**os.environ, "KUBECONFIG": str(cluster.write_kubeconfig(folder / "kubeconfig", namespace)), "NS": namespace,
-                            "HOME": str(cluster.folder), "PATH": f"{kubectl}:{os.environ['PATH']}", "TZ": "UTC"}
+                            "HOME": str(cluster.folder), "PATH": f"{kubectl}:{os.environ['PATH']}", "TZ": "UTC",
+                            "GOGC": "off", "GOMEMLIMIT": "400MiB"}  # kubectl ends before it needs its garbage collector
 
     def run(self, step):
         """What is compared, and the path of the object that was written."""
         if step.kind == "request":
             return send(self.cluster, self.namespace, step)
+        if step.kind == "needs":
+            return {"status": attempt(self.cluster, "GET", step.text, None, {}).status, "body": ""}, None
         try:
             done = subprocess.run(["bash", "-c", step.text], cwd=self.folder, env=self.environment, input=expand(step.body(), self.namespace).encode(),
                                   capture_output=True, timeout=COMMAND_TIMEOUT, check=False)
@@ -227,11 +240,13 @@ class Side:
 
     def wait(self, step):
         deadline = time.monotonic() + WAIT
+        pause = 0.1
         while (printed := self.run(step)[0]) != expand(step.expected, self.namespace):
             if time.monotonic() > deadline:
                 # With the cluster's name, so that it is a difference when both wait in vain.
                 return {"waited for": f"{step.expected} on {self.cluster.name}", "printed last": normal.output(printed)}, None
-            time.sleep(0.1)
+            time.sleep(pause)
+            pause = min(pause * 1.5, LONGEST_PAUSE)
         return {}, None
 
     def await_definitions(self, text):
@@ -273,8 +288,8 @@ def run(case, pair, kubectl, folder, is_known, show=lambda text: None):
             deadline = time.monotonic() + PATIENCE
             while True:
                 results = together(action)
-                found_now = [Difference(f"{case.name}.case:{step.line_number}: {step.text}", *each)
-                           for each in unequal(results[0][0], results[1][0])]
+                found_now = [Difference(f"{case.name}.case:{step.line_number}: {step.text}", *each, results[1][0], step.body())
+                             for each in unequal(results[0][0], results[1][0])]
                 if not is_read or all(map(is_known, found_now)) or time.monotonic() > deadline:
                     return results, found_now
                 time.sleep(0.2)
@@ -288,11 +303,13 @@ def run(case, pair, kubectl, folder, is_known, show=lambda text: None):
                 results, found_now = compare(step, action, step.is_read())
                 found += found_now
                 show(f"{step.text}\n  {normal.show(results[0][0], 2000)}")
+                if step.kind == "needs" and results[0][0]["status"] == 404:
+                    break
                 written = [result[1] for result in results]
                 if not found_now and all(written):
                     paths = dict(zip(sides, written))
                     found += compare(step, lambda side, p=paths: (stored(side.cluster, p[side]), None), True)[1]
-                refused = any(each.where in ("exit code", "answer", "waited for") for each in found_now)
+                refused = any(each.where in OUTCOMES for each in found_now)
                 if refused and (not step.is_harmless() or any("no answer" in str(each.ours) for each in found_now)):
                     break
                 together(lambda side, s=step: side.await_definitions(s.body()))
@@ -311,7 +328,7 @@ def prepare(cluster, namespace):
 
 
 def load(folder, names=()):
-    cases = [Case(path) for path in sorted(pathlib.Path(folder).glob("*.case"))]
+    cases = [Case(path.stem, path.read_text(encoding="utf-8")) for path in sorted(pathlib.Path(folder).glob("*.case"))]
     unknown = set(names) - {case.name for case in cases}
     if unknown:
         raise SystemExit(f"no such case: {', '.join(sorted(unknown))}")

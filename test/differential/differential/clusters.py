@@ -27,7 +27,11 @@ anonymous-token,system:anonymous,3
 guest-token,guest,4,system:unauthenticated
 """
 SERVICE_RANGE = "10.96.0.0/16"
-FAIRNESS = ["--enable-priority-and-fairness=true"]
+# Priority levels and a front proxy, as Trireme has by default.
+LIKE_OURS = ["--enable-priority-and-fairness=true", "--requestheader-client-ca-file=ca.crt",
+             "--requestheader-allowed-names=front-proxy-client", "--requestheader-extra-headers-prefix=X-Remote-Extra-",
+             "--requestheader-group-headers=X-Remote-Group", "--requestheader-username-headers=X-Remote-User"]
+GO_SETTINGS = {"GOGC": "400", "GOMEMLIMIT": "1GiB"}  # upstream's programs take less CPU for more memory
 START_TIMEOUT = 300.0
 TIMEOUT = 120.0  # seconds for an answer, on a machine that is busy with something else
 
@@ -104,7 +108,7 @@ class Cluster:
         """Runs a program that ends when this process does, however it ends."""
         with open(self.folder / f"{name}.log", "ab") as log:
             process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, words)], cwd=self.folder,
-                                       stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                                       env={**os.environ, **GO_SETTINGS}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self._processes.append((name, process))
         return process
 
@@ -273,8 +277,8 @@ def stopped_afterwards(pair):
 def both(trireme, programs, folder, controllers=True, flags=()):
     """Upstream's and our cluster, running, as a pair; everything ends with the context. Without `controllers`: API servers only.
     Without `trireme`, the second is another one of upstream's."""
-    other = Trireme(folder / "trireme", trireme, flags) if trireme else Upstream(folder / "upstream-again", programs, FAIRNESS)
-    with stopped_afterwards((Upstream(folder / "upstream", programs, FAIRNESS), other)) as pair:
+    other = Trireme(folder / "trireme", trireme, flags) if trireme else Upstream(folder / "upstream-again", programs, LIKE_OURS)
+    with stopped_afterwards((Upstream(folder / "upstream", programs, LIKE_OURS), other)) as pair:
         for cluster in pair:
             cluster.start(controllers)
         if controllers:

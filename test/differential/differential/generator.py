@@ -8,8 +8,10 @@ import copy
 import json
 import random
 
+import yaml
+
 from . import normal
-from .case import FORMS, PATCHES, attempt
+from .case import FORMS, PATCHES, Case, attempt
 from .clusters import wait_until
 from .protobuf import CONTENT_TYPE as PROTOBUF
 from .schema import DROPPED, NAMESPACE, SCALARS, Corpus, at, changed, places, value_at
@@ -51,6 +53,8 @@ class Request:
         answer = self._send(cluster, upstream)
         if answer.status == 201 and isinstance(answer.body, dict):
             answer.name = answer.body.get("metadata", {}).get("name")
+        if answer.status in (200, 201) and self.method != "GET" and "/flowschemas" in self.path and "dryRun" not in self.path:
+            await_dangling(cluster, answer.body["metadata"]["name"])
         metadata = self.body.get("metadata") if self.method == "POST" and isinstance(self.body, dict) else None
         prefix = metadata.get("generateName") if isinstance(metadata, dict) else None
         if prefix and isinstance(prefix, str):
@@ -82,6 +86,29 @@ class Request:
         if self.body is not None:
             lines.append("  " + json.dumps(self.body, ensure_ascii=False))
         return "\n".join(lines)
+
+
+def await_dangling(cluster, name):
+    """Each server writes a flow schema's condition Dangling some moments after the schema. The next request must not race with it."""
+    def is_written():
+        schema = cluster.request("GET", f"/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/{name}").body
+        level = json.dumps(value_at(schema, ("spec", "priorityLevelConfiguration", "name")))
+        return any(each.get("type") == "Dangling" and level in each.get("message", "") for each in value_at(schema, ("status", "conditions")) or [])
+
+    wait_until(is_written, 10)
+
+
+def parse(text):
+    """A situation from requests in the notation of the cases, as `Generator.situation` returns one."""
+    requests = []
+    for step in Case("", text).steps:
+        method, path, *word = step.text.split()
+        requests.append(Request(method, path, yaml.load(step.body(), yaml.CSafeLoader), *word))
+    first = requests[0]
+    if first.method == "GET" or "dryRun" in first.path or first.path.endswith("reviews"):
+        return requests, None
+    path = first.path.partition("?")[0]
+    return requests, f"{path}/{first.body['metadata']['name']}" if first.method == "POST" else path
 
 
 class Generator:
@@ -285,6 +312,8 @@ class Generator:
 
     def _list(self, kind, seed):
         query = self.random.choice(ODD_QUERIES) if self.random.random() < 0.4 else "&".join(sorted(self.random.sample(QUERIES, self.random.choice((0, 1, 1, 2)))))
+        if query == "limit=1&resourceVersion=1":  # exactly the first revision, which each server keeps for its own time
+            query = "limit=1"
         path = kind.collection(seed)
         metadata = "metadata-list"
         if self.random.random() < 0.2:
@@ -375,12 +404,14 @@ def create_seeds(pair, generator):
             path = f"{roles}/{role['metadata']['name']}?fieldManager=kube-apiserver"
             pair[0].request("PATCH", path, rules, {"Content-Type": PATCHES["merge"]})
     refused = []
-    for seed in generator.seeds:
+    for number, seed in enumerate(generator.seeds):
         if not generator.kind(seed).stored:
             continue
+        if seed["kind"] == "Service" and seed["spec"].get("type") != "ExternalName":
+            seed = changed(seed, ("spec", "clusterIP"), f"10.96.1.{number}")  # IPAddresses are listed in the order of their addresses
         path = generator.kind(seed).collection(seed)
         answers = [cluster.request("POST", path, seed) for cluster in pair]
-        if any(answer.status not in (201, 409) for answer in answers):
+        if any(answer.status not in (201, 409) and "already allocated" not in str(answer.body) for answer in answers):
             refused.append(f"{seed['kind']} {seed['metadata']['name']}: " + " / ".join(f"{answer.status} {normal.show(answer.body, 300)}" for answer in answers))
     return refused
 

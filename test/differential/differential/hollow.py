@@ -5,10 +5,12 @@ import contextlib
 import datetime
 import http.client
 import threading
+import time
 
 from .case import PATCHES
 
 INTERVAL = 0.1
+HEARTBEAT = 5.0  # seconds
 NAME = "node-1"
 
 
@@ -29,7 +31,7 @@ class HollowNode:
         self._cluster = cluster
         self._stop = threading.Event()
         self._addresses = {}
-        self._beats = 0
+        self._last_beat = time.monotonic()
         self._thread = threading.Thread(target=self._run, daemon=True)
 
     def __enter__(self):
@@ -44,8 +46,8 @@ class HollowNode:
     def _run(self):
         while not self._stop.wait(INTERVAL):
             with contextlib.suppress(http.client.HTTPException, OSError):
-                self._beats += 1
-                if self._beats % 100 == 0:
+                if time.monotonic() > self._last_beat + HEARTBEAT:
+                    self._last_beat = time.monotonic()
                     self._cluster.request("PATCH", f"/api/v1/nodes/{NAME}/status", {"status": {"conditions": node()["status"]["conditions"]}},
                                           {"Content-Type": PATCHES["strategic"]})
                 for pod in self._cluster.request("GET", f"/api/v1/pods?fieldSelector=spec.nodeName%3D{NAME}").body["items"]:

@@ -54,7 +54,6 @@ def learn(same):
     """Has pairs of a regular expression and its replacement applied to each text from now on."""
     SAME[:] = [(re.compile(pattern), kind) for pattern, kind in same]
     text.cache_clear()
-    return [pattern for pattern, _ in same]
 
 
 @functools.lru_cache(1 << 16)
@@ -203,4 +202,4 @@ ABSENT = _Absent()
 
 def show(found, limit=600):
     shown = found if isinstance(found, str) else repr(found) if found is ABSENT else json.dumps(found, ensure_ascii=False)
-    return shown if len(shown) <= limit else shown[:limit] + f"… ({len(shown)} characters)"
+    return shown if limit is None or len(shown) <= limit else shown[:limit] + f"… ({len(shown)} characters)"

@@ -1,5 +1,6 @@
 """Sends generated requests to both clusters, and shrinks each new kind of difference to its smallest form."""
 
+import collections
 import concurrent.futures
 import re
 import sys
@@ -12,14 +13,18 @@ from .empties import without_empties
 from .schema import DROPPED, changed, places
 
 SHRINKING = 20.0  # seconds for one difference
+REPEATS = 200  # of a request to upstream, whose maps put either of two faults first, the rarer one in one of eight answers
+
+# `whole` is all of our answer, and `count` the number of requests up to the one whose answers differ.
+Unequal = collections.namedtuple("Unequal", "where upstream ours whole count", defaults=(None, None))
 
 
 class Finding(Difference):
     """A difference with the requests that show it; its situation is the kind of object."""
 
-    def __init__(self, kind, requests, where, upstream, ours):
-        super().__init__(kind, where, upstream, ours)
-        self.requests = requests
+    def __init__(self, kind, requests, where, upstream, ours, whole=None, count=None):
+        super().__init__(kind, where, upstream, ours, whole)
+        self.requests = requests[:count]
 
     def __str__(self):
         text = f"{self.situation} {super().__str__().lstrip()}\n"
@@ -91,10 +96,11 @@ def compare(theirs, mine):
         upstream, ours = causes_of(theirs), causes_of(mine)
         if {cause[0] for cause in ours} == {"patch"}:
             upstream = {cause for cause in upstream if cause[0] == "patch"}  # a server that refuses a patch does not look at its result
-        for side, only in zip(("upstream", "trireme"), without_equals(upstream, ours)):
+        unmatched = without_equals(upstream, ours)
+        for side, only in zip(("upstream", "trireme"), unmatched):
             for field, reason, message in only:
                 found[f"cause of {side} {tail(field)} {reason} {skeleton(message)}"] = (
-                    f"causes: {field}", *([": ".join(cause[1:]) for cause in sorted(causes) if cause[0] == field] for causes in (upstream, ours)))
+                    f"causes: {field}", *([": ".join(cause[1:]) for cause in sorted(causes) if cause[0] == field] for causes in unmatched))
         if found:
             return found
         if upstream:
@@ -108,6 +114,15 @@ def compare(theirs, mine):
     return found
 
 
+def first_differences(theirs, mine):
+    """Those of the first pair of answers that differ, as Unequal by their signature."""
+    for count, (one, other) in enumerate(zip(theirs, mine), 1):
+        if found := compare(one, other):
+            whole = {"body": normal.value(other.body)}
+            return {signature: Unequal(*each, whole, count) for signature, each in found.items()}
+    return {}
+
+
 class Search:
     def __init__(self, pair, made, known):
         self._pair = pair
@@ -119,46 +134,50 @@ class Search:
         self.findings = []
         self.sent = 0
 
-    def _answers(self, requests, cleanup, to_upstream):
-        def all_of(cluster, sent):
-            answers = []
-            for request in sent:
-                answers.append(request.send(cluster, self._pair[0]))
-                if not 0 < answers[-1].status < 400:
-                    break
-            if answers[-1].status == 0 and not cluster.ready():
-                raise RuntimeError("\n".join([f"{cluster.name} has stopped answering after", *map(str, sent), cluster.logs()]))
-            if cleanup:
-                # A change of the metadata may have asked for a generated name.
-                name = answers[0].name if requests[0].method == "POST" else None
-                generator.remove(cluster, f"{cleanup.rpartition('/')[0]}/{urllib.parse.quote(name)}" if name else cleanup)
-            return answers
-
-        self.sent += len(requests)
-        return list(self._pool.map(all_of, self._pair, (to_upstream or requests, requests)))
+    def _answers(self, cluster, requests, cleanup):
+        answers = []
+        for request in requests:
+            answers.append(request.send(cluster, self._pair[0]))
+            if not 0 < answers[-1].status < 400:
+                break
+        if answers[-1].status == 0 and not cluster.ready():
+            raise RuntimeError("\n".join([f"{cluster.name} has stopped answering after", *map(str, requests), cluster.logs()]))
+        if cleanup:
+            # A change of the metadata may have asked for a generated name.
+            name = answers[0].name if requests[0].method == "POST" else None
+            generator.remove(cluster, f"{cleanup.rpartition('/')[0]}/{urllib.parse.quote(name)}" if name else cleanup)
+        return answers
 
     def _differences(self, requests, cleanup, to_upstream=None):
         """`to_upstream`: what upstream gets instead of `requests`."""
-        found = {}
-        for theirs, mine in zip(*self._answers(requests, cleanup, to_upstream)):
-            found = compare(theirs, mine)
-            if found:
-                break
-        return found
+        self.sent += len(requests)
+        return first_differences(*self._pool.map(self._answers, self._pair, (to_upstream or requests, requests), (cleanup, cleanup)))
 
     def run(self, seconds, situations, report):
         """Until the time is over, so many situations were compared or the generator has no more."""
         end = time.monotonic() + seconds
-        for _ in range(situations or sys.maxsize):
+        for _ in range(sys.maxsize if situations is None else situations):
             if time.monotonic() > end or not (situation := self._generator.situation()):
                 break
-            requests, cleanup = situation
-            for signature, difference in self._differences(requests, cleanup).items():
-                if signature not in self._seen:
-                    finding = self._new(requests, cleanup, signature, difference)
-                    if finding:
-                        self.findings.append(finding)
-                        report(finding)
+            self.compare(*situation, report)
+
+    def compare(self, requests, cleanup, report):
+        """Sends one situation, and reports each new kind of difference."""
+        for signature, difference in self._differences(requests, cleanup).items():
+            if signature not in self._seen and (finding := self._new(requests, cleanup, signature, difference)):
+                self.findings.append(finding)
+                report(finding)
+
+    def _upstream_varies(self, requests, cleanup, signature):
+        """Whether upstream sometimes gives our answer. We are asked once only, so that this excuses no fault of ours."""
+        ours = self._answers(self._pair[1], requests, cleanup)
+        deadline = time.monotonic() + SHRINKING
+        for _ in range(REPEATS):
+            if signature not in first_differences(self._answers(self._pair[0], requests, cleanup), ours):
+                return True
+            if time.monotonic() > deadline:
+                break
+        return False
 
     def _has_other_pages(self, request):
         """Whether a request is about a page of a list that is not the same in both clusters, such as that of the roles."""
@@ -173,7 +192,10 @@ class Search:
         """A difference of a kind that was not met before in its smallest form, unless it is known."""
         kind = self._generator.schemas.of_path(requests[0].path).resource
         found = Finding(kind, requests, *difference)
-        if self._known.has(found) or self._was_excused(found, signature) or self._has_other_pages(requests[0]):
+        # A body counts only in its smallest form, where it has nothing but what the difference needs.
+        if self._known.has(found, str(found.requests[-1].with_body(None))) or self._was_excused(found, signature):
+            return None
+        if self._has_other_pages(requests[0]):
             return None
         if kind == "events":
             generator.remove_repair_events(self._pair[0])
@@ -182,8 +204,10 @@ class Search:
         smallest = self._shrunk(requests, cleanup, signature)
         left = self._differences(smallest, cleanup)
         found = Finding(kind, smallest, *left.get(signature, difference))
-        if self._known.has(found, text_of(smallest)) or self._comes_from_empties(smallest, cleanup, left):
+        if self._known.has(found, text_of(found.requests)) or self._comes_from_empties(smallest, cleanup, left):
             self._excused.add((kind, signature))
+            return None
+        if self._upstream_varies(smallest, cleanup, signature):
             return None
         self._seen.update(left, (signature,))
         return found
@@ -201,12 +225,11 @@ class Search:
         kind = self._generator.schemas.of_path(requests[0].path)
         if not differences or not self._known.empty_is_absent(kind.resource):
             return False
-        text = text_of(requests)
         for variant in without_empties(self._generator.schemas, kind, requests):
             left = self._differences(requests, cleanup, variant).values()
-            if requests[-1].word == "apply" and not any("managedFields" in where for where, _, _ in differences.values()):
-                left = [each for each in left if "managedFields" not in each[0]]  # both servers note the manager of an empty list
-            if all(self._known.has(Finding(kind.resource, requests, *each), text) for each in left):
+            if requests[-1].word == "apply" and not any("managedFields" in each.where for each in differences.values()):
+                left = [each for each in left if "managedFields" not in each.where]  # both servers note the manager of an empty list
+            if all(self._known.has(Finding(kind.resource, requests, *each), text_of(requests[:each.count])) for each in left):
                 return True
         return False
 
@@ -225,10 +248,12 @@ class Search:
             if request.body is None:
                 continue
             whole = 2 if request.word == "json-patch" else 0  # the members of an operation belong together
+            # After a service without a name, upstream's allocator tries every address for minutes.
+            named = (("metadata",), ("metadata", "name")) if request.path.partition("?")[0].endswith("/services") else ()
             body, progress = request.body, True
             while progress:
                 progress = False
-                kept = set()
+                kept = set(named)
                 while time.monotonic() < deadline:
                     path = next((each for each in places(body) if each not in kept and len(each) != whole and "dryRun" not in each), None)
                     if path is None:
