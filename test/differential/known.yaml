@@ -921,7 +921,7 @@ meant:
     trireme: {one of: [Local, Local APIServices are always available]}
     example: *made-local
 
-- why: Trireme has roles for its own parts (docs/security.md) and a built-in metrics-server, and no identity lease.
+- why: Trireme has roles and settings for its own parts (docs/security.md) and a built-in metrics-server, and no identity lease.
   entries:
   - request: GET /apis/rbac.authorization.k8s.io/v1/clusterroles
     at: &listed body.{{items|rows|protobuf\.2\[0\]\.2}}[…]
@@ -941,6 +941,11 @@ meant:
     - named: system:trireme-ingress
     - named: system:trireme-node-network
     example: GET /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  - request: GET /api/v1/configmaps  # The names that no node may take.
+    at: *listed
+    upstream: (nothing)
+    trireme: [named: trireme-api-server-names]
+    example: GET /api/v1/configmaps
   - request: GET /apis/apiregistration.k8s.io/v1/apiservices
     at: *listed
     upstream: (nothing)
