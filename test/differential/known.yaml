@@ -958,7 +958,7 @@ meant:
     - named: metrics.k8s.io
     - {name: metrics.k8s.io, versions: [&metrics {groupVersion: metrics.k8s.io/v1beta1, version: v1beta1}], preferredVersion: *metrics}
     case: client-discovery
-  - request: [kubectl api-resources *, kubectl api-versions]
+  - request: [kubectl api-resources *, kubectl api-versions *]
     at: output[…]
     upstream: (nothing)
     trireme:
