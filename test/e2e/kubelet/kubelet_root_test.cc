@@ -352,16 +352,20 @@ TEST_F(KubeletRootTest, LivenessAndReadinessProbes) {
   liveness.probe_handler.exec.emplace().command = {"cat", "/tmp/alive"};
   liveness.period_seconds = 1;
   liveness.failure_threshold = 1;
+  // Only the file may decide: neither a probe before `touch` nor a slow one on a busy machine.
+  liveness.initial_delay_seconds = 2;
+  liveness.timeout_seconds = 20;
   auto& readiness = pod.spec.containers[0].readiness_probe.emplace();
   readiness.probe_handler.exec.emplace().command = {"cat", "/tmp/ready"};
   readiness.period_seconds = 1;
+  readiness.timeout_seconds = 20;
   create(pod);
   ASSERT_TRUE(wait_phase("probed", "Running"));
   EXPECT_FALSE(get("probed").status.container_statuses[0].ready);
   auto runtime = kubelet::cri::grpc_runtime(containerd_->endpoint());
   auto exec = [&](std::vector<std::string> command) {
     std::string id = get("probed").status.container_statuses[0].container_id.substr(13);
-    return runtime->exec_sync(id, command, seconds(5)).ok();
+    return runtime->exec_sync(id, command, seconds(20)).ok();
   };
   ASSERT_TRUE(exec({"touch", "/tmp/ready"}));
   EXPECT_TRUE(eventually([&] { return get("probed").status.container_statuses[0].ready; }));

@@ -30,6 +30,8 @@ while not os.path.exists(stop) and time.monotonic() - begin < limit:
         failures.append(f"{started - begin:.2f}s: {error!r}")
     finally:
         call.close()
+    if count == 1:
+        print("the first request has ended", file=sys.stderr, flush=True)
     slowest = max(slowest, time.monotonic() - started)
     time.sleep(max(0.0, interval - (time.monotonic() - started)))
 enough = "enough" if count >= 20 else f"only {count}"
