@@ -20,6 +20,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "test/scripts"))
 
 from cluster import machines  # noqa: E402
+from cluster.crashes import Crashes  # noqa: E402
 from cluster.nodes import folders_of_group, remove_group  # noqa: E402
 from cluster.processes import SKIPPED, Registry, last_lines, wait_until, why_no_images  # noqa: E402
 from debian_root import copy, dependencies, prepared, why_no_root  # noqa: E402
@@ -224,13 +225,6 @@ def use_components(debian, package, components, archives):
     settings.write_text(original)
 
 
-def prepare(program):
-    PACKAGES.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=PACKAGES, prefix="prepare-") as name, contextlib.suppress(RuntimeError):
-        debian_for(build_packages(program, pathlib.Path(name))[0])
-    return 0
-
-
 def debian_for(package):
     return prepared(PACKAGES, [*dependencies(package), "kubernetes-client"])
 
@@ -239,11 +233,8 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--trireme", required=True)
     parser.add_argument("--images", required=True)
-    parser.add_argument("--prepare", action="store_true", help="only make the Debian that the test installs into, if it can be made")
     options = parser.parse_args()
     reason = why_no_root() or machines.why_no_machines() or why_no_images(options.images)
-    if options.prepare:
-        return 0 if reason else prepare(options.trireme)
     if not reason and control_groups():
         reason = "a cluster in the default folder runs on this machine, or has left control groups"
     if reason:
@@ -273,6 +264,9 @@ def main():
             check("purged on both they leave nothing", *debian.same_as(before))
             use_components(debian, first, components, archives)
             check("purged they leave nothing", *debian.same_as(before))
+            crashes = Crashes()
+            crashes.examine_files([debian.services.log, other.services.log])
+            check("no service has crashed", not crashes, crashes)
         except BaseException:
             for each in (debian, other):
                 print(f"--- log of {each.name}'s services\n{last_lines(each.services.log)}", flush=True)

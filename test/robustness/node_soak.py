@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Churns pods on one node, kills Trireme and containerd meanwhile, and compares the machine with how it was before.
 
-    node_soak.py --trireme PATH --images DIR [--pods 500] [--seed 1] [--no-kills]
+    node_soak.py --trireme PATH --images DIR [--pods 500] [--seed N] [--no-kills]
 
 Ten pods at a time are created and deleted. Each kill comes after a random pause, so over many rounds it meets pods in every
 phase. Without kills the same process serves all pods, and its descriptors and memory are compared, too.
@@ -17,7 +17,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
 from cluster import machines, nodes  # noqa: E402
-from cluster.processes import SKIPPED, wait_until  # noqa: E402
+from cluster.processes import SKIPPED, conclude, storm_seed, wait_until  # noqa: E402
 
 AT_ONCE = 10
 PATIENCE = 120  # seconds; housekeeping comes once a minute
@@ -114,12 +114,13 @@ def main():
     parser.add_argument("--trireme", required=True)
     parser.add_argument("--images", required=True)
     parser.add_argument("--pods", type=int, default=500)
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=storm_seed(), help="default: TRIREME_SEED, or a new one")
     parser.add_argument("--no-kills", action="store_true")
     options = parser.parse_args()
     if reason := nodes.why_no_nodes(options.images):
         print(f"skipped: {reason}")
         return SKIPPED
+    print(f"--seed {options.seed}", flush=True)
     with nodes.Cluster(options.trireme, options.images, count=2) as cluster:
         soak = Soak(cluster, options.seed)
         before = soak.picture()
@@ -142,4 +143,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    conclude(main)

@@ -34,6 +34,14 @@ using store::Store;
 
 constexpr int kKills = 60;
 
+/// TRIREME_SEED, which tools/run_tests.py keeps for a whole run, or else a fixed seed. --gtest_repeat counts up from
+/// it.
+uint32_t next_storm_seed() {
+  static uint32_t storms = 0;
+  const char* given = std::getenv("TRIREME_SEED");
+  return (given != nullptr ? static_cast<uint32_t>(std::strtoul(given, nullptr, 10)) : 20140606) + storms++;
+}
+
 struct Acknowledged {
   bool deleted = false;
   std::string key;
@@ -204,14 +212,17 @@ class Judge {
 TEST(StoreStorm, EveryAcknowledgedWriteSurvivesSixtyKills) {
   store::TempDirectory directory;
   const std::string path = directory.file("state.db");
-  std::mt19937 random(20140606);
+  const uint32_t seed = next_storm_seed();
+  std::printf("TRIREME_SEED=%u\n", seed);
+  std::mt19937 random(seed);
+  const int first_writer_seed = static_cast<int>(random() % 100'000);
   Judge judge;
   Revision revision = 1;
   std::size_t acknowledged_in_all = 0;
   for (int round = 0; round < kKills; ++round) {
     Acknowledgements acknowledged;
     {
-      WriterProcess writer(path, round);
+      WriterProcess writer(path, first_writer_seed + round);
       acknowledged = parse(writer.run(std::chrono::milliseconds(20 + random() % 180)));
       ASSERT_TRUE(writer.kill()) << "the writer failed by itself in round " << round;
     }

@@ -11,7 +11,7 @@ import tempfile
 import time
 import urllib.request
 
-from cluster.processes import last_lines
+from cluster.processes import free_port, last_lines
 
 SKIPPED = 77
 TIMEOUT = 60.0
@@ -22,14 +22,6 @@ openssl rsa -in sa.key -pubout -out sa.pub
 openssl req -newkey rsa:2048 -nodes -keyout admin.key -out admin.csr -subj /O=system:masters/CN=admin
 openssl x509 -req -in admin.csr -CA ca.crt -CAkey ca.key -CAcreateserial -out admin.crt -days 1
 """
-
-
-def free_port():
-    import socket
-
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def wait_for(url, process, context=None):

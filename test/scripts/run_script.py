@@ -21,6 +21,9 @@
 In expected lines `{{...}}` is a regular expression and a line `...` stands for any lines. Runs of spaces are equal, so
 that tables need no counting. Commands of one file run in one folder, one after the other, each in a shell of its own;
 variables that `export` in an earlier command set are kept.
+
+A fatal signal or a sanitizer's report fails the script, whether it shows in a command's output or in a file of the folder
+(cluster/crashes.py).
 """
 
 import contextlib
@@ -33,9 +36,21 @@ import sys
 import tempfile
 import time
 
+from cluster.crashes import Crashes
+from cluster.options import EXPECT_CRASH, script_options
+from cluster.processes import TIMED_OUT, conclude
+
 DEFAULT_WAIT = 30.0
 COMMAND_TIMEOUT = 120.0
 STOP_TIMEOUT = 10.0
+SLOW = 3.0  # seconds
+TIMEOUT_CODES = (28, 124)  # of curl and of timeout(1)
+KUBECTL_TIMEOUT = "error: timed out waiting for the condition"
+# Seconds between the attempts of a `$~` command. The pause grows with the wait, because each attempt costs processor time.
+SHORTEST_PAUSE, LONGEST_PAUSE = 0.1, 1.0
+# An older kubectl may read the server's empty first message before it has opened its streams, and logs that
+# (kubernetes/kubernetes#131189). Output that it has lost in this way still fails the comparison.
+KUBECTL_RACE = re.compile(r"^E\d{4} [\d:. ]+ websocket\.go:\d+\] Unknown stream id 1, discarding message\r?\n", re.MULTILINE)
 COMMAND = re.compile(r"^\$(~(?:(\d+)s)?)? (.*)$")
 
 
@@ -92,8 +107,9 @@ def matches(expected, output):
 
 
 class Runner:
-    def __init__(self, folder):
+    def __init__(self, folder, crashes):
         self.folder = folder
+        self.crashes = crashes
         self.environment = {**os.environ, "TRIREME_SCRIPT": folder}
 
     def end_components(self):
@@ -128,50 +144,77 @@ class Runner:
             )
         except subprocess.TimeoutExpired as expired:
             text = (expired.stdout or b"").decode("utf-8", "replace")
-            return f"{text}\n(no end within {COMMAND_TIMEOUT:.0f} s)\n", -1
+            return f"{text}\n(no end within {COMMAND_TIMEOUT:.0f} s)\n", None
         if os.path.exists(saved):
             pairs = pathlib.Path(saved).read_bytes().decode("utf-8", "replace").split("\0")
             self.environment = dict(pair.split("=", 1) for pair in pairs if "=" in pair)
-        text = done.stdout.decode("utf-8", "replace")
+        text = KUBECTL_RACE.sub("", done.stdout.decode("utf-8", "replace"))
         if text and not text.endswith("\n"):
             text += "\n"
         return text, done.returncode
 
     def satisfied(self, step):
-        deadline = time.monotonic() + step.wait
+        """None, or the output and exit code of the last attempt. A command that did not end has no exit code."""
+        began = time.monotonic()
         while True:
             output, code = self.run(step)
+            self.crashes.examine_text(f"the output of line {step.line_number}", output)
+            # After each command, because a later one may overwrite a log.
+            self.crashes.examine_files(pathlib.Path(self.folder).iterdir())
             if code == step.code and matches(step.expected, output):
                 return None
-            if time.monotonic() >= deadline:
+            waited = time.monotonic() - began
+            if waited >= step.wait or self.crashes:
                 return output, code
-            time.sleep(0.1)
+            time.sleep(min(max(SHORTEST_PAUSE, waited / 5), LONGEST_PAUSE, step.wait - waited))
+
+
+def is_timeout(step, output, code):
+    """Whether no answer came in time. A `$~` command whose last answer differs has given a wrong answer."""
+    return code != step.code and (code is None or code in TIMEOUT_CODES) or KUBECTL_TIMEOUT in output
+
+
+def run_steps(path, runner):
+    steps = parse(path)
+    seconds = {}
+    for step in steps:
+        began = time.monotonic()
+        failed = runner.satisfied(step)
+        seconds[step.line_number] = time.monotonic() - began
+        if failed is not None:
+            output, code = failed
+            print(f"{path}:{step.line_number}: $ " + "\n> ".join(step.lines))
+            print("--- expected" + (f" (exit code {step.code})" if step.code else ""))
+            print("\n".join(step.expected))
+            print(f"--- got (exit code {code})")
+            print(output, end="")
+            return TIMED_OUT if is_timeout(step, output, code) else 1
+        if runner.crashes:
+            return 1
+    print(f"{path.name}: {len(steps)} commands as expected")
+    if slow := [f"line {line}: {taken:.0f} s" for line, taken in seconds.items() if taken >= SLOW]:
+        print(f"slow commands: {', '.join(slow)}")
+    return 0
+
+
+def run_file(path):
+    crashes = Crashes(EXPECT_CRASH in script_options([path]))
+    with tempfile.TemporaryDirectory() as name:
+        runner = Runner(name, crashes)
+        code = run_steps(path, runner)
+        runner.end_components()
+        folder = pathlib.Path(name)
+        crashes.examine_files([*folder.iterdir(), *folder.glob("*/*log")])
+    if crashes:
+        print(crashes)
+        return 1
+    return code
 
 
 def main():
-    failures = 0
-    for name in sys.argv[1:]:
-        path = pathlib.Path(name)
-        steps = parse(path)
-        with tempfile.TemporaryDirectory() as folder:
-            runner = Runner(folder)
-            for step in steps:
-                failed = runner.satisfied(step)
-                if failed is None:
-                    continue
-                output, code = failed
-                print(f"{path}:{step.line_number}: $ " + "\n> ".join(step.lines))
-                print("--- expected" + (f" (exit code {step.code})" if step.code else ""))
-                print("\n".join(step.expected))
-                print(f"--- got (exit code {code})")
-                print(output, end="")
-                failures += 1
-                break
-            else:
-                print(f"{path.name}: {len(steps)} commands as expected")
-            runner.end_components()
-    return 1 if failures else 0
+    codes = {run_file(pathlib.Path(name)) for name in sys.argv[1:]}
+    return 1 if 1 in codes else max(codes, default=0)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    conclude(main)

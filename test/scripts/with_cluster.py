@@ -1,26 +1,33 @@
 #!/usr/bin/env python3
 """Starts a cluster of its own, runs a command with KUBECONFIG set to it, and removes every trace.
 
-    with_cluster.py --trireme PATH [--node] [--images DIR] COMMAND...
+    with_cluster.py --trireme PATH [--node [--isolated]] [--images DIR] [--server-flag=FLAG]... COMMAND...
+
+A script of run_script.py may choose these options itself, in lines that begin with "#! ".
 
 Without --node: a control plane only (no root needed). With --node: real containers, with images pulled from a loopback
 registry that serves DIR (made by tools/images/build.sh). Exits 77, which ctest counts as skipped, when the machine lacks
-what a node needs, and says what.
+what a node needs, and says what. With --isolated the node and the command run on a machine made of namespaces
+(cluster/machines.py), so that several such clusters can run at a time. A crash of the cluster fails the run.
 """
 
 import argparse
+import contextlib
 import os
 import pathlib
 import shlex
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 
-from cluster.processes import ROOT, SKIPPED, START_TIMEOUT, STOP_TIMEOUT, Registry, exit_on_sigterm, last_lines, wait_until, why_no_node
+from cluster import machines
+from cluster.crashes import Crashes
+from cluster.options import parse_options
+from cluster.processes import (ROOT, SKIPPED, START_TIMEOUT, STOP_TIMEOUT, TIMED_OUT, Registry, conclude, exit_on_sigterm, free_port,
+                               last_lines, wait_until, why_no_node)
 
 
 def start(command, folder, log):
@@ -50,19 +57,36 @@ def stop(process, folder):
         time.sleep(0.02)
 
 
+def run_isolated():
+    """Runs this program again, with the same arguments but --isolated, on a machine of its own."""
+    arguments = sys.argv[1:]
+    arguments.remove("--isolated")
+    with tempfile.TemporaryDirectory(prefix="trireme-machine-") as name, contextlib.ExitStack() as cleanup:
+        switch = machines.Switch.create(pathlib.Path(name, "switch"))
+        cleanup.callback(switch.machine.close)
+        machine = machines.Machine("node-1", 1, pathlib.Path(name, "node-1"))
+        cleanup.callback(machine.close)
+        switch.connect(machine)
+        return subprocess.run([*machine.enter(), "env", f"--chdir={os.getcwd()}", sys.executable, __file__, *arguments],
+                              check=False).returncode
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--trireme", required=True)
     parser.add_argument("--node", action="store_true")
+    parser.add_argument("--isolated", action="store_true")
     parser.add_argument("--images")
-    parser.add_argument("command", nargs=argparse.REMAINDER)
-    options = parser.parse_args()
+    parser.add_argument("--server-flag", action="append", default=[], help="one more flag of trireme up")
+    options = parse_options(parser)
 
-    if options.node and (reason := why_no_node()):
+    if reason := (options.node and why_no_node()) or (options.isolated and machines.why_no_machines()):
         print(f"skipped: {reason}")
         return SKIPPED
 
     exit_on_sigterm()
+    if options.isolated:
+        return run_isolated()
     arguments = ["--no-node"]
     folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-"))
     registry = None
@@ -76,11 +100,9 @@ def main():
     code = 1
     log_path = folder / "trireme.log"
     # The port is chosen once, so that a cluster that a script starts again is found where it was.
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        https_port = probe.getsockname()[1]
+    https_port = free_port()
     command = [os.path.abspath(options.trireme), "up", "--data-dir", str(folder / "data"), f"--https-port={https_port}",
-               "--bind-address=127.0.0.1", "--ready-file", str(folder / "ready"), *arguments]
+               "--bind-address=127.0.0.1", "--ready-file", str(folder / "ready"), *arguments, *options.server_flag]
     with open(log_path, "ab") as log:
         process, ready = start(command, folder, log)
     try:
@@ -95,8 +117,15 @@ def main():
             code = subprocess.run(options.command, env=environment).returncode
         else:
             print("the cluster did not start")
+            code = TIMED_OUT if process.poll() is None else 1
     finally:
         stop(process, folder)
+        crashes = Crashes(options.expect_crash)
+        crashes.examine_files([log_path])
+        crashes.examine_exit("the cluster", process.poll())
+        if crashes:
+            print(crashes)
+            code = 1
         if code != 0:
             print("--- the cluster's log")
             sys.stdout.flush()
@@ -110,4 +139,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    conclude(main)

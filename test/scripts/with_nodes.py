@@ -11,22 +11,11 @@ own: with_nodes.py … bash.
 """
 
 import argparse
-import pathlib
-import shlex
-import sys
 
 from cluster import nodes
-from cluster.processes import SKIPPED, exit_on_sigterm, last_lines
-
-
-def script_options(command):
-    words = []
-    for name in command:
-        if name.endswith(".test"):
-            for line in pathlib.Path(name).read_text(encoding="utf-8").splitlines():
-                if line.startswith("#! "):
-                    words += shlex.split(line[3:])
-    return words
+from cluster.crashes import Crashes
+from cluster.options import parse_options
+from cluster.processes import SKIPPED, conclude, exit_on_sigterm, last_lines
 
 
 def main():
@@ -37,15 +26,13 @@ def main():
     parser.add_argument("--joined", type=int, help="how many of them are nodes from the beginning (default: all)")
     parser.add_argument("--node-flag", action="append", default=[], help="one more flag of every node")
     parser.add_argument("--server-flag", action="append", default=[], help="one more flag of trireme server")
-    parser.add_argument("command", nargs=argparse.REMAINDER)
-    command = parser.parse_args().command
-    options = parser.parse_args([*sys.argv[1:len(sys.argv) - len(command)], *script_options(command), *command])
+    options = parse_options(parser)
     if reason := nodes.why_no_nodes(options.images):
         print(f"skipped: {reason}")
         return SKIPPED
     exit_on_sigterm()
     with nodes.Cluster(options.trireme, options.images, options.nodes, options.server_flag, options.node_flag,
-                       options.joined) as cluster:
+                       options.joined, Crashes(options.expect_crash)) as cluster:
         code = cluster.run(options.command).returncode
         if code != 0:
             for node in cluster.nodes.values():
@@ -54,4 +41,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    conclude(main)

@@ -8,7 +8,7 @@ Three machines run an etcd member each, two an API server, controllers and a sch
 what of that a correct cluster could not have answered. The first round has every machine fail once, and etcd lose its
 quorum; then faults are chosen by the seed until --seconds are over. ReplicaSets and services that are made all the time have to have their
 pods, once and bound to a node, and addresses of their own at the end. The pods of a StatefulSet are deleted all the time, and evicted from
-nodes that fail; none of its identities may ever run twice (identities.py).
+nodes that fail; none of its identities may ever run twice (identities.py). No process may crash.
 """
 
 import argparse
@@ -34,7 +34,8 @@ import clients  # noqa: E402
 import history_check  # noqa: E402
 import identities  # noqa: E402
 from cluster import machines, nodes  # noqa: E402
-from cluster.processes import SKIPPED, Registry, last_lines, wait_until  # noqa: E402
+from cluster.crashes import Crashes  # noqa: E402
+from cluster.processes import SKIPPED, Registry, last_lines, storm_seed, wait_until  # noqa: E402
 
 TOKEN = "storm-administrator"
 FAULT_SECONDS = 3.0
@@ -68,6 +69,7 @@ class Program:
         self.pauses = []  # (begin, end)
         self.wanted = False
         self.process = None
+        self.exit_codes = []  # of the runs that ended by themselves
         self.lock = threading.Lock()
 
     def log(self):
@@ -118,7 +120,13 @@ class Program:
         with self.lock:
             if self.wanted and self.process.poll() is not None:
                 self.runs[-1][2] = time.time()
+                self.exit_codes.append(self.process.returncode)
                 self._launch()
+
+    def examine(self, crashes):
+        crashes.examine_files(log for log, _, _ in self.runs)
+        for code in self.exit_codes:
+            crashes.examine_exit(self.name, code)
 
     def terms(self):
         """(lease, process, begin, end) of the times in which this program led, without those in which it was stopped."""
@@ -270,6 +278,8 @@ class Storm:
                 "users": [{"name": "u", "user": {"token": role}}],
                 "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]}))
             words = [*self.program(LED[role]), f"--kubeconfig={config}", *elect]
+            # Without these two the program makes a folder below /tmp, which stays when the storm kills it.
+            words += [f"--cert-dir={machine.folder / role}-certificates", f"--client-ca-file={file('ca.crt')}"]
             if role == "manager":
                 # A node that fails is noticed before the fault is over.
                 words += ["--node-monitor-grace-period=2s", "--node-monitor-period=250ms", "--node-eviction-rate=100",
@@ -494,6 +504,13 @@ class Storm:
             self.problems.append("the clients could not read the last states:\n" + last_lines(self.folder / "clients.log"))
         return self.judge(history)
 
+    def crashes(self):
+        found = Crashes()
+        for programs in self.programs.values():
+            for program in programs:
+                program.examine(found)
+        return [str(found)] if found else []
+
     def close(self, failed):
         self.down.set()
         if hasattr(self, "keeper"):
@@ -524,7 +541,7 @@ def main():
     parser.add_argument("--trireme", required=True)
     parser.add_argument("--images", default=HERE.parents[2] / "build/images", help="what tools/images/build.sh has made")
     parser.add_argument("--seconds", type=float, default=30, help="at least so long; 1200 for a thorough run")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
+    parser.add_argument("--seed", type=int, default=storm_seed(), help="default: TRIREME_SEED, or a new one")
     parser.add_argument("--upstream", help="folder of kube-apiserver, kube-controller-manager and kube-scheduler")
     parser.add_argument("--keep", action="store_true", help="keep the folder with history and logs")
     options = parser.parse_args()
@@ -539,12 +556,13 @@ def main():
     try:
         problems = storm.run()
     finally:
+        problems = [*storm.crashes(), *problems]
         storm.close(bool(problems))
         if not options.keep:
             shutil.rmtree(folder, ignore_errors=True)
-    for problem in problems[:40]:
-        print(f"FAULT: {problem}")
-    print(f"{len(problems)} faults")
+        for problem in problems[:40]:
+            print(f"FAULT: {problem}")
+        print(f"{len(problems)} faults with --seed {options.seed}", flush=True)
     return 1 if problems else 0
 
 

@@ -57,6 +57,8 @@ def prepare(hostname, folder):
             mount("--bind", str(folder / name), f"/etc/{name}")
     subprocess.run(["hostname", hostname], check=True)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    # A new namespace inherits this setting from the host, where another test's node may have turned it on.
+    pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("0")
     # Addresses are usable at once.
     pathlib.Path("/proc/sys/net/ipv6/conf/default/accept_dad").write_text("0")
 

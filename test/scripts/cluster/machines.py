@@ -2,7 +2,7 @@
 
 Each machine has its own network, mount, process, UTS and IPC namespaces, so that several containerds and nodes do not meet.
 Its interface eth0 is one end of a veth pair; the other is a port of a bridge in one more machine, the switch, which is
-also every machine's default gateway and forwards nothing: no packet leaves. Addresses are of the ranges that documents
+also every machine's default gateway and has no route outward: no packet leaves. Addresses are of the ranges that documents
 use (RFC 5737, RFC 3849). When the process that made them ends, however it ends, everything in them ends too.
 """
 
@@ -65,6 +65,7 @@ class Machine:
             raise RuntimeError(f"machine {name} did not start")
         children = pathlib.Path(f"/proc/{self._holder.pid}/task/{self._holder.pid}/children").read_text()
         self.pid = int(children.split()[0])
+        (folder / "machine.pid").write_text(str(self.pid))  # for on.sh
 
     def enter(self):
         return enter(self.pid)
@@ -105,6 +106,8 @@ class Switch:
         run("ip", "address", "add", f"{switch.machine.address}/{IPV4_LENGTH}", "dev", BRIDGE)
         run("ip", "address", "add", f"{switch.machine.address6}/{IPV6_LENGTH}", "dev", BRIDGE, "nodad")
         run("ip", "link", "set", BRIDGE, "up")
+        # Only a router answers "network unreachable"; a host drops such packets silently.
+        run("sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
         return switch
 
     @staticmethod

@@ -30,7 +30,7 @@ PATIENCE = 1.0  # seconds, after which silence means no
 
 
 def call(pid, targets):
-    done = subprocess.run([*machines.enter(pid, ["net"]), sys.executable, "-c", CALLER, str(PATIENCE), *targets],
+    done = subprocess.run([*machines.enter(pid, ["net"]), sys.executable, "-S", "-c", CALLER, str(PATIENCE), *targets],
                           capture_output=True, text=True, check=True)
     return done.stdout.split()
 

@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -S
 """What a script may do to the nodes of its cluster; installed on its PATH under these names.
 
-    on NODE: COMMAND...            on node-2: ip route      runs a command on a machine (also on the `switch`)
+    on NODE: COMMAND...            on node-2: ip route      runs a command on a machine (also on the `switch`); see on.sh
     in-pod [NAMESPACE/]POD[/CONTAINER]: COMMAND...          runs one in a container, with the container's own programs
     cut-off NODE [port|link|drop]  takes a machine off the network: its cable, its interface, or its packets silently
     heal NODE                      brings it back
@@ -24,9 +24,6 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 from cluster import machines, matrix, nodes, pods, requests  # noqa: E402
-
-NAMES = ("on", "in-pod", "cut-off", "heal", "kill-node", "stop-node", "start-node", "reset-node",
-         "matrix", "requests", "picture")
 
 
 def fail(text):
@@ -62,13 +59,10 @@ def in_pod(target, command):
 
 
 def main():
-    if sys.argv[1:] == ["--names"]:
-        print("\n".join(NAMES))
-        return 0
     verb = os.path.basename(sys.argv[0])
     if verb == "matrix" and nodes.STATE in os.environ:
         return matrix.show(*sys.argv[1:])
-    if verb not in NAMES or len(sys.argv) < 2 or nodes.STATE not in os.environ:
+    if verb not in nodes.COMMAND_NAMES or len(sys.argv) < 2 or nodes.STATE not in os.environ:
         print(__doc__)
         return 2
     target, rest = sys.argv[1], sys.argv[2:]
@@ -83,9 +77,6 @@ def main():
             return requests.send(place.pid, url, os.path.abspath(stop_file))
         namespace, pod = target.split("/") if "/" in target else ("default", target)
         return requests.send(container_process(pod, namespace, ""), url, os.path.abspath(stop_file))
-    if verb == "on":
-        machine = named(everything, target)
-        return subprocess.run([*machine.enter(), *rest], check=False).returncode
     node = named(known, target)
     if verb == "cut-off":
         switch.cut_off(node.machine, *rest)

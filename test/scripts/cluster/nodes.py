@@ -11,11 +11,13 @@ import sys
 import tempfile
 
 from . import machines
-from .processes import START_TIMEOUT, STOP_TIMEOUT, Registry, last_lines, wait_until, why_no_images, why_no_node
+from .crashes import Crashes
+from .processes import START_TIMEOUT, STOP_TIMEOUT, Registry, StartTimeout, last_lines, wait_until, why_no_images, why_no_node
 
 HTTPS_PORT = 6443
 STATE = "TRIREME_NODES"  # the environment variable that names the file which describes the nodes
 COMMANDS = pathlib.Path(__file__).resolve().parent / "node_commands.py"
+COMMAND_NAMES = ("in-pod", "cut-off", "heal", "kill-node", "stop-node", "start-node", "reset-node", "matrix", "requests", "picture")
 
 
 def why_no_nodes(images):
@@ -57,7 +59,8 @@ class Node:
         if not ready or not self.ready_file.exists():
             code = self._process.poll()
             ended = "does not get ready" if code is None else f"ended with {code}"
-            raise RuntimeError(f"{self.name} {ended}: {shlex.join(map(str, self.words))}\n{last_lines(self.log)}")
+            kind = StartTimeout if code is None else RuntimeError
+            raise kind(f"{self.name} {ended}: {shlex.join(map(str, self.words))}\n{last_lines(self.log)}")
         self._publish_kubeconfig()
 
     def _publish_kubeconfig(self):
@@ -87,6 +90,11 @@ class Node:
     def kill(self):
         self.signal("KILL")
 
+    def examine(self, crashes):
+        crashes.examine_files([*self.machine.folder.glob("*.log"), *self.data_dir.glob("logs/pods/*/*/*.log")])
+        if self._process:
+            crashes.examine_exit(self.name, self._process.poll())
+
     def reset(self):
         return self.machine.run(self.trireme, "reset", "--data-dir", self.data_dir, check=False)
 
@@ -97,9 +105,10 @@ class Cluster:
     `cluster.nodes["node-2"]`, `cluster.switch`, `cluster.environment` (KUBECONFIG and more, for programs that
     `cluster.run` starts outside the nodes, in the switch)."""
 
-    def __init__(self, trireme, images, count=3, flags=(), node_flags=(), joined=None):
+    def __init__(self, trireme, images, count=3, flags=(), node_flags=(), joined=None, crashes=None):
         """`flags`: more of them for `trireme server`; `node_flags`: for every node. `joined`: how many of the machines are
-        nodes at the beginning (all); the others stand by."""
+        nodes at the beginning (all); the others stand by. Leaving the context raises if a node has crashed."""
+        self.crashes = Crashes() if crashes is None else crashes
         self.trireme = os.path.abspath(trireme)
         self.images = images
         self.count = count
@@ -115,12 +124,14 @@ class Cluster:
         try:
             self._create()
         except BaseException:
-            self.close(failed=True)
+            self.__exit__(*sys.exc_info())
             raise
         return self
 
     def __exit__(self, kind, *_):
         left = self.close(failed=kind is not None)
+        if self.crashes:
+            raise RuntimeError(str(self.crashes))
         if left and kind is None:
             raise RuntimeError(left)
 
@@ -161,11 +172,10 @@ class Cluster:
     def _environment(self):
         """For programs that stand outside, at the switch."""
         programs = self.folder / "bin"
-        programs.mkdir(exist_ok=True)
-        for name in subprocess.run([sys.executable, COMMANDS, "--names"], check=True, capture_output=True,
-                                   text=True).stdout.split():
-            if not (programs / name).exists():
-                os.symlink(COMMANDS, programs / name)
+        programs.mkdir()
+        for name in COMMAND_NAMES:
+            os.symlink(COMMANDS, programs / name)
+        os.symlink(COMMANDS.with_name("on.sh"), programs / "on")
         return {**os.environ, "KUBECONFIG": str(self.folder / "kubeconfig"), "HOME": str(self.folder), STATE: str(self.folder / "nodes.json"),
                 "NODES": str(self.folder),
                 "EXAMPLES": str(COMMANDS.parents[3] / "deploy/examples"),
@@ -194,6 +204,7 @@ class Cluster:
             except RuntimeError as error:
                 left.append(str(error))
                 node.kill()
+            node.examine(self.crashes)
             if node.data_dir.exists() and not failed:
                 done = node.reset()
                 if done.returncode != 0:

@@ -2,17 +2,36 @@
 
 import os
 import pathlib
+import random
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
 SKIPPED = 77  # ctest counts a test that exits with this as skipped
+TIMED_OUT = 75  # No answer came in time, and nothing else was wrong. tools/run_tests.py may repeat such a test.
 START_TIMEOUT = 60.0
 STOP_TIMEOUT = 60.0
 MIRRORED = ("docker.io", "registry.k8s.io")
+
+
+class StartTimeout(RuntimeError):
+    """A process still runs but has not become ready in time."""
+
+
+def conclude(main):
+    """Exits with the code that `main` returns. After a time-out the last line says so, because ctest's reports omit exit codes."""
+    try:
+        code = main()
+    except StartTimeout as error:
+        print(error)
+        code = TIMED_OUT
+    if code == TIMED_OUT:
+        print("TIMED OUT")
+    sys.exit(code)
 
 
 def why_no_node():
@@ -35,6 +54,23 @@ def why_no_images(images):
 def exit_on_sigterm():
     """Makes SIGTERM run the `finally` blocks, which stop what the test has started."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+
+
+def storm_seed():
+    """TRIREME_SEED, which tools/run_tests.py keeps for a whole run, or else a new seed."""
+    return int(os.environ.get("TRIREME_SEED") or random.randrange(1 << 30))
+
+
+def free_port():
+    """A free port of loopback below the range that the kernel assigns, so no other test is given it before a server binds it."""
+    while True:
+        port = random.randrange(10300, 18000)
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        return port
 
 
 def wait_until(condition, timeout, interval=0.02):
