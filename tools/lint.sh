@@ -1,38 +1,87 @@
 #!/usr/bin/env bash
-# Checks the format of all C++ sources and, with a short list of clang-tidy's checks, the program's sources that are new
-# since the commit below. Older files get no pass of their own.
+# Checks the format of all C++ files, and lints the files that were added after the commits below. Older files get no pass
+# of their own. Each linter prints one closing line: that it found nothing, failed, or was skipped and why.
 #
-#   tools/lint.sh BUILD_DIR     BUILD_DIR holds the generated headers
+#   tools/lint.sh BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy]...     BUILD_DIR holds the generated headers
 set -euo pipefail
 cd "$(dirname "$0")/.."
 build=$1
-since=46ec0ad2d8
-formatter=14  # Each major version of clang-format has its own idea of the same style.
-checks='-*,misc-unused-*,modernize-use-override,bugprone-dangling-handle,bugprone-infinite-loop,bugprone-sizeof-*'
-checks+=',bugprone-string-*,bugprone-suspicious-*,bugprone-unused-*,bugprone-use-after-move'
-checks+=',performance-for-range-copy,performance-inefficient-*,performance-move-*,performance-unnecessary-*'
+shift
+[ $# -gt 0 ] || set -- format ruff mypy shellcheck clang-tidy
+sources_since=${TRIREME_LINT_SINCE:-46ec0ad2d8}
+others_since=${TRIREME_LINT_SINCE:-8c3618ad1a}
+formatter=14 # Each major version of clang-format has its own idea of the same style.
+ruff_version=0.16.9
+failed=0
 
-if clang-format --version 2>/dev/null | grep -q "version $formatter\."; then
-  git ls-files -z '*.cc' '*.h' | xargs -0 -n 60 -P "$(nproc)" clang-format --dry-run --Werror
-  echo "format: no difference"
-else
-  echo "format: skipped, because clang-format $formatter is not installed"
-fi
+added() { # added COMMIT PATTERN... : the files that COMMIT does not have, tracked or not
+  git diff --name-only --diff-filter=A "$1" -- "${@:2}"
+  git ls-files --others --exclude-standard -- "${@:2}"
+}
 
-if ! command -v clang-tidy >/dev/null || ! git cat-file -e "$since" 2>/dev/null; then
-  echo "clang-tidy: skipped, because the program or the history of the repository is missing"
-  exit
-fi
-new=$(git diff --name-only --diff-filter=A "$since" -- 'src/*.cc' ':!*_test.cc')
-# Reading the headers takes nearly all of the time, so the sources of a folder are checked as one, as they are compiled.
-merged=$(mktemp -d)
-trap 'rm -rf "$merged"' EXIT
-for source in $new; do
-  folder=${source%/*}
-  echo "#include \"$PWD/$source\"" >>"$merged/${folder//\//-}.cc"
+new_shell_scripts() {
+  local file
+  added "$others_since" . | while read -r file; do
+    if [[ $file == *.sh ]] || head -n 1 "$file" | grep -qaE '^#!.*[/ ](ba)?sh\b'; then echo "$file"; fi
+  done
+}
+
+new_cpp_files() {
+  added "$sources_since" 'src/*.cc' ':!*_test.cc'
+  added "$others_since" '*.h'
+}
+
+# Debian 12 has no ruff.
+fetch_ruff() {
+  local folder=$PWD/build/ruff-$ruff_version
+  PATH=$PATH:$folder/bin
+  if ! command -v ruff >/dev/null && command -v micromamba >/dev/null; then
+    micromamba create -y -p "$folder" -c conda-forge "ruff=$ruff_version" >/dev/null 2>&1 || true
+  fi
+}
+
+verdict() { # verdict NAME GOOD_NEWS COMMAND...
+  if "${@:3}"; then
+    echo "$1: $2"
+  else
+    echo "$1: FAILED"
+    failed=1
+  fi
+}
+
+lint() { # lint PROGRAM FILES COMMAND... : FILES has a name on each line
+  local files
+  mapfile -t files < <(printf '%s' "$2")
+  if ! command -v "$1" >/dev/null; then
+    echo "$1: skipped, because it is not installed"
+  elif [ ${#files[@]} -eq 0 ]; then
+    echo "$1: no new files"
+  else
+    verdict "$1" "nothing found in ${#files[@]} new files" "${@:3}" "${files[@]}"
+  fi
+}
+
+for linter in "$@"; do
+  if [ "$linter" != format ] && ! { git cat-file -e "$sources_since" && git cat-file -e "$others_since"; } 2>/dev/null; then
+    echo "$linter: skipped, because the history of the repository is missing"
+    continue
+  fi
+  case "$linter" in
+    format)
+      if clang-format --version 2>/dev/null | grep -q "version $formatter\."; then
+        verdict format "no difference" xargs -0 -r -n 60 -P "$(nproc)" clang-format --dry-run --Werror < <(git ls-files -z '*.cc' '*.h')
+      else
+        echo "format: skipped, because clang-format $formatter is not installed"
+      fi
+      ;;
+    ruff)
+      fetch_ruff
+      lint ruff "$(added "$others_since" '*.py')" ruff check --quiet
+      ;;
+    mypy) lint mypy "$(added "$others_since" 'tools/*.py')" mypy --no-error-summary ;;
+    shellcheck) lint shellcheck "$(new_shell_scripts)" shellcheck --external-sources ;;
+    clang-tidy) lint clang-tidy "$(new_cpp_files)" tools/tidy.py "$build" ;;
+    *) echo "usage: $0 BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy]..." >&2; exit 2 ;;
+  esac
 done
-find "$merged" -name '*.cc' | xargs -r -P "$(nproc)" -I '{}' clang-tidy --quiet --warnings-as-errors='*' \
-  --checks="$checks,-bugprone-suspicious-include" --header-filter="^$PWD/src/.*\.cc\$" '{}' -- \
-  -std=c++20 -Isrc -I"$build/gen" -I"$build/src/store/trireme_etcd_proto" -I"$build/src/apiserver/trireme_kms_proto" \
-  -I"$build/src/kubelet/trireme_plugin_proto" 2>&1 | { grep -vE 'warnings?( and [0-9]+ errors?)? (generated|treated)' || true; }
-echo "clang-tidy: nothing found in $(wc -w <<<"$new") new sources"
+exit "$failed"
