@@ -117,8 +117,14 @@ function(trireme_test target)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
-  gtest_discover_tests(${target} DISCOVERY_MODE PRE_TEST
-    PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}")
+  # ctest starts costly tests first. Tests that need root wait in real time, so they must not be the last to run.
+  set(cost 0)
+  if(NOT ARG_LABELS MATCHES "unit|integration")
+    set(cost 10)
+  endif()
+  # A sanitizer's report from a child process does not change the test's exit code. LABELS is last, because CMake flattens lists here.
+  gtest_discover_tests(${target} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 120
+    PROPERTIES TIMEOUT ${ARG_TIMEOUT} COST ${cost} FAIL_REGULAR_EXPRESSION "SUMMARY: .*Sanitizer" LABELS "${ARG_LABELS}")
 endfunction()
 
 function(trireme_module name)

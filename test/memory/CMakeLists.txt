@@ -9,8 +9,9 @@ set_tests_properties(memory.thread_local PROPERTIES LABELS memory)
 if(CMAKE_CXX_FLAGS MATCHES "-O2")
   add_test(NAME memory.control_plane COMMAND ${cluster} "${budget}" 30 --threads 15)
   add_test(NAME memory.load COMMAND ${cluster} "${budget}" 70 --load)
-  set_tests_properties(memory.control_plane memory.load PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS memory)
+  set_tests_properties(memory.control_plane memory.load PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 20 LABELS memory)
+  # The one test whose node runs on the host itself, as the node of ./run does.
   add_test(NAME memory.node
     COMMAND ${cluster} --node --images "${CMAKE_SOURCE_DIR}/build/images" "${budget}" 45 --threads 44 --pods 10)
-  set_tests_properties(memory.node PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS "memory;node" RESOURCE_LOCK node)
+  set_tests_properties(memory.node PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 30 LABELS "memory;node" RESOURCE_LOCK node)
 endif()

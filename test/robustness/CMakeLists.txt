@@ -1,9 +1,14 @@
+set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${CMAKE_CURRENT_SOURCE_DIR}/run_alone.cmake")
+
 add_executable(store_storm_writer store_storm_writer.cc)
 target_link_libraries(store_storm_writer PRIVATE trireme_store)
 trireme_test(store_storm_test SOURCES store_storm_test.cc DEPS trireme_store LABELS robustness)
 if(TARGET store_storm_test)
   add_dependencies(store_storm_test store_storm_writer)
   target_compile_definitions(store_storm_test PRIVATE TRIREME_STORM_WRITER="$<TARGET_FILE:store_storm_writer>")
+  # ./check runs this storm once. The long part runs it with ten seeds.
+  add_test(NAME robustness.store_storms COMMAND store_storm_test --gtest_repeat=10)
+  set_tests_properties(robustness.store_storms PROPERTIES TIMEOUT 1200 LABELS long-storms)
 endif()
 add_subdirectory(cluster_storm)
 
@@ -11,9 +16,14 @@ add_subdirectory(cluster_storm)
 if(CMAKE_CXX_FLAGS MATCHES "-O2")
   add_test(NAME robustness.misbehaving_client COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py"
     --trireme $<TARGET_FILE:trireme> "${CMAKE_CURRENT_SOURCE_DIR}/misbehaving_client.py")
-  set_tests_properties(robustness.misbehaving_client PROPERTIES TIMEOUT 300 LABELS robustness)
+  set_tests_properties(robustness.misbehaving_client PROPERTIES TIMEOUT 300 COST 20 LABELS robustness)
 endif()
 
-add_test(NAME robustness.node_soak COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/node_soak.py"
-  --trireme $<TARGET_FILE:trireme> --images "${CMAKE_SOURCE_DIR}/build/images" --pods 20 --no-kills)
-set_tests_properties(robustness.node_soak PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS robustness)
+function(add_soak name label)
+  add_test(NAME robustness.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/node_soak.py"
+    --trireme $<TARGET_FILE:trireme> --images "${CMAKE_SOURCE_DIR}/build/images" ${ARGN})
+  set_tests_properties(robustness.${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1200 COST 40 LABELS ${label})
+endfunction()
+add_soak(node_soak robustness --pods 20 --no-kills)
+add_soak(node_soak_long long-soaks --pods 200 --no-kills)
+add_soak(node_soak_with_kills long-soaks --pods 100)

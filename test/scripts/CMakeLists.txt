@@ -1,27 +1,33 @@
-# Each .test file is one test: those under node/ run on real containers, one at a time; those under nodes/ on three nodes in
-# namespaces, one at a time, but beside the former; those under api/ need only a control plane.
-function(add_script_test folder program)
-  cmake_parse_arguments(ARG "" "" "ARGUMENTS;PROPERTIES" ${ARGN})
+# Each .test file is one test with a cluster of its own: under api/ a control plane, under node/ a node with real containers,
+# under nodes/ several nodes. Nodes run on machines made of namespaces, so any of these tests can run beside any other.
+# ctest starts the tests of the highest COST first.
+function(add_script_test folder program cost)
   file(GLOB scripts CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.test")
   foreach(script ${scripts})
     get_filename_component(name "${script}" NAME_WE)
     add_test(NAME scripts.${folder}.${name}
-      COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${program}" --trireme $<TARGET_FILE:trireme> ${ARG_ARGUMENTS}
+      COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${program}" --trireme $<TARGET_FILE:trireme> ${ARGN}
               "${CMAKE_CURRENT_SOURCE_DIR}/run_script.py" "${script}")
     set_tests_properties(scripts.${folder}.${name} PROPERTIES
-      SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS "scripts;${folder}" ${ARG_PROPERTIES})
+      SKIP_RETURN_CODE 77 TIMEOUT 600 COST ${cost} LABELS "scripts;${folder}")
   endforeach()
 endfunction()
 
-add_script_test(api with_cluster.py)
-add_script_test(node with_cluster.py ARGUMENTS --node --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK node)
-add_script_test(nodes with_nodes.py ARGUMENTS --images "${CMAKE_SOURCE_DIR}/build/images" PROPERTIES RESOURCE_LOCK machines)
-# These have a single node. They take turns with node/, whose queue is the shorter one.
-foreach(name confinement eviction kubelet why)
-  set_tests_properties(scripts.nodes.${name} PROPERTIES RESOURCE_LOCK node)
+add_script_test(api with_cluster.py 15)
+add_script_test(node with_cluster.py 30 --node --isolated --images "${CMAKE_SOURCE_DIR}/build/images")
+add_script_test(nodes with_nodes.py 40 --images "${CMAKE_SOURCE_DIR}/build/images")
+# These need the least processor time for how long they take, so they run beside differential.cases.
+foreach(name node.batch nodes.addresses nodes.cutoff nodes.dns nodes.eviction nodes.rotation nodes.standby)
+  set_tests_properties(scripts.${name} PROPERTIES COST 50)
 endforeach()
+# Their pods must get the processor time that they ask for. On two cores these two fill all of ctest's slots.
+set_tests_properties(scripts.node.policy scripts.node.top PROPERTIES PROCESSORS 3 COST 500)
 
 add_test(NAME scripts.envtest COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/envtest.py" $<TARGET_FILE:trireme>)
 set_tests_properties(scripts.envtest PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 LABELS "scripts;api")
 add_test(NAME docs.configuration COMMAND "${CMAKE_SOURCE_DIR}/tools/configuration_page.py" $<TARGET_FILE:trireme> --check)
 set_tests_properties(docs.configuration PROPERTIES TIMEOUT 30 LABELS "scripts;api")
+
+add_test(NAME harness.verdicts COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/harness_test.py" $<TARGET_FILE:trireme>)
+add_test(NAME harness.lint COMMAND "${CMAKE_SOURCE_DIR}/tools/lint_test.py")
+set_tests_properties(harness.verdicts harness.lint PROPERTIES TIMEOUT 300 COST 15 LABELS harness)

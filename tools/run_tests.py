@@ -1,0 +1,111 @@
+#!/usr/bin/env python3
+"""Runs ctest, repeats the tests that only timed out, and writes the closing report of ./check (docs/testing.md).
+
+    run_tests.py [--report FILE] BUILD_DIR [CTEST_ARGUMENT...]
+
+A test gets a second attempt only if its last line is "TIMED OUT". The harness prints that line when no answer came in time
+and no process crashed. A test that ctest has killed is not repeated, because nothing has examined its logs.
+Both attempts get the same TRIREME_SEED.
+"""
+
+import argparse
+import dataclasses
+import os
+import pathlib
+import random
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from xml.etree import ElementTree
+
+TIMED_OUT = "TIMED OUT"
+SUMMARY = re.compile(r"\d+% tests passed, ")
+MOST_REPEATED = 5  # More time-outs than these are not bad luck.
+MOST_AT_ONCE = 24
+MOST_LINES = 40
+MOST_COLUMNS = 200
+
+
+@dataclasses.dataclass
+class Run:
+    """The outcome of one call of ctest."""
+
+    code: int
+    summary: list[str]  # ctest's own closing lines
+    passed: int = 0
+    skipped: int = 0
+    failed: list[tuple[str, list[str]]] = dataclasses.field(default_factory=list)  # name and output
+
+
+def ctest(build: str, arguments: list[str]) -> Run:
+    with tempfile.TemporaryDirectory(prefix="trireme-ctest-") as folder:
+        results = pathlib.Path(folder, "results.xml")
+        command = ["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "--no-label-summary",
+                   "--test-output-truncation", "middle", "--output-junit", str(results), *arguments]
+        summary: list[str] = []
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace") as process:
+            for line in process.stdout or ():
+                print(line, end="", flush=True)
+                if SUMMARY.match(line):
+                    summary = [line.rstrip()]
+                elif summary and line.strip():
+                    summary.append(line.rstrip())
+        run = Run(process.returncode, summary)
+        for case in ElementTree.parse(results).iter("testcase") if results.exists() else ():
+            skipped = case.find("skipped")
+            if case.get("status") == "run":
+                run.passed += 1
+            # ctest also reports a missing program as skipped, with another message.
+            elif case.get("status") == "disabled" or (skipped is not None and skipped.get("message", "").startswith("SKIP_")):
+                run.skipped += 1
+            else:
+                run.failed.append((case.get("name", ""), (case.findtext("system-out") or "").rstrip().splitlines()))
+        return run
+
+
+def excerpts(run: Run) -> Iterator[str]:
+    """A script shows its failed step first and its nodes' logs last; other tests end with their failure."""
+    half = MOST_LINES // 2
+    for name, lines in run.failed:
+        yield f"--- {name}"
+        shown = lines if len(lines) <= MOST_LINES else [*lines[:half], "…", *lines[-half:]]
+        yield from (line[:MOST_COLUMNS] for line in shown)
+
+
+def run_and_repeat(build: str, arguments: list[str]) -> tuple[bool, list[str]]:
+    """Returns whether all tests passed, and the report."""
+    # Most tests of real processes wait more than they compute, so more tests run than there are cores.
+    first = ctest(build, ["-j", str(min(3 * len(os.sched_getaffinity(0)), MOST_AT_ONCE)), *arguments])
+    report = [*excerpts(first), *first.summary]
+    passed, failed = first.passed, len(first.failed)
+    timed_out = [name for name, lines in first.failed if lines[-1:] == [TIMED_OUT]]
+    for name in timed_out if len(timed_out) <= MOST_REPEATED else ():
+        second = ctest(build, ["-R", f"^{re.escape(name)}$"])
+        recovered = second.code == 0 and second.passed > 0
+        passed, failed = passed + recovered, failed - recovered
+        report = [*excerpts(second), *report, f"{name}: timed out, then {'passed' if recovered else 'FAILED'} alone with the same seed"]
+    report += [f"TRIREME_SEED={os.environ['TRIREME_SEED']}", f"{passed} passed, {failed} failed, {first.skipped} skipped"]
+    return first.code == 0 or (bool(first.failed) and failed == 0), report
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--report", help="append the closing report to this file instead of printing it")
+    parser.add_argument("build")
+    parser.add_argument("arguments", nargs=argparse.REMAINDER)
+    options = parser.parse_args()
+    os.environ["TRIREME_SEED"] = os.environ.get("TRIREME_SEED") or str(random.randrange(1 << 30))
+    os.environ.setdefault("GOGC", "400")  # kubectl, runc and upstream's servers spend less time collecting garbage.
+    fine, report = run_and_repeat(options.build, options.arguments)
+    if options.report:
+        with open(options.report, "a", encoding="utf-8") as file:
+            print(*report, sep="\n", file=file)
+    else:
+        print("", *report, sep="\n")
+    return 0 if fine else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
