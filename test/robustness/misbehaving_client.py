@@ -81,7 +81,7 @@ def slow_readers(_):
     yield
     for connection in connections:
         connection.close()
-    api("DELETE", "/api/v1/namespaces/default/secrets")
+    Api(USER)("DELETE", "/api/v1/namespaces/default/secrets")  # The server may have closed the first connection as idle.
 
 
 def idle_watches(options):
