@@ -15,7 +15,8 @@ add_generated_test(sweep 3000)
 # The committed API level is what upstream's server of that release serves.
 add_test(NAME differential.level COMMAND "${CMAKE_SOURCE_DIR}/tools/follow_upstream.py")
 set_tests_properties(differential.level PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 COST 20 LABELS differential)
-# Two control planes and four kubectl at a time: beside other busy tests upstream's controllers fall behind.
+# Two control planes and four kubectl at a time: beside other busy tests upstream's controllers fall behind. Two cores
+# give six slots, so these three take turns, and scripts that mostly wait fill the rest.
 set_tests_properties(differential.cases PROPERTIES PROCESSORS 4 COST 100)
-set_tests_properties(differential.swapped differential.security PROPERTIES PROCESSORS 2 COST 90)
+set_tests_properties(differential.swapped differential.security PROPERTIES PROCESSORS 3 COST 90)
 set_tests_properties(differential.kubelet PROPERTIES RESOURCE_LOCK node)

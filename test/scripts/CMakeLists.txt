@@ -20,8 +20,8 @@ add_script_test(nodes with_nodes.py 40 --images "${CMAKE_SOURCE_DIR}/build/image
 foreach(name node.batch nodes.addresses nodes.cutoff nodes.dns nodes.eviction nodes.rotation nodes.standby)
   set_tests_properties(scripts.${name} PROPERTIES COST 50)
 endforeach()
-# Their pods must get the processor time that they ask for. On two cores these two fill all of ctest's slots.
-set_tests_properties(scripts.node.policy scripts.node.top PROPERTIES PROCESSORS 3 COST 500)
+# Their pods must get the processor time that they ask for.
+set_tests_properties(scripts.node.policy scripts.node.top PROPERTIES RUN_SERIAL ON COST 500)
 
 add_test(NAME scripts.envtest COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/envtest.py" $<TARGET_FILE:trireme>)
 set_tests_properties(scripts.envtest PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 LABELS "scripts;api")
