@@ -192,6 +192,8 @@ int kube_apiserver(const std::vector<std::string>& words) {
     TRY(complete(given, *clock));
     if (given.etcd.servers.empty()) return Status::bad_request("flag --etcd-servers is needed: URLs of etcd's members");
     TRY_ASSIGN(given.settings.store, controlplane::open_etcd(given.etcd, clock));
+    given.settings.store_traits = {.etcd_prefix = given.etcd.prefix,
+                                   .may_compact = given.etcd.compaction_interval > Duration::zero()};
     given.settings.sole_writer = false;
     given.settings.compaction_interval = Duration::zero();  // the etcd backend sees to it
     const uint16_t port = given.settings.port;

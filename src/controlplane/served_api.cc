@@ -244,11 +244,9 @@ Result<std::shared_ptr<apiserver::authz::Authorizer>> ServedApi::authorizer() {
 
 Status ServedApi::create_server(uint16_t port) {
   if (settings_.sole_writer) TRY(apiserver::mark_if_empty(*settings_.store));
-  if (!settings_.security.encryption_config.empty()) {
-    TRY_ASSIGN(auto scopes, apiserver::encryption::read_scopes(settings_.security.encryption_config, clock_));
-    settings_.store = encrypted_ =
-        std::make_shared<apiserver::encryption::EncryptedStore>(settings_.store, std::move(scopes));
-  }
+  TRY_ASSIGN(layers_, StoreLayers::create(settings_.store, settings_.store_traits, settings_.security.encryption_config,
+                                          clock_));
+  settings_.store = layers_->top();
   caches_ = std::make_shared<apiserver::Caches>(
       apiserver::CachesOptions{.store = settings_.store, .clock = clock_, .sole_writer = settings_.sole_writer});
   settings_.tokens.clock = clock_;
@@ -298,7 +296,7 @@ Status ServedApi::create_server(uint16_t port) {
   TRY_ASSIGN(issuer_, apiserver::authn::IssuerDiscovery::add_to(*api_, settings_.tokens,
                                                                 url_of(settings_.advertise_address, port)));
   api_->add_metrics([uses = settings_.tokens.uses](std::string& out) { out += uses->metrics(); });
-  if (encrypted_) api_->add_readiness_check("kms-providers", [this] { return encrypted_->check(); });
+  layers_->add_to(*api_);
   add_checks();
   return {};
 }
@@ -347,7 +345,7 @@ void ServedApi::run_background(const std::stop_token& stop) {
   while (!write_defaults(stop) && clock_->sleep_for(std::chrono::seconds(1), stop)) continue;
   settle_roles();
   track_tokens();
-  if (encrypted_) rewrite_encrypted(stop);
+  layers_->rewrite_encrypted(stop);
   if (settings_.sole_writer) reencode(stop);
   const bool compacts = settings_.compaction_interval > Duration::zero();
   const Duration interval = compacts ? settings_.compaction_interval : kUpkeepInterval;
@@ -369,16 +367,6 @@ void ServedApi::run_background(const std::stop_token& stop) {
     // What the last interval's work has freed goes back to the system.
     if (previous != *revision) ::malloc_trim(0);
     previous = *revision;
-  }
-}
-
-void ServedApi::rewrite_encrypted(const std::stop_token& stop) {
-  const auto rewritten = encrypted_->rewrite_stale(stop);
-  if (!rewritten.ok()) {
-    log::error("Cannot rewrite objects with the first encryption key; keep the older keys",
-               {{"error", rewritten.status()}});
-  } else if (!stop.stop_requested()) {
-    log::info("All objects are stored with the first encryption key", {{"rewritten", *rewritten}});
   }
 }
 

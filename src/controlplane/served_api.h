@@ -16,10 +16,10 @@
 #include "apiserver/authn/issuer_discovery.h"
 #include "apiserver/authn/service_account.h"
 #include "apiserver/authn/x509.h"
-#include "apiserver/encryption/encrypted_store.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "cluster/security_options.h"
+#include "controlplane/store_layers.h"
 #include "net/server.h"
 #include "net/tls.h"
 #include "net/x509.h"
@@ -41,6 +41,7 @@ struct ApiCredentials {
 /// How an API server is set up: `trireme up` fills this from its data folder, kube-apiserver from upstream's flags.
 struct ApiSettings {
   std::shared_ptr<store::Store> store;
+  StoreTraits store_traits;
   bool sole_writer = true;  ///< No other server writes to the store.
 
   std::string bind_address = "0.0.0.0";
@@ -97,7 +98,6 @@ class ServedApi {
   Status create_server(uint16_t port);
   Status set_authentication(apiserver::Options& options);
   Result<std::shared_ptr<apiserver::authz::Authorizer>> authorizer();
-  void rewrite_encrypted(const std::stop_token& stop);
   Result<std::unique_ptr<net::Transport>> connect_to_kubelet(const std::string& base_url);
   bool write_defaults(const std::stop_token& stop);
   void add_checks();
@@ -114,7 +114,7 @@ class ServedApi {
   std::mutex publishing_mutex_;
   const std::shared_ptr<apiserver::authn::ClientCertificates> client_certificates_ =
       std::make_shared<apiserver::authn::ClientCertificates>();
-  std::shared_ptr<apiserver::encryption::EncryptedStore> encrypted_;       ///< Null without encryption.
+  std::unique_ptr<StoreLayers> layers_;
   std::shared_ptr<apiserver::authn::RequestHeaderAuthenticator> proxies_;  ///< Null without an authenticating proxy.
   bool asks_others_ = false;  ///< Authentication, authorization or audit may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;

@@ -20,3 +20,6 @@ set_tests_properties(differential.level PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 9
 set_tests_properties(differential.cases PROPERTIES PROCESSORS 4 COST 100)
 set_tests_properties(differential.swapped differential.security PROPERTIES PROCESSORS 3 COST 90)
 set_tests_properties(differential.kubelet PROPERTIES RESOURCE_LOCK node)
+# The table of known differences excuses no invented fault; needs no servers.
+add_test(NAME known_differences COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/known_test.py")
+set_tests_properties(known_differences PROPERTIES SKIP_RETURN_CODE 77)

@@ -168,6 +168,7 @@ def main():
         return SKIPPED
     from differential import clusters
     from differential.known import Known, TableError
+    from cluster.crashes import Crashes
     from cluster.processes import exit_on_sigterm
 
     programs, missing = clusters.upstream_programs(options.emulate)
@@ -189,7 +190,11 @@ def main():
     try:
         fine = [run_mode(options, mode, programs, kubectl, folder / mode, known) for mode in modes]
     finally:
+        crashes = Crashes()
+        crashes.examine_files([*folder.glob("*/*.log"), *folder.glob("*/*/*.log")])
         shutil.rmtree(folder, ignore_errors=True)
+        if crashes:
+            sys.exit(str(crashes))
     if False in fine:
         return 1
     return 0 if True in fine else SKIPPED

@@ -58,7 +58,15 @@ Health::Health() {
   }
 }
 
+/// A second check of one name becomes a part of the first.
 void Health::add(std::string name, std::function<Status()> check, Scope scope) {
+  if (const auto same = std::ranges::find(checks_, name, &Check::name); same != checks_.end()) {
+    same->run = [first = std::move(same->run), second = std::move(check)]() -> Status {
+      TRY(first());
+      return second();
+    };
+    return;
+  }
   const auto place = place_of(name);
   const auto after =
       std::ranges::find_if(checks_, [&](const Check& existing) { return place_of(existing.name) > place; });

@@ -4,6 +4,7 @@
 #include "api/custom_resource.h"
 #include "api/slim_pod.h"
 #include "api/status_convert.h"
+#include "api/types/appsv1.h"
 #include "api/types/flowcontrolv1.h"
 #include "api/yaml.h"
 #include "apiserver/extensions/conversion.h"
@@ -216,6 +217,10 @@ Result<net::LocalPart> local_part(std::string_view label, const CachedPointer& o
 PartialObjectMetadata partial_of(const CachedObject& object) {
   PartialObjectMetadata partial;
   partial.metadata = object.metadata();
+  // Upstream keeps this count in a field, which only a whole object shows as an annotation.
+  if (object.outline().as<api::appsv1::DaemonSet>() != nullptr) {
+    partial.metadata.annotations.erase(api::appsv1::kDeprecatedTemplateGeneration);
+  }
   return partial;
 }
 

@@ -14,6 +14,7 @@
 #include "apiserver/authn/server_itself.h"
 #include "apiserver/http/context.h"
 #include "base/log.h"
+#include "store/checks.h"
 
 namespace trireme::apiserver {
 
@@ -209,7 +210,9 @@ Status ClusterObjects::ensure() {
     TRY(create(api::Object::of(std::move(priority))));
   }
   TRY(ensure_service_cidr());
-  return ensure_kubernetes();
+  // A server must start on a full etcd, so that objects can be deleted. `keep_endpoints` tries again.
+  const Status kept = ensure_kubernetes();
+  return store::is_full(kept) ? Status() : kept;
 }
 
 /// Unlike upstream's, the default ServiceCIDR follows a change of --service-cluster-ip-range.
