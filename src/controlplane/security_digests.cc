@@ -30,8 +30,9 @@ struct ComparedFlag {
   ComparedBy by;
 };
 
-/// Every flag of cluster::add_security_flags is compared by its value, unless it has a row here. A flag that is defined
-/// elsewhere is compared only if it has a row here.
+/// Every flag of cluster::add_security_flags is compared by its value, unless it has a row here or is a limit
+/// (--max-…), which may follow the machine's size. A flag that is defined elsewhere is compared only if it has a row
+/// here.
 constexpr ComparedFlag kComparedFlags[] = {
     {"admission-control-config-file", ComparedBy::kDocument},
     {"audit-log-maxage", ComparedBy::kNothing},
@@ -47,8 +48,7 @@ constexpr ComparedFlag kComparedFlags[] = {
     {"disable-admission-plugins", ComparedBy::kValue},
     {"enable-admission-plugins", ComparedBy::kValue},
     {"encryption-provider-config", ComparedBy::kDocument},
-    {"max-mutating-requests-inflight", ComparedBy::kNothing},
-    {"max-requests-inflight", ComparedBy::kNothing},
+    {"http2-max-streams-per-connection", ComparedBy::kNothing},
     {"oidc-ca-file", ComparedBy::kLines},
     {"requestheader-client-ca-file", ComparedBy::kLines},
     {"shutdown-delay-duration", ComparedBy::kNothing},
@@ -121,7 +121,8 @@ Result<SecurityDigests> security_digests(const cluster::ClusterOptions& options)
   SecurityDigests digests;
   for (const FlagSet::Flag* flag : flags.visible()) {
     const auto* row = std::ranges::find(kComparedFlags, flag->name, &ComparedFlag::name);
-    const ComparedBy unlisted = security.has(flag->name) ? ComparedBy::kValue : ComparedBy::kNothing;
+    const ComparedBy unlisted =
+        security.has(flag->name) && !flag->name.starts_with("max-") ? ComparedBy::kValue : ComparedBy::kNothing;
     const ComparedBy by = row == std::end(kComparedFlags) ? unlisted : row->by;
     const std::vector<std::string> values = flag->value();
     if (by == ComparedBy::kNothing || values == defaults[flag->name]) continue;
