@@ -3,6 +3,7 @@
 #include "api/codec.h"
 #include "api/conditions.h"
 #include "controllers/certificates/request_checks.h"
+#include "controllers/certificates/server_names.h"
 #include "controllers/testing/suite.h"
 
 namespace trireme::controllers {
@@ -190,6 +191,7 @@ TEST_F(CertificatesSuite, AServingCertificateWaitsUntilAnOldNodeIsDeleted) {
         },
         true);
   }
+  ServerNamesPublisher().publish(client(), {"https://192.0.2.1:6443", {"192.0.2.1"}});
   run("kubelet-serving-approving-controller", options());
   Watched<CertificateSigningRequest> requests(raw());
   net::CertificateSpec spec = node_spec();
@@ -205,6 +207,32 @@ TEST_F(CertificatesSuite, AServingCertificateWaitsUntilAnOldNodeIsDeleted) {
   ASSERT_FALSE(is_decided(*requests.get("", "n1"))) << "the old node has the address, too";
   ASSERT_TRUE(remove<Node>("", "old").ok());
   EXPECT_TRUE(requests.until([&] { return is_decided(*requests.get("", "n1")); }));
+}
+
+TEST_F(CertificatesSuite, ServingCertificatesWaitForTheNamesOfEveryServer) {
+  run("kubelet-serving-approving-controller", options());
+  Watched<CertificateSigningRequest> requests(raw());
+  for (const std::string name : {"api.example.com", "n1"}) {
+    create(node(name));
+    net::CertificateSpec spec = node_spec();
+    spec.common_name = "system:node:" + name;
+    spec.dns_names = {name};
+    net::Request post{.method = "POST", .target = "/apis/certificates.k8s.io/v1/certificatesigningrequests"};
+    post.headers = {{"Content-Type", "application/json"}};
+    post.body =
+        api::encode_json(make_request(name, kKubeletServingSignerName, spec, {"server auth", "digital signature"}));
+    ASSERT_EQ(server_->call(std::move(post), {.name = spec.common_name, .groups = {"system:nodes"}}).status, 201);
+  }
+  const auto decided = [&](const char* name) {
+    EXPECT_TRUE(until_quiet());
+    return is_decided(*client().get<CertificateSigningRequest>("", name));
+  };
+  EXPECT_FALSE(decided("n1"));
+  ServerNamesPublisher().publish(client(), {"https://192.0.2.2:6443", {"192.0.2.2", "api.example.com"}});
+  EXPECT_FALSE(decided("n1")) << "the server at 192.0.2.1 has not published its names";
+  ServerNamesPublisher().publish(client(), {"https://192.0.2.1:6443", {"192.0.2.1"}});
+  EXPECT_TRUE(requests.until([&] { return requests.get("", "n1") && is_decided(*requests.get("", "n1")); }));
+  EXPECT_FALSE(decided("api.example.com"));
 }
 
 TEST_F(CertificatesSuite, RequestsGoWhenTheirTimeIsOver) {

@@ -1,10 +1,14 @@
 #include "controllers/certificates/serving_approver.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 
+#include "api/types/networkingv1.h"
 #include "base/ip_address.h"
 #include "base/log.h"
+#include "base/text.h"
+#include "controllers/certificates/server_names.h"
 
 namespace trireme::controllers {
 
@@ -15,6 +19,9 @@ namespace {
 
 constexpr std::string_view kNodeUser = "system:node:";
 constexpr std::string_view kNodeGroup = "system:nodes";
+// The map and the key in which servers that have left the cluster are listed (join/cluster_info.h).
+constexpr std::string_view kClusterFactsMap = "trireme-cluster";
+constexpr std::string_view kFormerServersKey = "formerServers";
 
 bool is_ip_type(std::string_view type) { return type == "InternalIP" || type == "ExternalIP"; }
 
@@ -25,15 +32,89 @@ std::optional<IpAddress> address_in(std::string_view text) {
   return address && mapped.contains(*address) ? IpAddress::from_bytes(&address->bytes[12], 4) : address;
 }
 
-bool has_address(const Node& node, const IpAddress& address) {
-  return std::ranges::any_of(node.status.addresses,
-                             [&](const auto& each) { return address_in(each.address) == address; });
+/// As clients compare them: in lower case, without a dot at the end.
+std::string normal_name(std::string_view name) {
+  while (name.ends_with('.')) name.remove_suffix(1);
+  return lowered(name);
 }
 
-/// Names in the API server's certificate wherever it runs.
-bool is_api_server(std::string_view name) {
-  return name == "localhost" || name == "kubernetes" || name == "kubernetes.default" ||
-         name.starts_with("kubernetes.default.");
+bool is_in_domain(std::string_view name, std::string_view domain) {
+  return name == domain || (name.ends_with(domain) && name[name.size() - domain.size() - 1] == '.');
+}
+
+/// Whether the cluster's DNS may answer for the name, directly or through a pod's search path.
+bool is_cluster_name(std::string_view name, const ReservedNames& reserved) {
+  constexpr std::string_view kBeforeDomain = "kubernetes.default.svc.";
+  if (name.ends_with(".svc") || name.ends_with(".pod") || is_in_domain(name, "cluster.local")) return true;
+  const auto labels = split(name, '.');
+  if (labels.size() > 2 && std::find(labels.begin() + 2, labels.end(), "svc") != labels.end()) return true;
+  return std::ranges::any_of(reserved.names, [&](const std::string& each) {
+    return each.starts_with(kBeforeDomain) && is_in_domain(name, normal_name(each.substr(kBeforeDomain.size())));
+  });
+}
+
+bool is_reserved_name(std::string_view name, const ReservedNames& reserved) {
+  if (is_in_domain(name, "localhost") || name == "kubernetes" || name == "kubernetes.default" ||
+      name.starts_with("kubernetes.default.")) {
+    return true;
+  }
+  const size_t dot = name.find('.');
+  const std::string wildcard = dot == std::string_view::npos ? "*" : "*" + std::string(name.substr(dot));
+  return std::ranges::any_of(reserved.names, [&](const std::string& each) {
+    const std::string normal = normal_name(each);
+    return normal == name || normal == wildcard;
+  });
+}
+
+bool is_reserved_address(const IpAddress& address, const ReservedNames& reserved) {
+  const std::string bytes(address.bytes.begin(), address.bytes.begin() + static_cast<std::ptrdiff_t>(address.size()));
+  return std::ranges::any_of(reserved.ranges, [&](const AddressRange& range) { return range.contains(bytes); }) ||
+         std::ranges::any_of(reserved.names, [&](const std::string& each) {
+           const auto range = IpPrefix::parse(each);
+           return range ? range->contains(address) : address_in(each) == address;
+         });
+}
+
+/// A node besides `node` that has the name or address in its status; null when there is none.
+const Node* other_holder(std::string_view text, const Node& node, const NodePointers& nodes) {
+  const auto address = address_in(text);
+  const auto same = [&](const auto& each) {
+    return address ? address_in(each.address) == address : normal_name(each.address) == text;
+  };
+  const auto found = std::ranges::find_if(nodes, [&](const auto& other) {
+    return other->metadata.name != node.metadata.name && std::ranges::any_of(other->status.addresses, same);
+  });
+  return found == nodes.end() ? nullptr : found->get();
+}
+
+Status check_serving_address(const std::string& text, const Node& node, const NodePointers& nodes,
+                             const ReservedNames& reserved) {
+  const auto address = address_in(text);
+  const bool own = address && std::ranges::any_of(node.status.addresses, [&](const auto& each) {
+                     return is_ip_type(each.type) && address_in(each.address) == address;
+                   });
+  if (!own) return Status::bad_request("the address " + text + " is not in the node's status");
+  if (!address->is_global_unicast()) return Status::bad_request("the address " + text + " is no node's alone");
+  if (is_reserved_address(*address, reserved))
+    return Status::bad_request("the address " + text + " is the cluster's own");
+  if (const Node* other = other_holder(text, node, nodes))
+    return Status::bad_request("the address " + text + " is also that of node " + other->metadata.name);
+  return {};
+}
+
+Status check_serving_name(const std::string& text, const Node& node, const NodePointers& nodes,
+                          const ReservedNames& reserved) {
+  const auto refusal = [&](const std::string& why) { return Status::bad_request("the DNS name " + text + " " + why); };
+  if (text != node.metadata.name) return refusal("is not the node's");
+  if (text.find('*') != std::string::npos) return refusal("is a wildcard");
+  const std::string name = normal_name(text);
+  // Some clients compare an address with the DNS names of a certificate, too.
+  if (address_in(name)) return check_serving_address(name, node, nodes, reserved);
+  if (is_reserved_name(name, reserved)) return refusal("is an API server's or a service's");
+  if (is_cluster_name(name, reserved)) return refusal("belongs to the cluster's DNS");
+  if (const Node* other = other_holder(name, node, nodes))
+    return refusal("is also that of node " + other->metadata.name);
+  return {};
 }
 
 bool contains(const std::vector<std::string>& all, std::string_view one) {
@@ -47,29 +128,10 @@ bool is_waiting(const CertificateSigningRequest& request) {
 
 }  // namespace
 
-Status check_serving_names(const net::CertificateInfo& info, const Node& node,
-                           const std::vector<std::shared_ptr<const Node>>& nodes,
-                           const std::vector<std::string>& reserved) {
-  for (const std::string& name : info.dns_names) {
-    if (name != node.metadata.name) return Status::bad_request("the DNS name " + name + " is not the node's");
-    if (is_api_server(name)) return Status::bad_request("the DNS name " + name + " is the API server's");
-  }
-  for (const std::string& text : info.ip_addresses) {
-    const auto address = address_in(text);
-    const bool own = address && std::ranges::any_of(node.status.addresses, [&](const auto& each) {
-                       return is_ip_type(each.type) && address_in(each.address) == address;
-                     });
-    if (!own) return Status::bad_request("the address " + text + " is not in the node's status");
-    if (!address->is_global_unicast()) return Status::bad_request("the address " + text + " is no node's alone");
-    if (std::ranges::any_of(reserved, [&](const auto& each) { return address_in(each) == address; })) {
-      return Status::bad_request("the address " + text + " is the cluster's own");
-    }
-    for (const auto& other : nodes) {
-      if (other->metadata.name != node.metadata.name && has_address(*other, *address)) {
-        return Status::bad_request("the address " + text + " is also that of node " + other->metadata.name);
-      }
-    }
-  }
+Status check_serving_names(const net::CertificateInfo& info, const Node& node, const NodePointers& nodes,
+                           const ReservedNames& reserved) {
+  for (const std::string& name : info.dns_names) TRY(check_serving_name(name, node, nodes, reserved));
+  for (const std::string& address : info.ip_addresses) TRY(check_serving_address(address, node, nodes, reserved));
   return {};
 }
 
@@ -92,22 +154,55 @@ ServingApprovingController::ServingApprovingController(const ControllerContext& 
       if (is_waiting(*request) && (gives_up || request->spec.username == user)) enqueue(request->metadata.name);
     }
   });
+  context.informers->informer<api::corev1::ConfigMap>().add_handler([this](const auto&, const auto& after) {
+    if (!after || after->metadata.namespace_ != kServerNamesNamespace) return;
+    if (after->metadata.name == kServerNamesMap || after->metadata.name == kClusterFactsMap) enqueue_waiting();
+  });
+  context.informers->informer<api::corev1::Endpoints>().add_handler([this](const auto&, const auto& after) {
+    if (after && after->metadata.namespace_ == "default" && after->metadata.name == "kubernetes") enqueue_waiting();
+  });
 }
 
-Result<std::vector<std::string>> ServingApprovingController::reserved_addresses() {
-  std::vector<std::string> out;
-  for (const auto& service : services_.list()) {
-    for (const std::string& address : service->spec.cluster_ips) out.push_back(address);
+void ServingApprovingController::enqueue_waiting() {
+  for (const auto& request : requests_.list()) {
+    if (is_waiting(*request)) enqueue(request->metadata.name);
   }
-  auto endpoints = client().get<api::corev1::Endpoints>("default", "kubernetes");
-  if (!endpoints.ok()) {
-    return endpoints.status().is(Reason::kNotFound) ? Result<std::vector<std::string>>(std::move(out))
-                                                    : endpoints.status();
-  }
+}
+
+Result<std::vector<std::string>> ServingApprovingController::server_names() {
+  // Not from the caches, which may not yet show a name that a server has already.
+  TRY_ASSIGN(const auto map, client().get<api::corev1::ConfigMap>(kServerNamesNamespace, kServerNamesMap));
+  const auto facts = client().get<api::corev1::ConfigMap>(kServerNamesNamespace, kClusterFactsMap);
+  if (!facts.ok() && !facts.status().is(Reason::kNotFound)) return facts.status();
+  const std::string former = facts.ok() ? facts->data.get(kFormerServersKey) : "";
+  std::vector<std::string> names = read_server_names(map, split_list(former));
+  const auto endpoints = client().get<api::corev1::Endpoints>("default", "kubernetes");
+  if (endpoints.status().is(Reason::kNotFound)) return names;
+  TRY(endpoints.status());
   for (const auto& subset : endpoints->subsets) {
-    for (const auto& address : subset.addresses) out.push_back(address.ip);
+    for (const auto& server : subset.addresses) {
+      if (std::ranges::count(names, address_in(server.ip), address_in) == 0)
+        return Status::not_found("the API server at " + server.ip + " has not published its names");
+    }
   }
-  return out;
+  return names;
+}
+
+Result<ReservedNames> ServingApprovingController::reserved_names() {
+  ReservedNames reserved;
+  TRY_ASSIGN(reserved.names, server_names());
+  TRY_ASSIGN(reserved.ranges, parse_ranges(context().options.load_balancer_ip_ranges));
+  const auto add = [&](const auto& more) { reserved.names.insert(reserved.names.end(), more.begin(), more.end()); };
+  for (const auto& service : services_.list()) {
+    const std::string name = service->metadata.name + "." + service->metadata.namespace_;
+    add(std::array{name, "*." + name});
+    add(service->spec.cluster_ips);
+  }
+  const auto ranges = client().list<api::networkingv1::ServiceCIDR, api::networkingv1::ServiceCIDRList>("");
+  if (ranges.status().is(Reason::kNotFound)) return reserved;  // An emulated version has no such kind.
+  TRY(ranges.status());
+  for (const auto& range : ranges->items) add(range.spec.cidrs);
+  return reserved;
 }
 
 Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
@@ -119,8 +214,10 @@ Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   if (user != info->common_name || !contains(request->spec.groups, kNodeGroup)) return Outcome::done();
   const auto node = nodes_.get(user.substr(kNodeUser.size()));
   if (!node) return Outcome::done();
-  TRY_ASSIGN(const std::vector<std::string> reserved, reserved_addresses());
-  if (Status fits = check_serving_names(*info, *node, nodes_.list(), reserved); !fits.ok()) {
+  const auto reserved = reserved_names();
+  if (!reserved.ok() && !reserved.status().is(Reason::kNotFound)) return reserved.status();
+  const Status fits = reserved.ok() ? check_serving_names(*info, *node, nodes_.list(), *reserved) : reserved.status();
+  if (!fits.ok()) {
     log::info("A node's serving certificate request needs manual approval",
               {{"request", key}, {"node", node->metadata.name}, {"reason", fits}});
     return Outcome::done();

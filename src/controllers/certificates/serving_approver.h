@@ -6,16 +6,25 @@
 #include "api/types/corev1.h"
 #include "controllers/certificates/request_checks.h"
 #include "controllers/runtime/controller.h"
+#include "controllers/servicelb/balancer_addresses.h"
 
 namespace trireme::controllers {
 
-/// Whether a kubelet may have a serving certificate for the names in `info`. A node writes its own status, so that
-/// nothing there proves a name: the only DNS name is that of the Node object, unless it is the API server's. Addresses
-/// are those of its status, no other node's, and none of `reserved` (addresses of services and of the API server, for
-/// which a node must never be able to speak). The failure tells why not. Pure.
+/// What a node must never be able to speak for.
+struct ReservedNames {
+  /// DNS names (wildcards too), addresses and CIDR ranges of the API servers and of services.
+  std::vector<std::string> names;
+  /// Ranges of LoadBalancer addresses.
+  std::vector<AddressRange> ranges = {};
+};
+
+/// Whether a kubelet may have a serving certificate for the names in `info`. A node chooses its name and writes its own
+/// status, so neither proves anything. The only DNS name is that of the Node object, and addresses are those of its
+/// status; none may be reserved, be another node's, or lie in the cluster's DNS domain. The failure tells why not.
+/// Pure.
 Status check_serving_names(const net::CertificateInfo& info, const api::corev1::Node& node,
                            const std::vector<std::shared_ptr<const api::corev1::Node>>& nodes,
-                           const std::vector<std::string>& reserved);
+                           const ReservedNames& reserved);
 
 /// Approves the serving certificates that kubelets ask for, when the node asks for itself and `check_serving_names`
 /// holds. Upstream leaves this signer's approval to people or to an add-on; without it no log of a joined node could be
@@ -28,7 +37,10 @@ class ServingApprovingController final : public Controller {
   Result<Outcome> reconcile(const std::string& key) override;
 
  private:
-  Result<std::vector<std::string>> reserved_addresses();
+  /// NotFound while an API server has not published its names (server_names.h).
+  Result<std::vector<std::string>> server_names();
+  Result<ReservedNames> reserved_names();
+  void enqueue_waiting();
 
   client::Informer<api::certificatesv1::CertificateSigningRequest>& requests_;
   client::Informer<api::corev1::Node>& nodes_;

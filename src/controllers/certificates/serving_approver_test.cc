@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "controllers/certificates/server_names.h"
+
 namespace trireme::controllers {
 namespace {
 
@@ -34,7 +36,7 @@ TEST(ServingNamesTest, AreTheNodesOwnAndNobodyElses) {
                                {"InternalIP", "::1"}});
   const std::vector<std::shared_ptr<const Node>> all{std::make_shared<Node>(own),
                                                      std::make_shared<Node>(node("n2", {{"InternalIP", "192.0.2.9"}}))};
-  const Strings reserved{"10.96.0.1"};
+  const ReservedNames reserved{{"10.96.0.1"}};
   struct Case {
     const char* what;
     Strings dns;
@@ -82,6 +84,45 @@ TEST(ServingNamesTest, ANodeNamedAsTheApiServerSpeaksNotForIt) {
     info.dns_names = {name};
     EXPECT_FALSE(check_serving_names(info, node(name, {}), {}, {}).ok()) << name;
   }
+}
+
+TEST(ServingNamesTest, CoverNoNameOfAServerOrAService) {
+  const ReservedNames reserved{{"API.Example.com.", "*.lb.example.com", "kubernetes.default.svc.corp.internal",
+                                "198.51.100.7", "web.shop", "*.web.shop"}};
+  const NodePointers others{std::make_shared<Node>(node("n2", {{"ExternalDNS", "N2.example.com."}}))};
+  const auto approved = [&](const std::string& name) {
+    net::CertificateInfo info;
+    info.dns_names = {name};
+    return check_serving_names(info, node(name, {{"InternalIP", "198.51.100.7"}}), others, reserved).ok();
+  };
+  for (const char* name :
+       {"api.example.com", "api.example.com.", "API.example.com", "eu.lb.example.com", "*.example.com", "hook.ns.svc",
+        "a.hook.ns.svc", "hook.ns.svc.other", "x.cluster.local", "corp.internal", "x.corp.internal", "web.shop",
+        "web-0.web.shop", "10-0-0-1.ns.pod", "a.localhost", "198.51.100.7", "n2.example.com"}) {
+    EXPECT_FALSE(approved(name)) << name;
+  }
+  for (const char* name : {"n1", "web", "n1.example.com", "a.b.lb.example.com", "svc", "mycorp.internal"})
+    EXPECT_TRUE(approved(name)) << name;
+}
+
+TEST(ServingNamesTest, CoverNoAddressThatAServiceMayGet) {
+  const ReservedNames reserved{{"10.96.0.0/12", "fd00:10:96::/112"}, *parse_ranges({"203.0.113.5-203.0.113.9"})};
+  const auto approved = [&](const std::string& address) {
+    net::CertificateInfo info;
+    info.ip_addresses = {address};
+    return check_serving_names(info, node("n1", {{"InternalIP", address}}), {}, reserved).ok();
+  };
+  for (const char* address : {"10.97.3.4", "::ffff:10.97.3.4", "fd00:10:96::5", "203.0.113.9"})
+    EXPECT_FALSE(approved(address)) << address;
+  EXPECT_TRUE(approved("203.0.113.10"));
+}
+
+TEST(ServerNamesTest, LeaveOutServersThatHaveLeft) {
+  api::corev1::ConfigMap map;
+  map.data["192.0.2.1_6443"] = "a,192.0.2.1";
+  map.data["_2001_db8__2__6443"] = "b";
+  EXPECT_EQ(read_server_names(map, {}), (Strings{"a", "192.0.2.1", "b"}));
+  EXPECT_EQ(read_server_names(map, {"https://[2001:db8::2]:6443"}), (Strings{"a", "192.0.2.1"}));
 }
 
 }  // namespace
