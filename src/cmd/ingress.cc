@@ -14,6 +14,7 @@ int ingress(const std::vector<std::string>& words) {
   ingress_options.folder = "/var/lib/trireme/ingress";
   flags.add("http-port", &ingress_options.http_port, "port for HTTP");
   flags.add("https-port", &ingress_options.https_port, "port for HTTPS");
+  flags.add("ingress-max-rules", &ingress_options.max_rules, "hosts, paths and certificates of one Ingress; 0: any");
   flags.add("address", &ingress_options.address, "address to listen on (default: all)");
   flags.add("publish-address", &ingress_options.published, "addresses for the Ingresses' status");
   flags.add("state-dir", &ingress_options.folder, "folder of nginx's configuration, certificates and log");

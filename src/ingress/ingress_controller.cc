@@ -14,8 +14,7 @@
 #include <tuple>
 
 #include "api/endpoint_slices.h"
-#include "api/ingress_class.h"
-#include "base/hash.h"
+#include "api/ingress_guards.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
@@ -25,6 +24,7 @@
 #include "ingress/nginx_config.h"
 #include "ingress/plan.h"
 #include "linux/file.h"
+#include "net/digest.h"
 #include "net/x509.h"
 
 namespace trireme::ingress {
@@ -41,10 +41,16 @@ constexpr const char* kByService = "service";
 constexpr Duration kLongestSettle = std::chrono::seconds(1);
 constexpr Duration kRetry = std::chrono::seconds(2);
 constexpr auto kCertificateLife = std::chrono::hours(24 * 3650);
+constexpr size_t kLargestTlsSecret = 64 * 1024;  // nginx keeps a copy for each host.
 
-/// Names a file by what is in it, so that another content is another configuration.
-std::string content_name(const ObjectName& name, std::string_view content) {
-  return fmt::format("{}_{}-{:016x}.pem", name.ns, name.name, fnv1a_64(content));
+Status check_tls_secret(const TlsSecret& secret) {
+  if (secret.certificate_pem.size() + secret.key_pem.size() > kLargestTlsSecret)
+    return Status::bad_request(fmt::format("certificate and key have more than {} bytes", kLargestTlsSecret));
+  // nginx would wait for a passphrase from the terminal.
+  for (const std::string* pem : {&secret.certificate_pem, &secret.key_pem}) {
+    if (pem->find("ENCRYPTED") != std::string::npos) return Status::bad_request("it has an encrypted key");
+  }
+  return net::check_key_pair(secret.certificate_pem, secret.key_pem);
 }
 
 /// Fails when another program serves the port.
@@ -175,7 +181,7 @@ class IngressControllerImpl final : public IngressController {
     if (std::ranges::any_of(classes, [](const auto& each) { return each->metadata.name == kClassName; })) return {};
     IngressClass own;
     own.metadata.name = kClassName;
-    own.spec.controller = kControllerName;
+    own.spec.controller = api::kOwnIngressController;
     if (!api::default_class(classes)) own.metadata.annotations.insert_or_assign(api::kIsDefaultIngressClass, "true");
     Status status = client_.create(own).status();
     return status.is(Reason::kAlreadyExists) ? Status() : status;
@@ -185,18 +191,12 @@ class IngressControllerImpl final : public IngressController {
     Inputs inputs;
     inputs.ingresses = factory_.informer<Ingress>().list();
     inputs.classes = factory_.informer<IngressClass>().list();
+    if (options_.max_rules > 0) inputs.max_rules = static_cast<size_t>(options_.max_rules);
     std::set<std::string> used;
-    const auto use = [&](const std::string& ns, const api::networkingv1::IngressBackend& backend) {
-      if (backend.service) used.insert(ns + "/" + backend.service->name);
-    };
     for (const auto& ingress : inputs.ingresses) {
       if (!is_ours(*ingress, inputs.classes)) continue;
       const std::string& ns = ingress->metadata.namespace_;
-      if (ingress->spec.default_backend) use(ns, *ingress->spec.default_backend);
-      for (const auto& rule : ingress->spec.rules) {
-        if (!rule.ingress_rule_value.http) continue;
-        for (const auto& path : rule.ingress_rule_value.http->paths) use(ns, path.backend);
-      }
+      for_each_backend_service(*ingress, [&](const std::string& name) { used.insert(ns + "/" + name); });
     }
     {
       // Before they are read: a change after that wakes us.
@@ -231,19 +231,20 @@ class IngressControllerImpl final : public IngressController {
     out.certificate_pem = take("tls.crt");
     out.key_pem = take("tls.key");
     // Whatever its type: tools that copy secrets from elsewhere make them Opaque.
-    if (Status pair = net::check_key_pair(out.certificate_pem, out.key_pem); !pair.ok()) out.problem = pair.message();
+    if (Status pair = check_tls_secret(out); !pair.ok()) out.problem = pair.message();
     return out;
   }
 
-  /// The file of each certificate that can be used.
-  Result<std::map<const TlsSecret*, std::string>> write_certificates(const std::map<ObjectName, TlsSecret>& secrets) {
+  /// The file of each certificate that can be used. A file that cannot be written is a problem of its secret alone.
+  std::map<const TlsSecret*, std::string> write_certificates(std::map<ObjectName, TlsSecret>& secrets) {
     std::map<const TlsSecret*, std::string> files;
-    for (const auto& [name, secret] : secrets) {
+    for (auto& [name, secret] : secrets) {
       if (!secret.problem.empty()) continue;
       const std::string content = secret.certificate_pem + "\n" + secret.key_pem;
-      const std::string path = options_.folder + "/certs/" + content_name(name, content);
-      if (!linux::exists(path)) TRY(linux::replace_file(path, content, 0600));
-      files[&secret] = path;
+      // The name is a hash of the content, so that another content is another configuration.
+      const std::string path = fmt::format("{}/certs/{}.pem", options_.folder, net::sha256_hex(content));
+      if (!linux::exists(path)) secret.problem = linux::replace_file(path, content, 0600).message();
+      if (secret.problem.empty()) files[&secret] = path;
     }
     return files;
   }
@@ -280,7 +281,7 @@ class IngressControllerImpl final : public IngressController {
 
   Status sync() {
     Inputs inputs = gather();
-    TRY_ASSIGN(const auto files, write_certificates(inputs.secrets));
+    const auto files = write_certificates(inputs.secrets);
     const auto text_of = [&](const Plan& plan) { return nginx_config(plan, settings(), files); };
     Plan plan = make_plan(inputs);
     const std::string wanted = text_of(plan);
@@ -346,7 +347,19 @@ class IngressControllerImpl final : public IngressController {
       });
       if (!status.ok() && !status.is(Reason::kNotFound) && first.ok()) first = status;
     }
+    for (const auto& ingress : plan.guarded) {
+      if (Status status = withdraw(*ingress, nodes); !status.is(Reason::kNotFound) && first.ok()) first = status;
+    }
     return first;
+  }
+
+  /// Takes the addresses of this and other nodes out of the status of an Ingress that is not served.
+  Status withdraw(Ingress ingress, const std::set<std::string>& nodes) {
+    const std::vector<std::string> ours = wanted_addresses(ingress, nodes);
+    const auto is_listed = [&](const auto& each) { return std::ranges::count(ours, each.ip) > 0; };
+    if (std::erase_if(ingress.status.load_balancer.ingress, is_listed) == 0) return {};
+    const Status status = client_.update_status(ingress).status();
+    return status.is(Reason::kConflict) ? Status() : status;  // The newer version brings another pass.
   }
 
   static std::set<std::string> node_addresses(const Node& node) {

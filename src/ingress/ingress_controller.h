@@ -15,6 +15,7 @@ struct IngressOptions {
   std::string address;  ///< To listen on; empty: all.
   int http_port = 80;
   int https_port = 443;
+  int max_rules = 5000;                               ///< Hosts, paths and certificates of one Ingress.
   std::vector<std::string> published;                 ///< Addresses for the Ingresses' status.
   Duration settle = std::chrono::milliseconds(100);   ///< Changes within this time are taken together.
   Duration secret_refresh = std::chrono::minutes(1);  ///< Certificates are read anew this often, while there are any.

@@ -350,6 +350,56 @@ TEST_F(IngressRootTest, OneBadIngressDoesNotStopTheOthers) {
   });
 }
 
+TEST_F(IngressRootTest, NoSecretStopsTheOtherIngresses) {
+  inside([&] {
+    Backend a("web-a");
+    start();
+    service("a", a.port());
+    const std::string longest(253, 's');
+    secret(longest, certificate("long.example.com"));
+    ingress("long", "long.example.com", path("/", "Prefix", "a"), R"(,"tls":[{"secretName":")" + longest + R"("}])");
+    net::CertifiedKey locked = certificate("locked.example.com");
+    locked.certificate_pem += "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
+    secret("locked", locked);
+    ingress("locked", "locked.example.com", path("/", "Prefix", "a"), R"(,"tls":[{"secretName":"locked"}])");
+    ingress("www", "www.example.com", path("/", "Prefix", "a"));
+    EXPECT_EVENTUALLY("web-a / ", get("www.example.com", "/"));
+    EXPECT_EVENTUALLY("long.example.com", subject("long.example.com"));
+    EXPECT_EVENTUALLY("it has an encrypted key", events_of("locked"));
+  });
+}
+
+TEST_F(IngressRootTest, GuardedPathsAreForbiddenAndForcedHttpsIsRedirected) {
+  inside([&] {
+    Backend a("web-a");
+    start();
+    service("a", a.port());
+    ingress("www", "www.example.com", path("/", "Prefix", "a"));
+    ingress("admin", "www.example.com",
+            path("/admin", "Prefix", "a") + "," + path("/ops(/|$)", "ImplementationSpecific", "a"));
+    ingress("safe", "safe.example.com", path("/", "Prefix", "a"));
+    const auto addresses = [&] {
+      return fmt::format("{} addresses",
+                         client_->get<Ingress>("default", "admin")->status.load_balancer.ingress.size());
+    };
+    EXPECT_EVENTUALLY("1 addresses", addresses());
+    const auto annotate = [&](const char* name, std::string_view annotation) {
+      const std::string patch = fmt::format(R"({{"metadata":{{"annotations":{{{}}}}}}})", annotation);
+      ASSERT_TRUE(client_->patch<Ingress>("default", name, client::PatchType::kMerge, patch).ok());
+    };
+    annotate("safe", R"("nginx.ingress.kubernetes.io/force-ssl-redirect":"true")");
+    annotate("admin", R"("nginx.ingress.kubernetes.io/auth-type":"basic")");
+    for (const char* target : {"/admin", "/admin/x", "//admin", "/%61dmin", "/%2Fadmin", "/ops/x"})
+      EXPECT_EVENTUALLY("403 Forbidden\n403", get("www.example.com", target));
+    EXPECT_EVENTUALLY("web-a /?to=//x ", get("www.example.com", "/?to=//x"));
+    EXPECT_EVENTUALLY("GuardNotEnforced: this Ingress is not served", events_of("admin"));
+    EXPECT_EVENTUALLY("0 addresses", addresses());
+    EXPECT_EVENTUALLY("Location: https://safe.example.com:8443/a?b",
+                      curl({"-i", "-H", "Host: safe.example.com", "http://127.0.0.1:8080/a?b"}));
+    EXPECT_EVENTUALLY("web-a / ", tls_get("safe.example.com"));
+  });
+}
+
 TEST_F(IngressRootTest, NginxComesBack) {
   inside([&] {
     Backend a("web-a");

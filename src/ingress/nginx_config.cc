@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iterator>
 #include <vector>
 
@@ -54,6 +55,8 @@ http {
   proxy_set_header Upgrade $http_upgrade;
   proxy_set_header Connection $connection_upgrade;
 )";
+
+constexpr std::string_view kForbid = R"(return 403 "403 Forbidden\n";)";
 
 class Text {
  public:
@@ -127,34 +130,48 @@ class Text {
   }
 
   void locations(const VirtualServer& server) {
+    if (std::ranges::count(server.locations, Location::Access::kForbidden, &Location::access) > 0) {
+      // A backend may read "//admin" as "/admin", which a wider rule must not pass on.
+      for (const char* condition : {"$request_uri ~ \"^[^?]*//\"", "$uri ~ \"//\""})
+        line(2, "if ({}) {{ {} }}", condition, kForbid);
+    }
     std::set<std::string_view> exact;
     bool everything = false;
     for (const Location& location : server.locations) {
       if (location.match == Location::Match::kExact) {
         exact.insert(location.path);
-        one("= ", location.path, location.upstream);
+        one("= ", location.path, location);
       }
     }
     for (const Location& location : server.locations) {
-      if (location.match == Location::Match::kExact) continue;
+      if (location.match == Location::Match::kBeginning) one("^~ ", location.path, location);
+      if (location.match != Location::Match::kBelow) continue;
       if (location.path.empty()) {
         everything = true;
-        one("", "/", location.upstream);
+        one("", "/", location);
         continue;
       }
-      if (!exact.contains(location.path)) one("= ", location.path, location.upstream);
-      one("^~ ", location.path + "/", location.upstream);
+      if (!exact.contains(location.path)) one("= ", location.path, location);
+      one("^~ ", location.path + "/", location);
     }
     if (!everything) line(2, "location / {{ return 404 \"default backend - 404\\n\"; }}");
   }
 
-  void one(std::string_view modifier, const std::string& path, const std::string& upstream) {
-    if (!with_endpoints_.contains(upstream)) {
-      line(2, "location {}{} {{ return 503 \"503 Service Temporarily Unavailable\\n\"; }}", modifier, in_quotes(path));
-      return;
+  void one(std::string_view modifier, const std::string& path, const Location& location) {
+    line(2, "location {}{} {{ {} }}", modifier, in_quotes(path), directives(location));
+  }
+
+  std::string directives(const Location& location) const {
+    if (location.access == Location::Access::kForbidden) return std::string(kForbid);
+    std::string text;
+    if (location.access == Location::Access::kHttpsOnly) {
+      text = fmt::format("if ($scheme = http) {{ return 308 https://$host{}$request_uri; }} ",
+                         settings_.https_port == 443 ? "" : fmt::format(":{}", settings_.https_port));
     }
+    if (!with_endpoints_.contains(location.upstream))
+      return text + "return 503 \"503 Service Temporarily Unavailable\\n\";";
     // Without a path behind it: the request's own goes on unchanged.
-    line(2, "location {}{} {{ proxy_pass {}; }}", modifier, in_quotes(path), in_quotes("http://" + upstream));
+    return text + "proxy_pass " + in_quotes("http://" + location.upstream) + ";";
   }
 
   const NginxSettings& settings_;

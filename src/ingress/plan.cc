@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "api/ingress_class.h"
+#include "api/ingress_guards.h"
 
 namespace trireme::ingress {
 namespace {
@@ -39,17 +39,31 @@ std::string identifier(std::string_view text) {
   return out;
 }
 
-const IngressClass* class_of(const Ingress& ingress, const std::vector<std::shared_ptr<const IngressClass>>& classes) {
-  std::string_view wanted;
-  if (ingress.spec.ingress_class_name) {
-    wanted = *ingress.spec.ingress_class_name;
-  } else if (const auto old = ingress.metadata.annotations.find(api::kIngressClass);
-             old != ingress.metadata.annotations.end()) {
-    wanted = old->second;
+size_t rule_count(const Ingress& ingress) {
+  size_t count = ingress.spec.rules.size() + ingress.spec.tls.size();
+  for (const auto& rule : ingress.spec.rules) {
+    if (rule.ingress_rule_value.http) count += rule.ingress_rule_value.http->paths.size();
   }
-  if (wanted.empty()) return api::default_class(classes).get();
-  const auto found = std::ranges::find_if(classes, [&](const auto& each) { return each->metadata.name == wanted; });
-  return found == classes.end() ? nullptr : found->get();
+  return count;
+}
+
+using PathKey = std::pair<Location::Match, std::string>;
+
+PathKey key_of(std::string path, bool exact) {
+  if (exact) return {Location::Match::kExact, std::move(path)};
+  while (path.ends_with('/')) path.pop_back();
+  return {Location::Match::kBelow, std::move(path)};
+}
+
+/// A guarded path may be a pattern for the controller that it was written for. All that the pattern could match begins
+/// with the text before its first operator.
+PathKey guarded_key_of(std::string path, bool exact) {
+  size_t end = path.find_first_of("*+?{([|^$\\");
+  if (end == std::string::npos || exact) return key_of(std::move(path), exact);
+  const bool repeats = std::string_view("*+?{").find(path[end]) != std::string_view::npos;
+  if (repeats && path[end - 1] != '/') --end;
+  path.resize(end);
+  return path.ends_with('/') ? key_of(std::move(path), false) : PathKey(Location::Match::kBeginning, std::move(path));
 }
 
 class Planner {
@@ -57,32 +71,20 @@ class Planner {
   explicit Planner(const Inputs& inputs) : inputs_(inputs) {}
 
   Plan run() {
-    for (const auto& ingress : inputs_.ingresses) {
-      if (ingress->metadata.deletion_timestamp || !is_ours(*ingress, inputs_.classes)) continue;
-      if (const auto refused = inputs_.refused.find(name_of(*ingress)); refused != inputs_.refused.end()) {
-        problem(ingress, "Refused", "this Ingress is not served: " + refused->second);
-      } else {
-        plan_.claimed.push_back(ingress);
-      }
-    }
-    std::sort(plan_.claimed.begin(), plan_.claimed.end(), [](const IngressPointer& a, const IngressPointer& b) {
-      const auto key = [](const Ingress& ingress) {
-        const auto& metadata = ingress.metadata;
-        return std::tuple(metadata.creation_timestamp, std::string_view(metadata.namespace_),
-                          std::string_view(metadata.name));
-      };
-      return key(*a) < key(*b);
-    });
+    const std::vector<Claim> claims = sort_out();
     servers_[""];
-    for (const auto& ingress : plan_.claimed) add_rules(ingress);
+    for (const Claim& claim : claims) add_rules(claim);
     // After all rules: they are for what no rule is for.
-    for (const auto& ingress : plan_.claimed) add_default_backend(ingress);
-    for (const auto& ingress : plan_.claimed) add_certificates(ingress);
+    for (const Claim& claim : claims) add_default_backend(claim);
+    for (const Claim& claim : claims) {
+      if (!claim.refused) add_certificates(claim.ingress);
+    }
     for (auto& [host, server] : servers_) {
       VirtualServer out;
       out.host = host;
       out.tls = server.tls;
-      for (auto& [key, upstream] : server.locations) out.locations.push_back({key.first, key.second, upstream});
+      for (auto& [key, route] : server.locations)
+        out.locations.push_back({key.first, key.second, route.upstream, route.access});
       plan_.servers.push_back(std::move(out));
     }
     for (auto& [name, upstream] : upstreams_) plan_.upstreams.push_back(std::move(upstream));
@@ -90,50 +92,128 @@ class Planner {
   }
 
  private:
+  /// An Ingress that has a part in the plan.
+  struct Claim {
+    IngressPointer ingress;
+    Location::Access access;
+    bool refused;  ///< Only of guarded ones, whose paths must not fall to a wider rule then.
+    bool is_guarded() const { return access == Location::Access::kForbidden; }
+  };
+  struct Route {
+    std::string upstream;
+    Location::Access access;
+    std::string_view ns;
+  };
   struct Server {
     const TlsSecret* tls = nullptr;
-    std::map<std::pair<Location::Match, std::string>, std::string> locations;
+    std::map<PathKey, Route> locations;
   };
 
   void problem(const IngressPointer& ingress, std::string_view reason, std::string message) {
     plan_.problems.push_back({ingress, std::string(reason), std::move(message)});
   }
 
-  void add_rules(const IngressPointer& ingress) {
-    for (const auto& rule : ingress->spec.rules) {
+  /// Those of the Ingress itself, or else those of a backend's service.
+  std::vector<std::string> guards_of(const Ingress& ingress) const {
+    std::vector<std::string> guards = api::ingress_guards(ingress.metadata.annotations);
+    std::set<std::string_view> services;
+    for_each_backend_service(ingress, [&](const std::string& name) { services.insert(name); });
+    for (const std::string_view name : services) {
+      const auto service = inputs_.services.find({ingress.metadata.namespace_, std::string(name)});
+      if (!guards.empty() || service == inputs_.services.end()) continue;
+      for (const std::string& guard : api::backend_guards(service->second->metadata.annotations))
+        guards.push_back(fmt::format("{} of service \"{}\"", guard, name));
+    }
+    return guards;
+  }
+
+  /// Empty when nothing speaks against the Ingress.
+  std::string refusal_of(const Ingress& ingress) const {
+    if (rule_count(ingress) > inputs_.max_rules) {
+      return fmt::format("it has more than {} hosts, paths and certificates; split it, or raise --ingress-max-rules",
+                         inputs_.max_rules);
+    }
+    const auto refused = inputs_.refused.find(name_of(ingress));
+    return refused == inputs_.refused.end() ? "" : refused->second;
+  }
+
+  /// Oldest first.
+  std::vector<Claim> sort_out() {
+    std::vector<IngressPointer> ours;
+    for (const auto& ingress : inputs_.ingresses) {
+      if (!ingress->metadata.deletion_timestamp && is_ours(*ingress, inputs_.classes)) ours.push_back(ingress);
+    }
+    std::ranges::sort(ours, {}, [](const IngressPointer& ingress) {
+      const auto& metadata = ingress->metadata;
+      return std::tuple(metadata.creation_timestamp, std::string_view(metadata.namespace_),
+                        std::string_view(metadata.name));
+    });
+    std::vector<Claim> claims;
+    for (const IngressPointer& ingress : ours) {
+      const std::string refusal = refusal_of(*ingress);
+      if (!refusal.empty()) problem(ingress, "Refused", "this Ingress is not served: " + refusal);
+      if (const auto guards = guards_of(*ingress); !guards.empty()) {
+        problem(ingress, "GuardNotEnforced", api::unenforced_guards_message(guards));
+        plan_.guarded.push_back(ingress);
+        claims.push_back({ingress, Location::Access::kForbidden, !refusal.empty()});
+      } else if (refusal.empty()) {
+        plan_.claimed.push_back(ingress);
+        const bool https_only = api::requires_https(*ingress);
+        claims.push_back({ingress, https_only ? Location::Access::kHttpsOnly : Location::Access::kOpen, false});
+      }
+    }
+    return claims;
+  }
+
+  Route route_to(const Claim& claim, const IngressBackend& backend) {
+    return {claim.is_guarded() ? "" : upstream_of(claim.ingress, backend), claim.access,
+            claim.ingress->metadata.namespace_};
+  }
+
+  /// Whether `claim` gets the path. A guard does not displace another namespace's rule, because any tenant could close
+  /// the paths of all others that way.
+  static bool gets_path(const Claim& claim, const Server& server, const PathKey& key) {
+    const auto taken = server.locations.find(key);
+    return taken == server.locations.end() ||
+           (claim.is_guarded() && taken->second.ns == claim.ingress->metadata.namespace_);
+  }
+
+  /// The rules within the limit: all of them, unless the Ingress is refused.
+  auto rules_of(const Claim& claim) const {
+    const auto& rules = claim.ingress->spec.rules;
+    return std::span(rules.data(), std::min<size_t>(rules.size(), inputs_.max_rules));
+  }
+
+  void add_rules(const Claim& claim) {
+    for (const auto& rule : rules_of(claim)) {
       if (!rule.host.empty() && !valid_host(rule.host)) {
-        problem(ingress, "InvalidHost", fmt::format("\"{}\" is no host name", rule.host));
+        problem(claim.ingress, "InvalidHost", fmt::format("\"{}\" is no host name", rule.host));
         continue;
       }
       Server& server = servers_[rule.host];
       if (!rule.ingress_rule_value.http) continue;
       for (const auto& each : rule.ingress_rule_value.http->paths) {
-        std::string path = each.path.empty() ? "/" : each.path;
+        const std::string path = each.path.empty() ? "/" : each.path;
         if (!valid_path(path)) {
           problem(
-              ingress, "InvalidPath",
+              claim.ingress, "InvalidPath",
               fmt::format("a path must begin with /, have no control characters and at most {} others", kLongestPath));
           continue;
         }
-        auto match = Location::Match::kExact;
-        if (each.path_type.value_or("ImplementationSpecific") != "Exact") {
-          match = Location::Match::kBelow;
-          while (path.ends_with('/')) path.pop_back();
-        }
-        // Whoever came first has it.
-        const std::pair key(match, path);
-        if (!server.locations.contains(key)) server.locations[key] = upstream_of(ingress, each.backend);
+        const bool exact = each.path_type.value_or("") == "Exact";
+        const PathKey key = claim.is_guarded() ? guarded_key_of(path, exact) : key_of(path, exact);
+        if (gets_path(claim, server, key)) server.locations[key] = route_to(claim, each.backend);
       }
     }
   }
 
-  void add_default_backend(const IngressPointer& ingress) {
-    if (!ingress->spec.default_backend) return;
-    const std::string upstream = upstream_of(ingress, *ingress->spec.default_backend);
-    const std::pair key(Location::Match::kBelow, std::string());
-    servers_[""].locations.try_emplace(key, upstream);
-    for (const auto& rule : ingress->spec.rules) {
-      if (valid_host(rule.host)) servers_[rule.host].locations.try_emplace(key, upstream);
+  void add_default_backend(const Claim& claim) {
+    if (!claim.ingress->spec.default_backend) return;
+    const Route route = route_to(claim, *claim.ingress->spec.default_backend);
+    const PathKey key(Location::Match::kBelow, "");
+    servers_[""].locations.try_emplace(key, route);
+    for (const auto& rule : rules_of(claim)) {
+      if (valid_host(rule.host)) servers_[rule.host].locations.try_emplace(key, route);
     }
   }
 
@@ -148,31 +228,16 @@ class Planner {
                             secret == inputs_.secrets.end() ? "not found" : secret->second.problem));
         continue;
       }
-      // Without hosts: those of the Ingress's own rules.
-      std::vector<std::string> hosts(tls.hosts.begin(), tls.hosts.end());
-      if (hosts.empty()) {
-        for (const auto& rule : ingress->spec.rules) hosts.push_back(rule.host);
-      }
-      for (const std::string& host : hosts) {
-        if (!host.empty() && !valid_host(host)) continue;
-        // A certificate gives no host: only to those that have rules.
-        for (auto& [own, server] : servers_) {
-          const bool covered = own == host || (host.starts_with("*.") && one_label_below(own, host.substr(2)));
-          if (covered && server.tls == nullptr && belongs_to(*ingress, own)) server.tls = &secret->second;
-        }
+      // A certificate goes only to hosts that the Ingress has rules for, never to another's.
+      const std::set<std::string_view> hosts(tls.hosts.begin(), tls.hosts.end());
+      for (const auto& rule : ingress->spec.rules) {
+        const auto server = servers_.find(rule.host);
+        if (server == servers_.end() || server->second.tls != nullptr) continue;
+        const size_t dot = rule.host.find('.');
+        const bool by_wildcard = dot != std::string::npos && hosts.contains("*" + rule.host.substr(dot));
+        if (hosts.empty() || hosts.contains(rule.host) || by_wildcard) server->second.tls = &secret->second;
       }
     }
-  }
-
-  static bool one_label_below(std::string_view host, std::string_view parent) {
-    const size_t dot = host.find('.');
-    return dot != std::string_view::npos && dot > 0 && host.substr(dot + 1) == parent;
-  }
-
-  /// Another's host must not be given a certificate.
-  static bool belongs_to(const Ingress& ingress, const std::string& host) {
-    const auto& rules = ingress.spec.rules;
-    return std::any_of(rules.begin(), rules.end(), [&](const auto& rule) { return rule.host == host; });
   }
 
   /// The upstream's name; empty when there is no such service or port.
@@ -238,14 +303,24 @@ class Planner {
 }  // namespace
 
 bool is_ours(const Ingress& ingress, const std::vector<std::shared_ptr<const IngressClass>>& classes) {
-  const IngressClass* found = class_of(ingress, classes);
-  return found != nullptr && found->spec.controller == kControllerName;
+  return api::is_own_ingress(ingress, classes);
+}
+
+void for_each_backend_service(const Ingress& ingress, const std::function<void(const std::string& name)>& visit) {
+  const auto of = [&](const IngressBackend& backend) {
+    if (backend.service) visit(backend.service->name);
+  };
+  if (ingress.spec.default_backend) of(*ingress.spec.default_backend);
+  for (const auto& rule : ingress.spec.rules) {
+    if (!rule.ingress_rule_value.http) continue;
+    for (const auto& path : rule.ingress_rule_value.http->paths) of(path.backend);
+  }
 }
 
 std::set<ObjectName> wanted_secrets(const Inputs& inputs) {
   std::set<ObjectName> wanted;
   for (const auto& ingress : inputs.ingresses) {
-    if (!is_ours(*ingress, inputs.classes)) continue;
+    if (!is_ours(*ingress, inputs.classes) || rule_count(*ingress) > inputs.max_rules) continue;
     for (const auto& tls : ingress->spec.tls) {
       if (!tls.secret_name.empty()) wanted.insert({ingress->metadata.namespace_, tls.secret_name});
     }
@@ -257,8 +332,10 @@ Plan make_plan(const Inputs& inputs) { return Planner(inputs).run(); }
 
 Status find_refused(Inputs& inputs, const std::function<Status(const Plan&)>& check) {
   const auto before = std::exchange(inputs.refused, {});
-  std::vector<IngressPointer> claimed = make_plan(inputs).claimed;
-  for (const auto& ingress : claimed) inputs.refused[name_of(*ingress)];
+  const Plan whole = make_plan(inputs);
+  std::vector<IngressPointer> claimed = whole.claimed;
+  claimed.insert(claimed.end(), whole.guarded.begin(), whole.guarded.end());
+  for (const auto& ingress : claimed) inputs.refused[name_of(*ingress)] = "it has not been checked yet";
   TRY(check(make_plan(inputs)));
   const std::function<void(std::span<const IngressPointer>)> admit = [&](std::span<const IngressPointer> some) {
     if (some.empty()) return;

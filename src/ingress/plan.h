@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -18,7 +19,6 @@
 /// https://kubernetes.io/docs/concepts/services-networking/ingress/
 namespace trireme::ingress {
 
-inline constexpr std::string_view kControllerName = "trireme.dev/ingress";
 inline constexpr std::string_view kClassName = "trireme";
 
 struct ObjectName {
@@ -42,6 +42,7 @@ struct Inputs {
   std::map<ObjectName, std::vector<std::shared_ptr<const api::discoveryv1::EndpointSlice>>> slices;  ///< By service.
   std::map<ObjectName, TlsSecret> secrets;    ///< Those of `wanted_secrets`.
   std::map<ObjectName, std::string> refused;  ///< Ingresses to leave out, and why: see `find_refused`.
+  size_t max_rules = SIZE_MAX;  ///< An Ingress with more hosts, paths and certificates together is refused.
 };
 
 /// One port of a service: where its requests go.
@@ -51,10 +52,20 @@ struct Upstream {
 };
 
 struct Location {
-  enum class Match { kExact, kBelow };  ///< kBelow: the path itself (see Plan) and all that begins with path + "/".
+  enum class Match {
+    kExact,
+    kBelow,      ///< The path itself, and all that begins with path + "/".
+    kBeginning,  ///< All that begins with the path, which has no '/' at its end.
+  };
+  enum class Access {
+    kOpen,
+    kHttpsOnly,  ///< Plain HTTP is redirected.
+    kForbidden,  ///< The Ingress has a guard that is not enforced (api/ingress_guards.h): 403.
+  };
   Match match = Match::kExact;
   std::string path;      ///< With kBelow without a '/' at its end; "" is everything.
   std::string upstream;  ///< Empty: there is no such service or port, 503.
+  Access access = Access::kOpen;
 };
 
 struct VirtualServer {
@@ -75,6 +86,7 @@ struct Plan {
   std::vector<Upstream> upstreams;     ///< By name.
   std::vector<Problem> problems;
   std::vector<std::shared_ptr<const Inputs::Ingress>> claimed;  ///< Those that are ours and served; oldest first.
+  std::vector<std::shared_ptr<const Inputs::Ingress>> guarded;  ///< Those that are ours and answered with 403.
 };
 
 /// Whether this controller serves the Ingress: by its class's controller, by the older annotation, or by ours being the
@@ -82,10 +94,14 @@ struct Plan {
 bool is_ours(const Inputs::Ingress& ingress,
              const std::vector<std::shared_ptr<const api::networkingv1::IngressClass>>& classes);
 
+/// Calls `visit` with the name of each backend's service, in the Ingress's namespace.
+void for_each_backend_service(const Inputs::Ingress& ingress,
+                              const std::function<void(const std::string& name)>& visit);
+
 /// The secrets that our Ingresses name.
 std::set<ObjectName> wanted_secrets(const Inputs& inputs);
 
-/// Where two Ingresses claim the same path of a host the older one has it.
+/// Where two Ingresses claim the same path of a host the older one has it; within a namespace a guarded one has it.
 Plan make_plan(const Inputs& inputs);
 
 /// All Ingresses share one configuration, and `check` has refused it: which of them are the reason, with its words, is

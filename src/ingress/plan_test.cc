@@ -6,6 +6,7 @@
 #include <random>
 
 #include "api/codec.h"
+#include "api/ingress_guards.h"
 #include "ingress/nginx_config.h"
 
 namespace trireme::ingress {
@@ -32,6 +33,9 @@ std::string text_of(const Plan& plan) {
       const bool exact = location.match == Location::Match::kExact;
       out += fmt::format(" {}{}{}->{}", exact ? "=" : "", location.path, exact ? "" : "/*",
                          location.upstream.empty() ? "-" : location.upstream);
+      if (location.match == Location::Match::kBeginning) out += "(beginning)";
+      if (location.access != Location::Access::kOpen)
+        out += location.access == Location::Access::kForbidden ? "(403)" : "(https)";
     }
     out += "\n";
   }
@@ -72,6 +76,13 @@ class Planning : public ::testing::Test {
       {{"service":{{"name":"{}","port":{{{}}}}}}}}}]}}}}])",
                        host, path, type, service, port);
   }
+  /// Changes the Ingress that was added last.
+  Ingress& last() {
+    auto copy = std::make_shared<Ingress>(*inputs_.ingresses.back());
+    inputs_.ingresses.back() = copy;
+    return *copy;
+  }
+  void guard() { last().metadata.annotations["nginx.ingress.kubernetes.io/auth-type"] = "basic"; }
   std::string plan() {
     plan_ = make_plan(inputs_);
     return text_of(plan_);
@@ -120,6 +131,105 @@ TEST_F(Planning, HostsAndDefaultBackends) {
             "*.example.com: /*->shop_b_80\n"
             "both.example.com: /*->shop_b_80 /x/*->shop_a_80\n")
       << "of the same age the first by name has it";
+}
+
+TEST_F(Planning, AGuardedPathIsNotServedByAWiderRule) {
+  ingress("wide", rule("www.example.com", "/", "Prefix", "a"), 9);
+  ingress("fallback", R"("defaultBackend":{"service":{"name":"c","port":{"number":80}}})", 9);
+  ingress("public", rule("www.example.com", "/admin/public", "Prefix", "a"));
+  ingress("admin", rule("www.example.com", "/admin", "Prefix", "b"));
+  guard();
+  ingress("pattern", rule("www.example.com", "/ops(/|$)(.*)", "ImplementationSpecific", "b"));
+  guard();
+  ingress("host", rule("secret.example.com", "/", "Prefix", "b"));
+  guard();
+  const std::string expected =
+      ": /*->shop_c_80\n"
+      "secret.example.com: /*->-(403)\n"
+      "www.example.com: /*->shop_a_80 /admin/*->-(403) /admin/public/*->shop_a_80 /ops/*->-(beginning)(403)\n";
+  EXPECT_EQ(plan(), expected);
+  EXPECT_EQ(plan_.claimed.size(), 3U);
+  EXPECT_TRUE(
+      problems().starts_with("GuardNotEnforced: this Ingress is not served, because Trireme's ingress does not enforce "
+                             "nginx.ingress.kubernetes.io/auth-type;"))
+      << problems();
+  inputs_.refused[{"shop", "admin"}] = "a bad certificate";
+  EXPECT_EQ(plan(), expected);
+}
+
+TEST_F(Planning, AGuardClosesAnOlderPathOfItsOwnNamespaceOnly) {
+  ingress("old", rule("www.example.com", "/", "Prefix", "a"), 9);
+  ingress("young", rule("www.example.com", "/", "Prefix", "a"));
+  guard();
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->-(403)\n");
+  last().metadata.namespace_ = "stranger";
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n");
+}
+
+TEST_F(Planning, AGuardOnTheBackendsServiceCounts) {
+  auto service = std::make_shared<Service>(*inputs_.services[{"shop", "a"}]);
+  inputs_.services[{"shop", "a"}] = service;
+  ingress("x", rule("www.example.com", "/", "Prefix", "a"));
+  service->metadata.annotations["service.beta.kubernetes.io/source-range"] = "10.0.0.0/8";
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n");
+  service->metadata.annotations["konghq.com/plugins"] = "key-auth";
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->-(403)\n");
+}
+
+TEST_F(Planning, ForcedHttpsIsEnforced) {
+  ingress("x", rule("www.example.com", "/", "Prefix", "a"));
+  last().metadata.annotations["nginx.ingress.kubernetes.io/ssl-redirect"] = "true";
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n") << "as in ingress-nginx, it needs spec.tls";
+  last().metadata.annotations["nginx.ingress.kubernetes.io/force-ssl-redirect"] = "true";
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80(https)\n");
+}
+
+TEST_F(Planning, AnIngressWithTooManyRulesIsRefusedAlone) {
+  inputs_.max_rules = 2;
+  ingress("small", rule("www.example.com", "/", "Prefix", "a"));
+  ingress("large", rule("large.example.com", "/", "Prefix", "a") + R"(,"tls":[{"secretName":"s"}])");
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n");
+  EXPECT_TRUE(problems().starts_with("Refused: this Ingress is not served: it has more than 2 hosts")) << problems();
+  EXPECT_TRUE(wanted_secrets(inputs_).empty());
+}
+
+TEST(IngressGuards, AreKnownByTheirNames) {
+  const auto is_guard = [](std::string_view text) {
+    const size_t equals = text.find('=');
+    return api::is_ingress_guard(text.substr(0, equals), equals == text.npos ? "x" : text.substr(equals + 1));
+  };
+  for (const std::string_view name :
+       split_list("auth-url auth-tls-secret whitelist-source-range denylist-source-range limit-rps enable-modsecurity "
+                  "enable-owasp-core-rules configuration-snippet server-snippet ssl-ciphers ssl-passthrough "
+                  "proxy-ssl-verify global-rate-limit enable-global-auth=true",
+                  ' ')) {
+    EXPECT_TRUE(is_guard("nginx.ingress.kubernetes.io/" + std::string(name))) << name;
+  }
+  for (const std::string_view text : split_list(
+           "traefik.ingress.kubernetes.io/router.middlewares traefik.ingress.kubernetes.io/router.tls.options "
+           "traefik.ingress.kubernetes.io/router.entrypoints=intranet ingress.kubernetes.io/auth-secret "
+           "haproxy.org/allow-list haproxy.org/rate-limit-requests haproxy-ingress.github.io/oauth "
+           "haproxy.router.openshift.io/ip_whitelist konghq.com/plugins konghq.com/headers.x-key "
+           "projectcontour.io/tls-minimum-protocol-version nginx.org/basic-auth-secret nginx.org/location-snippets "
+           "nginx.com/jwt-key appprotect.f5.com/app-protect-enable=True alb.ingress.kubernetes.io/inbound-cidrs "
+           "alb.ingress.kubernetes.io/scheme=internal alb.ingress.kubernetes.io/wafv2-acl-arn "
+           "alb.ingress.kubernetes.io/mutual-authentication appgw.ingress.kubernetes.io/use-private-ip=true "
+           "k8s.apisix.apache.org/plugin-config-name ingress.pomerium.io/allowed_users zalando.org/skipper-filter "
+           "unknown.example/ip-allowlist",
+           ' ')) {
+    EXPECT_TRUE(is_guard(text)) << text;
+  }
+  for (const std::string_view text : split_list(
+           "nginx.ingress.kubernetes.io/rewrite-target nginx.ingress.kubernetes.io/proxy-body-size "
+           "nginx.ingress.kubernetes.io/cors-allow-methods nginx.ingress.kubernetes.io/enable-global-auth=false "
+           "nginx.ingress.kubernetes.io/configuration-snippet= nginx.ingress.kubernetes.io/ssl-redirect=true "
+           "traefik.ingress.kubernetes.io/router.entrypoints=web,intranet alb.ingress.kubernetes.io/auth-type=none "
+           "alb.ingress.kubernetes.io/scheme=internet-facing cert-manager.io/private-key-rotation-policy "
+           "helm.sh/resource-policy example.com/author checksum/basic-auth kubernetes.io/ingress.class description "
+           "kubectl.kubernetes.io/last-applied-configuration",
+           ' ')) {
+    EXPECT_FALSE(is_guard(text)) << text;
+  }
 }
 
 TEST_F(Planning, Classes) {

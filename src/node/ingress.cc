@@ -18,6 +18,7 @@ Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const clu
   ingress.folder = options.ingress_folder();
   ingress.http_port = options.ingress_http_port;
   ingress.https_port = options.ingress_https_port;
+  ingress.max_rules = options.ingress_max_rules;
   ingress.published = options.node_addresses();
   auto raw = std::make_shared<client::RawClient>(std::move(transport), "trireme-ingress");
   return ingress::IngressController::start(std::move(ingress), {std::move(raw), std::move(clock)});

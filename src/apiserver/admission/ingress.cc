@@ -1,4 +1,5 @@
 #include "api/ingress_class.h"
+#include "api/ingress_guards.h"
 #include "apiserver/admission/plugins.h"
 
 namespace trireme::apiserver::admission {
@@ -15,6 +16,17 @@ class DefaultIngressClassPlugin final : public Plugin {
     if (ingress->metadata.annotations.contains(api::kIngressClass)) return {};
     TRY_ASSIGN(auto classes, caches_->list<api::networkingv1::IngressClass>());
     if (const auto found = api::default_class(classes)) ingress->spec.ingress_class_name = found->metadata.name;
+    return {};
+  }
+
+  /// Warns of an Ingress that Trireme's controller will not serve. Those of other controllers get no warning.
+  Status validate(const Attributes& attributes) override {
+    const auto* ingress = written<api::networkingv1::Ingress>(attributes);
+    if (ingress == nullptr) return {};
+    const std::vector<std::string> guards = api::ingress_guards(ingress->metadata.annotations);
+    if (guards.empty()) return {};
+    TRY_ASSIGN(const auto classes, caches_->list<api::networkingv1::IngressClass>());
+    if (api::is_own_ingress(*ingress, classes)) attributes.warn(api::unenforced_guards_message(guards));
     return {};
   }
 
