@@ -47,12 +47,15 @@ CronJobController::CronJobController(const ControllerContext& context)
     : Controller(context, "cronjob-controller", context.options.concurrent_cron_job_syncs),
       cron_jobs_(context.informers->informer<CronJob>()),
       jobs_(context.informers->informer<Job>()),
+      pods_(context.informers->informer<api::corev1::Pod>()),
       events_(context.events->recorder("cronjob-controller")),
+      backlog_(context),
       creation_skew_("cronjob_controller_job_creation_skew_duration_seconds",
                      "Time between when a cronjob is due, and when the job is created", {},
                      metrics::exponential_bounds(1, 2, 10)),
       newest_(cron_jobs_) {
   index_by_controller(jobs_);
+  index_by_controller(pods_);
   cron_jobs_.add_handler(
       [this](const CronJobPointer& before, const CronJobPointer& after) { on_cron_job(before, after); });
   jobs_.add_handler([this](const JobPointer& before, const JobPointer& after) {
@@ -225,6 +228,15 @@ Result<Outcome> CronJobController::follow_schedule(CronJob& cron_job) {
   return wait ? Outcome::again_after(*wait) : Outcome::done();
 }
 
+bool CronJobController::has_room_for_job(const CronJob& cron_job) {
+  std::vector<PodPointer> pods;
+  for (const ObjectReference& job : cron_job.status.active) {
+    for (PodPointer& pod : pods_.by_index(kByController, job.uid)) pods.push_back(std::move(pod));
+  }
+  const size_t cost = pod_cost(cron_job.spec.job_template.spec.template_);
+  return backlog_.allowed(client::reference_to(cron_job), 1, pods, cost) > 0;
+}
+
 Status CronJobController::start_job(CronJob& cron_job, WallTime scheduled) {
   const CronJobSpec& spec = cron_job.spec;
   const std::string name = job_name(cron_job, scheduled);
@@ -241,6 +253,7 @@ Status CronJobController::start_job(CronJob& cron_job, WallTime scheduled) {
     return {};
   }
   if (spec.concurrency_policy == kReplaceConcurrent) TRY(replace_active(cron_job));
+  if (!has_room_for_job(cron_job)) return {};
 
   Result<Job> made = client().create(job_from_template(cron_job, scheduled));
   if (made.status().is(Reason::kAlreadyExists)) {

@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "controllers/runtime/controller.h"
 #include "controllers/support/newest.h"
+#include "controllers/support/pod_backlog.h"
 
 namespace trireme::controllers {
 
@@ -36,6 +37,8 @@ class CronJobController final : public Controller, public metrics::Source {
   Status follow_jobs(CronJob& cron_job, const std::vector<JobPointer>& jobs);
   /// Starts a job if one is due. `status` may be changed also when it fails.
   Result<Outcome> follow_schedule(CronJob& cron_job);
+  /// Whether the pods of its active jobs together leave room in the backlog for another job's.
+  bool has_room_for_job(const CronJob& cron_job);
   Status start_job(CronJob& cron_job, WallTime scheduled);
   /// Deletes the jobs that still run, for the next to take their place.
   Status replace_active(CronJob& cron_job);
@@ -44,7 +47,9 @@ class CronJobController final : public Controller, public metrics::Source {
 
   client::Informer<CronJob>& cron_jobs_;
   client::Informer<Job>& jobs_;
+  client::Informer<api::corev1::Pod>& pods_;
   client::EventRecorder events_;
+  PodBacklog backlog_;
   metrics::Histograms creation_skew_;
   Newest<CronJob> newest_;
 };

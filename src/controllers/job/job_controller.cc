@@ -42,6 +42,7 @@ JobController::JobController(const ControllerContext& context)
       jobs_(context.informers->informer<Job>()),
       pods_(context.informers->informer<Pod>()),
       events_(context.events->recorder("job-controller")),
+      backlog_(context),
       parallel_(!context.single_threaded) {
   index_by_controller(pods_);
   jobs_.add_handler([this](const JobPointer& before, const JobPointer& after) { on_job(before, after); });
@@ -150,7 +151,7 @@ Result<Outcome> JobController::sync_job(const Job& job, JobMemory& memory, JobMe
   } else {
     const bool manage = !job.metadata.deletion_timestamp;
     if (manage) {
-      const PodPlan plan = plan_pods(sync);
+      const PodPlan plan = plan_within_backlog(sync);
       if (plan.wait) wait = std::min(wait.value_or(*plan.wait), *plan.wait);
       if (!plan.remove.empty()) {
         action = JobMetrics::Action::kPodsDeleted;
@@ -308,6 +309,18 @@ JobController::Changes JobController::delete_pods(JobSync& sync, JobMemory& memo
     if (released.contains(pod.pod->metadata.uid)) pod.tracked = false;
   }
   return changes;
+}
+
+PodPlan JobController::plan_within_backlog(const JobSync& sync) {
+  PodPlan plan = plan_pods(sync);
+  if (plan.create == 0) return plan;
+  std::vector<PodPointer> pods;
+  for (const JobPod& pod : sync.pods) {
+    if (!pod.deleted) pods.push_back(pod.pod);
+  }
+  plan.create = backlog_.allowed(client::reference_to(sync.job), plan.create, pods, pod_cost(sync.job.spec.template_));
+  if (plan.create == 0 && !plan.wait) plan.wait = PodBacklog::kRepeatEvent;
+  return plan;
 }
 
 JobController::Changes JobController::create_pods(const JobSync& sync, JobMemory& memory, const PodPlan& plan) {

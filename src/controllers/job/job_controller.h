@@ -13,6 +13,7 @@
 #include "controllers/job/job_sync.h"
 #include "controllers/job/tracking.h"
 #include "controllers/runtime/controller.h"
+#include "controllers/support/pod_backlog.h"
 
 namespace trireme::controllers {
 
@@ -51,6 +52,8 @@ class JobController final : public Controller, public metrics::Source {
   };
   /// `uncounted`: the pods' finalizers go first, so that they do not count as failed.
   Changes delete_pods(JobSync& sync, JobMemory& memory, const std::vector<PodPointer>& pods, bool uncounted);
+  /// `plan_pods`, with no more new pods than the backlog allows.
+  PodPlan plan_within_backlog(const JobSync& sync);
   Changes create_pods(const JobSync& sync, JobMemory& memory, const PodPlan& plan);
   Status remove_finalizer(const Pod& pod);
   /// Pods that run without the finalizer, because the controller died between taking it off and deleting them, and that
@@ -66,6 +69,7 @@ class JobController final : public Controller, public metrics::Source {
   client::Informer<Job>& jobs_;
   client::Informer<Pod>& pods_;
   client::EventRecorder events_;
+  PodBacklog backlog_;
   JobMetrics metrics_;
   const bool parallel_;
   std::mutex mutex_;

@@ -6,17 +6,6 @@
 
 namespace trireme::controllers {
 
-namespace {
-
-bool was_refused(const api::corev1::Pod& pod) {
-  if (pod.status.phase != api::corev1::kPodFailed) return false;
-  const auto began = [](const api::corev1::ContainerStatus& status) { return !status.container_id.empty(); };
-  return std::ranges::none_of(pod.status.init_container_statuses, began) &&
-         std::ranges::none_of(pod.status.container_statuses, began);
-}
-
-}  // namespace
-
 std::vector<PodPointer> refused_pods(const std::string& owner, std::span<const PodPointer> pods) {
   std::vector<PodPointer> out;
   for (const PodPointer& pod : pods) {

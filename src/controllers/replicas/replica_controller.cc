@@ -81,8 +81,7 @@ ReplicaController<T>::ReplicaController(const ControllerContext& context, std::s
       owners_(context.informers->informer<T>()),
       pods_(context.informers->informer<Pod>()),
       finder_(owners_, Kind<T>::selector, [this](std::string key) { this->enqueue(std::move(key)); }),
-      manager_(context.client, context.clock, context.events->recorder(std::move(component)),
-               !context.single_threaded) {
+      manager_(context, std::move(component)) {
   index_by_controller(pods_);
   index_by_controller(owners_);
   owners_.add_handler([this](const Pointer& before, const Pointer& after) {

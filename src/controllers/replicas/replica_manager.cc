@@ -148,7 +148,7 @@ ReplicaManager::Scaling ReplicaManager::scale(const ReplicaOwner& owner, const s
                                               const std::vector<PodPointer>& refused,
                                               const std::function<std::vector<PodPointer>()>& related) {
   const auto wanted = static_cast<size_t>(std::max(owner.replicas, 0));
-  if (active.size() < wanted) return owner.pod_template ? create(owner, wanted - active.size(), refused) : Scaling();
+  if (active.size() < wanted) return owner.pod_template ? create(owner, active, refused) : Scaling();
   if (active.size() > wanted) {
     const size_t count = std::min(active.size() - wanted, kBurst);
     log::debug("Deleting replicas", {{"owner", owner.reference.name}, {"have", active.size()}, {"want", wanted}});
@@ -160,13 +160,21 @@ ReplicaManager::Scaling ReplicaManager::scale(const ReplicaOwner& owner, const s
   return {};
 }
 
-ReplicaManager::Scaling ReplicaManager::create(const ReplicaOwner& owner, size_t missing,
+ReplicaManager::Scaling ReplicaManager::create(const ReplicaOwner& owner, const std::vector<PodPointer>& active,
                                                const std::vector<PodPointer>& refused) {
   const Refusals::Pause pause = refusals_.pause(owner.reference.uid, refused, clock_->monotonic());
   Scaling out;
   if (pause.places > 0) out.look_again = pause.left;
-  const size_t count = std::min(missing - std::min(missing, pause.places), kBurst);
-  if (count == 0) return out;
+  const size_t missing = static_cast<size_t>(owner.replicas) - active.size();
+  const size_t due = std::min(missing - std::min(missing, pause.places), kBurst);
+  if (due == 0) return out;
+  std::vector<PodPointer> pods = active;
+  pods.insert(pods.end(), refused.begin(), refused.end());
+  const size_t count = backlog_.allowed(owner.reference, due, pods, pod_cost(*owner.pod_template), pause.places > 0);
+  if (count == 0) {
+    out.look_again = out.look_again.value_or(PodBacklog::kRepeatEvent);
+    return out;
+  }
   log::debug("Creating replicas", {{"owner", owner.reference.name}, {"missing", missing}, {"now", count}});
   BatchResult made = slow_start(count, parallel_, [&](size_t) { return create_one(owner); });
   if (made.failure.ok() || namespace_is_ending(made.failure)) return out;

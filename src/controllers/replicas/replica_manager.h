@@ -13,6 +13,7 @@
 #include "base/metrics.h"
 #include "client/event_recorder.h"
 #include "controllers/replicas/refusals.h"
+#include "controllers/support/pod_backlog.h"
 #include "controllers/support/pods.h"
 #include "controllers/support/recent_writes.h"
 
@@ -55,9 +56,13 @@ class ReplicaManager {
   /// At most so many pods are created or deleted in one pass.
   static constexpr size_t kBurst = 500;
 
-  /// `parallel`: see run_batch.
-  ReplicaManager(client::Client client, std::shared_ptr<Clock> clock, client::EventRecorder events, bool parallel)
-      : client_(std::move(client)), clock_(std::move(clock)), events_(std::move(events)), parallel_(parallel) {}
+  /// `component` signs the events.
+  ReplicaManager(const ControllerContext& context, std::string component)
+      : client_(context.client),
+        clock_(context.clock),
+        events_(context.events->recorder(std::move(component))),
+        parallel_(!context.single_threaded),
+        backlog_(context) {}
 
   /// Of `candidates` (everything that might concern the owner) those that are its own and active, after adopting and
   /// releasing. `confirm` asks the server once, before the first adoption, whether the owner still lives as known.
@@ -67,7 +72,7 @@ class ReplicaManager {
   struct Scaling {
     std::string failure_reason;  ///< "FailedCreate", "FailedDelete", or empty.
     Status failure;
-    std::optional<Duration> look_again;  ///< When pods that a kubelet has refused may be replaced.
+    std::optional<Duration> look_again;  ///< Set while missing pods are held back.
   };
   /// Brings the number of `active` pods to what the owner asks for. `refused`: see refused_pods. `related` gives the
   /// pods that count as a crowd on a node when some must go (choose_for_deletion); it is asked only then.
@@ -83,7 +88,8 @@ class ReplicaManager {
   const RecentWrites& recent() const { return recent_; }
 
  private:
-  Scaling create(const ReplicaOwner& owner, size_t missing, const std::vector<PodPointer>& refused);
+  Scaling create(const ReplicaOwner& owner, const std::vector<PodPointer>& active,
+                 const std::vector<PodPointer>& refused);
   void note_ages(const std::vector<PodPointer>& active, const std::vector<PodPointer>& chosen);
   Status create_one(const ReplicaOwner& owner);
   Status delete_one(const ReplicaOwner& owner, const api::corev1::Pod& pod);
@@ -92,6 +98,7 @@ class ReplicaManager {
   std::shared_ptr<Clock> clock_;
   client::EventRecorder events_;
   const bool parallel_;
+  PodBacklog backlog_;
   RecentWrites recent_;
   Refusals refusals_;
   metrics::Histograms deletion_ages_{

@@ -74,6 +74,16 @@ void add_flags(FlagSet& flags, ControllerOptions& options) {
       .in_configz("NodeLifecycleController.LargeClusterSizeThreshold");
   flags.add("terminated-pod-gc-threshold", &options.terminated_pod_gc_threshold, "finished pods that are kept; 0: all")
       .in_configz("PodGCController.TerminatedPodGCThreshold");
+  flags.add("max-unscheduled-pods", &options.max_unscheduled_pods,
+            "pods of one owner that may wait for a node before no more are created; fewer if over 4 KiB; 0: no limit");
+  flags
+      .add("disable-force-detach-on-timeout", &options.disable_force_detach_on_timeout,
+           "detach a volume from a silent node only when the node has the taint out-of-service")
+      .in_configz("AttachDetachController.DisableForceDetachOnTimeout");
+  flags
+      .add("enable-dynamic-provisioning", &options.enable_dynamic_provisioning,
+           "ask provisioners for volumes that claims need")
+      .in_configz("PersistentVolumeBinderController.VolumeConfiguration.EnableDynamicProvisioning");
   flags
       .add("cluster-signing-duration", &options.cluster_signing_duration,
            "longest validity of certificates that are signed on request")

@@ -36,6 +36,11 @@ struct ControllerOptions {
   double unhealthy_zone_threshold = 0.55;
   int large_cluster_size_threshold = 50;
   int terminated_pod_gc_threshold = 12'500;  ///< Zero or less: never.
+  int max_unscheduled_pods = 2000;           ///< Of one owner (support/pod_backlog.h). Zero or less: no limit.
+
+  // Volumes.
+  bool disable_force_detach_on_timeout = false;
+  bool enable_dynamic_provisioning = true;
 
   // Certificates. Without an authority nothing is signed.
   std::string cluster_signing_certificate_pem;  ///< --cluster-signing-cert-file

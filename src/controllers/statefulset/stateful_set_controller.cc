@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <span>
 
+#include "api/codec.h"
 #include "controllers/history/revisions.h"
 #include "controllers/runtime/batches.h"
 #include "controllers/statefulset/plan.h"
@@ -50,6 +51,8 @@ class StatefulSetController::Pass {
   };
   /// Makes claims that are missing and keeps the owners of the others. `pod` is null before the pod is made.
   Result<Claims> see_to_claims(int32_t ordinal, const Pod* pod);
+  /// Takes the new pods out of a parallel set's plan that the backlog has no room for.
+  void fit_to_backlog(Plan& next);
   Status follow(const Plan& next);
   Status take_all(std::span<const Step> steps);
   /// Gives the claims of all pods that are one too many to whom the retention policy says: one that terminates already
@@ -79,13 +82,32 @@ Result<Outcome> StatefulSetController::Pass::run() {
     return Outcome::done();
   }
   TRY(find_revisions());
-  const Plan next = plan(set_, members_, update_->metadata.name, now_);
+  Plan next = plan(set_, members_, update_->metadata.name, now_);
+  fit_to_backlog(next);
   const Status failure = follow(next);
   if (namespace_is_ending(failure)) return Outcome::done();
   TRY(write_status(current_->metadata.name, update_->metadata.name));
   TRY(clean_up());
   if (!failure.ok()) return failure;
   return next.look_again ? Outcome::again_after(*next.look_again) : Outcome::done();
+}
+
+void StatefulSetController::Pass::fit_to_backlog(Plan& next) {
+  const auto wanted = static_cast<size_t>(std::ranges::count(next.steps, Step::Kind::kCreate, &Step::kind));
+  if (wanted == 0 || set_.spec.pod_management_policy != api::appsv1::kParallelPodManagement) return;
+  // Condemned pods do not count, because they are deleted only after the missing ones have been created.
+  std::vector<PodPointer> pods;
+  for (const Slot& slot : members_.slots) {
+    if (slot.pod) pods.push_back(slot.pod);
+  }
+  size_t cost = pod_cost(set_.spec.template_);
+  for (const auto& claim : set_.spec.volume_claim_templates) cost += kClaimCost + api::encode_json(claim).size();
+  const size_t allowed = controller_.backlog_.allowed(client::reference_to(set_), wanted, pods, cost);
+  if (allowed == wanted) return;
+  size_t seen = 0;
+  std::erase_if(next.steps, [&](const Step& step) { return step.kind == Step::Kind::kCreate && ++seen > allowed; });
+  if (next.settled) *next.settled -= wanted - allowed;
+  if (!next.look_again) next.look_again = PodBacklog::kRepeatEvent;
 }
 
 Status StatefulSetController::Pass::follow(const Plan& next) {
@@ -272,7 +294,8 @@ StatefulSetController::StatefulSetController(const ControllerContext& context)
       claims_(context.informers->informer<PersistentVolumeClaim>()),
       revisions_(context.informers->informer<ControllerRevision>()),
       events_(context.events->recorder("statefulset-controller")),
-      finder_(sets_, selector_of, [this](std::string key) { enqueue(std::move(key)); }) {
+      finder_(sets_, selector_of, [this](std::string key) { enqueue(std::move(key)); }),
+      backlog_(context) {
   index_by_controller(pods_);
   index_by_controller(revisions_);
   sets_.add_handler([this](const auto& before, const auto& after) {

@@ -6,6 +6,7 @@
 #include "api/types/corev1.h"
 #include "controllers/runtime/controller.h"
 #include "controllers/support/owned_pods.h"
+#include "controllers/support/pod_backlog.h"
 #include "controllers/support/write_fence.h"
 
 namespace trireme::controllers {
@@ -27,6 +28,7 @@ class StatefulSetController final : public Controller {
   client::Informer<api::appsv1::ControllerRevision>& revisions_;
   client::EventRecorder events_;
   const OwnerFinder<api::appsv1::StatefulSet> finder_;
+  PodBacklog backlog_;
   WriteFences fences_;
 };
 

@@ -1,5 +1,6 @@
 #include "controllers/support/pods.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "api/conditions.h"
@@ -27,6 +28,13 @@ bool is_finished(const Pod& pod) {
 }
 
 bool is_active(const Pod& pod) { return !is_finished(pod) && !pod.metadata.deletion_timestamp; }
+
+bool was_refused(const Pod& pod) {
+  if (pod.status.phase != api::corev1::kPodFailed) return false;
+  const auto began = [](const api::corev1::ContainerStatus& status) { return !status.container_id.empty(); };
+  return std::ranges::none_of(pod.status.init_container_statuses, began) &&
+         std::ranges::none_of(pod.status.container_statuses, began);
+}
 
 bool is_ready(const Pod& pod) {
   const auto* condition = api::find_condition(pod.status.conditions, api::corev1::kPodReady);

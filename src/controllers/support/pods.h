@@ -25,6 +25,9 @@ bool is_active(const api::corev1::Pod& pod);
 /// Succeeded or Failed.
 bool is_finished(const api::corev1::Pod& pod);
 
+/// It failed before any of its containers began: a kubelet has refused it, or its node is gone.
+bool was_refused(const api::corev1::Pod& pod);
+
 bool is_ready(const api::corev1::Pod& pod);
 /// When it became ready; nothing when it is not.
 std::optional<WallTime> ready_since(const api::corev1::Pod& pod);
