@@ -74,6 +74,9 @@ int controller_manager(const std::vector<std::string>& words) {
   flags.add("root-ca-file", &files.root_ca, "certificate authority published to every namespace");
   flags.add("controllers", &selection, "controllers to run: * for all, name, -name; empty for none")
       .in_configz("Generic.Controllers");
+  bool collects_garbage = true;
+  flags.add("enable-garbage-collector", &collects_garbage, "delete objects whose owners are deleted")
+      .in_configz("GarbageCollectorController.EnableGarbageCollector");
   std::string cluster_cidr;
   flags.add("cluster-cidr", &cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range")
       .in_configz("KubeCloudShared.ClusterCIDR");
@@ -103,8 +106,10 @@ int controller_manager(const std::vector<std::string>& words) {
     }
     for (const std::string_view range : split_list(cluster_cidr)) controller_options.cluster_cidrs.emplace_back(range);
     TRY(controllers::check_load_balancer_options(controller_options));
-    TRY_ASSIGN(const auto selected, controllers::select_controllers(controllers::all_controllers(),
-                                                                    fmt::format("{}", fmt::join(selection, ","))));
+    // The first rule that names a controller counts.
+    const std::string rules =
+        fmt::format("{}{}", collects_garbage ? "" : "-garbagecollector,", fmt::join(selection, ","));
+    TRY_ASSIGN(const auto selected, controllers::select_controllers(controllers::all_controllers(), rules));
     const auto configz = [&] { return components::configz(flags, "kubecontrollermanager.config.k8s.io"); };
     const auto make = [&](const auto& raw, const auto& clock) {
       controllers::ControllerContext context{client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock),

@@ -201,6 +201,7 @@ AttachDetachController::Hold AttachDetachController::hold(const Node* node, cons
                                                           const std::string& unique_name) {
   if (node && std::ranges::count(node->status.volumes_in_use, unique_name) == 0) return {};
   if (node && is_out_of_service(*node)) return {.left = {}, .forced_by = "out-of-service"};
+  if (context().options.disable_force_detach_on_timeout) return {.left = Duration::zero(), .forced_by = {}};
   const Duration now = clock().monotonic();
   const Duration since = unwanted_since_.emplace(attachment.metadata.name, now).first->second;
   const Duration left = since + kMaxHold - now;

@@ -120,6 +120,18 @@ TEST_F(LocalPathSuite, AClaimBecomesADirectoryAndGoesWithIt) {
   ASSERT_TRUE(nodes_->until([&] { return !nodes_->get("", "n1")->metadata.annotations.contains(key); }));
 }
 
+TEST_F(LocalPathSuite, NothingIsProvisionedWhenThatIsSwitchedOff) {
+  run(kVolumes, {.enable_dynamic_provisioning = false});
+  make_node("n1");
+  ASSERT_TRUE(until_seen<StorageClass>("", "local-path", [](const auto&) { return true; }));
+  create(claim("data", kGi, "local-path"));
+  select_node("data", "n1");
+  ASSERT_TRUE(until_seen<Claim>(
+      "default", "data", [](const Claim& each) { return each.metadata.annotations.contains(api::kSelectedNode); }));
+  ASSERT_TRUE(until_quiet());
+  EXPECT_FALSE(client().get<Claim>("default", "data")->metadata.annotations.contains(api::kStorageProvisioner));
+}
+
 TEST_F(LocalPathSuite, AVolumeDeletedBeforeItsClaimTakesItsDirectoryToo) {
   const std::string name = provide_volume();
   ASSERT_FALSE(name.empty());
@@ -404,7 +416,7 @@ class AttachSuite : public LocalPathSuite {
     LocalPathSuite::SetUp();
     attachments_.emplace(raw());
     events_seen_.emplace(raw());
-    run("persistentvolume-binder-controller,persistentvolume-attach-detach-controller");
+    run("persistentvolume-binder-controller,persistentvolume-attach-detach-controller", options_);
     for (const char* name : {"n1", "n2"}) {
       Node made = node(name);
       made.metadata.annotations.insert_or_assign("volumes.kubernetes.io/controller-managed-attach-detach",
@@ -451,6 +463,7 @@ class AttachSuite : public LocalPathSuite {
     ASSERT_TRUE(remove<Pod>("default", name, now).ok());
   }
 
+  ControllerOptions options_;
   std::optional<Watched<VolumeAttachment>> attachments_;
   std::optional<Watched<Event>> events_seen_;
 };
@@ -515,6 +528,32 @@ TEST_F(AttachSuite, ADeadNodeHoldsAVolumeNoLongerThanSixMinutes) {
   EXPECT_FALSE(attachments_->until([&] { return !attachments_->get("", on("n1")); }, std::chrono::milliseconds(200)));
   ASSERT_TRUE(advance_until(*attachments_, std::chrono::minutes(1),
                             [&] { return attachments_->get("", on("n1")) == nullptr; }));
+}
+
+class PatientAttachSuite : public AttachSuite {
+ protected:
+  PatientAttachSuite() { options_.disable_force_detach_on_timeout = true; }
+};
+
+TEST_F(PatientAttachSuite, ADeadNodeHoldsAVolumeUntilItIsOutOfService) {
+  create(user("web", "data", "n1"));
+  ASSERT_TRUE(exists("n1", true));
+  set_attached("n1");
+  set_in_use("n1", true, "Unknown");
+  ASSERT_TRUE(until_seen<Node>("", "n1", [](const Node& each) { return !each.status.volumes_in_use.empty(); }));
+  end_pod("web");
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_TRUE(until_quiet());
+    clock_->advance(std::chrono::hours(1));
+  }
+  ASSERT_TRUE(until_quiet());
+  EXPECT_TRUE(client().get<VolumeAttachment>("", on("n1")).ok());
+  change<Node>("", "n1", [](Node& each) {
+    auto& taint = each.spec.taints.emplace_back();
+    taint.key = "node.kubernetes.io/out-of-service";
+    taint.effect = "NoExecute";
+  });
+  EXPECT_TRUE(exists("n1", false));
 }
 
 TEST_F(AttachSuite, PodsOfADeletedNodeKeepTheirVolume) {

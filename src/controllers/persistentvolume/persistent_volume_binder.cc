@@ -200,6 +200,7 @@ void PersistentVolumeBinder::tell_what_it_waits_for(const Claim& claim) {
 }
 
 Status PersistentVolumeBinder::provision(const Claim& claim) {
+  if (!context().options.enable_dynamic_provisioning) return {};
   const std::string name = api::class_of(claim);
   const ClassPointer storage_class = classes_.get("", name);
   if (!storage_class) {
