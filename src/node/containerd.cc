@@ -6,8 +6,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <charconv>
 #include <cstring>
 #include <fstream>
+#include <map>
 #include <thread>
 
 #include "base/text.h"
@@ -19,6 +22,7 @@ namespace {
 
 constexpr long kOverlayFilesystem = 0x794c7630;
 constexpr int kCapSysResource = 24;
+constexpr std::string_view kGeneratedComment = "# Written by trireme at every start; changes are lost.\n";
 constexpr auto kStopGrace = std::chrono::seconds(10);
 constexpr std::string_view kOomScoreAdjustment = "-999";  // as containerd's own unit has it
 
@@ -75,6 +79,24 @@ std::string other_runtimes() {
   return text;
 }
 
+/// containerd 2.1 replaces `bin_dir` by `bin_dirs`, which older ones ignore.
+std::string cni_programs_setting(const std::string& folder) {
+  // "containerd github.com/containerd/containerd/v2 v2.1.4 75cb2b7"; Debian's has no "v".
+  const std::string text =
+      linux::run_program({"containerd", "--version"}, {.timeout = std::chrono::seconds(10)}).value_or("");
+  const std::vector<std::string_view> words = split_list(text, ' ');
+  std::string_view version = words.size() > 2 ? words[2] : "";
+  if (version.starts_with('v')) version.remove_prefix(1);
+  const std::vector<std::string_view> numbers = split(version, '.');
+  const auto number = [&](size_t i) {
+    int value = 0;
+    if (i < numbers.size()) std::from_chars(numbers[i].data(), numbers[i].data() + numbers[i].size(), value);
+    return value;
+  };
+  const bool has_list = std::pair(number(0), number(1)) >= std::pair(2, 1);
+  return has_list ? "bin_dirs = [" + toml_string(folder) + "]" : "bin_dir = " + toml_string(folder);
+}
+
 std::string configuration(const ContainerdOptions& options, const std::string& socket) {
   return fmt::format(
       R"(# Written by trireme at every start; changes are lost.
@@ -103,7 +125,7 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
       runtime_type = "io.containerd.runc.v2"
 {other_runtimes}  [plugins."io.containerd.grpc.v1.cri".cni]
-    bin_dir = {cni_programs}
+    {cni_programs}
     conf_dir = {cni_configuration}
   [plugins."io.containerd.grpc.v1.cri".registry]
     config_path = {registries}
@@ -113,22 +135,43 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
       fmt::arg("state", toml_string(options.folder + "/state")), fmt::arg("socket", toml_string(socket)),
       fmt::arg("sandbox", toml_string(options.sandbox_image)), fmt::arg("restrict", !may_lower_oom_score()),
       fmt::arg("snapshotter", toml_string(snapshotter(options.folder))),
-      fmt::arg("cni_programs", toml_string(options.cni_program_folder)),
+      fmt::arg("cni_programs", cni_programs_setting(options.cni_program_folder)),
       fmt::arg("cni_configuration", toml_string(options.cni_config_folder)),
       fmt::arg("registries", toml_string(options.folder + "/registries")));
 }
 
-/// containerd's per-host files: the mirror is asked first, then the host itself.
+std::string hosts_file_text(const std::string& host, const std::vector<std::string>& mirrors) {
+  std::string text = fmt::format("server = \"https://{}\"\n", host == "docker.io" ? "registry-1.docker.io" : host);
+  for (const std::string& url : mirrors)
+    text += fmt::format("\n[host.{}]\n  capabilities = [\"pull\", \"resolve\"]\n", toml_string(url));
+  return text;
+}
+
+/// Whether `write_mirrors` wrote the text. Earlier releases wrote one mirror and no comment.
+bool is_generated_hosts_file(const std::string& host, std::string_view text) {
+  if (text.starts_with(kGeneratedComment)) return true;
+  const std::vector<std::string_view> between_quotes = split(text, '"');
+  return between_quotes.size() > 3 && text == hosts_file_text(host, {std::string(between_quotes[3])});
+}
+
+/// containerd's per-host files: the mirrors are asked in order, then the host itself. The files of hosts that have no
+/// mirror any more are removed, unless an administrator wrote them.
 Status write_mirrors(const ContainerdOptions& options) {
+  const std::string registries = options.folder + "/registries/";
+  std::map<std::string, std::vector<std::string>> mirrors;
   for (const auto& [host, url] : options.registry_mirrors) {
-    std::string folder = options.folder + "/registries/" + host;
-    TRY(linux::make_dirs(folder));
-    std::string server = host == "docker.io" ? "registry-1.docker.io" : host;
-    TRY(linux::replace_file(
-        folder + "/hosts.toml",
-        fmt::format("server = \"https://{}\"\n\n[host.{}]\n  capabilities = [\"pull\", \"resolve\"]\n", server,
-                    toml_string(url)),
-        0644));
+    if (std::ranges::count(mirrors[host], url) == 0) mirrors[host].push_back(url);
+  }
+  for (const std::string& host : linux::list_dir(registries)) {
+    const std::string file = registries + host + "/hosts.toml";
+    if (mirrors.contains(host) || !is_generated_hosts_file(host, linux::read_file(file).value_or(""))) continue;
+    TRY(linux::remove_tree(file));
+    ::rmdir((registries + host).c_str());  // It stays if it has certificates.
+  }
+  for (const auto& [host, urls] : mirrors) {
+    TRY(linux::make_dirs(registries + host));
+    TRY(linux::replace_file(registries + host + "/hosts.toml",
+                            std::string(kGeneratedComment) + hosts_file_text(host, urls), 0644));
   }
   return {};
 }
@@ -150,16 +193,16 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
   TRY_ASSIGN(const std::string text, linux::read_file(folder + "/config.toml"));
   const auto setting = [&](std::string_view name) -> std::string {
     for (const std::string_view line : split_list(text, '\n')) {
-      const auto value = line.starts_with(name) ? line.find(" = \"") : std::string_view::npos;
-      if (value == name.size() && line.ends_with('"'))
-        return std::string(line.substr(value + 4, line.size() - value - 5));
+      const size_t open = line.find('"'), close = line.rfind('"');
+      if (line.substr(0, line.find(" = ")) == name && open < close)
+        return std::string(line.substr(open + 1, close - open - 1));
     }
     return {};
   };
   ContainerdOptions options;
   options.folder = folder;
   options.cni_config_folder = setting("conf_dir");
-  options.cni_program_folder = setting("bin_dir");
+  options.cni_program_folder = setting("bin_dir") + setting("bin_dirs");  // The file has one of them.
   options.sandbox_image = setting("sandbox_image");
   return options;
 }

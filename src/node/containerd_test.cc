@@ -36,8 +36,9 @@ class ContainerdTest : public ::testing::Test {
   }
 
   /// `before`: a line of shell that it begins with.
-  void install(const std::string& before) const {
-    const std::string program = "#!/bin/sh\n" + before + "\nexec tail -f \"$2\"\n";
+  void install(const std::string& before, const std::string& version = "1.6.20~ds1") const {
+    const std::string program = "#!/bin/sh\n[ $1 = --version ] && exec echo containerd example.com/v2 " + version +
+                                " abc\n" + before + "\nexec tail -f \"$2\"\n";
     ASSERT_TRUE(linux::write_file(folder_ + "/bin/containerd", program, 0755).ok());
   }
   std::vector<pid_t> running() const {
@@ -81,6 +82,51 @@ TEST_F(ContainerdTest, OneThatCannotBeNotedIsEnded) {
   options.folder = options_.containerd_folder();
   EXPECT_FALSE(Containerd::start(options).ok());
   EXPECT_THAT(running(), IsEmpty());
+}
+
+TEST_F(ContainerdTest, MirrorsAreListedInOrderAndRemovedWithTheirSetting) {
+  install("");
+  ContainerdOptions options;
+  options.folder = options_.containerd_folder();
+  const std::string registries = options.folder + "/registries";
+  const auto put = [&](const std::string& host, const std::string& more) {
+    ASSERT_TRUE(linux::make_dirs(registries + "/" + host).ok());
+    const std::string text =
+        "server = \"https://" + host + "\"\n\n[host.\"http://m\"]\n  capabilities = [\"pull\", \"resolve\"]\n" + more;
+    ASSERT_TRUE(linux::write_file(registries + "/" + host + "/hosts.toml", text).ok());
+  };
+  put("earlier-release.test", "");
+  put("by-hand.test", "  skip_verify = true\n");
+  const auto start = [&] {
+    const auto started = Containerd::start(options);
+    ASSERT_TRUE(started.ok()) << started.status().to_string();
+    (*started)->stop();
+  };
+  options.registry_mirrors = {{"a.test", "http://z"}, {"a.test", "http://b"}, {"a.test", "http://z"}};
+  start();
+  EXPECT_THAT(linux::list_dir(registries), testing::ElementsAre("a.test", "by-hand.test"));
+  EXPECT_THAT(*linux::read_file(registries + "/a.test/hosts.toml"),
+              testing::EndsWith("\"https://a.test\"\n\n[host.\"http://z\"]\n  capabilities = [\"pull\", \"resolve\"]\n"
+                                "\n[host.\"http://b\"]\n  capabilities = [\"pull\", \"resolve\"]\n"));
+  options.registry_mirrors.clear();
+  start();
+  EXPECT_THAT(linux::list_dir(registries), testing::ElementsAre("by-hand.test"));
+}
+
+TEST_F(ContainerdTest, TheFolderOfCniPluginsIsSetAsItsVersionExpects) {
+  ContainerdOptions options;
+  options.folder = options_.containerd_folder();
+  options.cni_program_folder = "/cni";
+  for (const auto& [version, line] : {std::pair("1.7.24~ds1", "bin_dir = \"/cni\"\n"),
+                                      {"v2.0.5", "bin_dir = \"/cni\"\n"},
+                                      {"v2.1.0", "bin_dirs = [\"/cni\"]\n"}}) {
+    install("", version);
+    const auto started = Containerd::start(options);
+    ASSERT_TRUE(started.ok()) << started.status().to_string();
+    (*started)->stop();
+    EXPECT_THAT(*linux::read_file(options.folder + "/config.toml"), testing::HasSubstr(line)) << version;
+    EXPECT_EQ(last_containerd_options(options.folder)->cni_program_folder, "/cni") << version;
+  }
 }
 
 }  // namespace
