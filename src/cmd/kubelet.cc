@@ -1,7 +1,12 @@
 #include "kubelet/kubelet.h"
 
+#include <fcntl.h>
+#include <sys/file.h>
+
+#include <cerrno>
 #include <memory>
 
+#include "base/log.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
 #include "components/component.h"
@@ -11,6 +16,8 @@
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
 #include "kubelet/node/machine.h"
+#include "linux/descriptor.h"
+#include "linux/file.h"
 #include "node/policy_hooks.h"
 
 namespace trireme::cmd {
@@ -20,6 +27,7 @@ struct KubeletFlags {
   components::CommonOptions common;
   std::string config_file;
   std::string config_folder;
+  std::string lock_file;
   bool network_policy = true;
   trireme::kubelet::KubeletOptions options;
 };
@@ -29,10 +37,24 @@ FlagSet kubelet_flags(KubeletFlags& given) {
   flags.add("config", &given.config_file, "a KubeletConfiguration; flags count for more");
   flags.add("config-dir", &given.config_folder,
             "a folder of *.conf files that override fields of --config, in the order of their names");
+  flags.add("lock-file", &given.lock_file, "wait until no other process has locked this file, then lock it");
   flags.add("network-policy", &given.network_policy, "keep network policies in force for this node's pods");
   trireme::kubelet::add_flags(flags, given.options);
   components::add_upstream_flags(flags, "kubelet");
   return flags;
+}
+
+/// The lock lasts as long as the result.
+Result<linux::Descriptor> take_lock_file(const std::string& path, const std::stop_token& stop) {
+  linux::Descriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!file.valid()) return linux::errno_status("open --lock-file", path, errno);
+  for (bool first = true; ::flock(file.get(), LOCK_EX | LOCK_NB) != 0; first = false) {
+    if (errno != EWOULDBLOCK) return linux::errno_status("lock", path, errno);
+    if (first) log::info("Waiting for another process to release the lock file", {{"file", path}});
+    if (!real_clock()->sleep_for(std::chrono::seconds(1), stop))
+      return Status::timeout("stopped while waiting for " + path);
+  }
+  return file;
 }
 
 }  // namespace
@@ -52,11 +74,15 @@ int kubelet(const std::vector<std::string>& words) {
   trireme::kubelet::KubeletOptions kubelet_options = given.options;
   trireme::kubelet::protect_from_oom_killer(kubelet_options);
 
+  linux::Descriptor lock;
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<policy::Enforcer> policies;
   std::unique_ptr<trireme::kubelet::Kubelet> running;
   std::unique_ptr<components::HealthPort> health;
-  Status status = components::run_until_signal([&](const std::stop_token&) -> Status {
+  Status status = components::run_until_signal([&](const std::stop_token& stop) -> Status {
+    if (!given.lock_file.empty()) {
+      TRY_ASSIGN(lock, take_lock_file(given.lock_file, stop));
+    }
     TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(given.common.kubeconfig, "kubelet"));
     trireme::kubelet::NetworkHooks hooks;
     if (given.network_policy) {

@@ -3,10 +3,13 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <thread>
 
 #include "kubelet/images/credentials.h"
@@ -17,6 +20,7 @@
 #include "kubelet/node/node_status.h"
 #include "kubelet/server/log_streamer.h"
 #include "kubelet/volumes/atomic_writer.h"
+#include "kubelet/volumes/mount_points.h"
 #include "kubelet/volumes/ownership.h"
 #include "kubelet/volumes/volume_manager.h"
 #include "linux/file.h"
@@ -249,7 +253,7 @@ TEST(FsGroup, DoesNotFollowLinksOutOfTheVolume) {
   ASSERT_EQ(::symlink("../outside", (volume + "/link").c_str()), 0);
   api::corev1::Pod pod;
   pod.spec.security_context.emplace().fs_group = ::getegid();
-  ASSERT_TRUE(give_to_fs_group(pod, volume).ok());
+  give_to_fs_group(pod, volume);
   const auto permissions = [](const std::string& path) {
     struct stat info {};
     return ::stat(path.c_str(), &info) == 0 ? info.st_mode & 07777 : 0;
@@ -257,6 +261,76 @@ TEST(FsGroup, DoesNotFollowLinksOutOfTheVolume) {
   EXPECT_EQ(permissions(volume + "/inner"), 02770U);
   EXPECT_EQ(permissions(volume + "/inner/file"), 0660U);
   EXPECT_EQ(permissions(dir.path() + "/outside"), 0600U);
+}
+
+TEST(FsGroup, ContinuesPastAFileThatCannotBeChanged) {
+  test::TempFolder dir;
+  for (const char* name : {"/a", "/b"}) ASSERT_TRUE(linux::write_file(dir.path() + name, "", 0600).ok());
+  const linux::Descriptor locked(::open((dir.path() + "/a").c_str(), O_RDONLY | O_CLOEXEC));
+  int flags = 0;
+  (void)::ioctl(locked.get(), FS_IOC_GETFLAGS, &flags);
+  int immutable = flags | FS_IMMUTABLE_FL;
+  if (::ioctl(locked.get(), FS_IOC_SETFLAGS, &immutable) != 0) GTEST_SKIP() << "no file can be made immutable here";
+  api::corev1::Pod pod;
+  pod.spec.security_context.emplace().fs_group = 2000;
+  give_to_fs_group(pod, dir.path());
+  EXPECT_EQ(::ioctl(locked.get(), FS_IOC_SETFLAGS, &flags), 0);
+  for (const char* name : {"", "/b"}) {
+    struct stat info {};
+    ASSERT_EQ(::stat((dir.path() + name).c_str(), &info), 0);
+    EXPECT_EQ(info.st_gid, 2000U) << name;
+  }
+}
+
+TEST(SubPath, FollowsAbsoluteLinksThatStayInTheVolume) {
+  test::TempFolder dir;
+  const std::string volume = dir.path() + "/volume";
+  ASSERT_TRUE(linux::make_dirs(volume + "/real").ok());
+  ASSERT_TRUE(linux::make_dirs(volume + "-beside").ok());
+  std::filesystem::create_symlink(volume + "/real", volume + "/inside");
+  std::filesystem::create_symlink(volume + "-beside", volume + "/outside");
+  std::filesystem::create_symlink("..", volume + "/up");
+  const auto opened = [&](const std::string& sub_path) -> std::string {
+    const auto target = open_sub_path(volume, sub_path);
+    if (!target.ok()) return target.status().message();
+    return std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(target->get()));
+  };
+  EXPECT_EQ(opened("inside"), volume + "/real");
+  EXPECT_EQ(opened("inside/new/deep"), volume + "/real/new/deep");
+  for (const std::string path : {"outside", "outside/new", "up"})
+    EXPECT_EQ(opened(path), "subPath \"" + path + "\" has a link that leads out of its volume");
+  EXPECT_THAT(linux::list_dir(volume + "-beside"), testing::IsEmpty());
+}
+
+TEST(NestedMounts, GetMountPointsThatOutlastUpdates) {
+  test::TempFolder outer, inner;
+  const std::string file = inner.path() + "/file";
+  ASSERT_TRUE(linux::write_file(file, "").ok());
+  ASSERT_TRUE(write_atomically(outer.path(), {{"key", {"1"}}, {"sub/old", {"1"}}, {"covered", {"1"}}}, {}).ok());
+  const std::vector<cri::Mount> mounts = {{"/conf/", outer.path()}, {"/conf/a/b", inner.path()},
+                                          {"/conf/a/b/c", file},    {"/conf/sub/inner", inner.path()},
+                                          {"/conf//new", file},     {"/conf/covered", file},
+                                          {"/config", inner.path()}};
+  ASSERT_TRUE(make_nested_mount_points(mounts, {{0, OuterVolume::kWhole}}).ok());
+  const auto inodes = [&] {
+    std::vector<ino_t> all;
+    for (const char* path : {"/a/b", "/sub/inner", "/new", "/covered"}) {
+      struct stat info {};
+      EXPECT_EQ(::stat((outer.path() + path).c_str(), &info), 0) << path;
+      all.push_back(info.st_ino);
+    }
+    return all;
+  };
+  const auto before = inodes();
+  EXPECT_EQ(linux::read_file(outer.path() + "/sub/old").value_or(""), "1");
+  EXPECT_EQ(linux::read_file(outer.path() + "/covered").value_or(""), "1") << "for the pod's other containers";
+  EXPECT_THAT(linux::list_dir(outer.path() + "/a/b"), testing::IsEmpty()) << "c lies in another volume";
+
+  ASSERT_TRUE(write_atomically(outer.path(), {{"sub/fresh", {"2"}}, {"new", {"2"}}}, {}).ok());
+  EXPECT_EQ(inodes(), before);
+  EXPECT_THAT(linux::list_dir(outer.path()), ElementsAre(testing::_, "..data", "a", "covered", "new", "sub"));
+  EXPECT_THAT(linux::list_dir(outer.path() + "/sub"), ElementsAre("fresh", "inner"));
+  EXPECT_EQ(linux::read_file(outer.path() + "/sub/fresh").value_or(""), "2");
 }
 
 TEST(LogRotation, KeepsTheNewestFiles) {

@@ -38,7 +38,7 @@ void Housekeeper::run(const std::stop_token& stop) {
     if (clock.monotonic() < next_round) continue;
     if (pods_.count() > 0) {
       rotate_logs(*node_.runtime, node_.options);
-      enforce_disk_limits(node_, pods_);
+      if (node_.options.local_storage_capacity_isolation) enforce_disk_limits(node_, pods_);
       node_.allocator->update_shared_cpus();
     }
     share_burstable_cpu();

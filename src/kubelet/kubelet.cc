@@ -40,7 +40,11 @@ PullSettings pull_settings(const KubeletOptions& options, CredentialProviders pr
   const char* const home = std::getenv("HOME");
   return {options.serialize_image_pulls ? 1 : options.max_parallel_image_pulls,
           {options.root_dir + "/config.json", std::string(home != nullptr ? home : "/root") + "/.docker/config.json"},
-          std::move(providers)};
+          std::move(providers),
+          options.registry_qps,
+          options.registry_burst,
+          {options.image_pull_credentials_verification_policy, options.preloaded_images_verification_allowlist,
+           options.root_dir + "/pulled-images"}};
 }
 
 std::shared_ptr<cri::Runtime> measured_runtime(const std::string& endpoint, std::shared_ptr<KubeletMetrics> metrics) {
@@ -115,6 +119,7 @@ class KubeletImpl final : public Kubelet {
     node_.own_node = &factory_.informer<api::corev1::Node>(own_node);
     auto& pods = factory_.informer<api::corev1::Pod>(own_pods);
     events_.normal(node_reference(options_.node_name), "Starting", "Starting kubelet.");
+    if (options_.protect_kernel_defaults) warn_of_kernel_settings();
     local_paths_.follow(*node_.own_node);
     node_.own_node->add_handler([this](const auto& before, const auto& after) {
       if (after) on_node(before.get(), *after);
@@ -137,6 +142,15 @@ class KubeletImpl final : public Kubelet {
     return {.options = options_, .machine = machine_, .node_filesystem = filesystem_space(options_.root_dir)};
   }
 
+  void warn_of_kernel_settings() {
+    const std::vector<std::string> differences = unexpected_kernel_settings();
+    if (differences.empty()) return;
+    const std::string message =
+        fmt::format("protectKernelDefaults: {}; set them with sysctl", fmt::join(differences, "; "));
+    log::warning(message);
+    events_.warning(node_reference(options_.node_name), "KernelDefaultsDiffer", message);
+  }
+
   void fill_context() {
     NodeContext& context = node_.node;
     context.host_name = machine_.host_name;
@@ -146,6 +160,7 @@ class KubeletImpl final : public Kubelet {
     context.seccomp_root =
         options_.seccomp_profile_root.empty() ? options_.root_dir + "/seccomp" : options_.seccomp_profile_root;
     context.seccomp_default = options_.seccomp_default;
+    context.max_environment_size = options_.max_environment_size;
     context.memory_capacity = machine_.memory_bytes;
     context.cpu_quota = options_.cpu_cfs_quota;
     context.shared_swap_bytes = options_.swap_behavior == "LimitedSwap" ? machine_.swap_bytes : 0;
@@ -198,6 +213,11 @@ class KubeletImpl final : public Kubelet {
   /// Completes `node_` with what depends on the runtime. Nothing else reads those parts before this has succeeded.
   Status connect_runtime() {
     TRY_ASSIGN(RuntimeInfo runtime, check_runtime(*runtime_, options_.container_runtime_endpoint));
+    if (options_.fail_cgroup_v1) {
+      TRY_ASSIGN(const linux::Cgroups found, linux::Cgroups::detect());
+      if (!found.v2())
+        return Status::bad_request("the machine has control groups v1: boot it with v2, or set failCgroupV1: false");
+    }
     node_.runtime_name = runtime.version.runtime_name;
     node_.features = std::move(runtime.features);
     const auto allocatable = node_allocatable(machine_facts());
@@ -292,7 +312,8 @@ class KubeletImpl final : public Kubelet {
   RuntimeObserver observer_{runtime_};
   ImageFolder image_folder_{options_.images_dir, runtime_, containerd_import(options_.container_runtime_endpoint)};
   ImageManager images_;
-  ObjectSource objects_{client_, clock_, [this](const std::string& uid) { manager_.volumes_changed(uid); }};
+  ObjectSource objects_{client_, clock_, [this](const std::string& uid) { manager_.volumes_changed(uid); },
+                        static_cast<size_t>(options_.max_pod_references)};
   TokenSource tokens_{client_, clock_};
   ClaimSource claims_{client_};
   LocalPaths local_paths_{options_.local_path_folder(), options_.node_name, client_, pool_};
@@ -302,7 +323,8 @@ class KubeletImpl final : public Kubelet {
       options_.node_name,
       {client_, clock_, events_, tokens_, csi_drivers_, [this] { return node_.own_node->get("", options_.node_name); },
        [this] { node_agent_.report_now(); }}};
-  VolumeManager volumes_{options_.root_dir, objects_, tokens_, &claims_, &local_paths_, &csi_volumes_};
+  VolumeManager volumes_{options_.root_dir,          objects_, tokens_, &claims_, &local_paths_, &csi_volumes_,
+                         options_.max_projected_size};
   // The plugins' threads run until this is destroyed, so they reach the pods through the pool, which has shut down by
   // then.
   DevicePlugins device_plugins_{options_.root_dir + "/device-plugins", [this] {

@@ -43,6 +43,7 @@ struct KubeletOptions {
   bool register_node = true;
   std::map<std::string, std::string> node_labels;
   std::vector<std::string> register_with_taints;  ///< "key=value:Effect"
+  bool register_schedulable = true;
   std::string provider_id;
   std::string cloud_provider;
   bool has_cloud_controller() const { return cloud_provider == "external"; }
@@ -81,11 +82,20 @@ struct KubeletOptions {
   std::string cgroup_driver = "cgroupfs";  ///< Counts only if the runtime does not tell its own.
   bool cpu_cfs_quota = true;
   bool fail_swap_on = false;
+  bool fail_cgroup_v1 = false;
+  bool protect_kernel_defaults = false;
+  bool local_storage_capacity_isolation = true;
   std::string swap_behavior = "NoSwap";
   int oom_score_adj = -999;
   std::string seccomp_profile_root;  ///< Empty: below root_dir.
   bool seccomp_default = false;
   std::vector<std::string> allowed_unsafe_sysctls;  ///< Names, or prefixes that end with "*".
+
+  /// Variables, command and arguments of one container, after expansion. Linux starts no process with more by default.
+  uint64_t max_environment_size = uint64_t{2} << 20;
+  /// The config map, secret, downward API and projected volumes of one pod together.
+  uint64_t max_projected_size = uint64_t{32} << 20;
+  int max_pod_references = 1000;  ///< Config maps and secrets that one pod refers to; each costs a watch.
 
   Duration shutdown_grace_period{};
   Duration shutdown_grace_period_critical_pods{};
@@ -97,9 +107,12 @@ struct KubeletOptions {
   bool enable_debugging_handlers = true;  ///< Logs, exec, attach, port forwarding and checkpoints.
   std::string tls_cert_file;
   std::string tls_private_key_file;
+  std::string tls_min_version;                 ///< By upstream's name: "VersionTLS13". Empty: the default.
+  std::vector<std::string> tls_cipher_suites;  ///< Likewise.
+  Duration streaming_connection_idle_timeout = std::chrono::hours(4);  ///< Zero: none.
   std::string client_ca_file;
   /// Common names of client certificates that may use the server without a SubjectAccessReview.
-  std::vector<std::string> server_allowed_names = {"kube-apiserver-kubelet-client", "kube-apiserver"};
+  std::vector<std::string> server_allowed_names;
   bool authentication_token_webhook = true;
   Duration token_cache_ttl = std::chrono::minutes(2);
   Duration authorized_cache_ttl = std::chrono::minutes(5);
@@ -113,6 +126,10 @@ struct KubeletOptions {
   std::string image_credential_provider_bin_dir;
   bool serialize_image_pulls = false;
   int max_parallel_image_pulls = 5;
+  int registry_qps = 0;  ///< Pulls that may begin each second. Zero: any number.
+  int registry_burst = 10;
+  std::string image_pull_credentials_verification_policy;  ///< Empty: NeverVerify.
+  std::vector<std::string> preloaded_images_verification_allowlist;
   int image_gc_high_threshold_percent = 85;
   int image_gc_low_threshold_percent = 80;
   Duration image_minimum_gc_age = std::chrono::minutes(2);

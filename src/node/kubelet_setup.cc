@@ -9,6 +9,7 @@
 
 #include "api/node_labels.h"
 #include "base/text.h"
+#include "cluster/credentials.h"
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
 #include "linux/file.h"
@@ -21,7 +22,8 @@ namespace {
 using kubelet::KubeletOptions;
 
 /// What the kubelet and its plugins create below its root. Settings and seccomp profiles are the administrator's.
-constexpr const char* kKubeletEntries[] = {"pods", "plugins", "plugins_registry", "device-plugins", "pod-resources"};
+constexpr const char* kKubeletEntries[] = {"pods",           "plugins",       "plugins_registry",
+                                           "device-plugins", "pod-resources", "pulled-images"};
 
 std::string folders_file(const cluster::ClusterOptions& options) { return options.data_dir + "/kubelet-folders"; }
 
@@ -89,6 +91,8 @@ KubeletOptions default_kubelet_options(const cluster::ClusterOptions& options) {
   // Where the node's address may change, or get a second one, a server on the first would be left behind.
   if (options.many_machines || options.follow_addresses) kubelet.address = linux::has_ipv6() ? "::" : "0.0.0.0";
   kubelet.port = options.kubelet_port;
+  // This cluster's authority issues the name to its API servers, which bind it to system:kubelet-api-admin.
+  kubelet.server_allowed_names = {cluster::kubelet_client_identity().common_name};
   kubelet.cluster_dns = options.dns_addresses();
   kubelet.cluster_domain = options.cluster_domain;
   kubelet.resolv_conf = options.resolv_conf;

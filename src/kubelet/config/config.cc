@@ -27,14 +27,12 @@ constexpr std::string_view kWithoutEffect =
     "configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers containerLogMonitorInterval contentType "
     "cpuCFSQuotaPeriod cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling "
     "enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogHandler "
-    "enableSystemLogQuery eventBurst eventRecordQPS failCgroupV1 featureGates hairpinMode httpCheckFrequency "
-    "imagePullCredentialsVerificationPolicy imageServiceEndpoint iptablesDropBit iptablesMasqueradeBit "
-    "kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups localStorageCapacityIsolation "
-    "makeIPTablesUtilChains maxOpenFiles memoryThrottlingFactor podCIDR preloadedImagesVerificationAllowlist "
-    "protectKernelDefaults qosReserved readOnlyPort registryBurst registryPullQPS rotateCertificates runOnce "
-    "runtimeRequestTimeout serverTLSBootstrap showHiddenMetricsForVersion singleProcessOOMKill staticPodURL "
-    "staticPodURLHeader streamingConnectionIdleTimeout syncFrequency systemCgroups tlsCipherSuites tlsMinVersion "
-    "topologyManagerPolicyOptions tracing userNamespaces volumePluginDir volumeStatsAggPeriod";
+    "enableSystemLogQuery eventBurst eventRecordQPS featureGates hairpinMode httpCheckFrequency imageServiceEndpoint "
+    "iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups "
+    "makeIPTablesUtilChains maxOpenFiles memoryThrottlingFactor podCIDR qosReserved readOnlyPort rotateCertificates "
+    "runOnce runtimeRequestTimeout serverTLSBootstrap showHiddenMetricsForVersion singleProcessOOMKill staticPodURL "
+    "staticPodURLHeader syncFrequency systemCgroups topologyManagerPolicyOptions tracing userNamespaces "
+    "volumePluginDir volumeStatsAggPeriod";
 
 /// Objects whose members are settings of their own.
 constexpr std::string_view kNested[] = {"authentication",

@@ -45,6 +45,7 @@ void check_node_options(const KubeletOptions& options, ErrorList& errors) {
   check_between("port", options.port, 0, 65535, errors);
   check_between("healthzPort", options.healthz_port, 0, 65535, errors);
   check_between("maxPods", options.max_pods, 0, INT32_MAX, errors);
+  check_between("--max-pod-references", options.max_pod_references, 1, INT32_MAX, errors);
   check_between("oomScoreAdj", options.oom_score_adj, -1000, 1000, errors);
   check_between("containerLogMaxFiles", options.container_log_max_files, 2, 1000, errors);
   check_between("maxParallelImagePulls", options.max_parallel_image_pulls, 1, INT32_MAX, errors);

@@ -310,6 +310,7 @@ RuntimeFeatures from_wire(const wire::StatusResponse& from) {
   const auto is_true = [](const api::Value* value) { return value != nullptr && *value == api::Value(true); };
   const std::string_view name = config.text_at({"containerd", "defaultRuntimeName"});
   result.systemd_cgroups = is_true(config.at_path({"containerd", "runtimes", name, "options", "SystemdCgroup"}));
+  result.selinux = is_true(config.find("enableSelinux"));
   result.cdi = is_true(config.find("enableCDI"));
   result.sandbox_image = config.text_at({"sandboxImage"});
   return result;

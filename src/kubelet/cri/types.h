@@ -286,6 +286,7 @@ struct HandlerFeatures {
 struct RuntimeFeatures {
   std::map<std::string, HandlerFeatures> handlers;  ///< "" is the default one. containerd 1 lists none.
   bool supplemental_groups_policy = false;
+  bool selinux = true;  ///< Whether containers get the labels that pods ask for.
   bool cdi = true;
   bool image_volumes = true;
   bool image_sub_paths = true;

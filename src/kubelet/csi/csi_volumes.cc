@@ -174,9 +174,7 @@ Result<CsiVolumes::Published> CsiVolumes::set_up(const api::corev1::Pod& pod, co
   }
   if (const Status published = publishes ? publish(mounting) : Status(); !published.ok())
     return failed("SetUp", published);
-  if (!before.published && mounting.kubelet_applies_fs_group()) {
-    if (const Status given = give_to_fs_group(pod, now.target_path); !given.ok()) return failed("SetUp", given);
-  }
+  if (!before.published && mounting.kubelet_applies_fs_group()) give_to_fs_group(pod, now.target_path);
   now.published = true;
   now.size = before.size;
   const bool may_grow = persistent != nullptr && now.capabilities.expands && !read_only;

@@ -46,6 +46,20 @@ ImageOutcome ImageManager::failed(const std::string& reason, std::string message
   return outcome;
 }
 
+Duration ImageManager::wait_for_rate() {
+  const Duration interval = Duration(std::chrono::seconds(1)) / settings_.per_second;
+  const Duration now = clock_->monotonic();
+  const std::lock_guard lock(mutex_);
+  rate_booked_until_ = std::max(rate_booked_until_, now) + interval;
+  return rate_booked_until_ - now - interval * std::max(settings_.burst, 1);
+}
+
+bool ImageManager::may_use(const ImageName& name, const cri::Image& image, const std::string& key) {
+  if (!settings_.verification.is_needed(name, image.id)) return true;
+  const std::lock_guard lock(mutex_);
+  return verified_.contains(key);
+}
+
 Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::AuthConfig> logins,
                                        const cri::SandboxConfig& sandbox, const std::stop_token& stop) {
   std::string provider_failures;
@@ -58,6 +72,8 @@ Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::A
       provider_failures += "; " + provided.status().message();
     }
   }
+  const Duration wait = settings_.per_second > 0 ? wait_for_rate() : Duration::zero();
+  if (wait > Duration::zero() && !clock_->sleep_for(wait, stop)) return Status::timeout("the pull was cancelled");
   std::unique_lock lock(mutex_);
   if (!pull_ended_.wait(lock, stop, [&] { return pulls_ < settings_.max_parallel; }))
     return Status::timeout("the pull was cancelled");
@@ -97,6 +113,7 @@ void ImageManager::forget_pod(const std::string& pod_uid) {
   const std::lock_guard lock(mutex_);
   std::erase_if(failed_at_, is_own);
   std::erase_if(failed_with_, is_own);
+  std::erase_if(verified_, [&](const std::string& key) { return key.starts_with(prefix); });
 }
 
 ImageOutcome ImageManager::ensure(const WantedImage& wanted,
@@ -119,7 +136,7 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
     return failed("ImageInspectError", message, std::chrono::seconds(10));
   }
   std::string key = fmt::format("{}/{}", reference.uid, wanted.name);
-  if (present.ok() && (provided || policy != "Always")) {
+  if (present.ok() && (provided || policy != "Always") && may_use(*name, *present, key)) {
     events_->normal(reference, "Pulled", fmt::format("Container image \"{}\" already present on machine", wanted.name));
     outcome.ref = present->id;
     outcome.image = std::move(*present);
@@ -164,12 +181,15 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
     std::lock_guard lock(mutex_);
     failed_at_.erase(key);
     failed_with_.erase(key);
+    if (settings_.verification.is_on()) verified_.insert(key);
   }
   auto seconds = std::chrono::duration<double>(clock_->monotonic() - started).count();
   auto image = runtime_->image_status(*pulled);
   if (!image.ok()) {
     return failed("ImageInspectError", image.status().message(), std::chrono::seconds(10));
   }
+  if (const Status noted = settings_.verification.note_pulled(image->id); !noted.ok())
+    log::warning("Could not record a pulled image; it counts as preloaded", {{"image", wanted.name}, {"error", noted}});
   events_->normal(reference, "Pulled",
                   fmt::format("Successfully pulled image \"{}\" in {:.3f}s ({:.3f}s including waiting). Image size: {} "
                               "bytes.",

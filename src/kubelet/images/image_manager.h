@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "kubelet/images/credential_providers.h"
 #include "kubelet/images/image_folder.h"
 #include "kubelet/images/image_name.h"
+#include "kubelet/images/pull_verification.h"
 #include "kubelet/pods/backoff.h"
 
 namespace trireme::kubelet {
@@ -46,11 +48,14 @@ struct PullSettings {
   /// Docker's config.json for all pods of the node; the first that exists counts. Read for each pull.
   std::vector<std::string> credential_files;
   CredentialProviders providers;
+  int per_second = 0;  ///< Pulls that may begin; zero or less: any number.
+  int burst = 1;
+  PullVerification verification = {};
 };
 
 /// Makes sure that images are on the node, by pull policy and with back-off (10 s doubling to 5 min). Thread-safe;
 /// calls block for as long as a pull takes, or until `stop`. `pull_secrets` is asked only when there is something to
-/// pull. Images of `folder` are never pulled, whatever the policy.
+/// pull. Images of `folder` are never pulled, whatever the pull policy, unless `PullVerification` demands it.
 class ImageManager {
  public:
   ImageManager(std::shared_ptr<cri::Runtime> runtime, std::shared_ptr<Clock> clock, client::EventRecorder* events,
@@ -70,6 +75,10 @@ class ImageManager {
   /// Tries `logins`, then those of the providers.
   Result<std::string> pull(const ImageName& name, std::vector<cri::AuthConfig> logins,
                            const cri::SandboxConfig& sandbox, const std::stop_token& stop);
+  /// Books the next start of a pull that `per_second` allows, and returns the time until then.
+  Duration wait_for_rate();
+  /// Whether a present image may be used without asking the registry. `key` names the pod and the image.
+  bool may_use(const ImageName& name, const cri::Image& image, const std::string& key);
   std::vector<cri::AuthConfig> logins_for(const ImageName& name, const std::vector<api::corev1::Secret>& secrets) const;
   ImageOutcome failed(const std::string& reason, std::string message, Duration retry_after = {});
 
@@ -84,6 +93,8 @@ class ImageManager {
   int pulls_ = 0;                              ///< Under way.
   std::map<std::string, WallTime> failed_at_;  // by back-off key
   std::map<std::string, std::string> failed_with_;
+  std::set<std::string> verified_;  ///< Back-off keys that a pull has succeeded for, while verification is on.
+  Duration rate_booked_until_{};
 };
 
 /// What events about one container refer to: the pod, with the container's field path.

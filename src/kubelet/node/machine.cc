@@ -87,6 +87,23 @@ FilesystemSpace filesystem_space(const std::string& path) {
 
 bool apparmor_enabled() { return first_line("/sys/module/apparmor/parameters/enabled") == "Y"; }
 
+bool selinux_enabled() { return linux::exists("/sys/fs/selinux/enforce"); }
+
+std::vector<std::string> unexpected_kernel_settings(const std::string& sysctl_dir) {
+  constexpr std::pair<const char*, const char*> kExpected[] = {{"vm/overcommit_memory", "1"},
+                                                               {"vm/panic_on_oom", "0"},
+                                                               {"kernel/panic", "10"},
+                                                               {"kernel/panic_on_oops", "1"},
+                                                               {"kernel/keys/root_maxkeys", "1000000"},
+                                                               {"kernel/keys/root_maxbytes", "25000000"}};
+  std::vector<std::string> differences;
+  for (const auto& [name, expected] : kExpected) {
+    const std::string actual = first_line(sysctl_dir + "/" + name);
+    if (!actual.empty() && actual != expected) differences.push_back(name + (" is " + actual) + ", not " + expected);
+  }
+  return differences;
+}
+
 uint64_t available_memory() { return kilobytes(value_of("/proc/meminfo", "MemAvailable", ':')); }
 
 ProcessCounts process_counts() {

@@ -248,6 +248,7 @@ Node make_node(const NodeFacts& facts) {
   for (const auto& [key, value] : node_labels(facts)) node.metadata.labels[key] = value;
   for (const auto& [key, value] : node_annotations(facts)) node.metadata.annotations[key] = value;
   node.spec.provider_id = facts.options.provider_id;
+  node.spec.unschedulable = !facts.options.register_schedulable;
   for (const std::string& text : facts.options.register_with_taints) node.spec.taints.push_back(parse_taint(text));
   if (facts.options.has_cloud_controller())
     node.spec.taints.push_back(parse_taint("node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule"));

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "base/text.h"
+#include "kubelet/node/machine.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -46,6 +47,7 @@ Result<RuntimeInfo> check_runtime(cri::Runtime& runtime, const std::string& endp
   // CRI has no feature flags for these, and an older runtime ignores the fields.
   features.image_volumes = !is_containerd_before(*version, 2, 1);
   features.image_sub_paths = !is_containerd_before(*version, 2, 2);
+  features.selinux = features.selinux && selinux_enabled();
   return RuntimeInfo{*version, std::move(features)};
 }
 

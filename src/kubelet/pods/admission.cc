@@ -140,6 +140,31 @@ std::optional<PodFailure> image_volume_refusal(const Pod& pod, const cri::Runtim
   return std::nullopt;
 }
 
+std::vector<const corev1::SELinuxOptions*> selinux_options_of(const Pod& pod) {
+  std::vector<const corev1::SELinuxOptions*> all;
+  const auto add = [&](const auto& context) {
+    if (context && context->se_linux_options) all.push_back(&*context->se_linux_options);
+  };
+  add(pod.spec.security_context);
+  api::each_container(pod.spec, [&](const auto& container) { add(container.security_context); });
+  return all;
+}
+
+/// Only a type of the pod's own counts. Manifests for all platforms name a level or one of the standard types, and so
+/// do upstream's conformance tests.
+std::optional<PodFailure> selinux_refusal(const Pod& pod) {
+  constexpr std::string_view kUnconfinedTypes[] = {"", "spc_t", "unconfined_t", "super_t", "control_t"};
+  for (const corev1::SELinuxOptions* options : selinux_options_of(pod)) {
+    const std::string& type = options->type;
+    if (std::ranges::count(kUnconfinedTypes, type) > 0 || type.starts_with("container_")) continue;
+    return PodFailure::rejection("SELinuxNotSupported",
+                                 fmt::format("Cannot enforce the SELinux type {}: SELinux is not enabled on the host, "
+                                             "or containerd lacks enable_selinux = true",
+                                             type));
+  }
+  return std::nullopt;
+}
+
 constexpr std::string_view kOperatingSystem = "linux";
 
 std::optional<PodFailure> other_system(const Pod& pod) {
@@ -187,6 +212,7 @@ std::optional<PodFailure> runtime_refusal(const Pod& pod, const cri::RuntimeFeat
                                  "spec.resourceClaims needs containerd 2.0 on the node, or 1.7 with enable_cdi = true");
   }
   if (auto refused = image_volume_refusal(pod, features)) return refused;
+  if (auto refused = features.selinux ? std::nullopt : selinux_refusal(pod)) return refused;
   const auto& context = pod.spec.security_context;
   if (context && context->supplemental_groups_policy == corev1::kSupplementalGroupsPolicyStrict &&
       !features.supplemental_groups_policy) {
@@ -194,6 +220,12 @@ std::optional<PodFailure> runtime_refusal(const Pod& pod, const cri::RuntimeFeat
                                  "SupplementalGroupsPolicy=Strict is not supported in this node");
   }
   return std::nullopt;
+}
+
+bool has_selinux_options(const Pod& pod) {
+  return std::ranges::any_of(selinux_options_of(pod), [](const corev1::SELinuxOptions* options) {
+    return !(options->user + options->role + options->type + options->level).empty();
+  });
 }
 
 std::optional<PodFailure> pressure_refusal(const Pod& pod, Pressure pressure) {

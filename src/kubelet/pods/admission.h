@@ -34,8 +34,11 @@ std::string_view sysctl_namespace(const std::string& name);
 /// it asks for. Pure.
 std::optional<PodFailure> runtime_refusal(const api::corev1::Pod& pod, const cri::RuntimeFeatures& features);
 
-/// The same for a node under pressure, which takes critical pods only; if it lacks only memory, all but best-effort
-/// ones.
+/// Whether the pod or one of its containers has seLinuxOptions that are not empty.
+bool has_selinux_options(const api::corev1::Pod& pod);
+
+/// The same as `refusal` for a node under pressure, which takes critical pods only; if it lacks only memory, all but
+/// best-effort ones.
 std::optional<PodFailure> pressure_refusal(const api::corev1::Pod& pod, Pressure pressure);
 
 /// That of the class system-cluster-critical.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <sstream>
 
 #include "api/codec.h"
@@ -32,9 +33,29 @@ constexpr const char* kMaskedPaths[] = {"/proc/asound",     "/proc/acpi",       
 constexpr const char* kReadOnlyPaths[] = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"};
 
 void append_unique(std::vector<std::string>& list, const std::vector<std::string>& more) {
+  std::set<std::string> present(list.begin(), list.end());
   for (const std::string& item : more) {
-    if (std::find(list.begin(), list.end(), item) == list.end()) list.push_back(item);
+    if (present.insert(item).second) list.push_back(item);
   }
+}
+
+/// Expands the command and the arguments within what the environment leaves of `limit`.
+Status expand_command_line(const ContainerInputs& inputs, uint64_t limit, cri::ContainerConfig& config) {
+  const Variables variables = variables_of(inputs.environment);
+  uint64_t used = 0;
+  for (const auto& [name, value] : variables) used += name.size() + 1 + value.size() + kWordOverhead;
+  const auto expand_all = [&](std::string_view field, const auto& words, std::vector<std::string>& into) -> Status {
+    for (const std::string& word : words) {
+      used += kWordOverhead;
+      auto expanded = used > limit ? std::nullopt : expand(word, variables, limit - used);
+      if (!expanded) return environment_too_large(fmt::format("{}[{}]", field, into.size()), limit);
+      used += expanded->size();
+      into.push_back(std::move(*expanded));
+    }
+    return {};
+  };
+  TRY(expand_all("command", inputs.container.command, config.command));
+  return expand_all("args", inputs.container.args, config.args);
 }
 
 /// Whether paths had to be left out.
@@ -450,10 +471,7 @@ Result<cri::ContainerConfig> make_container_config(const ContainerInputs& inputs
   config.attempt = inputs.attempt;
   config.image = inputs.image_ref;
   config.user_specified_image = container.image;
-  std::map<std::string, std::string> variables;
-  for (const cri::EnvVar& variable : inputs.environment) variables[variable.name] = variable.value;
-  for (const std::string& word : container.command) config.command.push_back(expand(word, variables));
-  for (const std::string& word : container.args) config.args.push_back(expand(word, variables));
+  TRY(expand_command_line(inputs, node.max_environment_size, config));
   config.working_dir = container.working_dir;
   config.envs = inputs.environment;
   config.mounts = inputs.mounts;

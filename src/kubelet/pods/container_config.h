@@ -23,6 +23,7 @@ struct NodeContext {
   std::string cgroup_parent;  ///< The pod's group; empty: the runtime's default.
   std::string seccomp_root;
   uint64_t memory_capacity = 0;
+  uint64_t max_environment_size = UINT64_MAX;
   bool cgroup_v2 = false;
   bool cpu_quota = true;  ///< Whether CPU limits are enforced.
   bool seccomp_default = false;
@@ -84,6 +85,7 @@ struct ContainerInputs {
 };
 
 /// BadRequest when the security context and the image contradict each other (runAsNonRoot).
+/// RequestEntityTooLarge when environment, command and arguments exceed the node's limit.
 Result<cri::ContainerConfig> make_container_config(const ContainerInputs& inputs, const NodeContext& node);
 
 /// The AppArmor profile of a container: its own, that of the former annotation, or the pod's.

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 #include "api/types/nodev1.h"
 #include "base/log.h"
@@ -26,6 +27,7 @@ using std::chrono::seconds;
 constexpr seconds kMinimumStopGrace{2};  // Even after a preStop hook has taken all.
 constexpr int64_t kDefaultGrace = 30;
 constexpr seconds kHookHttpTimeout{30};
+constexpr seconds kTooLargeRetry{300};
 constexpr const char* kHookUserAgent = "kube-lifecycle/1.34";
 /// The servers that systemd-resolved asks: /etc/resolv.conf names only itself.
 constexpr const char* kResolvedServers = "/run/systemd/resolve/resolv.conf";
@@ -184,8 +186,9 @@ std::string address_of(const NodeServices& node, const Pod& pod, const std::vect
 
 std::vector<api::corev1::Secret> pull_secrets(NodeServices& node, const Pod& pod) {
   std::vector<api::corev1::Secret> secrets;
+  std::set<std::string_view> seen = {""};  // Charts render an unset secret with an empty name.
   for (const auto& reference : pod.spec.image_pull_secrets) {
-    if (reference.name.empty()) continue;  // Charts render an unset secret like this.
+    if (!seen.insert(reference.name).second) continue;
     auto secret = node.objects.secret(pod.metadata.uid, pod.metadata.namespace_, reference.name);
     if (secret.ok()) {
       secrets.push_back(**secret);
@@ -205,7 +208,9 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   auto reference = container_reference(pod, container);
   auto config_error = [&](const Status& status) {
     node.events->warning(reference, "Failed", "Error: " + status.message());
-    return failure("CreateContainerConfigError", status.message());
+    // The same input would be too large again. A change of a config map or secret wakes the pod's worker earlier.
+    const bool too_large = status.is(Reason::kRequestEntityTooLarge);
+    return failure("CreateContainerConfigError", status.message(), too_large ? kTooLargeRetry : seconds(10));
   };
 
   EnvironmentSources sources;
@@ -220,8 +225,8 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
     service_variables = service_environment(node.services->list(), pod.metadata.namespace_,
                                             pod.spec.enable_service_links.value_or(true));
   }
-  auto environment =
-      make_environment(pod, container, service_variables, downward_context(node, pod, request.pod_ips), sources);
+  auto environment = make_environment(pod, container, service_variables, downward_context(node, pod, request.pod_ips),
+                                      remembering(std::move(sources)), node.options.max_environment_size);
   if (!environment.ok()) return config_error(environment.status());
   auto mounts = node.volumes.container_mounts(pod, container, request.attempt, request.volumes, *environment,
                                               request.features.recursive_read_only_mounts);

@@ -126,35 +126,120 @@ Result<std::optional<std::string>> referenced_value(const Pod& pod, const Contai
   return std::optional(std::string());
 }
 
+/// Variables in the order of their first definition, within a limit of bytes.
+class EnvironmentBuilder {
+ public:
+  EnvironmentBuilder(const std::map<std::string, std::string>& services, uint64_t limit)
+      : services_(services), visible_(services.begin(), services.end()), limit_(limit) {}
+
+  Status set(const std::string& name, std::string_view value) {
+    const auto [entry, is_new] = values_.try_emplace(name);
+    const uint64_t fixed = name.size() + 1 + kWordOverhead;
+    size_ += (is_new ? fixed : 0) + value.size() - entry->second.size();
+    written_ += fixed + value.size();
+    if (size_ > limit_ || written_ / kMostRewrites > limit_) return too_large(name);
+    if (is_new) order_.push_back(&*entry);
+    entry->second = std::string(value);
+    visible_[entry->first] = entry->second;
+    return {};
+  }
+
+  /// References see the variables that were set before, and those of services.
+  Status set_expanded(const std::string& name, std::string_view text) {
+    const auto value = expand(text, visible_, limit_);
+    return value ? set(name, *value) : too_large(name);
+  }
+
+  template <typename Data>
+  Status set_all(const std::string& prefix, const Data& data) {
+    for (const auto& [key, value] : data) {
+      if (is_env_name(prefix + key)) TRY(set(prefix + key, std::string(value)));
+    }
+    return {};
+  }
+
+  /// The container's own variables win over those of services.
+  Result<std::vector<cri::EnvVar>> finish() {
+    for (const auto& [name, value] : services_) {
+      if (!values_.contains(name)) TRY(set(name, value).with_context("with enableServiceLinks"));
+    }
+    std::vector<cri::EnvVar> result;
+    result.reserve(order_.size());
+    for (auto* entry : order_) result.push_back({entry->first, std::move(entry->second)});
+    return result;
+  }
+
+ private:
+  /// Values that are overwritten take no memory, but they take time.
+  static constexpr uint64_t kMostRewrites = 4;
+
+  Status too_large(const std::string& name) const {
+    return environment_too_large(fmt::format("variable \"{:.100}\"", name), limit_);
+  }
+
+  const std::map<std::string, std::string>& services_;
+  std::map<std::string, std::string> values_;
+  std::vector<std::pair<const std::string, std::string>*> order_;
+  Variables visible_;
+  const uint64_t limit_;
+  uint64_t size_ = 0;
+  uint64_t written_ = 0;
+};
+
+template <typename Reference, typename LookUp>
+Status add_env_from(const Reference& reference, const LookUp& look_up, const std::string& prefix,
+                    EnvironmentBuilder& environment) {
+  const auto object = look_up(reference.local_object_reference.name);
+  if (object.ok()) return environment.set_all(prefix, (*object)->data);
+  return reference.optional.value_or(false) && object.status().is(Reason::kNotFound) ? Status() : object.status();
+}
+
+template <typename Answer>
+std::function<Answer(std::string_view)> asked_once(std::function<Answer(std::string_view)> look_up) {
+  const auto answers = std::make_shared<std::map<std::string, Answer, std::less<>>>();
+  return [answers, look_up = std::move(look_up)](std::string_view name) {
+    const auto known = answers->find(name);
+    return known != answers->end() ? known->second : answers->emplace(name, look_up(name)).first->second;
+  };
+}
+
 }  // namespace
 
-std::string expand(std::string_view text, const std::map<std::string, std::string>& variables) {
+Variables variables_of(const std::vector<cri::EnvVar>& environment) {
+  Variables variables;
+  for (const cri::EnvVar& variable : environment) variables[variable.name] = variable.value;
+  return variables;
+}
+
+std::optional<std::string> expand(std::string_view text, const Variables& variables, uint64_t limit) {
+  const size_t last_close = text.rfind(')');
   std::string result;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '$' || i + 1 == text.size()) {
-      result += text[i];
-      continue;
+  for (size_t i = 0; i < text.size();) {
+    std::string_view piece = text.substr(i, 1);
+    size_t consumed = 1;
+    if (text.substr(i, 2) == "$$") {
+      consumed = 2;
+    } else if (text.substr(i, 2) == "$(" && last_close != std::string_view::npos && last_close > i) {
+      consumed = text.find(')', i) + 1 - i;
+      const auto variable = variables.find(text.substr(i + 2, consumed - 3));
+      piece = variable != variables.end() ? variable->second : text.substr(i, consumed);
     }
-    if (text[i + 1] == '$') {
-      result += '$';
-      ++i;
-      continue;
-    }
-    size_t close = text[i + 1] == '(' ? text.find(')', i + 2) : std::string_view::npos;
-    if (close == std::string_view::npos) {
-      result += '$';
-      continue;
-    }
-    std::string name(text.substr(i + 2, close - i - 2));
-    auto variable = variables.find(name);
-    if (variable != variables.end()) {
-      result += variable->second;
-    } else {
-      result.append("$(").append(name).append(")");
-    }
-    i = close;
+    if (result.size() + piece.size() > limit) return std::nullopt;
+    result += piece;
+    i += consumed;
   }
   return result;
+}
+
+Status environment_too_large(std::string_view where, uint64_t limit) {
+  return {Reason::kRequestEntityTooLarge,
+          fmt::format("the container's environment, command and arguments exceed {} bytes at {}; put large values "
+                      "into a volume, or raise the kubelet's --max-environment-size",
+                      limit, where)};
+}
+
+EnvironmentSources remembering(EnvironmentSources sources) {
+  return {asked_once(std::move(sources.config_map)), asked_once(std::move(sources.secret))};
 }
 
 const Container* find_container(const Pod& pod, std::string_view name) {
@@ -266,58 +351,25 @@ std::map<std::string, std::string> service_environment(const std::vector<std::sh
 
 Result<std::vector<cri::EnvVar>> make_environment(const Pod& pod, const Container& container,
                                                   const std::map<std::string, std::string>& services,
-                                                  const DownwardContext& context, const EnvironmentSources& sources) {
-  std::vector<std::string> order;
-  std::map<std::string, std::string> values;
-  auto set = [&](const std::string& name, std::string value) {
-    if (!values.contains(name)) order.push_back(name);
-    values[name] = std::move(value);
-  };
-
+                                                  const DownwardContext& context, const EnvironmentSources& sources,
+                                                  uint64_t limit) {
+  EnvironmentBuilder environment(services, limit);
   for (const auto& from : container.env_from) {
     if (from.config_map_ref) {
-      const auto& ref = *from.config_map_ref;
-      auto map = sources.config_map(ref.local_object_reference.name);
-      if (!map.ok()) {
-        if (ref.optional.value_or(false) && map.status().is(Reason::kNotFound)) continue;
-        return map.status();
-      }
-      for (const auto& [key, value] : (*map)->data) {
-        if (is_env_name(from.prefix + key)) set(from.prefix + key, value);
-      }
+      TRY(add_env_from(*from.config_map_ref, sources.config_map, from.prefix, environment));
     } else if (from.secret_ref) {
-      const auto& ref = *from.secret_ref;
-      auto secret = sources.secret(ref.local_object_reference.name);
-      if (!secret.ok()) {
-        if (ref.optional.value_or(false) && secret.status().is(Reason::kNotFound)) continue;
-        return secret.status();
-      }
-      for (const auto& [key, value] : (*secret)->data) {
-        if (is_env_name(from.prefix + key)) set(from.prefix + key, std::string(value));
-      }
+      TRY(add_env_from(*from.secret_ref, sources.secret, from.prefix, environment));
     }
   }
-  // References see the variables before them, envFrom's and the services'; own variables win over services'.
-  std::map<std::string, std::string> visible = services;
-  for (const auto& [name, value] : values) visible[name] = value;
   for (const EnvVar& variable : container.env) {
-    std::string value;
-    if (variable.value_from) {
-      TRY_ASSIGN(auto found, referenced_value(pod, container, *variable.value_from, context, sources));
-      if (!found) continue;
-      value = std::move(*found);
-    } else {
-      value = expand(variable.value, visible);
+    if (!variable.value_from) {
+      TRY(environment.set_expanded(variable.name, variable.value));
+      continue;
     }
-    visible[variable.name] = value;
-    set(variable.name, std::move(value));
+    TRY_ASSIGN(const auto value, referenced_value(pod, container, *variable.value_from, context, sources));
+    if (value) TRY(environment.set(variable.name, *value));
   }
-  std::vector<cri::EnvVar> result;
-  for (const std::string& name : order) result.push_back({name, values[name]});
-  for (const auto& [name, value] : services) {
-    if (!values.contains(name)) result.push_back({name, value});
-  }
-  return result;
+  return environment.finish();
 }
 
 }  // namespace trireme::kubelet

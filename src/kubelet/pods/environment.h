@@ -18,9 +18,18 @@ namespace trireme::kubelet {
 using api::corev1::Container;
 using api::corev1::Pod;
 
-/// Replaces `$(NAME)` by its value in `variables`; `$$` stands for one `$`; unknown names stay as written.
-/// Source: the API page of Container.command.
-std::string expand(std::string_view text, const std::map<std::string, std::string>& variables);
+/// Values by name. Both point into strings that the caller keeps.
+using Variables = std::map<std::string_view, std::string_view>;
+Variables variables_of(const std::vector<cri::EnvVar>& environment);
+
+/// Replaces `$(NAME)` by its value in `variables`; `$$` stands for one `$`; unknown names stay as written. Nothing when
+/// the result would have more than `limit` bytes. Source: the API page of Container.command.
+std::optional<std::string> expand(std::string_view text, const Variables& variables, uint64_t limit);
+
+/// What execve counts for each variable or argument besides its text: a terminator and a pointer.
+inline constexpr uint64_t kWordOverhead = 9;
+/// The failure of a container whose variables, command and arguments exceed `limit` at `where`: RequestEntityTooLarge.
+Status environment_too_large(std::string_view where, uint64_t limit);
 
 /// What only the node knows about a pod, for `fieldRef` and `resourceFieldRef`.
 struct DownwardContext {
@@ -49,6 +58,9 @@ struct EnvironmentSources {
   std::function<Result<std::shared_ptr<const api::corev1::Secret>>(std::string_view name)> secret;
 };
 
+/// The same sources, each object asked for at most once. For one thread, and for one pass over a pod.
+EnvironmentSources remembering(EnvironmentSources sources);
+
 /// The variables for services in the form of Docker links (REDIS_MASTER_SERVICE_HOST, …_PORT_6379_TCP_ADDR): those of
 /// the pod's own namespace when it asks for them, and always `kubernetes` of namespace default.
 std::map<std::string, std::string> service_environment(
@@ -56,8 +68,10 @@ std::map<std::string, std::string> service_environment(
     bool enable_service_links);
 
 /// Everything a container sees, in order. A failure is what the container waits with (CreateContainerConfigError).
+/// Memory and time are bounded by `limit`, the most bytes that the environment may have.
 Result<std::vector<cri::EnvVar>> make_environment(const Pod& pod, const Container& container,
                                                   const std::map<std::string, std::string>& services,
-                                                  const DownwardContext& context, const EnvironmentSources& sources);
+                                                  const DownwardContext& context, const EnvironmentSources& sources,
+                                                  uint64_t limit);
 
 }  // namespace trireme::kubelet

@@ -125,6 +125,9 @@ void PodManager::admit(const Pod& pod, PodWorker& worker) {
   std::optional<PodFailure> refused = kernel_refusal(pod, apparmor_enabled(), node_.options.allowed_unsafe_sysctls);
   if (shuts_down_) refused = PodFailure::rejection("NodeShutdown", "Pod was rejected as the node is shutting down.");
   if (!refused) refused = runtime_refusal(pod, node_.features);
+  if (!refused && !node_.features.selinux && has_selinux_options(pod))
+    node_.events->warning(pod, "SELinuxNotEnforced",
+                          "seLinuxOptions have no effect: SELinux is not enabled on this node");
   if (!refused) refused = pressure_refusal(pod, pressure_);
   if (!refused) {
     constexpr std::string_view kShortage = "OutOf";

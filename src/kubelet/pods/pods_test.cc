@@ -40,12 +40,12 @@ Pod make_pod(const std::string& restart_policy = "Always") {
 Quantity quantity(const char* text) { return *Quantity::parse(text); }
 
 TEST(Expand, ReplacesKnownNamesOnly) {
-  std::map<std::string, std::string> variables{{"A", "1"}, {"B", "$(A)"}};
+  const Variables variables{{"A", "1"}, {"B", "$(A)"}};
   const std::pair<const char*, const char*> rows[] = {
       {"plain", "plain"}, {"$(A)", "1"},  {"x$(A)y", "x1y"}, {"$$(A)", "$(A)"}, {"$(C)", "$(C)"}, {"$A", "$A"},
       {"$", "$"},         {"$(A", "$(A"}, {"$(B)", "$(A)"},  {"$$$(A)", "$1"},  {"$()", "$()"},   {"a$$", "a$"},
   };
-  for (const auto& [text, expected] : rows) EXPECT_EQ(expand(text, variables), expected) << text;
+  for (const auto& [text, expected] : rows) EXPECT_EQ(expand(text, variables, 100), expected) << text;
 }
 
 std::shared_ptr<const api::corev1::Service> service(const char* ns, const char* name, const char* ip) {
@@ -112,7 +112,7 @@ TEST(Environment, ResolvesInOrderAndFromReferences) {
   };
   DownwardContext context;
   context.allocatable_milli_cpu = 1500;
-  auto result = make_environment(pod, container, {{"SVC", "s"}, {"FIRST", "shadowed"}}, context, sources);
+  auto result = make_environment(pod, container, {{"SVC", "s"}, {"FIRST", "shadowed"}}, context, sources, 1000);
   ASSERT_TRUE(result.ok()) << result.status().to_string();
   std::map<std::string, std::string> values;
   for (const auto& variable : *result) values[variable.name] = variable.value;
@@ -125,7 +125,7 @@ TEST(Environment, ResolvesInOrderAndFromReferences) {
   EXPECT_FALSE(values.contains("MISSING"));
 
   container.env.back().value_from->secret_key_ref->optional = false;
-  result = make_environment(pod, container, {}, context, sources);
+  result = make_environment(pod, container, {}, context, sources, 1000);
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.status().message(), "secret \"none\" not found");
 }

@@ -4,11 +4,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <ctime>
 #include <set>
 
+#include "base/text.h"
 #include "linux/file.h"
+#include "linux/mounts.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -16,8 +19,6 @@ namespace {
 using linux::errno_status;
 
 constexpr size_t kMaxPath = 4096;
-
-std::string top_level(const std::string& path) { return path.substr(0, path.find('/')); }
 
 std::string read_link(const std::string& path) {
   char buffer[kMaxPath];
@@ -78,7 +79,55 @@ Status write_tree(const std::string& directory, const Payload& payload, std::opt
   return {};
 }
 
+/// Of the entry itself, not of a link's target: S_IFDIR, S_IFLNK, …; 0 when there is none.
+mode_t entry_type(const std::string& path) {
+  struct stat info {};
+  return ::lstat(path.c_str(), &info) == 0 ? info.st_mode & S_IFMT : 0;
+}
+
+/// Makes the links in `visible` those of the entries of `data`, a path relative to it. Entries that are no links are
+/// mount points or lead to one, and stay.
+Status link_entries(const std::string& visible, const std::string& data) {
+  const std::vector<std::string> wanted = linux::list_dir(visible + "/" + data);
+  for (const std::string& name : wanted) {
+    const std::string link = visible + "/" + name;
+    if (::symlink((data + "/" + name).c_str(), link.c_str()) != 0 && errno != EEXIST)
+      return errno_status("link", link, errno);
+  }
+  for (const std::string& name : linux::list_dir(visible)) {
+    if (data == "..data" && name.starts_with("..")) continue;  // These are the writer's own.
+    const std::string path = visible + "/" + name;
+    const mode_t type = entry_type(path);
+    // With mountPropagation Bidirectional the inner volume is mounted here on the host, too.
+    if (type == S_IFDIR && !linux::is_mount_point(path)) TRY(link_entries(path, fmt::format("../{}/{}", data, name)));
+    if (type == S_IFLNK && !std::ranges::binary_search(wanted, name)) TRY(linux::remove_tree(path));
+  }
+  return {};
+}
+
 }  // namespace
+
+Status make_mount_point(const std::string& directory, const std::string& path, bool is_directory) {
+  TRY(check_payload_path(path));
+  const std::vector<std::string_view> names = split(path, '/');
+  std::string relative;
+  for (size_t i = 0; i < names.size(); ++i) {
+    relative.append("/").append(names[i]);
+    const std::string entry = directory + relative;
+    const mode_t type = entry_type(entry);
+    if (type != 0 && type != S_IFLNK) continue;
+    // A link leads into a time-stamped directory, which the next update deletes.
+    if (type == S_IFLNK && ::unlink(entry.c_str()) != 0) return errno_status("remove", entry, errno);
+    if (is_directory || i + 1 < names.size()) {
+      if (::mkdir(entry.c_str(), 0755) != 0 || ::chmod(entry.c_str(), 0755) != 0)
+        return errno_status("create the mount point", entry, errno);
+    } else if (::link((directory + "/..data" + relative).c_str(), entry.c_str()) != 0) {
+      TRY(linux::write_file(entry, "", 0644));
+    }
+    if (type == S_IFLNK) TRY(link_entries(directory, "..data"));
+  }
+  return {};
+}
 
 Status check_payload_path(std::string_view path) {
   if (path.empty() || path.size() > kMaxPath || path.front() == '/') {
@@ -115,17 +164,9 @@ Result<bool> write_atomically(const std::string& directory, const Payload& paylo
   if (::symlink(new_name.c_str(), next_link.c_str()) != 0) return errno_status("link", next_link, errno);
   if (::rename(next_link.c_str(), data_link.c_str()) != 0) return errno_status("rename to", data_link, errno);
 
-  std::set<std::string> wanted;
-  for (const auto& [path, file] : payload) wanted.insert(top_level(path));
-  for (const std::string& name : wanted) {
-    std::string link = directory + "/" + name;
-    std::string target = "..data/" + name;
-    if (read_link(link) == target) continue;
-    if (::symlink(target.c_str(), link.c_str()) != 0) return errno_status("link", link, errno);
-  }
+  TRY(link_entries(directory, "..data"));
   for (const std::string& name : linux::list_dir(directory)) {
-    if (name == "..data" || name == new_name || wanted.contains(name)) continue;
-    TRY(linux::remove_tree(directory + "/" + name));
+    if (name.starts_with("..") && name != "..data" && name != new_name) TRY(linux::remove_tree(directory + "/" + name));
   }
   return true;
 }

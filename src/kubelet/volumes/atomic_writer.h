@@ -25,6 +25,11 @@ using Payload = std::map<std::string, FilePayload>;
 /// read it. Returns whether anything changed. Used by one thread per directory.
 Result<bool> write_atomically(const std::string& directory, const Payload& payload, std::optional<gid_t> group);
 
+/// Creates a directory, or a file, at the relative `path` in such a directory, for another volume to be mounted on.
+/// Containers see the directory read-only, so the runtime cannot. Updates leave it in place, because deleting a mount
+/// point detaches its mount. The projected files stay visible beside it; one that is itself covered keeps its content.
+Status make_mount_point(const std::string& directory, const std::string& path, bool is_directory);
+
 /// BadRequest unless `path` is relative, stays inside and does not use names that the writer reserves.
 Status check_payload_path(std::string_view path);
 

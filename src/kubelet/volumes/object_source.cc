@@ -10,8 +10,11 @@ using api::corev1::ConfigMap;
 using api::corev1::Secret;
 
 ObjectSource::ObjectSource(client::Client client, std::shared_ptr<Clock> clock,
-                           std::function<void(const std::string&)> on_change)
-    : client_(std::move(client)), clock_(std::move(clock)), on_change_(std::move(on_change)) {
+                           std::function<void(const std::string&)> on_change, size_t most_of_a_pod)
+    : client_(std::move(client)),
+      clock_(std::move(clock)),
+      on_change_(std::move(on_change)),
+      most_of_a_pod_(most_of_a_pod) {
   if (client_.raw().local()) driver_.emplace(clock_);
 }
 
@@ -54,7 +57,7 @@ std::shared_ptr<client::Reflector> ObjectSource::reference(const std::string& po
     }
   }
   Entry& entry = entries_.at(key);
-  entry.pods.insert(pod_uid);
+  if (entry.pods.insert(pod_uid).second) ++references_[pod_uid];
   return entry.reflector;
 }
 
@@ -64,6 +67,13 @@ Result<std::shared_ptr<const T>> ObjectSource::find(const std::string& pod_uid, 
   {
     std::lock_guard lock(mutex_);
     auto entry = entries_.find(key);
+    const bool is_new = entry == entries_.end() || !entry->second.pods.contains(pod_uid);
+    if (is_new && references_[pod_uid] >= most_of_a_pod_) {
+      return Status(Reason::kRequestEntityTooLarge,
+                    fmt::format("the pod refers to more than {} config maps and secrets; merge some, or raise the "
+                                "kubelet's --max-pod-references",
+                                most_of_a_pod_));
+    }
     watched_before = entry != entries_.end() && entry->second.reflector->synced();
   }
   auto reflector = reference(pod_uid, key, api::resource_of<T>());
@@ -111,6 +121,7 @@ void ObjectSource::release(const std::string& pod_uid) {
   std::vector<std::shared_ptr<client::Reflector>> ending;
   {
     std::lock_guard lock(mutex_);
+    references_.erase(pod_uid);
     for (auto entry = entries_.begin(); entry != entries_.end();) {
       entry->second.pods.erase(pod_uid);
       if (!entry->second.pods.empty()) {

@@ -23,10 +23,12 @@ namespace trireme::kubelet {
 class ObjectSource {
  public:
   /// `on_change` gets the uid of every pod that refers to an object that changed, appeared or went; it only enqueues.
-  ObjectSource(client::Client client, std::shared_ptr<Clock> clock, std::function<void(const std::string&)> on_change);
+  ObjectSource(client::Client client, std::shared_ptr<Clock> clock, std::function<void(const std::string&)> on_change,
+               size_t most_of_a_pod = SIZE_MAX);
   ~ObjectSource() { stop(); }
 
-  /// NotFound when there is none; it is watched all the same.
+  /// NotFound when there is none; it is watched all the same. RequestEntityTooLarge when the pod refers to
+  /// `most_of_a_pod` other objects already.
   Result<std::shared_ptr<const api::corev1::ConfigMap>> config_map(const std::string& pod_uid, const std::string& ns,
                                                                    const std::string& name);
   Result<std::shared_ptr<const api::corev1::Secret>> secret(const std::string& pod_uid, const std::string& ns,
@@ -59,7 +61,9 @@ class ObjectSource {
   client::Client client_;
   const std::shared_ptr<Clock> clock_;
   const std::function<void(const std::string&)> on_change_;
+  const size_t most_of_a_pod_;
   std::mutex mutex_;
+  std::map<std::string, size_t> references_;  ///< By pod: the entries that list it.
   std::map<Key, Entry> entries_;
   std::optional<client::InformerDriver> driver_;  ///< In one process with the API server: a thread for all watches.
 };

@@ -7,6 +7,7 @@
 
 #include <cerrno>
 
+#include "base/log.h"
 #include "linux/descriptor.h"
 #include "linux/file.h"
 
@@ -17,23 +18,33 @@ constexpr mode_t kGroupDirectoryMode = 02770;
 constexpr mode_t kGroupFileMode = 0660;
 constexpr int kMostNestedDirectories = 500;  // Each level holds a descriptor.
 
-Status give_to_group(int parent, const std::string& name, gid_t group, int depth) {
+/// The entries that could not be changed.
+struct OwnershipFailures {
+  void add(std::string_view action, const std::string& name, int error) {
+    if (count++ == 0) first = linux::errno_status(action, name, error);
+  }
+  size_t count = 0;
+  Status first;
+};
+
+void give_to_group(int parent, const std::string& name, gid_t group, int depth, OwnershipFailures& failures) {
   const linux::Descriptor entry(::openat(parent, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
   struct stat info {};
-  if (!entry.valid() || ::fstat(entry.get(), &info) != 0)
-    return errno == ENOENT ? Status() : linux::errno_status("open", name, errno);
-  if (S_ISLNK(info.st_mode)) return {};
+  if (!entry.valid() || ::fstat(entry.get(), &info) != 0) {
+    if (errno != ENOENT) failures.add("open", name, errno);
+    return;
+  }
+  if (S_ISLNK(info.st_mode)) return;
   const std::string path = fmt::format("/proc/self/fd/{}", entry.get());
   const mode_t mode = (info.st_mode & 07777) | (S_ISDIR(info.st_mode) ? kGroupDirectoryMode : kGroupFileMode);
   if (S_ISDIR(info.st_mode)) {
-    if (depth == kMostNestedDirectories) return linux::errno_status("enter", name, ELOOP);
-    for (const std::string& child : linux::list_dir(path)) TRY(give_to_group(entry.get(), child, group, depth + 1));
+    if (depth == kMostNestedDirectories) return failures.add("enter", name, ELOOP);
+    for (const std::string& child : linux::list_dir(path))
+      give_to_group(entry.get(), child, group, depth + 1, failures);
   }
   // A directory comes last, so that OnRootMismatch does not skip work that was interrupted.
-  if (::chown(path.c_str(), static_cast<uid_t>(-1), group) != 0 || ::chmod(path.c_str(), mode) != 0) {
-    return linux::errno_status("give to the pod's group", name, errno);
-  }
-  return {};
+  if (::chown(path.c_str(), static_cast<uid_t>(-1), group) != 0 || ::chmod(path.c_str(), mode) != 0)
+    failures.add("give to the pod's group", name, errno);
 }
 
 }  // namespace
@@ -43,15 +54,19 @@ std::optional<gid_t> fs_group(const api::corev1::Pod& pod) {
   return static_cast<gid_t>(*pod.spec.security_context->fs_group);
 }
 
-Status give_to_fs_group(const api::corev1::Pod& pod, const std::string& directory) {
+void give_to_fs_group(const api::corev1::Pod& pod, const std::string& directory) {
   const auto group = fs_group(pod);
-  if (!group) return {};
+  if (!group) return;
   struct stat info {};
   const bool shows_done = ::stat(directory.c_str(), &info) == 0 && info.st_gid == *group &&
                           (info.st_mode & kGroupDirectoryMode) == kGroupDirectoryMode;
   if (shows_done && pod.spec.security_context->fs_group_change_policy == api::corev1::kFSGroupChangeOnRootMismatch)
-    return {};
-  return give_to_group(AT_FDCWD, directory, *group, 0);
+    return;
+  OwnershipFailures failures;
+  give_to_group(AT_FDCWD, directory, *group, 0, failures);
+  if (failures.count == 0) return;
+  log::warning("Could not give all files of a volume to the pod's fsGroup",
+               {{"volume", directory}, {"files", failures.count}, {"error", failures.first}});
 }
 
 }  // namespace trireme::kubelet

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <filesystem>
 
 namespace trireme::kubelet {
@@ -14,43 +15,22 @@ using api::corev1::Volume;
 constexpr int32_t kDefaultMode = 0644;
 constexpr int64_t kDefaultTokenSeconds = 3600;
 
-/// All of `data`, or the keys that `items` picks under their paths.
-Status add_items(const std::map<std::string, std::string>& data, const std::vector<KeyToPath>& items, int32_t mode,
-                 bool optional, std::string_view what, Payload& out) {
-  if (items.empty()) {
-    for (const auto& [key, value] : data) out[key] = {value, static_cast<mode_t>(mode), {}};
-    return {};
-  }
-  for (const KeyToPath& item : items) {
-    auto entry = data.find(item.key);
-    if (entry == data.end()) {
-      if (optional) continue;
-      return Status::not_found(fmt::format("{} references non-existent key: {}", what, item.key));
-    }
-    out[item.path] = {entry->second, static_cast<mode_t>(item.mode.value_or(mode)), {}};
-  }
-  return {};
-}
-
 class PayloadMaker {
  public:
   PayloadMaker(const Pod& pod, const PayloadSources& sources) : pod_(pod), sources_(sources) {}
 
   Status config_map(const std::string& name, const std::vector<KeyToPath>& items, int32_t mode, bool optional) {
-    auto map = sources_.objects.config_map(name);
+    TRY(spend(PayloadBudget::kEntryCost));
+    const auto map = sources_.objects.config_map(name);
     if (!map.ok()) return missing(map.status(), optional);
-    std::map<std::string, std::string> data;
-    for (const auto& [key, value] : (*map)->data) data[key] = value;
-    for (const auto& [key, value] : (*map)->binary_data) data[key] = std::string(value);
-    return add_items(data, items, mode, optional, "configmap", payload_);
+    return add_items("configmap", (*map)->data, (*map)->binary_data, items, mode, optional);
   }
 
   Status secret(const std::string& name, const std::vector<KeyToPath>& items, int32_t mode, bool optional) {
-    auto secret = sources_.objects.secret(name);
+    TRY(spend(PayloadBudget::kEntryCost));
+    const auto secret = sources_.objects.secret(name);
     if (!secret.ok()) return missing(secret.status(), optional);
-    std::map<std::string, std::string> data;
-    for (const auto& [key, value] : (*secret)->data) data[key] = std::string(value);
-    return add_items(data, items, mode, optional, "secret", payload_);
+    return add_items("secret", {}, (*secret)->data, items, mode, optional);
   }
 
   Status downward(const std::vector<api::corev1::DownwardAPIVolumeFile>& items, int32_t mode) {
@@ -65,12 +45,13 @@ class PayloadMaker {
         }
         TRY_ASSIGN(data, resource_value(*container, *item.resource_field_ref, sources_.downward));
       }
-      payload_[item.path] = {std::move(data), static_cast<mode_t>(item.mode.value_or(mode)), {}};
+      TRY(add(item.path, std::move(data), item.mode.value_or(mode)));
     }
     return {};
   }
 
   Status token(const api::corev1::ServiceAccountTokenProjection& projection, int32_t mode) {
+    TRY(spend(PayloadBudget::kEntryCost));
     TRY_ASSIGN(std::string text,
                sources_.token(projection.audience, projection.expiration_seconds.value_or(kDefaultTokenSeconds)));
     FilePayload file{std::move(text), static_cast<mode_t>(mode), {}};
@@ -78,8 +59,7 @@ class PayloadMaker {
     // writer lets the group in.
     if (const auto user = common_user()) file.owner = static_cast<uid_t>(*user);
     if (file.owner || (pod_.spec.security_context && pod_.spec.security_context->fs_group)) file.mode = 0600;
-    payload_[projection.path] = std::move(file);
-    return {};
+    return add(projection.path, std::move(file));
   }
 
   /// The files by their normal paths, because the API accepts "./name" and "a//b".
@@ -94,6 +74,38 @@ class PayloadMaker {
   }
 
  private:
+  Status spend(uint64_t bytes) const { return sources_.budget != nullptr ? sources_.budget->spend(bytes) : Status(); }
+
+  Status add(const std::string& path, FilePayload file) {
+    const auto entries = static_cast<uint64_t>(std::ranges::count(path, '/')) + 1;
+    TRY(spend(file.data.size() + entries * PayloadBudget::kEntryCost));
+    payload_[path] = std::move(file);
+    return {};
+  }
+  Status add(const std::string& path, std::string data, int32_t mode) {
+    return add(path, {std::move(data), static_cast<mode_t>(mode), {}});
+  }
+
+  /// All keys, or those that `items` picks under their paths.
+  template <typename Binaries>
+  Status add_items(std::string_view kind, const api::Map<std::string>& texts, const Binaries& binaries,
+                   const std::vector<KeyToPath>& items, int32_t mode, bool optional) {
+    if (items.empty()) {
+      for (const auto& [key, value] : texts) TRY(add(key, value, mode));
+      for (const auto& [key, value] : binaries) TRY(add(key, std::string(value), mode));
+    }
+    for (const KeyToPath& item : items) {
+      if (const auto binary = binaries.find(item.key); binary != binaries.end()) {
+        TRY(add(item.path, std::string(binary->second), item.mode.value_or(mode)));
+      } else if (const auto text = texts.find(item.key); text != texts.end()) {
+        TRY(add(item.path, text->second, item.mode.value_or(mode)));
+      } else if (!optional) {
+        return Status::not_found(fmt::format("{} references non-existent key: {}", kind, item.key));
+      }
+    }
+    return {};
+  }
+
   static Status missing(const Status& status, bool optional) {
     return optional && status.is(Reason::kNotFound) ? Status() : status;
   }
@@ -122,6 +134,15 @@ class PayloadMaker {
 };
 
 }  // namespace
+
+Status PayloadBudget::spend(uint64_t bytes) {
+  spent_ += bytes;
+  if (spent_ <= limit_) return {};
+  return {Reason::kRequestEntityTooLarge,
+          fmt::format("the pod's config map, secret, downward API and projected volumes exceed {} bytes; project fewer "
+                      "files, or raise the kubelet's --max-projected-size",
+                      limit_)};
+}
 
 bool is_projected_volume(const Volume& volume) {
   const auto& source = volume.volume_source;

@@ -1,15 +1,14 @@
 #include "kubelet/volumes/volume_manager.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 
+#include "api/containers.h"
 #include "api/pod_resources.h"
 #include "api/volumes.h"
 #include "base/log.h"
@@ -19,6 +18,7 @@
 #include "kubelet/pods/container_config.h"
 #include "kubelet/pods/resources.h"
 #include "kubelet/volumes/file_systems.h"
+#include "kubelet/volumes/mount_points.h"
 #include "kubelet/volumes/ownership.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -50,47 +50,6 @@ bool wants_tmpfs(const Volume& volume) {
                      [](const auto& part) { return part.secret || part.service_account_token; });
 }
 
-int open_beneath(int directory, const std::string& path, uint64_t flags) {
-  open_how how{};
-  how.flags = flags | O_CLOEXEC;
-  // A link inside a volume must not lead a mount out of it.
-  how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
-  return static_cast<int>(::syscall(SYS_openat2, directory, path.c_str(), &how, sizeof(how)));
-}
-
-/// Creates the directories of `path` below `root` that are missing, never leaving `root`. They may be used as the
-/// volume itself may.
-Status make_dirs_beneath(int root, const std::string& path) {
-  struct stat volume {};
-  if (::fstat(root, &volume) != 0) return errno_status("stat the volume of", path, errno);
-  const mode_t mode = volume.st_mode & 03777;
-  for (size_t end = path.find('/');; end = path.find('/', end + 1)) {
-    std::string prefix = path.substr(0, end);
-    int fd = open_beneath(root, prefix, O_PATH);
-    if (fd < 0 && errno == ENOENT) {
-      size_t slash = prefix.find_last_of('/');
-      int parent = slash == std::string::npos ? ::dup(root) : open_beneath(root, prefix.substr(0, slash), O_PATH);
-      std::string name = slash == std::string::npos ? prefix : prefix.substr(slash + 1);
-      if (parent >= 0) {
-        const bool made = ::mkdirat(parent, name.c_str(), mode) == 0;
-        const int error = errno;
-        ::close(parent);
-        if (!made && error != EEXIST) return errno_status("create subPath", prefix, error);
-        // The umask must not take away what the volume grants. By descriptor: a container may put a link in its place.
-        const int directory = made ? open_beneath(root, prefix, O_RDONLY | O_DIRECTORY | O_NOFOLLOW) : -1;
-        if (directory >= 0) {
-          (void)::fchmod(directory, mode);
-          ::close(directory);
-        }
-      }
-      fd = open_beneath(root, prefix, O_PATH);
-    }
-    if (fd < 0) return errno_status("open subPath", prefix, errno);
-    ::close(fd);
-    if (end == std::string::npos) return {};
-  }
-}
-
 Status set_up_nfs(const api::corev1::NFSVolumeSource& source, std::vector<std::string> options,
                   const std::string& target) {
   if (linux::is_mount_point(target)) return {};
@@ -115,14 +74,28 @@ Result<uint64_t> huge_page_bytes(const Pod& pod, std::string_view medium) {
   return static_cast<uint64_t>(named.empty() ? *requested.begin() : wanted);
 }
 
-bool is_used(const Pod& pod, const std::string& volume) {
-  const auto uses = [&](const auto& container) {
-    return std::ranges::count(container.volume_mounts, volume, &api::corev1::VolumeMount::name) > 0 ||
-           std::ranges::count(container.volume_devices, volume, &api::corev1::VolumeDevice::name) > 0;
-  };
-  return std::ranges::any_of(pod.spec.containers, uses) || std::ranges::any_of(pod.spec.init_containers, uses) ||
-         std::ranges::any_of(pod.spec.ephemeral_containers, uses,
-                             &api::corev1::EphemeralContainer::ephemeral_container_common);
+std::set<std::string_view> used_volumes(const Pod& pod) {
+  std::set<std::string_view> names;
+  api::each_container(pod.spec, [&](const auto& container) {
+    for (const auto& mount : container.volume_mounts) names.insert(mount.name);
+    for (const auto& device : container.volume_devices) names.insert(device.name);
+  });
+  return names;
+}
+
+/// The mount's subPath, or its subPathExpr with the values of `variables`, cleaned.
+Result<std::string> sub_path_of(const api::corev1::VolumeMount& mount, const Variables& variables) {
+  if (mount.sub_path_expr.empty()) return clean_sub_path(mount.sub_path);
+  const auto expanded = expand(mount.sub_path_expr, variables, PATH_MAX);
+  if (!expanded) {
+    return Status(Reason::kRequestEntityTooLarge,
+                  fmt::format("the subPathExpr of volume \"{}\" expands to more than {} bytes", mount.name, PATH_MAX));
+  }
+  if (expanded->find("$(") != std::string::npos) {
+    return Status::bad_request(
+        fmt::format("subPathExpr \"{}\" refers to an unknown or empty variable", mount.sub_path_expr));
+  }
+  return clean_sub_path(*expanded);
 }
 
 void add_volume_group(const api::corev1::PersistentVolume& volume, PodVolumes& result) {
@@ -221,14 +194,18 @@ Result<PodVolumes> VolumeManager::set_up(const Pod& pod, const DownwardContext& 
   const std::string& ns = pod.metadata.namespace_;
   sources.objects.config_map = [&](std::string_view name) { return objects_.config_map(uid, ns, std::string(name)); };
   sources.objects.secret = [&](std::string_view name) { return objects_.secret(uid, ns, std::string(name)); };
+  sources.objects = remembering(std::move(sources.objects));
+  PayloadBudget budget(max_projected_size_);
+  sources.budget = &budget;
   sources.token = [&](const std::string& audience, int64_t seconds) -> Result<std::string> {
     TRY_ASSIGN(auto token, tokens_.token(pod, audience, seconds));
     result.renew_at = result.renew_at ? std::min(*result.renew_at, token.renew_at) : token.renew_at;
     return token.text;
   };
+  const std::set<std::string_view> used = used_volumes(pod);
   Status failure;
   for (const Volume& volume : pod.spec.volumes) {
-    if (!is_used(pod, volume.name) || volume.volume_source.image) continue;
+    if (!used.contains(volume.name) || volume.volume_source.image) continue;
     Status status = set_up_any(pod, volume, sources, result, stop);
     if (failure.ok()) failure = std::move(status);
   }
@@ -272,6 +249,7 @@ Status VolumeManager::set_up_volume(const Pod& pod, const Volume& volume, const 
     TRY(linux::make_dirs(path, 0755));
     if (wants_tmpfs(volume) && !linux::is_mount_point(path)) TRY(linux::mount_tmpfs(path, 0, 0777));
     TRY_ASSIGN(bool changed, write_atomically(path, payload, fs_group(pod)));
+    result.projected.insert(volume.name);
     if (changed) log::debug("Wrote volume", {{"pod", pod.metadata.name}, {"volume", volume.name}});
   } else {
     return {Reason::kMethodNotAllowed, "this node does not support the volume's type"};
@@ -338,9 +316,8 @@ Status VolumeManager::set_up_local(const Pod& pod, const api::corev1::Persistent
   if (linux::is_mount_point(target)) return {};
   TRY(linux::make_dirs(target, 0750));
   TRY(mount_local(*persistent.spec.persistent_volume_source.local, mount_options(persistent), read_only, target));
-  const Status given = read_only ? Status() : give_to_fs_group(pod, target);
-  if (!given.ok()) (void)linux::unmount(target);  // So that it is tried again.
-  return given;
+  if (!read_only) give_to_fs_group(pod, target);
+  return {};
 }
 
 Status VolumeManager::set_up_empty_dir(const Pod& pod, const api::corev1::EmptyDirVolumeSource& source,
@@ -361,7 +338,8 @@ Status VolumeManager::set_up_empty_dir(const Pod& pod, const api::corev1::EmptyD
   if (!fresh) return {};
   // Upstream leaves a tmpfs its default mode, which has the sticky bit.
   if (::chmod(path.c_str(), source.medium == "Memory" ? 01777 : 0777) != 0) return errno_status("chmod", path, errno);
-  return give_to_fs_group(pod, path);
+  give_to_fs_group(pod, path);
+  return {};
 }
 
 Status VolumeManager::write_hosts_file(const Pod& pod, const std::string& content) {
@@ -375,22 +353,10 @@ Status VolumeManager::write_hosts_file(const Pod& pod, const std::string& conten
 Result<std::string> VolumeManager::bind_sub_path(const std::string& pod_uid, const std::string& container, size_t index,
                                                  const std::string& volume_name, const std::string& volume_path,
                                                  const std::string& sub_path) {
-  int root = ::open(volume_path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
-  if (root < 0) return errno_status("open", volume_path, errno);
-  int target = open_beneath(root, sub_path, O_PATH);
-  Status made;
-  if (target < 0 && errno == ENOENT) {
-    made = make_dirs_beneath(root, sub_path);
-    if (made.ok()) target = open_beneath(root, sub_path, O_PATH);
-  }
-  int error = errno;
-  ::close(root);
-  if (!made.ok()) return made;
-  if (target < 0) return errno_status("open subPath", sub_path, error);
-
+  TRY_ASSIGN(const linux::Descriptor target, open_sub_path(volume_path, sub_path));
   std::string mount_point = fmt::format("{}/volume-subpaths/{}/{}/{}", pod_dir(pod_uid), volume_name, container, index);
   struct stat info {};
-  ::fstat(target, &info);
+  ::fstat(target.get(), &info);
   Status status = linux::unmount(mount_point);  // from an earlier start of the container
   if (status.ok()) {
     status = S_ISDIR(info.st_mode) ? linux::make_dirs(mount_point, 0750)
@@ -399,8 +365,7 @@ Result<std::string> VolumeManager::bind_sub_path(const std::string& pod_uid, con
   if (status.ok() && !S_ISDIR(info.st_mode) && !linux::exists(mount_point)) {
     status = linux::write_file(mount_point, "", 0640);
   }
-  if (status.ok()) status = linux::bind_mount(fmt::format("/proc/self/fd/{}", target), mount_point);
-  ::close(target);
+  if (status.ok()) status = linux::bind_mount(fmt::format("/proc/self/fd/{}", target.get()), mount_point);
   if (!status.ok()) return status;
   return mount_point;
 }
@@ -410,8 +375,8 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
                                                                 const std::vector<cri::EnvVar>& environment,
                                                                 bool recursive_read_only) {
   std::vector<cri::Mount> mounts;
-  std::map<std::string, std::string> variables;
-  for (const cri::EnvVar& variable : environment) variables[variable.name] = variable.value;
+  std::map<size_t, OuterVolume> projected;
+  Variables variables = variables_of(environment);
   // An empty value in a subPathExpr would mount the parent folder, which may hold the data of other pods.
   std::erase_if(variables, [](const auto& variable) { return variable.second.empty(); });
   bool own_hosts = false;
@@ -429,15 +394,7 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
       return Status::bad_request(fmt::format(
           "volume \"{}\" requested recursive read-only mode, but it is not supported by the runtime", mount.name));
     }
-    std::string sub_path = mount.sub_path;
-    if (!mount.sub_path_expr.empty()) {
-      sub_path = expand(mount.sub_path_expr, variables);
-      if (sub_path.find("$(") != std::string::npos) {
-        return Status::bad_request(
-            fmt::format("subPathExpr \"{}\" refers to an unknown or empty variable", mount.sub_path_expr));
-      }
-    }
-    TRY_ASSIGN(sub_path, clean_sub_path(sub_path));
+    TRY_ASSIGN(std::string sub_path, sub_path_of(mount, variables));
     std::string target = mount.mount_path.starts_with('/') ? mount.mount_path : "/" + mount.mount_path;
     if (is_image) {
       mounts.push_back({.container_path = target,
@@ -448,6 +405,11 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
       continue;
     }
     std::string path = volume->second;
+    if (volumes.projected.contains(mount.name)) {
+      projected[mounts.size()] = sub_path.empty() ? OuterVolume::kWhole : OuterVolume::kSubPath;
+      // The visible entry may be a directory of mount points, whose links would lead out of the bind mount.
+      if (!sub_path.empty() && !sub_path.starts_with("..")) sub_path.insert(0, "..data/");
+    }
     if (!sub_path.empty()) {
       TRY_ASSIGN(path, bind_sub_path(pod.metadata.uid, container.name, i, mount.name, path, sub_path));
     }
@@ -464,6 +426,7 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
     TRY(linux::write_file(log, "", 0666));
     mounts.push_back({container.termination_message_path, log, false, {}});
   }
+  TRY(make_nested_mount_points(mounts, projected));
   return mounts;
 }
 

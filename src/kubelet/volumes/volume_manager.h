@@ -29,6 +29,7 @@ struct PodVolumes {
   std::map<std::string, std::string> devices;  ///< The same of block volumes.
   std::map<std::string, std::string> images;   ///< Volume name to image id; the pod's worker adds them.
   std::set<std::string> read_only;             ///< Volumes that are, whatever a mount says.
+  std::set<std::string> projected;             ///< Volumes that `write_atomically` fills.
   std::vector<int64_t> groups;                 ///< Supplemental groups that persistent volumes ask for.
   std::optional<WallTime> renew_at;            ///< When a token in one of them wants to be renewed.
   bool wants_refresh = false;                  ///< A CSI volume is to be set up again each minute.
@@ -38,15 +39,16 @@ struct PodVolumes {
 /// pods; one pod is handled by one thread at a time. Needs root for tmpfs, bind mounts and ownership.
 class VolumeManager {
  public:
-  /// Without the last three (tests) there are no persistent volumes.
+  /// Without `claims`, `local_paths` and `csi` (tests) there are no persistent volumes.
   VolumeManager(std::string root_dir, ObjectSource& objects, TokenSource& tokens, ClaimSource* claims = nullptr,
-                LocalPaths* local_paths = nullptr, CsiVolumes* csi = nullptr)
+                LocalPaths* local_paths = nullptr, CsiVolumes* csi = nullptr, uint64_t max_projected_size = UINT64_MAX)
       : root_dir_(std::move(root_dir)),
         objects_(objects),
         tokens_(tokens),
         claims_(claims),
         local_paths_(local_paths),
-        csi_(csi) {}
+        csi_(csi),
+        max_projected_size_(max_projected_size) {}
 
   /// Makes every volume that a container uses present and its content current; repeating it changes nothing that is up
   /// to date. A volume that fails keeps none of the others from it. The first failure is returned; its message names
@@ -95,6 +97,7 @@ class VolumeManager {
   ClaimSource* const claims_;
   LocalPaths* const local_paths_;
   CsiVolumes* const csi_;
+  const uint64_t max_projected_size_;
 };
 
 /// The device files of a container's block volumes.

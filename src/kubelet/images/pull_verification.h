@@ -1,0 +1,25 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "kubelet/images/image_name.h"
+
+namespace trireme::kubelet {
+
+/// KubeletConfiguration's imagePullCredentialsVerificationPolicy: whether a pod must show the registry its own
+/// credentials before it uses an image that is on the node already, perhaps pulled for another tenant. Thread-safe.
+/// https://kubernetes.io/docs/concepts/containers/images/#ensureimagepullcredentialverification
+struct PullVerification {
+  std::string policy;                  ///< Empty: NeverVerify. An unknown one counts as AlwaysVerify.
+  std::vector<std::string> allowlist;  ///< Repositories, or prefixes that end with "/*".
+  std::string folder;                  ///< Has a file for each image that the kubelet has pulled.
+
+  bool is_on() const { return !policy.empty() && policy != "NeverVerify"; }
+  bool is_needed(const ImageName& name, const std::string& image_id) const;
+  /// The image does not count as preloaded from now on, also after a restart.
+  Status note_pulled(const std::string& image_id) const;
+};
+
+}  // namespace trireme::kubelet
