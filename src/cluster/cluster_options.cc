@@ -130,6 +130,7 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
   flags.add("ingress", &options.ingress, "serve Ingresses on this node, with nginx");
   flags.add("ingress-http-port", &options.ingress_http_port, "port of the ingress for HTTP");
   flags.add("ingress-https-port", &options.ingress_https_port, "port of the ingress for HTTPS");
+  flags.add("ingress-max-rules", &options.ingress_max_rules, "hosts, paths and certificates of one Ingress; 0: any");
   flags.add("stop-pods", &options.stop_pods, "on Ctrl-C also stop and remove the containers");
   flags.add("ready-file", &options.ready_file, "create this file when everything is ready");
   flags.add("v", &options.verbosity, "verbosity of the log; 2 and more show debugging lines");

@@ -64,6 +64,7 @@ struct ClusterOptions {
   bool ingress = false;
   int ingress_http_port = 80;
   int ingress_https_port = 443;
+  int ingress_max_rules = 5000;
   std::vector<std::string> cluster_dns;  ///< Empty: the tenth of the services; "none": no DNS server.
   std::string cluster_domain = "cluster.local";
   std::string resolv_conf = "/etc/resolv.conf";

@@ -87,12 +87,12 @@ constexpr Group kGroups[] = {
      "min-resync-period mirroring-endpointslice-updates-batch-period namespace-sync-period "
      "node-monitor-period pvclaimbinder-sync-period controller-start-interval"},
     {"kube-controller-manager", false, "--controllers chooses what runs",
-     "enable-dynamic-provisioning? enable-garbage-collector? enable-hostpath-provisioner? "
+     "enable-hostpath-provisioner? "
      "enable-leader-migration? leader-migration-config"},
     {"kube-controller-manager", false, "the default holds",
      "authentication-skip-lookup? cidr-allocator-type concurrent-ephemeralvolume-syncs "
      "concurrent-service-syncs concurrent-validating-admission-policy-status-syncs "
-     "disable-attach-detach-reconcile-sync? disable-force-detach-on-timeout? flex-volume-plugin-dir "
+     "disable-attach-detach-reconcile-sync? flex-volume-plugin-dir "
      "max-endpoints-per-slice mirroring-concurrent-service-endpoint-syncs "
      "mirroring-max-endpoints-per-subset pv-recycler-increment-timeout-nfs "
      "pv-recycler-minimum-timeout-hostpath pv-recycler-minimum-timeout-nfs "
@@ -107,15 +107,15 @@ constexpr Group kGroups[] = {
      "container-hints containerd containerd-namespace cpu-cfs-quota-period cpu-manager-reconcile-period "
      "enable-controller-attach-detach? enable-load-reader? event-burst event-qps event-storage-age-limit "
      "event-storage-event-limit exit-on-lock-contention? experimental-allocatable-ignore-eviction? "
-     "experimental-mounter-path fail-cgroupv1? global-housekeeping-interval hairpin-mode housekeeping-interval "
+     "experimental-mounter-path global-housekeeping-interval hairpin-mode housekeeping-interval "
      "http-check-frequency image-service-endpoint "
-     "kernel-memcg-notification? kubelet-cgroups local-storage-capacity-isolation? lock-file log-cadvisor-usage? "
+     "kernel-memcg-notification? kubelet-cgroups log-cadvisor-usage? "
      "machine-id-file make-iptables-util-chains? max-open-files maximum-dead-containers "
-     "maximum-dead-containers-per-container minimum-container-ttl-duration pod-cidr protect-kernel-defaults? "
-     "qos-reserved read-only-port register-schedulable? registry-burst registry-qps rotate-certificates? "
+     "maximum-dead-containers-per-container minimum-container-ttl-duration pod-cidr "
+     "qos-reserved read-only-port rotate-certificates? "
      "rotate-server-certificates? runonce? runtime-cgroups runtime-request-timeout storage-driver-buffer-duration "
      "storage-driver-db storage-driver-host storage-driver-password storage-driver-secure? storage-driver-table "
-     "storage-driver-user streaming-connection-idle-timeout sync-frequency system-cgroups "
+     "storage-driver-user sync-frequency system-cgroups "
      "topology-manager-policy-options volume-plugin-dir volume-stats-agg-period"},
     {"kube-proxy", false, "services are nftables rules",
      "iptables-localhost-nodeports? iptables-masquerade-bit ipvs-exclude-cidrs ipvs-min-sync-period "

@@ -18,6 +18,7 @@
 #include "cluster/cluster_options.h"
 #include "cluster/credentials.h"
 #include "controllers/all.h"
+#include "controllers/certificates/server_names.h"
 #include "controllers/runtime/manager.h"
 #include "controlplane/elected.h"
 #include "controlplane/etcd_member.h"
@@ -28,6 +29,7 @@
 #include "controlplane/served_api.h"
 #include "controlplane/standby_source.h"
 #include "join/control_plane.h"
+#include "linux/file.h"
 #include "scheduler/scheduler.h"
 #include "store/sqlite_snapshot.h"
 
@@ -74,7 +76,7 @@ class InProcessControlPlane final : public ControlPlane {
                               /*authorize=*/true);
                  api.add_path(std::string(join::kStandbyPath), standbys_, /*authorize=*/true);
                }));
-    return {};
+    return publish_names(pki);
   }
 
   Status renew_certificates(cluster::Pki& pki) override {
@@ -82,7 +84,7 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(ApiCredentials credentials, credentials_of(pki));
     TRY(api_->replace_credentials(std::move(credentials)));
     controllers_credentials_->set(controllers_credentials_of(pki));
-    return {};
+    return publish_names(pki);
   }
 
   Status advertise(const std::string& address) override { return api_->advertise(address); }
@@ -138,6 +140,18 @@ class InProcessControlPlane final : public ControlPlane {
             pki.cross_certificates()};
   }
 
+  /// No node gets a serving certificate for these names without an administrator's approval.
+  Status publish_names(const cluster::Pki& pki) {
+    TRY_ASSIGN(const std::string pem, linux::read_file(pki.path("apiserver.crt")));
+    TRY_ASSIGN(const net::CertificateInfo certificate, net::parse_certificate(pem));
+    std::vector<std::string> names = certificate.dns_names;
+    names.insert(names.end(), certificate.ip_addresses.begin(), certificate.ip_addresses.end());
+    names.push_back(options_.service_cidr);
+    server_names_.publish(
+        admin(), {cluster::server_address(options_.advertise_address, port()), std::move(names), !shares_store()});
+    return {};
+  }
+
   bool shares_store() const { return !options_.etcd_servers.empty(); }
 
   /// A store in a file is opened only afterwards.
@@ -161,6 +175,7 @@ class InProcessControlPlane final : public ControlPlane {
                                                 folder, std::move(open), clock_));
     settings.at_interval = [this] {
       snapshots_->tick();
+      server_names_.refresh();
       stop_if_replaced();
     };
     return {};
@@ -323,7 +338,8 @@ class InProcessControlPlane final : public ControlPlane {
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
   std::shared_ptr<StandbySource> standbys_;
-  SecurityDigests security_;     ///< Of the settings as they were read at the start.
+  SecurityDigests security_;  ///< Of the settings as they were read at the start.
+  controllers::ServerNamesPublisher server_names_;
   std::mutex components_mutex_;  ///< What the server's threads read: the components.
   std::unique_ptr<controllers::Manager> controllers_;
   std::unique_ptr<scheduler::Scheduler> scheduler_;

@@ -69,7 +69,8 @@ std::string cni_conflist(const CniConfig& config) {
         "routes": [{routes}]
       }}
     }},
-    {{"type": "portmap", "capabilities": {{"portMappings": true}}}}
+    {{"type": "portmap", "capabilities": {{"portMappings": true}}}},
+    {{"type": "bandwidth", "capabilities": {{"bandwidth": true}}}}
   ]
 }}
 )",

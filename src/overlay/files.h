@@ -25,8 +25,8 @@ struct CniConfig {
   uint32_t mtu = 0;  ///< 0: the kernel's.
 };
 
-/// A conflist for the standard plugins (bridge, host-local, portmap). Masquerading is not the bridge's: it knows only
-/// its own node's range.
+/// A conflist for the standard plugins (bridge, host-local, portmap, bandwidth). Masquerading is not the bridge's: it
+/// knows only its own node's range.
 std::string cni_conflist(const CniConfig& config);
 
 }  // namespace trireme::overlay

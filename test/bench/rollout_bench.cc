@@ -73,6 +73,7 @@ void run(int32_t replicas, const std::string& folder) {
                                          std::make_shared<client::EventBroadcaster>(client, real_clock()),
                                          real_clock(),
                                          {}};
+  context.options.max_unscheduled_pods = 0;  // No scheduler runs here.
   std::mutex mutex;
   std::condition_variable changed;
   auto& deployments = context.informers->informer<Deployment>();

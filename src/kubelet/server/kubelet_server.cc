@@ -64,6 +64,7 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     options.workers = 2;
     options.tls = net::TlsServerOptions{node_.options.tls_cert_file, node_.options.tls_private_key_file,
                                         node_.options.client_ca_file};
+    options.tls->policy = {node_.options.tls_min_version, node_.options.tls_cipher_suites};
     TRY_ASSIGN(server_, net::Server::start(options, *this));
     port_ = server_->port();
     return {};

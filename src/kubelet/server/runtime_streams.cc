@@ -4,6 +4,7 @@
 
 #include <charconv>
 
+#include "kubelet/server/idle_timeout.h"
 #include "net/pass_on.h"
 #include "net/transport.h"
 
@@ -96,7 +97,8 @@ void RuntimeStreams::serve(const std::shared_ptr<net::Exchange>& exchange, const
       request.target = url.substr(slash);
       request.headers = net::upgrade_fields(exchange->request().headers);
       TRY_ASSIGN(const auto transport, net::http_transport({.base_url = url.substr(0, slash)}));
-      return net::pass_on(exchange, *transport, request, stop);
+      const auto limited = with_idle_timeout(exchange, node_.clock, node_.options.streaming_connection_idle_timeout);
+      return net::pass_on(limited, *transport, request, stop);
     };
     if (const Status status = run(); !status.ok()) refuse(*exchange, status);
   });
