@@ -156,6 +156,22 @@ TEST_F(ProxyRootTest, NodePortsAnswerOnAllAddressesOfTheNode) {
   EXPECT_EQ(wires_->connect(pod_a_, "10.244.1.1", 30080), "refused");
 }
 
+TEST_F(ProxyRootTest, APodCannotReachTheNodesLoopback) {
+  const auto shell = [](const std::string& commands) {
+    const auto done = linux::run_program({"sh", "-ec", commands});
+    ASSERT_TRUE(done.ok()) << done.status().to_string();
+  };
+  const std::string route_localnet = "echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet";
+  shell(route_localnet);
+  pod_a_->in(
+      [&] { shell(route_localnet + "; ip addr del 127.0.0.1/8 dev lo; ip route add 127.0.0.1 via 10.244.1.1"); });
+  EXPECT_EQ(wires_->connect(pod_a_, "127.0.0.1", 9), "timeout");
+  EXPECT_EQ(wires_->connect(nullptr, "127.0.0.1", 9), "refused");
+  // Without the rule the node answers the pod.
+  shell("nft flush chain ip trireme-proxy filter-prerouting");
+  EXPECT_EQ(wires_->connect(pod_a_, "127.0.0.1", 9), "refused");
+}
+
 TEST_F(ProxyRootTest, ExternalTrafficThatStaysLocalKeepsItsSource) {
   auto service = make_service("web", {"10.96.0.10"});
   set_load_balancer(*service, "203.0.113.9", 30080);

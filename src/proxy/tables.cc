@@ -343,7 +343,16 @@ std::vector<StaticChain> static_chains(const Options& options, const NodeView& n
   base("nat-output", "nat", Hook::kOutput, kDestinationNat, {Rule().verdict(nft::jump("services"))});
   base("nat-postrouting", "nat", Hook::kPostrouting, kSourceNat,
        {Rule().match_bits(Field::kCtStatus, nft::kCtDnatStatus).verdict(nft::jump("masquerading"))});
-  base("filter-prerouting", "filter", Hook::kPrerouting, kBeforeTranslation, {is_new().verdict(nft::jump("firewall"))});
+  std::vector<Rule> arriving = {is_new().verdict(nft::jump("firewall"))};
+  if (!ip6) {
+    // The CNI plugin portmap sets route_localnet, after which the kernel would accept such packets (CVE-2020-8558).
+    arriving.push_back(Rule()
+                           .match_prefix(Field::kIpDaddr, *parse_address("127.0.0.0"), 8)
+                           .match(Field::kIifName, nft::interface_bytes("lo"), nft::Compare::kNotEqual)
+                           .verdict(nft::drop())
+                           .comment("loopback is not for pods or other machines"));
+  }
+  base("filter-prerouting", "filter", Hook::kPrerouting, kBeforeTranslation, std::move(arriving));
   base("filter-output", "filter", Hook::kOutput, kBeforeTranslation, {is_new().verdict(nft::jump("firewall"))});
   base("check-prerouting", "filter", Hook::kPrerouting, kAfterTranslation, {is_new().verdict(nft::jump("unserved"))});
   base("check-output", "filter", Hook::kOutput, kAfterTranslation, {is_new().verdict(nft::jump("unserved"))});
