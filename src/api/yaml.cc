@@ -278,22 +278,25 @@ bool looks_like_date(std::string_view text) {
   return text.size() >= 8 && digit(0) && digit(1) && digit(2) && digit(3) && text[4] == '-' && digit(5);
 }
 
-void emit(YAML::Emitter& out, const Value& value) {
+void emit(YAML::Emitter& out, const Value& value, int depth) {
+  // Deeper values are written on one line, because their indentation would be hundreds of times their size.
+  constexpr int kDeepestBlock = 32;
+  const bool flow = depth > kDeepestBlock;
   if (value.is_null()) {
     out << YAML::Null;
   } else if (value.is_array()) {
-    if (value.as_array().empty()) out << YAML::Flow;
+    if (flow || value.as_array().empty()) out << YAML::Flow;
     out << YAML::BeginSeq;
-    for (const Value& element : value.as_array()) emit(out, element);
+    for (const Value& element : value.as_array()) emit(out, element, depth + 1);
     out << YAML::EndSeq;
   } else if (value.is_object()) {
-    if (value.as_object().empty()) out << YAML::Flow;
+    if (flow || value.as_object().empty()) out << YAML::Flow;
     out << YAML::BeginMap;
     for (const auto& [key, member] : value.as_object()) {
       out << YAML::Key;
-      emit(out, Value(key));
+      emit(out, Value(key), depth + 1);
       out << YAML::Value;
-      emit(out, member);
+      emit(out, member, depth + 1);
     }
     out << YAML::EndMap;
   } else if (value.is_string()) {
@@ -302,7 +305,7 @@ void emit(YAML::Emitter& out, const Value& value) {
     bool odd =
         std::any_of(text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) < ' ' && c != '\n'; });
     // A literal block cannot begin with blanks, and always ends with one line break.
-    if (lines && !odd && text[0] != ' ' && text[0] != '\n' && text.back() == '\n' && !text.ends_with("\n\n")) {
+    if (lines && !flow && !odd && text[0] != ' ' && text[0] != '\n' && text.back() == '\n' && !text.ends_with("\n\n")) {
       out << YAML::Literal << text.substr(0, text.size() - 1);
     } else if (lines || odd || !resolve_plain(text).is_string() || looks_like_date(text) || text.starts_with("=") ||
                text == "<<") {
@@ -380,7 +383,7 @@ std::vector<std::string_view> split_yaml_documents(std::string_view yaml) {
 std::string to_yaml(const Value& value) {
   YAML::Emitter out;
   out.SetIndent(2);
-  emit(out, value);
+  emit(out, value, 0);
   return std::string(out.c_str()) + "\n";
 }
 

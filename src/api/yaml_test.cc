@@ -142,6 +142,16 @@ TEST(YamlTest, SplitsDocuments) {
   EXPECT_EQ(*yaml_to_json(commented[1]), R"({"b":2})");
 }
 
+TEST(YamlTest, DeepValuesAreNotIndented) {
+  std::string json = R"("a\nb\n")";
+  for (int i = 0; i < 1000; ++i) json += R"(,"x,y")";
+  json = std::string(200, '[') + json + std::string(200, ']');
+  const auto yaml = json_to_yaml(json);
+  ASSERT_TRUE(yaml.ok());
+  EXPECT_LT(yaml->size(), 2 * json.size());
+  EXPECT_EQ(*yaml_to_json(*yaml), json);
+}
+
 TEST(YamlTest, WritesWhatItReads) {
   const char* cases[] = {
       "null",

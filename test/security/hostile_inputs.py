@@ -101,6 +101,14 @@ def unread_answers():
     assert wait_until(lambda: send("owner", "GET", "/version")[0] == 200, 30)
 
 
+def deep_answers():
+    """Fully indented, each of these answers would have 100 MB."""
+    deep = b'{"apiVersion":"example.com/v1","kind":"Thing","metadata":{"name":"deep"},"a":' + b"[" * 250 + b"0," * 200_000 + b"0" + b"]" * 250 + b"}"
+    expect(send("owner", "POST", THINGS, deep), 201, "")
+    assert len(send("owner", "GET", f"{THINGS}/deep?pretty=true")[1]) < 16_000_000
+    expect(send("owner", "DELETE", f"{THINGS}/deep"), 200, "")
+
+
 def wide_role():
     words = [f"w{number}" for number in range(200)]
     role = {"metadata": {"name": "wide"}, "rules": [{"verbs": ["get"], "apiGroups": words, "resources": words, "resourceNames": words}]}
@@ -153,8 +161,8 @@ def hundred_million_pods():
     assert json.loads(send("owner", "GET", f"{PODS}?limit=1")[1])["metadata"]["remainingItemCount"] < 6000
 
 
-INPUTS = [uploads_without_credentials, uploads_of_one_user, unfinished_heads, many_connections, unread_answers, wide_role,
-          empty_containers, empty_managed_fields, largest_allowed_bodies_at_once, hundred_million_pods]
+INPUTS = [uploads_without_credentials, uploads_of_one_user, unfinished_heads, many_connections, unread_answers, deep_answers,
+          wide_role, empty_containers, empty_managed_fields, largest_allowed_bodies_at_once, hundred_million_pods]
 TOKENS = {}
 
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/codec.h"
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
@@ -16,6 +18,7 @@ namespace trireme::apiserver {
 namespace {
 
 constexpr size_t kMaxAuditId = 256;
+constexpr int kDeepestIndentation = 32;  ///< Or the spaces of a deep object would be hundreds of times its size.
 
 }  // namespace
 
@@ -26,7 +29,7 @@ std::string indent_json(std::string_view json) {
   bool quoted = false;
   auto new_line = [&] {
     out += '\n';
-    out.append(static_cast<size_t>(depth) * 2, ' ');
+    out.append(static_cast<size_t>(std::min(depth, kDeepestIndentation)) * 2, ' ');
   };
   for (size_t i = 0; i < json.size(); ++i) {
     char c = json[i];

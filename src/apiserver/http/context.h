@@ -20,6 +20,7 @@
 namespace trireme::apiserver {
 
 class Metrics;
+struct UserLoad;
 namespace audit {
 class Record;
 }
@@ -51,6 +52,7 @@ class RequestContext {
   /// For the audit log.
   std::map<std::string, std::string> annotations;
 
+  std::shared_ptr<UserLoad> load;  ///< Null for a caller without limits.
   /// Counts a watch for its user. The watch keeps it until its end.
   std::shared_ptr<void> watch_slot;
   /// Pods are shown as api::slim_pod, because the user may read only `pods/network`.

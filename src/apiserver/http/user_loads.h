@@ -12,6 +12,19 @@
 
 namespace trireme::apiserver {
 
+/// What the requests of one user hold.
+struct UserLoad {
+  explicit UserLoad(size_t max_unsent) : max_unsent_bytes(max_unsent) {}
+  /// Fails with TooManyRequests while the user's clients have too much left to read.
+  Status check_unsent() const;
+
+  const size_t max_unsent_bytes;
+  std::atomic<size_t> unsent_bytes = 0;
+  std::atomic<size_t> watches = 0;
+  /// Held while a list is copied into an answer, which counts as unsent only when it is complete.
+  std::mutex copying;
+};
+
 /// Bounds what one user's requests keep in memory after they were executed: open watches, and answers that the client
 /// does not read. Thread-safe.
 class UserLoads {
@@ -24,16 +37,12 @@ class UserLoads {
   Status admit(RequestContext& context);
 
  private:
-  struct Load {
-    std::atomic<size_t> watches = 0;
-    std::atomic<size_t> unsent_bytes = 0;
-  };
-  std::shared_ptr<Load> load_of(const std::string& user);
+  std::shared_ptr<UserLoad> load_of(const std::string& user);
 
   const size_t max_watches_;
   const size_t max_unsent_bytes_;
   std::mutex mutex_;
-  std::unordered_map<std::string, std::shared_ptr<Load>> loads_;
+  std::unordered_map<std::string, std::shared_ptr<UserLoad>> loads_;
   size_t sweep_at_ = 0;  ///< The number of users at which those without requests are forgotten.
 };
 

@@ -8,6 +8,7 @@
 #include "api/types/flowcontrolv1.h"
 #include "api/yaml.h"
 #include "apiserver/extensions/conversion.h"
+#include "apiserver/http/user_loads.h"
 #include "apiserver/printers/custom.h"
 #include "apiserver/printers/printers.h"
 #include "apiserver/watch/encoding.h"
@@ -66,6 +67,13 @@ CachedPointer slimmed(const CachedObject& pod) {
 /// Whether the objects must go through a webhook before they are shown. Their metadata alone need not.
 bool needs_webhook(const extensions::CustomVersion* custom, const Accepted& accepted) {
   return custom != nullptr && custom->definition->converter && accepted.view != View::kPartial;
+}
+
+/// Whether a list in this form needs memory for each item. Other forms share the encodings that the cache keeps.
+bool copies_items(const RequestContext& context) {
+  const Accepted& accepted = context.accepted;
+  return accepted.view != View::kObject || accepted.media == Media::kYaml || accepted.pretty || context.custom ||
+         context.slim_pods;
 }
 
 void respond_view(RequestContext& context, int code, const PartialObjectMetadata& view) {
@@ -280,6 +288,11 @@ void respond_list(RequestContext& context, const api::ResourceInfo& resource, Li
   if (needs_webhook(context.custom.get(), context.accepted)) {
     if (Status status = extensions::convert_stored(*context.custom, page.items); !status.ok())
       return context.fail(status);
+  }
+  std::unique_lock<std::mutex> turn;
+  if (context.load && copies_items(context)) {
+    turn = std::unique_lock(context.load->copying);
+    if (Status status = context.load->check_unsent(); !status.ok()) return context.fail(status);
   }
   // A node in this process shares the server's objects, to which it has access anyway.
   if (context.slim_pods && !context.accepted.local) {
