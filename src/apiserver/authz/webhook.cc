@@ -65,6 +65,17 @@ api::Value review_spec(const Attributes& attributes) {
   return spec;
 }
 
+/// As upstream sends it: a policy may take an empty namespace for one that is set.
+api::Value without_empty_members(const api::Value& object) {
+  api::Value kept = api::Value::object();
+  for (const auto& [name, member] : object.as_object()) {
+    if (member == api::Value("") || member == api::Value::object() || member == api::Value(api::Value::Array()))
+      continue;
+    kept[name] = name == "resourceAttributes" ? without_empty_members(member) : member;
+  }
+  return kept;
+}
+
 class WebhookAuthorizer final : public Authorizer {
  public:
   WebhookAuthorizer(WebhookSettings settings, webhook::Remote remote, std::shared_ptr<Clock> clock)
@@ -99,7 +110,7 @@ class WebhookAuthorizer final : public Authorizer {
     }
     const api::Value review = api::Value::Map{{"apiVersion", "authorization.k8s.io/" + settings_.version},
                                               {"kind", "SubjectAccessReview"},
-                                              {"spec", std::move(spec)}};
+                                              {"spec", without_empty_members(spec)}};
     TRY_ASSIGN(const api::Value answer, remote_.post_with_retries(review, *clock_));
     const auto says = [&](std::string_view name) {
       const api::Value* flag = answer.at_path({"status", name});
