@@ -86,11 +86,17 @@ class StatefulSetSuite : public ControllersSuite {
     return reached;
   }
   [[nodiscard]] bool until_complete(int32_t replicas) {
-    return sets_->until([&] {
+    const bool complete = sets_->until([&] {
       const auto set = now();
       return set && set->status.observed_generation == set->metadata.generation &&
              set->status.updated_replicas == replicas && set->status.ready_replicas == replicas &&
              set->status.current_revision == set->status.update_revision && set->status.replicas == replicas;
+    });
+    // The test's own view of the pods may be behind the controller's.
+    return complete && pods_->until([&] {
+      return std::ranges::count_if(pods_->list("default"), [&](const auto& pod) {
+               return pod->metadata.labels.get("controller-revision-hash") == now()->status.update_revision;
+             }) >= replicas;
     });
   }
   void edit(const std::function<void(StatefulSet&)>& change_it) { change<StatefulSet>("default", "web", change_it); }
