@@ -82,7 +82,9 @@ def review_token(spec):
 def review_access(spec):
     resource = spec.get("resourceAttributes", {}).get("resource")
     guest = "guests" in spec.get("group", [])
-    return {"allowed": guest and resource == "configmaps", "denied": guest and resource == "secrets", "reason": "by the webhook" if guest else ""}
+    if guest and resource == "podtemplates":
+        return {"allowed": False, "reason": json.dumps(spec["resourceAttributes"], sort_keys=True)}
+    return {"allowed": guest and resource in ("configmaps", "limitranges"), "denied": guest and resource == "secrets", "reason": "by the webhook" if guest else ""}
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -100,12 +102,30 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(data)
 
+    def redirect(self):
+        """/moved/PATH is at /PATH."""
+        self.send_response(307)
+        self.send_header("Location", self.path.removeprefix("/moved"))
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def is_first_review_of_limit_ranges(self, spec):
+        caller = self.headers["User-Agent"]
+        if spec.get("resourceAttributes", {}).get("resource") != "limitranges" or spec["user"] != "bob" or caller in self.server.failed_callers:
+            return False
+        self.server.failed_callers.add(caller)
+        return True
+
     def do_POST(self):
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         kind, _, action = self.path.partition("?")[0][1:].partition("/")
         head = {"apiVersion": review.get("apiVersion"), "kind": review.get("kind")}
         if kind == "sign":
-            return self.answer(self.server.sign(review).encode())
+            return self.answer(self.server.sign(review, action or "RS256").encode())
+        if kind == "moved":
+            return self.redirect()
+        if kind == "authorize" and self.is_first_review_of_limit_ranges(review["spec"]):
+            return self.answer({}, 500)
         if kind in ("authenticate", "authorize"):
             return self.answer({**head, "status": (review_token if kind == "authenticate" else review_access)(review["spec"])})
         if kind == "images":
@@ -123,18 +143,20 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return self.answer({**head, "response": {"uid": request["uid"], **response}})
 
     def do_GET(self):
+        if self.path.startswith("/moved/"):
+            return self.redirect()
         caller = {name.lower(): ",".join(self.headers.get_all(name)) for name in self.headers
                   if name.lower() in ("x-remote-user", "x-remote-group", "authorization", "impersonate-user")}
         widgets = {"name": "widgets", "singularName": "widget", "namespaced": False, "kind": "Widget", "verbs": ["get"]}
         document = {
-            "/.well-known/openid-configuration": {"issuer": self.server.url, "jwks_uri": f"{self.server.url}/keys"},
-            "/keys": {"keys": [{"kty": "RSA", "alg": "RS256", "use": "sig", "kid": "a", "n": self.server.modulus, "e": "AQAB"}]},
+            "/.well-known/openid-configuration": {"issuer": self.server.url, "jwks_uri": f"{self.server.url}/moved/keys"},
+            "/keys": {"keys": [{"kty": "RSA", "use": "sig", "kid": "a", "n": self.server.modulus, "e": "AQAB"}]},
             "/openapi/v2": SWAGGER,
             "/audited": self.server.audited,
             f"/apis/{GROUP}/v1": {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": f"{GROUP}/v1", "resources": [widgets]},
             f"/apis/{GROUP}/v1/widgets/a": {"apiVersion": f"{GROUP}/v1", "kind": "Widget", "metadata": {"name": "a"}, "caller": caller},
         }.get(self.path.partition("?")[0])
-        self.answer({} if document is None else document, 404 if document is None else 200)
+        return self.answer({} if document is None else document, 404 if document is None else 200)
 
 
 class Server(http.server.ThreadingHTTPServer):
@@ -152,16 +174,18 @@ class Server(http.server.ThreadingHTTPServer):
         self.url = f"https://127.0.0.1:{self.server_port}"
         self.modulus = base64url(bytes.fromhex(self.openssl("rsa", "-in", self.key, "-noout", "-modulus").decode().partition("=")[2]))
         self.audited = []
+        self.failed_callers = set()
 
     @staticmethod
     def openssl(*words, data=b""):
         return subprocess.run(["openssl", *words], input=data, check=True, capture_output=True).stdout
 
-    def sign(self, claims):
+    def sign(self, claims, algorithm):
         """An ID token."""
-        parts = ({"alg": "RS256", "kid": "a"}, {"iss": self.url, "aud": "kubernetes", "exp": int(time.time()) + 600, **claims})
+        parts = ({"alg": algorithm, "kid": "a"}, {"iss": self.url, "aud": "kubernetes", "exp": int(time.time()) + 600, **claims})
         signed = ".".join(base64url(json.dumps(part).encode()) for part in parts)
-        return f"{signed}.{base64url(self.openssl('dgst', '-sha256', '-sign', self.key, data=signed.encode()))}"
+        padding = ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"] if algorithm.startswith("PS") else []
+        return f"{signed}.{base64url(self.openssl('dgst', f'-sha{algorithm[2:]}', '-sign', self.key, *padding, data=signed.encode()))}"
 
     def handle_error(self, *_):
         """Clients that do not trust the certificate are meant."""
