@@ -39,6 +39,8 @@ TEST(List, OfEventsKeepsItsLimitAtAnyVersion) {
     const std::string event = R"({"involvedObject":{"namespace":"default"},"metadata":{"name":")" + name + R"("}})";
     ASSERT_EQ(server.post(events, event).status, 201);
   }
+  // A consistent list waits for the cache, which a list at version 0 does not.
+  ASSERT_THAT(server.get(events).names(), ElementsAre("a", "b"));
   const Answer first = server.get(events + "?resourceVersion=0&limit=1");
   EXPECT_THAT(first.names(), ElementsAre("a"));
   EXPECT_THAT(server.get(events + "?continue=" + first.at({"metadata", "continue"})).names(), ElementsAre("b"));

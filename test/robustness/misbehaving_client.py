@@ -56,8 +56,10 @@ def huge_bodies(_):
 
 def deep_bodies(_):
     api = Api(USER)
-    expect(api.send("POST", MAPS, b'{"a":' + b"[" * 1_000_000 + b"]" * 1_000_000 + b"}"), 400, "dept?h|deep")
-    expect(api.send("POST", MAPS, b"a: " + b"[" * 1_000_000, {"Content-Type": "application/yaml"}), 400, "brackets")
+    expect(api.send("POST", MAPS, b'{"a":' + b"[" * 1_000_000 + b"]" * 1_000_000 + b"}"), 413, "max-request-values")
+    expect(api.send("POST", MAPS, b'{"a":' + b"[" * 100_000 + b"]" * 100_000 + b"}"), 400, "dept?h|deep")
+    expect(api.send("POST", MAPS, b"a: " + b"[" * 1_000_000, {"Content-Type": "application/yaml"}), 413, "max-request-values")
+    expect(api.send("POST", MAPS, b"a: " + b"[" * 220_000, {"Content-Type": "application/yaml"}), 400, "brackets")
     expect(api.send("POST", MAPS, b"a: " + b"[" * 100_000, {"Content-Type": "application/yaml"}), 400, "Status")
     aliases = "a0: &a0 [x, x]\n" + "".join(f"a{i}: &a{i} [*a{i - 1}, *a{i - 1}]\n" for i in range(1, 60))
     expect(api.send("POST", MAPS, aliases.encode(), {"Content-Type": "application/yaml"}), 400, "alias")
@@ -66,7 +68,7 @@ def deep_bodies(_):
 
 
 def floods_of_headers(_):
-    with opened(head("GET", MAPS, "A: b\r\n" * 20_000)) as connection:
+    with opened(head("GET", MAPS, "A: b\r\n" * 50_000)) as connection:
         expect(first_answer(connection), 431, "")
 
 
