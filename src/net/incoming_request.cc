@@ -43,6 +43,7 @@ void IncomingRequest::hold(size_t bytes) {
 void IncomingRequest::end_head(size_t announced) {
   head_ended_ = true;
   announced_ = announced;
+  if (!request_.target.starts_with('/')) return refuse(400);  // Handlers rely on a path.
   request_.peer = host_.peer();
   screen_if_large();
 }

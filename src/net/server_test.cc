@@ -78,6 +78,7 @@ TEST(Http1Server, MalformedInput) {
   } cases[] = {
       {"garbage\r\n\r\n", 400},
       {"GET /\r\n\r\n", 400},
+      {"GET ?a HTTP/1.1\r\nHost: a\r\n\r\n", 400},
       {"GET / HTTP/9.9\r\n\r\n", 505},
       {"GET / HTTP/1.1\r\n\r\n", 400},                        // no Host
       {"GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n", 400},  // two of them

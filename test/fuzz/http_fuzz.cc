@@ -54,7 +54,7 @@ class Host final : public net::SessionHost, public net::Waker, public std::enabl
 
  private:
   const net::ServerOptions options_{.max_body_bytes = 100'000, .max_header_bytes = 30'000};
-  const net::Peer peer_;
+  const net::Peer peer_{};
   const std::shared_ptr<net::RequestBudget> budget_ = std::make_shared<net::RequestBudget>(400'000);
   std::vector<int32_t> woken_;
   std::vector<std::shared_ptr<net::ServerExchange>> screened_;
