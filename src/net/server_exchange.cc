@@ -29,7 +29,7 @@ void ServerExchange::respond(int status, Headers headers, std::vector<SharedByte
   if (answered_ || closed_ || aborted_) return;
   answered_ = finished_ = true;
   std::erase(body, nullptr);
-  for (const SharedBytes& piece : body) note_queued(piece);
+  for (SharedBytes& piece : body) note_queued(piece);
   queue_ = std::move(body);
   head_ = Head{status, std::move(headers), queued_};
   wake(lock);
@@ -135,17 +135,13 @@ void ServerExchange::count_unsent(const std::shared_ptr<std::atomic<size_t>>& un
   unsent_ = unsent;
 }
 
-void ServerExchange::note_queued(const SharedBytes& piece) {
+void ServerExchange::note_queued(SharedBytes& piece) {
   queued_ += piece->size();
   if (!unsent_ || piece.use_count() > 1) return;
-  counted_ += piece->size();
+  // A piece counts whole until its last byte is sent, because its memory is freed only then.
   *unsent_ += piece->size();
-}
-
-void ServerExchange::note_dequeued() {
-  if (counted_ <= queued_) return;
-  *unsent_ -= counted_ - queued_;
-  counted_ = queued_;
+  const std::string* const bytes = piece.get();
+  piece = SharedBytes(bytes, [owner = std::move(piece), unsent = unsent_](auto*) { *unsent -= owner->size(); });
 }
 
 void ServerExchange::pass(std::string caller) {
@@ -210,7 +206,6 @@ void ServerExchange::take(size_t count, OutputQueue& out) {
     std::lock_guard lock(mutex_);
     assert(count <= queued_);
     queued_ -= count;
-    note_dequeued();
     while (count > 0) {
       SharedBytes& front = queue_[first_];
       const size_t rest = front->size() - offset_;
@@ -251,7 +246,6 @@ void ServerExchange::close() {
     input = std::move(input_);
     queue.swap(queue_);
     queued_ = 0;
-    note_dequeued();
   }
   if (closed) closed();
 }

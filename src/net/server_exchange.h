@@ -97,9 +97,8 @@ class ServerExchange final : public Exchange {
  private:
   void wake(std::unique_lock<std::mutex>& lock);
   void abandon();
-  /// Both need the mutex.
-  void note_queued(const SharedBytes& piece);
-  void note_dequeued();
+  /// Needs the mutex.
+  void note_queued(SharedBytes& piece);
 
   Request request_;
   const std::weak_ptr<Waker> connection_;
@@ -123,7 +122,6 @@ class ServerExchange final : public Exchange {
   size_t offset_ = 0;               // into that piece
   size_t queued_ = 0;               // bytes
   std::shared_ptr<std::atomic<size_t>> unsent_;
-  size_t counted_ = 0;  // of `queued_`, in `unsent_`
   std::shared_ptr<Input> input_;
   std::function<void()> closed_callback_;
   std::shared_ptr<std::function<void()>> drained_callback_;

@@ -11,6 +11,7 @@
 #include "api/scheme.h"
 #include "apiserver/discovery/subresources.h"
 #include "base/base64.h"
+#include "net/own_body.h"
 
 namespace trireme::apiserver {
 
@@ -198,7 +199,7 @@ void Discovery::serve_aggregated(RequestContext& context, const apidiscoveryv2::
   if (context.request().headers.get("If-None-Match") == etag) {
     return context.respond(304, type, std::vector<SharedBytes>(), std::move(headers));
   }
-  context.respond(200, type, {share(std::move(json))}, std::move(headers));
+  context.respond(200, type, net::own_body(std::move(json)), std::move(headers));
 }
 
 bool Discovery::serve(RequestContext& context) const {

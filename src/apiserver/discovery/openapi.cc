@@ -10,6 +10,7 @@
 #include "apiserver/http/version.h"
 #include "apiserver/watch/gzip.h"
 #include "base/version.h"
+#include "net/own_body.h"
 
 namespace trireme::apiserver {
 
@@ -37,7 +38,7 @@ void send(RequestContext& context, std::string_view type, const Document& docume
     headers.add("Content-Encoding", "gzip");
     return context.respond(200, type, {document.packed}, std::move(headers));
   }
-  context.respond(200, type, {share(gunzip(*document.packed, document.size))}, std::move(headers));
+  context.respond(200, type, net::own_body(gunzip(*document.packed, document.size)), std::move(headers));
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "apiserver/http/compression.h"
 #include "apiserver/http/metrics.h"
 #include "base/log.h"
+#include "net/own_body.h"
 
 namespace trireme::apiserver {
 
@@ -114,7 +115,7 @@ void RequestContext::respond(int code, std::string_view content_type, std::vecto
 }
 
 void RequestContext::respond(int code, std::string_view content_type, std::string body) {
-  respond(code, content_type, std::vector<SharedBytes>{share(std::move(body))});
+  respond(code, content_type, net::own_body(std::move(body)));
 }
 
 void RequestContext::respond_local(int code, std::string_view content_type, std::vector<SharedBytes> body,
@@ -134,16 +135,17 @@ void RequestContext::fail(const Status& status) {
     log::error("Request failed", {{"verb", info.verb}, {"path", info.path}, {"error", status}});
   }
   if (accepted.media == Media::kProto) {
-    return respond(status.code(), content_type(Media::kProto), {share(api::encode_proto(wire))}, std::move(headers));
+    return respond(status.code(), content_type(Media::kProto), net::own_body(api::encode_proto(wire)),
+                   std::move(headers));
   }
   std::string json = api::encode_json(wire);
   if (accepted.media == Media::kYaml) {
     if (auto yaml = api::json_to_yaml(json); yaml.ok()) {
-      return respond(status.code(), content_type(Media::kYaml), {share(std::move(*yaml))}, std::move(headers));
+      return respond(status.code(), content_type(Media::kYaml), net::own_body(std::move(*yaml)), std::move(headers));
     }
   }
   if (accepted.pretty) json = indent_json(json);
-  respond(status.code(), content_type(Media::kJson), {share(std::move(json))}, std::move(headers));
+  respond(status.code(), content_type(Media::kJson), net::own_body(std::move(json)), std::move(headers));
 }
 
 void RequestContext::respond_object(int code, const api::TypeInfo& type, const void* object) {

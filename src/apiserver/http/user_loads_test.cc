@@ -41,8 +41,13 @@ TEST_F(UserLoadsTest, AnUnreadAnswerCountsUnlessItsBytesAreShared) {
   own->exchange()->respond(200, {}, std::string(200, 'x'));
   EXPECT_FALSE(admit("alice", "get"));
   EXPECT_TRUE(admit("bob", "get"));
-  net::OutputQueue sent;
-  static_cast<net::ServerExchange&>(*own->exchange()).take(100, sent);
+  const auto send = [&](size_t bytes) {
+    net::OutputQueue sent;
+    static_cast<net::ServerExchange&>(*own->exchange()).take(bytes, sent);
+  };
+  send(199);
+  EXPECT_FALSE(admit("alice", "get"));
+  send(1);
   EXPECT_TRUE(admit("alice", "get"));
 }
 

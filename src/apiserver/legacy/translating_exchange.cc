@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/value.h"
+#include "net/own_body.h"
 
 namespace trireme::apiserver::legacy {
 namespace {
@@ -27,7 +28,7 @@ class TranslatingExchange final : public net::Exchange {
       return;
     }
     headers.remove("Content-Length");
-    outer_->respond(status, std::move(headers), {share(api::to_json(translate(*parsed)))});
+    outer_->respond(status, std::move(headers), net::own_body(api::to_json(translate(*parsed))));
   }
 
   void start(int status, net::Headers headers) override { outer_->start(status, std::move(headers)); }
