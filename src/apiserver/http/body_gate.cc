@@ -1,6 +1,7 @@
 #include "apiserver/http/body_gate.h"
 
 #include <fmt/format.h>
+#include <malloc.h>
 
 #include <algorithm>
 
@@ -48,6 +49,8 @@ Result<BodyGate::Pass> BodyGate::enter(const net::Request& request) {
   holds_pass = true;
   return Pass(this, [this, values](void*) {
     holds_pass = false;
+    // The next body may be decoded in another arena of the allocator, and the two peaks would add up.
+    if (values > max_values_ / 4) ::malloc_trim(0);
     const std::lock_guard lock(mutex_);
     inside_ -= values;
     changed_.notify_all();
