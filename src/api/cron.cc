@@ -267,14 +267,17 @@ std::optional<WallTime> CronSchedule::next(WallTime after) const {
     while (!carried && !has(hours_, now.hour)) {
       if (!moved) go_to(instant(now.year, now.month, now.day, now.hour, 0, 0));
       moved = true;
+      // A change of the clock may skip hour 0 or minute 0.
+      const auto day = now.day;
       go_to(at + 3600);
-      carried = now.hour == 0;
+      carried = now.day != day;
     }
     while (!carried && !has(minutes_, now.minute)) {
       if (!moved) go_to(at - now.second);
       moved = true;
+      const auto hour = now.hour;
       go_to(at + 60);
-      carried = now.minute == 0;
+      carried = now.hour != hour;
     }
     if (carried) continue;
     if (now.second == 0) return WallTime(std::chrono::seconds(at));

@@ -96,6 +96,9 @@ TEST(CronTest, ChangesOfTheOffset) {
   }
   // São Paulo, 2018: the day begins at 1:00 on November 4th.
   EXPECT_EQ(next_of("0 1 4 11 *", "2018-10-20T00:00:00Z", "America/Sao_Paulo"), "2018-11-04T03:00:00Z");
+  EXPECT_EQ(next_of("54 21 3 11 *", "2018-11-04T00:54:00Z", "America/Sao_Paulo"), "2019-11-04T00:54:00Z");
+  // Lord Howe, 2018: 2:00 is 2:30 on October 7th.
+  EXPECT_EQ(next_of("45 1 * * *", "2018-10-06T15:15:00Z", "Australia/Lord_Howe"), "2018-10-07T14:45:00Z");
   EXPECT_EQ(next_of("0 9 * * *", "2024-06-01T00:00:00Z", "Asia/Kolkata"), "2024-06-01T03:30:00Z");
   EXPECT_EQ(next_of("0 9 * * *", "2024-06-01T00:00:00Z", "Nowhere/Else"), "unknown time zone Nowhere/Else");
 }
