@@ -7,6 +7,8 @@
 #include <net/if.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <climits>
 #include <cstring>
 #include <vector>
 
@@ -188,7 +190,7 @@ void parse_neighbour(const nlmsghdr* message, NetlinkMessage& out) {
 void parse_error(const nlmsghdr* message, NetlinkMessage& out) {
   const auto* error = header_of<nlmsgerr>(message);
   if (error == nullptr) return;
-  out.error = -error->error;
+  out.error = error->error == INT_MIN ? EPROTO : -error->error;
   if ((message->nlmsg_flags & NLM_F_ACK_TLVS) == 0) return;
   // The request stands between the code and the attributes, its payload only when it failed and was not capped.
   size_t offset = sizeof(nlmsgerr);
