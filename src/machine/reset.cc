@@ -83,8 +83,9 @@ std::vector<std::string> own_entries(const std::string& folder, const std::vecto
 /// Empties the data folder. The marker goes last, so that an interrupted reset can be repeated.
 Status remove_files(const std::string& folder, const std::vector<std::string>& foreign) {
   std::vector<std::string> entries = own_entries(folder, foreign);
-  std::ranges::stable_partition(entries, [](const std::string& entry) { return entry != "lock"; });
-  std::ranges::stable_partition(entries, [](const std::string& entry) { return entry != recovery::kFolderMarker; });
+  std::stable_partition(entries.begin(), entries.end(), [](const std::string& entry) { return entry != "lock"; });
+  std::stable_partition(entries.begin(), entries.end(),
+                        [](const std::string& entry) { return entry != recovery::kFolderMarker; });
   for (const std::string& entry : entries) TRY(linux::remove_tree(fmt::format("{}/{}", folder, entry)));
   if (!foreign.empty()) return {};
   // A link or a file system that the user has put there stays.

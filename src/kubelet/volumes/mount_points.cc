@@ -100,7 +100,7 @@ Status make_nested_mount_points(const std::vector<cri::Mount>& mounts, const std
       TRY(make_mount_point(directory, relative, is_directory));
     } else if (is_directory) {
       // A new file among the projected ones would look like a change of their source.
-      TRY(linux::make_dirs(directory + "/" + relative, 0755));
+      TRY(linux::make_dirs(fmt::format("{}/{}", directory, relative), 0755));
     }
   }
   return {};
