@@ -187,10 +187,13 @@ void parse_neighbour(const nlmsghdr* message, NetlinkMessage& out) {
   out.object = neighbour;
 }
 
+/// The kernel sends errors negated.
+int errno_of(int code) { return code == INT_MIN ? EPROTO : -code; }
+
 void parse_error(const nlmsghdr* message, NetlinkMessage& out) {
   const auto* error = header_of<nlmsgerr>(message);
   if (error == nullptr) return;
-  out.error = error->error == INT_MIN ? EPROTO : -error->error;
+  out.error = errno_of(error->error);
   if ((message->nlmsg_flags & NLM_F_ACK_TLVS) == 0) return;
   // The request stands between the code and the attributes, its payload only when it failed and was not capped.
   size_t offset = sizeof(nlmsgerr);
@@ -218,7 +221,7 @@ bool parse_netlink(std::string_view bytes, const std::function<void(const Netlin
     switch (message->nlmsg_type) {
       case NLMSG_DONE:
         out.done = true;
-        if (const auto* code = header_of<int32_t>(message); code != nullptr && *code < 0) out.error = -*code;
+        if (const auto* code = header_of<int32_t>(message); code != nullptr && *code < 0) out.error = errno_of(*code);
         break;
       case NLMSG_ERROR:
         parse_error(message, out);
