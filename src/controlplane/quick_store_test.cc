@@ -5,22 +5,21 @@
 #include <atomic>
 
 #include "store/checks.h"
+#include "store/forwarding_store.h"
 #include "store/memory_store.h"
 
 namespace trireme::controlplane {
 namespace {
 
 /// An etcd whose members a test takes away. Only what the test calls can fail.
-class Failing final : public store::Store {
+class Failing final : public store::ForwardingStore {
  public:
+  Failing() : ForwardingStore(store::memory_store(real_clock())) {}
+
   std::atomic<bool> works = true;
   std::atomic<bool> full = false;
   std::atomic<int> calls = 0;
 
-  Result<store::RangeResult> range(std::string_view start, std::string_view end,
-                                   const store::RangeOptions& options) override {
-    return inner_->range(start, end, options);
-  }
   Result<store::Revision> put(std::string_view key, SharedBytes value, store::Revision expected,
                               store::LeaseId lease) override {
     ++calls;
@@ -28,25 +27,10 @@ class Failing final : public store::Store {
     if (!works) return Status::unavailable("no leader");
     return inner_->put(key, std::move(value), expected, lease);
   }
-  Result<store::Revision> remove(std::string_view key, store::Revision expected) override {
-    return inner_->remove(key, expected);
-  }
-  Result<std::unique_ptr<store::Watch>> watch(std::string_view start, std::string_view end, store::Revision after,
-                                              std::shared_ptr<store::WatchSink> sink) override {
-    return inner_->watch(start, end, after, std::move(sink));
-  }
   Result<store::Revision> current_revision() override {
     if (!works) return Status::unavailable("no leader");
     return inner_->current_revision();
   }
-  Status compact(store::Revision revision) override { return inner_->compact(revision); }
-  Result<store::LeaseId> grant_lease(int64_t ttl_seconds) override { return inner_->grant_lease(ttl_seconds); }
-  Status keep_alive(store::LeaseId lease) override { return inner_->keep_alive(lease); }
-  Status revoke_lease(store::LeaseId lease) override { return inner_->revoke_lease(lease); }
-  Result<int64_t> size_bytes() override { return inner_->size_bytes(); }
-
- private:
-  const std::shared_ptr<store::Store> inner_ = store::memory_store(real_clock());
 };
 
 TEST(QuickStore, RefusesAtOnceWhileEtcdFailsAndResumesByItself) {

@@ -10,6 +10,7 @@
 #include "backup/object_versions.h"
 #include "base/log.h"
 #include "store/checks.h"
+#include "store/forwarding_store.h"
 
 namespace trireme::controlplane {
 namespace {
@@ -67,10 +68,10 @@ size_t authored_size(api::Value object) {
 
 std::string in_mebibytes(int64_t bytes) { return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20)); }
 
-class QuotaStore final : public store::Store {
+class QuotaStore final : public store::ForwardingStore {
  public:
   QuotaStore(std::shared_ptr<store::Store> inner, std::shared_ptr<const store::SpaceLedger> space, int64_t quota)
-      : inner_(std::move(inner)),
+      : ForwardingStore(std::move(inner)),
         space_(std::move(space)),
         quota_(quota),
         reserve_begin_(std::max(quota, space_->current_bytes())),
@@ -85,24 +86,6 @@ class QuotaStore final : public store::Store {
     if (used >= quota_ && value) TRY(admit(key, *value, expected, used));
     return inner_->put(key, std::move(value), expected, lease);
   }
-
-  Result<store::RangeResult> range(std::string_view start, std::string_view end,
-                                   const store::RangeOptions& options) override {
-    return inner_->range(start, end, options);
-  }
-  Result<store::Revision> remove(std::string_view key, store::Revision expected) override {
-    return inner_->remove(key, expected);
-  }
-  Result<std::unique_ptr<store::Watch>> watch(std::string_view start, std::string_view end, store::Revision after,
-                                              std::shared_ptr<store::WatchSink> sink) override {
-    return inner_->watch(start, end, after, std::move(sink));
-  }
-  Result<store::Revision> current_revision() override { return inner_->current_revision(); }
-  Status compact(store::Revision revision) override { return inner_->compact(revision); }
-  Result<store::LeaseId> grant_lease(int64_t ttl_seconds) override { return inner_->grant_lease(ttl_seconds); }
-  Status keep_alive(store::LeaseId lease) override { return inner_->keep_alive(lease); }
-  Status revoke_lease(store::LeaseId lease) override { return inner_->revoke_lease(lease); }
-  Result<int64_t> size_bytes() override { return inner_->size_bytes(); }
 
  private:
   Status admit(std::string_view key, const std::string& value, store::Revision expected, int64_t used) {
@@ -135,7 +118,6 @@ class QuotaStore final : public store::Store {
     }
   }
 
-  const std::shared_ptr<store::Store> inner_;
   const std::shared_ptr<const store::SpaceLedger> space_;
   const int64_t quota_;
   const int64_t reserve_begin_;  ///< A store that starts above its quota has its whole reserve, too.

@@ -86,7 +86,7 @@ class EncryptedStore::Sink final : public store::WatchSink {
 };
 
 EncryptedStore::EncryptedStore(std::shared_ptr<store::Store> inner, Keyring keys)
-    : inner_(std::move(inner)), decrypter_(std::make_shared<Decrypter>(std::move(keys))) {}
+    : ForwardingStore(std::move(inner)), decrypter_(std::make_shared<Decrypter>(std::move(keys))) {}
 
 Result<store::RangeResult> EncryptedStore::range(std::string_view start, std::string_view end,
                                                  const store::RangeOptions& options) {
