@@ -394,11 +394,11 @@ class Storm:
             "status": {"capacity": amount, "allocatable": amount, "conditions": [{"type": "Ready", "status": "True"}]}})
         if status != 201:
             raise RuntimeError(f"cannot make a node: {made}")
-        if self.upstream:
-            # Upstream has no role for the proxy and the overlay in a node's process.
-            self.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
-                "metadata": {"name": "nodes"}, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
-                "subjects": [{"kind": "Group", "name": "system:nodes"}]})
+        # The proxy and the overlay run in a node's process. No kube-apiserver binds a role for them, and upstream's has none.
+        role = "cluster-admin" if self.upstream else "system:trireme-node-network"
+        self.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+            "metadata": {"name": "nodes"}, "roleRef": {"kind": "ClusterRole", "name": role},
+            "subjects": [{"kind": "Group", "name": "system:nodes"}]})
         evicted_at_once = [{"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 0}
                            for key in ("unreachable", "not-ready")]
         # As the first process of its container, sleep ignores SIGTERM, so each pod outlives its deletion by the grace period.
