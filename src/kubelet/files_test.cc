@@ -1,6 +1,7 @@
 // What touches files: logs, rotation, atomic volumes; and the pure parts of images and the node's status.
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <linux/fs.h>

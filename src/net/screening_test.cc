@@ -102,8 +102,8 @@ class OpenConnectionTest : public ::testing::Test {
     return status;
   }
 
-  const TestCertificates certificates_;
-  const TemporaryDirectory directory_;
+  const TestCertificates certificates_{};
+  const TemporaryDirectory directory_{};
   NamedCallers handler_;
   const std::unique_ptr<Server> server_ = start_server(handler_, {.tls = certificates_.server_options(directory_)});
 };
