@@ -114,6 +114,9 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
   if (!linux::find_program("etcd")) {
     return Status::not_found("etcd is not installed; on Debian: apt-get install etcd-server");
   }
+  const std::string advertised = "https://" + host_port(options.address, options.client_port);
+  // A machine that replaces itself is among the members, and as a learner it refuses every call about membership.
+  if (options.join.size() > 1) std::erase(options.join, advertised);
   std::unique_ptr<EtcdMember> member(new EtcdMember(std::move(options), std::move(clock)));
   const EtcdMemberOptions& own = member->options_;
   TRY(linux::make_dirs(own.folder, 0700));
@@ -122,7 +125,6 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
   std::string initial = own.name + "=" + member->peer_url();
   if (joins) TRY(member->join_others(initial, stop));
 
-  const std::string advertised = "https://" + host_port(own.address, own.client_port);
   std::string listening = member->client_url();
   if (own.address != "127.0.0.1") listening += "," + advertised;
   member->words_ = {"etcd",
