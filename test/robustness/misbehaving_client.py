@@ -18,6 +18,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
 from cluster.api import Api, endpoint, memory, server_pid  # noqa: E402
+from cluster.processes import wait_until  # noqa: E402
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 REGISTRATION = "/apis/admissionregistration.k8s.io/v1"
@@ -73,17 +74,19 @@ def floods_of_headers(_):
 
 
 def slow_readers(_):
-    """100 lists and 100 watches of 20 MB each that the client does not read. Each may hold one object and a buffer."""
+    """100 lists and 100 watches of 20 MB each that the client does not read. Each may hold one object and a buffer, up to the user's limit."""
     api = Api(USER)
     for number in range(40):
         api("POST", "/api/v1/namespaces/default/secrets", {"metadata": {"name": f"large-{number}"}, "stringData": {"a": "x" * 380_000}})
     connections = [opened(head("GET", f"/api/v1/namespaces/default/secrets{query}")) for query in ("", "?watch=1") * 100]
-    for connection in connections:
-        expect(first_answer(connection), 200, "")
+    statuses = [first_answer(connection)[0] for connection in connections]
+    if statuses.count(200) < 100 or set(statuses) - {200, 429}:
+        sys.exit(f"expected 200 for most and 429 for the rest, got {statuses}")
     yield
     for connection in connections:
         connection.close()
-    Api(USER)("DELETE", "/api/v1/namespaces/default/secrets")  # The server may have closed the first connection as idle.
+    Api()("DELETE", "/api/v1/namespaces/default/secrets")
+    wait_until(lambda: Api(USER).send("GET", "/version")[0] == 200, 30)
 
 
 def idle_watches(options):
