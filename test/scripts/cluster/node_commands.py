@@ -100,5 +100,8 @@ def main():
 if __name__ == "__main__":
     try:
         sys.exit(main())
+    except nodes.StartTimeout as error:
+        print(error, file=sys.stderr)
+        sys.exit(124)  # as timeout(1)
     except (RuntimeError, ValueError) as error:
         sys.exit(str(error))
