@@ -42,7 +42,7 @@ inline constexpr std::string_view kGuardsOfControllers =
     "limit ratelimit maxconn max-conns max-conn "
     "snippet snippets config-backend config-frontend cr-backend middlewares plugins plugin-config modules policy "
     "policies filter predicate conditions route-acl";
-/// Names with these words have one of those above, and restrict nobody.
+/// Names with these words have one of those above, and restrict no client.
 inline constexpr std::string_view kHarmless =
     "cors affinity session-cookie body-size hsts subset health-check healthcheck allow-public-unauthenticated-access";
 

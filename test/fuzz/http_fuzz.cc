@@ -60,7 +60,7 @@ class Host final : public net::SessionHost, public net::Waker, public std::enabl
   std::vector<std::shared_ptr<net::ServerExchange>> screened_;
 };
 
-/// Each '*' stands for 8 KB, so that a short input reaches the limits.
+/// Each '*' becomes 8 KB, so that a short input reaches the limits.
 std::string expanded(std::string_view text) {
   std::string out;
   for (const char c : text) out.append(c == '*' && out.size() < 300'000 ? 8192 : 1, c);

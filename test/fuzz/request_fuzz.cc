@@ -86,7 +86,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static int requests = 0;
   net::Request request = fuzz::request_of(fuzz::text_of(data, size));
   if (!request.target.starts_with('/')) return 0;  // The HTTP server refuses it.
-  // These would make the server connect to an address of the fuzzer's choice, or wait on a clock that stands still.
+  // These would make the server connect to an address of the fuzzer's choice, or wait on a clock that is stopped.
   const std::string target = net::percent_decode(request.target).value_or(request.target);
   for (const char* word : {"proxy", "apiservices", "customresourcedefinitions"}) {
     if (target.find(word) != std::string::npos) return 0;

@@ -22,7 +22,7 @@ using api::corev1::Pod;
 using Variables = std::map<std::string_view, std::string_view>;
 Variables variables_of(const std::vector<cri::EnvVar>& environment);
 
-/// Replaces `$(NAME)` by its value in `variables`; `$$` stands for one `$`; unknown names stay as written. Nothing when
+/// Replaces `$(NAME)` by its value in `variables`; `$$` becomes one `$`; unknown names stay as written. Nothing when
 /// the result would have more than `limit` bytes. Source: the API page of Container.command.
 std::optional<std::string> expand(std::string_view text, const Variables& variables, uint64_t limit);
 
