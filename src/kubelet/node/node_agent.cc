@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/codec.h"
+#include "api/conditions.h"
 #include "api/types/coordinationv1.h"
 #include "api/validation/resources.h"
 #include "api/value.h"
@@ -54,9 +55,8 @@ void NodeAgent::stop() {
 }
 
 void NodeAgent::observe(const Node& node) {
-  const bool unknown = std::ranges::any_of(node.status.conditions, [](const auto& condition) {
-    return condition.type == "Ready" && condition.status == "Unknown";
-  });
+  const auto* ready = api::find_condition(node.status.conditions, api::corev1::kNodeReady);
+  const bool unknown = ready != nullptr && ready->status == "Unknown";
   const auto own = node_capacity(NodeFacts{options_, machine_, name_, {}, 0, {}, false, {}, {}, {}, report_(), {}, {}});
   api::Map<Quantity> extended;
   bool news = unknown;
@@ -72,6 +72,10 @@ void NodeAgent::observe(const Node& node) {
   }
   news = news || !unfounded.empty();
   const std::lock_guard lock(mutex_);
+  // One outage shows in several versions of the node, some of which may arrive after the report that ends it.
+  if (unknown && std::exchange(last_outage_, ready->last_transition_time) != ready->last_transition_time) {
+    outage_conditions_ = node.status.conditions;
+  }
   extended_ = std::move(extended);
   unfounded_ = std::move(unfounded);
   const bool altered = accepted_ && !same_machine(node.status, *accepted_);
@@ -270,6 +274,7 @@ void NodeAgent::run(std::stop_token stop) {
     {
       const std::lock_guard lock(mutex_);
       given_up = std::exchange(overdue_, false);
+      if (!outage_conditions_.empty()) reported_.conditions = std::exchange(outage_conditions_, {});
     }
     Status status = registered_ ? report(facts, given_up) : Status();
     if (!status.ok() && given_up) {

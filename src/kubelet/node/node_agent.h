@@ -74,6 +74,9 @@ class NodeAgent {
   std::set<std::string> unfounded_;  ///< Allocatable, and no capacity any more.
   std::optional<api::corev1::NodeStatus> accepted_;  ///< What the API answered to the last report.
   std::optional<Duration> corrected_at_;             ///< When it last had something else of the machine.
+  std::optional<api::Time> last_outage_;             ///< When a controller last set Ready to Unknown.
+  /// The conditions of that outage, until the next report takes them as the ones from which it makes its transitions.
+  std::vector<api::corev1::NodeCondition> outage_conditions_;
 
   // The thread's own:
   bool registered_ = false;

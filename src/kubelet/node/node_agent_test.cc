@@ -5,6 +5,7 @@
 #include <functional>
 #include <thread>
 
+#include "api/conditions.h"
 #include "kubelet/cri/hollow_runtime.h"
 #include "net/transport.h"
 #include "support/in_process_api.h"
@@ -66,6 +67,37 @@ TEST_F(NodeAgentTest, CloudControllerInitializesTheNodeAndOwnsItsAddresses) {
     return node.status.node_info.kernel_version == "6.1";
   }));
   EXPECT_EQ(node.status.addresses.at(0).address, "198.51.100.1");
+}
+
+TEST_F(NodeAgentTest, ReturningFromAnOutageIsOneTransition) {
+  agent_.start(10250);
+  const auto ready = [&] {
+    const auto node = client_.get<Node>("", "n1");
+    return node.ok() ? *api::find_condition(node->status.conditions, "Ready") : api::corev1::NodeCondition();
+  };
+  ASSERT_TRUE(until([&] { return ready().status == "True"; }));
+  clock_->advance(std::chrono::seconds(3));
+  const auto lost = client_.patch<Node>(
+      "", "n1", client::PatchType::kStrategicMerge,
+      R"({"status":{"conditions":[{"type":"Ready","status":"Unknown","lastTransitionTime":"2020-01-01T00:00:00Z"}]}})",
+      "status");
+  ASSERT_TRUE(lost.ok());
+  agent_.observe(*lost);
+  ASSERT_TRUE(until([&] { return ready().status == "True"; }));
+  const api::Time returned(clock_->now());
+  EXPECT_EQ(ready().last_transition_time, returned);
+
+  clock_->advance(std::chrono::seconds(3));
+  agent_.observe(*lost);
+  ASSERT_TRUE(until([&] { return ready().last_heartbeat_time == api::Time(clock_->now()); }));
+  EXPECT_EQ(ready().last_transition_time, returned);
+}
+
+TEST_F(NodeAgentTest, ANodeThatIsNotSchedulableRegistersCordoned) {
+  kubelet_.register_schedulable = false;
+  agent_.start(10250);
+  ASSERT_TRUE(until([&] { return client_.get<Node>("", "n1").ok(); }));
+  EXPECT_TRUE(client_.get<Node>("", "n1")->spec.unschedulable);
 }
 
 TEST_F(NodeAgentTest, WhatSomebodyWipedOffTheStatusIsReportedAtOnce) {
