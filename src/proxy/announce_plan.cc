@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/conditions.h"
 #include "api/endpoint_slices.h"
 #include "api/load_balancer.h"
 #include "base/hash.h"
@@ -29,12 +30,21 @@ Families families_served(const api::corev1::Node& node) {
   return out;
 }
 
+std::optional<api::Time> ready_since(const api::corev1::Node& node) {
+  const auto* ready = api::find_condition(node.status.conditions, api::corev1::kNodeReady);
+  if (ready == nullptr || ready->status != "True") return std::nullopt;
+  return ready->last_transition_time;
+}
+
 AnnouncePlan plan_announcements(const std::vector<ServicePointer>& services, const std::vector<NodePointer>& nodes,
                                 const std::function<std::vector<SlicePointer>(const std::string& key)>& slices_of,
                                 std::string_view self) {
   AnnouncePlan plan;
   std::map<std::string, Families> able;
-  for (const NodePointer& node : nodes) able[node->metadata.name] = families_served(*node);
+  for (const NodePointer& node : nodes) {
+    able[node->metadata.name] = families_served(*node);
+    if (node->metadata.name == self) plan.ready_since = ready_since(*node);
+  }
   for (const ServicePointer& service : services) {
     if (!api::is_announced(*service)) continue;
     const std::string key = client::key_of(service->metadata);

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -18,6 +19,8 @@ namespace trireme::proxy {
 struct AnnouncePlan {
   std::map<IpAddress, std::string> all;  ///< Every address that is announced, and whose it is: "namespace/name".
   std::set<IpAddress> ours;              ///< Those for which this node answers.
+  /// When this node last became ready. A change means that another node may have answered for `ours` meanwhile.
+  std::optional<api::Time> ready_since;
   bool operator==(const AnnouncePlan&) const = default;
 };
 
@@ -30,6 +33,8 @@ struct Families {
   bool operator==(const Families&) const = default;
 };
 Families families_served(const api::corev1::Node& node);
+/// Returns nothing for a node that is not ready.
+std::optional<api::Time> ready_since(const api::corev1::Node& node);
 
 /// Of the nodes that may serve load balancers and have addresses of the family, with externalTrafficPolicy Local of
 /// those with ready endpoints, the one whose name and the address give the highest number (rendezvous hashing): when a

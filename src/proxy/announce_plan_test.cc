@@ -72,6 +72,21 @@ TEST_F(AnnouncePlanTest, OnlyTheAddressesOfANodeThatGoesMove) {
   EXPECT_TRUE(ours("c").empty());
 }
 
+TEST_F(AnnouncePlanTest, ANodeThatMissedItsOwnOutageGetsAnotherPlan) {
+  const auto plan = [this] { return plan_announcements(services_, nodes_, nullptr, "a"); };
+  const AnnouncePlan before = plan();
+  const auto returned = [](const std::string& name) {
+    auto out = node(name);
+    out->status.conditions[0].last_transition_time = api::Time::from_unix(1000);
+    return out;
+  };
+  nodes_[1] = returned("b");
+  EXPECT_EQ(plan(), before);
+  nodes_[0] = returned("a");
+  EXPECT_EQ(plan().ours, before.ours);
+  EXPECT_EQ(plan().ready_since, api::Time::from_unix(1000));
+}
+
 TEST_F(AnnouncePlanTest, NodesThatAreExcludedOrGoAwayAreNotAsked) {
   auto excluded = node("a");
   excluded->metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"] = "";

@@ -92,6 +92,7 @@ class RunningAnnouncer final : public Announcer {
     }
     nodes_ = &informers_.informer<Node>();
     on_change<Node>(*nodes_, [](const Node* before, const Node* after) {
+      if (before != nullptr && after != nullptr && ready_since(*before) != ready_since(*after)) return true;
       return (before != nullptr ? families_served(*before) : Families()) !=
              (after != nullptr ? families_served(*after) : Families());
     });
@@ -142,6 +143,7 @@ class RunningAnnouncer final : public Announcer {
   /// Returns when it is to be called again at the latest; none: when something changes.
   std::optional<Duration> step() {
     const auto nodes = nodes_ != nullptr ? nodes_->list() : std::vector<NodePointer>();
+    const std::optional<api::Time> was_ready_since = plan_.ready_since;
     plan_ = plan_announcements(
         services_->list(), nodes, [this](const std::string& key) { return slices_of(key); }, node_name_);
     std::optional<Duration> again;
@@ -149,6 +151,8 @@ class RunningAnnouncer final : public Announcer {
       std::vector<IpAddress> fresh;
       Status status = kernel_->apply(keys_of(plan_.all), plan_.ours, fresh);
       if (status.ok()) status = watch_links(!plan_.all.empty());
+      // A node that was cut off has kept its addresses, but the neighbours have learnt another node's link address.
+      if (plan_.ready_since != was_ready_since) fresh.assign(plan_.ours.begin(), plan_.ours.end());
       for (const IpAddress& address : fresh) take_over(address);
       if (!status.ok()) {
         log::warning("Addresses of load balancers are not all announced; trying again", {{"error", status}});
