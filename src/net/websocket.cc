@@ -10,6 +10,7 @@
 
 #include "base/base64.h"
 #include "base/text.h"
+#include "net/forwarding_exchange.h"
 #include "net/pass_on.h"
 
 namespace trireme::net {
@@ -119,31 +120,14 @@ class FrameReader {
   uint64_t left_ = 0;  ///< Bytes of the payload to come; 0 while the head is read.
 };
 
-/// What both kinds of WebSockets leave to the client's exchange.
-class WebSocketExchange : public Exchange {
- public:
-  explicit WebSocketExchange(std::shared_ptr<Exchange> exchange) : exchange_(std::move(exchange)) {}
-
-  const Request& request() const override { return exchange_->request(); }
-  std::string take_body() override { return exchange_->take_body(); }
-  void abort() override { exchange_->abort(); }
-  bool closed() const override { return exchange_->closed(); }
-  void on_closed(std::function<void()> callback) override { exchange_->on_closed(std::move(callback)); }
-  void on_drained(std::function<void()> callback) override { exchange_->on_drained(std::move(callback)); }
-  void follow_client() override { exchange_->follow_client(); }
-
- protected:
-  const std::shared_ptr<Exchange> exchange_;
-};
-
-class MessageExchange final : public WebSocketExchange {
+class MessageExchange final : public ForwardingExchange {
  public:
   MessageExchange(std::shared_ptr<Exchange> exchange, MessageForm form)
-      : WebSocketExchange(std::move(exchange)), form_(form) {}
+      : ForwardingExchange(std::move(exchange)), form_(form) {}
 
   using Exchange::respond;
   void respond(int status, Headers headers, std::vector<SharedBytes> body) override {
-    if (status >= 400) return exchange_->respond(status, std::move(headers), std::move(body));
+    if (status >= 400) return wrapped()->respond(status, std::move(headers), std::move(body));
     start(status, std::move(headers));
     for (SharedBytes& piece : body) write(std::move(piece));
     finish();
@@ -151,15 +135,15 @@ class MessageExchange final : public WebSocketExchange {
 
   void start(int /*status*/, Headers /*headers*/) override {
     // The connection keeps the callback, and must not keep itself by it.
-    const std::weak_ptr<Exchange> peer = exchange_;
-    const bool upgraded = exchange_->upgrade(handshake(request(), form_.protocol),
+    const std::weak_ptr<Exchange> peer = wrapped();
+    const bool upgraded = wrapped()->upgrade(handshake(request(), form_.protocol),
                                              [peer, frames = std::make_shared<FrameReader>()](std::string_view bytes) {
                                                const auto exchange = peer.lock();
                                                if (exchange) frames->take(bytes, *exchange, nullptr);
                                                return true;
                                              });
     if (!upgraded) {
-      return exchange_->respond(400, {{"Content-Type", "text/plain; charset=utf-8"}},
+      return wrapped()->respond(400, {{"Content-Type", "text/plain; charset=utf-8"}},
                                 "a WebSocket needs a connection of its own with HTTP/1.1\n");
     }
     send({});
@@ -168,28 +152,22 @@ class MessageExchange final : public WebSocketExchange {
   size_t write(SharedBytes bytes) override { return bytes && !bytes->empty() ? send(*bytes) : 0; }
 
   void finish() override {
-    exchange_->write(share(frame(kClose, kNormalClosure)));
-    exchange_->finish();
+    wrapped()->write(share(frame(kClose, kNormalClosure)));
+    wrapped()->finish();
   }
 
  private:
   size_t send(std::string_view message) {
-    return exchange_->write(share(form_.base64 ? frame(kText, base64_encode(message)) : frame(kBinary, message)));
+    return wrapped()->write(share(form_.base64 ? frame(kText, base64_encode(message)) : frame(kBinary, message)));
   }
 
   const MessageForm form_;
 };
 
-class TunnelExchange final : public WebSocketExchange, public std::enable_shared_from_this<TunnelExchange> {
+class TunnelExchange final : public ForwardingExchange, public std::enable_shared_from_this<TunnelExchange> {
  public:
   TunnelExchange(std::shared_ptr<Exchange> exchange, std::string protocol, std::unique_ptr<Tunnel> tunnel)
-      : WebSocketExchange(std::move(exchange)), protocol_(std::move(protocol)), tunnel_(std::move(tunnel)) {}
-
-  using Exchange::respond;
-  void respond(int status, Headers headers, std::vector<SharedBytes> body) override {
-    exchange_->respond(status, std::move(headers), std::move(body));
-  }
-  void start(int status, Headers headers) override { exchange_->start(status, std::move(headers)); }
+      : ForwardingExchange(std::move(exchange)), protocol_(std::move(protocol)), tunnel_(std::move(tunnel)) {}
 
   bool upgrade(Headers /*headers*/, Input input) override {
     const std::lock_guard lock(mutex_);
@@ -197,26 +175,26 @@ class TunnelExchange final : public WebSocketExchange, public std::enable_shared
       const auto self = weak.lock();
       return !self || self->from_client(bytes);
     };
-    if (!exchange_->upgrade(handshake(request(), protocol_), receive)) return false;
+    if (!wrapped()->upgrade(handshake(request(), protocol_), receive)) return false;
     to_server_ = std::move(input);
     Tunnel::Output output;
     tunnel_->open(output);
     send(output);
     return true;
   }
-  void resume_input() override { exchange_->resume_input(); }
+  void resume_input() override { wrapped()->resume_input(); }
 
   size_t write(SharedBytes bytes) override {
     const std::lock_guard lock(mutex_);
-    if (!to_server_) return exchange_->write(std::move(bytes));
+    if (!to_server_) return wrapped()->write(std::move(bytes));
     Tunnel::Output output;
     tunnel_->from_server(*bytes, output);
     return send(output).queued;
   }
 
   void finish() override {
-    if (const std::lock_guard lock(mutex_); to_server_) exchange_->write(share(frame(kClose, kNormalClosure)));
-    exchange_->finish();
+    if (const std::lock_guard lock(mutex_); to_server_) wrapped()->write(share(frame(kClose, kNormalClosure)));
+    wrapped()->finish();
   }
 
  private:
@@ -226,7 +204,7 @@ class TunnelExchange final : public WebSocketExchange, public std::enable_shared
   };
   Sent send(const Tunnel::Output& output) {
     Sent sent;
-    for (const std::string& message : output.to_client) sent.queued = exchange_->write(share(frame(kBinary, message)));
+    for (const std::string& message : output.to_client) sent.queued = wrapped()->write(share(frame(kBinary, message)));
     if (!output.to_server.empty()) sent.server_takes_more = to_server_(output.to_server);
     return sent;
   }
@@ -235,7 +213,7 @@ class TunnelExchange final : public WebSocketExchange, public std::enable_shared
     const std::lock_guard lock(mutex_);
     if (bytes.empty()) return to_server_(bytes);
     Tunnel::Output output;
-    frames_.take(bytes, *exchange_,
+    frames_.take(bytes, *wrapped(),
                  [&](std::string_view part, bool first) { tunnel_->from_client(part, first, output); });
     return send(output).server_takes_more;
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/value.h"
+#include "net/forwarding_exchange.h"
 #include "net/own_body.h"
 
 namespace trireme::apiserver::legacy {
@@ -11,10 +12,10 @@ namespace {
 
 using api::Value;
 
-class TranslatingExchange final : public net::Exchange {
+class TranslatingExchange final : public net::ForwardingExchange {
  public:
   TranslatingExchange(std::shared_ptr<net::Exchange> outer, net::Request request, const Kind& kind, Version version)
-      : outer_(std::move(outer)), request_(std::move(request)), kind_(kind), version_(version) {}
+      : ForwardingExchange(std::move(outer)), request_(std::move(request)), kind_(kind), version_(version) {}
 
   const net::Request& request() const override { return request_; }
   std::string take_body() override { return std::move(request_.body); }
@@ -24,14 +25,12 @@ class TranslatingExchange final : public net::Exchange {
     for (const SharedBytes& piece : body) text += *piece;
     auto parsed = api::parse_value(text);
     if (!parsed.ok()) {
-      outer_->respond(status, std::move(headers), std::move(body));
+      wrapped()->respond(status, std::move(headers), std::move(body));
       return;
     }
     headers.remove("Content-Length");
-    outer_->respond(status, std::move(headers), net::own_body(api::to_json(translate(*parsed))));
+    wrapped()->respond(status, std::move(headers), net::own_body(api::to_json(translate(*parsed))));
   }
-
-  void start(int status, net::Headers headers) override { outer_->start(status, std::move(headers)); }
 
   size_t write(SharedBytes bytes) override {
     std::string translated;
@@ -46,14 +45,8 @@ class TranslatingExchange final : public net::Exchange {
       partial_.erase(0, start);
     }
     if (translated.empty()) return 0;
-    return outer_->write(share(std::move(translated)));
+    return wrapped()->write(share(std::move(translated)));
   }
-
-  void finish() override { outer_->finish(); }
-  void abort() override { outer_->abort(); }
-  bool closed() const override { return outer_->closed(); }
-  void on_closed(std::function<void()> callback) override { outer_->on_closed(std::move(callback)); }
-  void on_drained(std::function<void()> callback) override { outer_->on_drained(std::move(callback)); }
 
  private:
   Value translate(const Value& document) const {
@@ -89,7 +82,6 @@ class TranslatingExchange final : public net::Exchange {
     out += '\n';
   }
 
-  std::shared_ptr<net::Exchange> outer_;
   net::Request request_;
   const Kind& kind_;
   const Version version_;

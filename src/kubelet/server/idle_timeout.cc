@@ -4,13 +4,15 @@
 #include <mutex>
 #include <utility>
 
+#include "net/forwarding_exchange.h"
+
 namespace trireme::kubelet {
 namespace {
 
-class IdleLimitedExchange final : public net::Exchange {
+class IdleLimitedExchange final : public net::ForwardingExchange {
  public:
   IdleLimitedExchange(std::shared_ptr<net::Exchange> inner, std::shared_ptr<Clock> clock, Duration timeout)
-      : inner_(std::move(inner)), clock_(std::move(clock)), timeout_(timeout) {
+      : ForwardingExchange(std::move(inner)), clock_(std::move(clock)), timeout_(timeout) {
     const std::lock_guard lock(mutex_);
     timer_ = clock_->call_after(timeout_, [this] { check(); });
   }
@@ -20,41 +22,28 @@ class IdleLimitedExchange final : public net::Exchange {
     timer = std::move(timer_);
   }
 
-  const net::Request& request() const override { return inner_->request(); }
-  std::string take_body() override { return inner_->take_body(); }
-  void respond(int status, net::Headers headers, std::vector<SharedBytes> body) override {
-    inner_->respond(status, std::move(headers), std::move(body));
-  }
-  void start(int status, net::Headers headers) override { inner_->start(status, std::move(headers)); }
   size_t write(SharedBytes bytes) override {
     *last_traffic_ = clock_->monotonic();
-    return inner_->write(std::move(bytes));
+    return wrapped()->write(std::move(bytes));
   }
-  void finish() override { inner_->finish(); }
-  void abort() override { inner_->abort(); }
   bool upgrade(net::Headers headers, Input input) override {
-    return inner_->upgrade(std::move(headers),
-                           [clock = clock_, last = last_traffic_, input = std::move(input)](std::string_view bytes) {
-                             *last = clock->monotonic();
-                             return input(bytes);
-                           });
+    return wrapped()->upgrade(std::move(headers),
+                              [clock = clock_, last = last_traffic_, input = std::move(input)](std::string_view bytes) {
+                                *last = clock->monotonic();
+                                return input(bytes);
+                              });
   }
-  void resume_input() override { inner_->resume_input(); }
-  void follow_client() override { inner_->follow_client(); }
-  bool closed() const override { return inner_->closed(); }
-  void on_closed(std::function<void()> callback) override { inner_->on_closed(std::move(callback)); }
-  void on_drained(std::function<void()> callback) override { inner_->on_drained(std::move(callback)); }
+  void resume_input() override { wrapped()->resume_input(); }
 
  private:
   void check() {
     const std::lock_guard lock(mutex_);
     if (!timer_) return;
     const Duration left = last_traffic_->load() + timeout_ - clock_->monotonic();
-    if (left <= Duration::zero()) return inner_->abort();
+    if (left <= Duration::zero()) return wrapped()->abort();
     timer_ = clock_->call_after(left, [this] { check(); });
   }
 
-  const std::shared_ptr<net::Exchange> inner_;
   const std::shared_ptr<Clock> clock_;
   const Duration timeout_;
   const std::shared_ptr<std::atomic<Duration>> last_traffic_ =
