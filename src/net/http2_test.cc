@@ -338,7 +338,8 @@ TEST(Http2Streams, ALargeBodyIsRefusedAtItsHeadAndTheConnectionGoesOn) {
 
 TEST(Http2Streams, RapidResetEndsTheConnection) {
   FunctionHandler handler(echo_back);
-  const auto server = start_server(handler, {.workers = 1});
+  // With the default budget, the requests that wait for the worker may end the connection first, without a GOAWAY.
+  const auto server = start_server(handler, {.workers = 1, .max_buffered_bytes = 128 * 1024 * 1024});
   Http2Client client(*server);
   for (int i = 0; i < 5000; ++i) {
     const int32_t id = client.submit("GET", "/");
