@@ -58,10 +58,6 @@ same:
   is: ''
   why: Upstream says it only where it reads from etcd.
   example: GET /api/v1/namespaces/generated/events?resourceVersion=a
-- text: 'unrecognized type: \w+|cannot (?:convert|restore) (?!value )\w+ (?:to|from):? [\w.]+|json: cannot unmarshal [^\n]*'
-  is: 'wrong type'
-  why: Upstream has another decoder for strategic patches, which names neither the field nor the type of the patch.
-  case: patch-with-wrong-types
 - text: 'error decoding from json: (?=illegal base64)'
   is: ''
   why: The same decoder.
@@ -600,7 +596,7 @@ meant:
     case: malformed-requests
   - request: POST /api/v1/namespaces/*/configmaps json
     at: body.message
-    upstream: "the object provided is unrecognized (must be of type ConfigMap): couldn't get version/kind; json parse error: wrong type"
+    upstream: "the object provided is unrecognized (must be of type ConfigMap): couldn't get version/kind; json parse error: json: cannot unmarshal array into Go value { APIVersion * } (5b5d0a)"
     trireme: "the object provided is unrecognized (must be of type ConfigMap): couldn't get version/kind; json parse error: not an object (5b5d0a)"
     case: malformed-requests
   - request: POST /api/v1/namespaces/*/configmaps json
@@ -984,3 +980,25 @@ meant:
     upstream: <server>
     trireme: '{{[\d.]+|\[[\da-f:]+\]}}:{{\d+}}'
     case: client-discovery
+
+- why: Both refuse a value of the wrong type, and Trireme names its field where upstream names none or an outer one.
+  entries:
+  - request: PATCH /** strategic
+    at: 'causes: patch'
+    upstream: ['FieldValueInvalid: Invalid value: "{…}": {{unrecognized type: \w+|cannot (convert|restore) \w+ (to|from):? [\w.]+|json: cannot unmarshal \w+ into Go value}}']
+    trireme: ['FieldValueInvalid: Invalid value: "{…}": json: cannot unmarshal {{\w+}} into Go struct field {{\S+}}']
+    example: |
+      PATCH /api/v1/namespaces/generated/configmaps/seed?dryRun=All strategic
+        {data: a}
+  - request: PATCH /apis/apps/v1/namespaces/*/deployments/d strategic
+    at: body.details.causes[0].message
+    upstream: 'Invalid value: "{…}": unrecognized type: int32'
+    trireme: 'Invalid value: "{…}": json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas'
+    case: patch-with-wrong-types
+  - request: '{{POST|PUT}} /apis/apiextensions.k8s.io/v1/customresourcedefinitions**'
+    at: body.message
+    upstream: '*: json: cannot unmarshal {{\w+}} into Go struct field JSONSchemaProps.{{\S+\.(items|additionalItems|additionalProperties)}}'
+    trireme: '*: json: cannot unmarshal {{\w+}} into Go struct field JSONSchemaProps.{{\S+\.(items|additionalItems|additionalProperties)\.\S+}}'
+    example: |
+      POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
+        {spec: {versions: [{schema: {openAPIV3Schema: {items: {properties: {a: b}}}}}]}}

@@ -141,6 +141,12 @@ class TheTable(unittest.TestCase):
         self.assertEqual(normal.text(f'{refusal}\n@@ -1 +1 @@\n- "A": 1\n+ "A": 2\n, b: Required value'), f"{refusal}, b: Required value")
         self.assertEqual(normal.text(f"{refusal}\n  a: 1 -> 2\n, b: Required value"), f"{refusal}, b: Required value")
 
+    def test_a_decoding_error_keeps_its_field(self):
+        known = Known(HERE / "known.yaml")
+        messages = [f"json: cannot unmarshal string into Go struct field PodSpec.spec.{field} of type bool" for field in ("hostPID", "hostIPC")]
+        self.assertNotEqual(*map(normal.text, messages))
+        self.assertFalse(known.has(Difference("pods", "body.message", *map(normal.text, messages)), f"POST {CORE}/pods"))
+
     def test_each_named_case_exists_and_each_example_can_be_read(self):
         for emulated in (False, True):
             known = Known(HERE / "known.yaml", emulated)
