@@ -12,6 +12,7 @@ namespace trireme::components {
 Result<client::ClientConfig> given_client_config(const std::string& file) {
   if (file.empty()) return client::default_client_config();
   TRY_ASSIGN(const client::Kubeconfig kubeconfig, client::load_kubeconfig({file}));
+  if (kubeconfig.files.empty()) return Status::not_found("the kubeconfig " + file + " does not exist");
   return client::client_config(kubeconfig);
 }
 
