@@ -121,7 +121,7 @@ inline std::string unenforced_guards_message(const std::vector<std::string>& gua
   for (size_t i = 1; i < std::min(guards.size(), kMostNamed); ++i) names += ", " + guards[i];
   if (guards.size() > kMostNamed) names += ", ...";
   return "this Ingress is not served, because Trireme's ingress does not enforce " + names +
-         "; use the class of a controller that does, or remove the annotation to serve everybody";
+         "; use the class of a controller that does, or remove the annotation to serve it without that protection";
 }
 
 /// Whether an annotation forbids plain HTTP. Trireme's ingress enforces that with a redirect.

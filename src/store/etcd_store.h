@@ -28,7 +28,7 @@ struct EtcdOptions {
 ///
 /// BadRequest when an option is wrong. Does not wait for etcd: until it can be reached, and whenever it has no quorum,
 /// calls fail with ServiceUnavailable and say why. Watches go on after a lost connection without gap or repetition; one
-/// ends with Expired when etcd was compacted meanwhile, also when that was to the very revision it goes on with. All
+/// ends with Expired when etcd was compacted meanwhile, also when that was to the very revision it resumes from. All
 /// watches end when etcd was restored from a snapshot. A full etcd refuses puts with a status for which `is_full`
 /// holds.
 ///

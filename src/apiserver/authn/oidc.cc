@@ -32,7 +32,8 @@ Result<std::vector<std::string>> mapped_texts(const ClaimMapping& mapping, const
   }
   std::vector<std::string> texts;
   if (value.as<cel::Null>() != nullptr) return texts;
-  for (const cel::Value& each : may_be_list&& value.is_list() ? value.elements() : std::vector{value}) {
+  const bool is_list = may_be_list && value.is_list();
+  for (const cel::Value& each : is_list ? value.elements() : std::vector{value}) {
     const auto* text = each.as<std::string>();
     if (text == nullptr)
       return Status::unauthorized(fmt::format("{}{} is no string", mapping.claim, mapping.expression.text()));
