@@ -995,6 +995,11 @@ meant:
     upstream: 'Invalid value: "{…}": unrecognized type: int32'
     trireme: 'Invalid value: "{…}": json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas'
     case: patch-with-wrong-types
+  - request: kubectl patch configmap a -p *
+    at: errors[0]
+    upstream: 'The request is invalid: patch: Invalid value: "{…}": cannot convert int64 to string'
+    trireme: 'The request is invalid: patch: Invalid value: "{…}": json: cannot unmarshal number into Go struct field ConfigMap.data'
+    case: kubectl-edit-and-replace
   - request: '{{POST|PUT}} /apis/apiextensions.k8s.io/v1/customresourcedefinitions**'
     at: body.message
     upstream: '*: json: cannot unmarshal {{\w+}} into Go struct field JSONSchemaProps.{{\S+\.(items|additionalItems|additionalProperties)}}'
