@@ -140,9 +140,9 @@ TEST_F(AnnouncePlanTest, OthersAddressesAreLeftAlone) {
   auto no_balancer = balancer(3);
   no_balancer->spec.type = "ClusterIP";
   services_ = {cloud, proxied, no_balancer};
-  EXPECT_EQ(plan_announcements(
-                services_, nodes_, [](const std::string&) { return std::vector<SlicePointer>(); }, "a"),
-            AnnouncePlan());
+  const AnnouncePlan plan = plan_announcements(services_, nodes_, nullptr, "a");
+  EXPECT_THAT(plan.all, ::testing::IsEmpty());
+  EXPECT_THAT(plan.ours, ::testing::IsEmpty());
 }
 
 }  // namespace
