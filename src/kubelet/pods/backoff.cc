@@ -9,6 +9,7 @@ Duration Backoff::remaining(const std::string& key, WallTime since) {
   auto entry = entries_.find(key);
   if (entry == entries_.end() || expired(entry->second, since)) return Duration::zero();
   Duration waited = clock_->now() - since;
+  if (waited < -maximum_) return Duration::zero();  // The clock was set back.
   return std::max(entry->second.delay - waited, Duration::zero());
 }
 

@@ -83,9 +83,11 @@ Result<RuntimePod> RuntimeObserver::observe(const std::string& pod_uid) {
     }
     pod.containers.push_back(std::move(*status));
   }
-  auto newest_first = [](const auto& a, const auto& b) { return a.created_at > b.created_at; };
-  std::sort(pod.sandboxes.begin(), pod.sandboxes.end(), newest_first);
-  std::sort(pod.containers.begin(), pod.containers.end(), newest_first);
+  // By attempt first, because the clock may have been set back, as at the boot of a machine without a battery.
+  std::ranges::sort(pod.sandboxes, std::greater(),
+                    [](const cri::SandboxStatus& each) { return std::pair(each.metadata.attempt, each.created_at); });
+  std::ranges::sort(pod.containers, std::greater(),
+                    [](const cri::ContainerStatus& each) { return std::pair(each.attempt, each.created_at); });
   return pod;
 }
 

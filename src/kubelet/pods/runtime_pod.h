@@ -11,7 +11,7 @@
 
 namespace trireme::kubelet {
 
-/// What the runtime has of one pod, newest first.
+/// What the runtime has of one pod: the sandboxes, and the containers of each name, newest first.
 struct RuntimePod {
   std::vector<cri::SandboxStatus> sandboxes;
   std::vector<cri::ContainerStatus> containers;
