@@ -15,6 +15,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "kubelet/images/sync_images.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
@@ -105,6 +106,7 @@ void ImageFolder::import_archive(const std::string& name) {
     return;
   }
   archive->images = std::move(*images);
+  sync_images(*runtime_);
   // containerd's CRI part learns of an import by an event.
   eventually([&] { return runtime_has(archive->images); });
   log::info("Images imported", {{"archive", path}, {"images", fmt::format("{}", fmt::join(archive->images, ", "))}});

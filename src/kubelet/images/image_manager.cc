@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "kubelet/images/credentials.h"
+#include "kubelet/images/sync_images.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -85,6 +86,7 @@ Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::A
     result = runtime_->pull_image(name.to_string(), &login, &sandbox, stop);
     if (result.ok() || stop.stop_requested()) break;
   }
+  if (result.ok()) sync_images(*runtime_);
   lock.lock();
   --pulls_;
   pull_ended_.notify_all();
