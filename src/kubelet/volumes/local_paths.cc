@@ -24,7 +24,7 @@ Status LocalPaths::prepare(const PersistentVolume& volume) const {
   const std::string path = fmt::format("{}/{}", folder_, name);
   // Made under another folder, before this kubelet was told to use this one.
   if (volume.spec.persistent_volume_source.local->path != path || linux::exists(path)) return {};
-  TRY(linux::make_dirs(folder_, 0755));
+  TRY(linux::make_dirs(folder_, 0700));
   TRY(linux::make_dirs(path, 0777));
   const Status limited = linux::limit_directory(path, static_cast<uint64_t>(api::storage_capacity(volume).value()));
   if (!limited.ok() && !limited.is(Reason::kMethodNotAllowed)) {
@@ -41,6 +41,10 @@ Status LocalPaths::remove(const std::string& name) const {
 }
 
 void LocalPaths::follow(client::Informer<Node>& nodes) {
+  // Each volume is open to all users, for the containers' sake. Earlier releases left this folder open, too.
+  if (::chmod(folder_.c_str(), 0700) != 0 && errno != ENOENT) {
+    log::warning("Other users may reach the local volumes", {{"error", linux::errno_status("chmod", folder_, errno)}});
+  }
   nodes.add_handler([this](const auto&, const auto& after) {
     if (after && after->metadata.name == node_name_) remove_asked(*after);
   });
