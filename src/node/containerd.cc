@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "node/cni_state.h"
 
 namespace trireme::node {
 namespace {
@@ -244,6 +245,7 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
     containerd->stop();
   }
   TRY(linux::replace_file(containerd->configuration_file_, wanted, 0644));
+  remove_torn_cni_files(kCniResultsFolder, options.cni_leases_folder);
   TRY(containerd->launch());
   return containerd;
 }

@@ -18,6 +18,7 @@ struct ContainerdOptions {
   std::string folder;  ///< Configuration, content and state live below it.
   std::string cni_config_folder;
   std::string cni_program_folder;
+  std::string cni_leases_folder;  ///< Where host-local keeps the addresses of pods; may be empty.
   std::string sandbox_image = "registry.k8s.io/pause:3.10";
   /// Image host and a URL asked before it: {"docker.io", "http://127.0.0.1:5000"}. A host may have several.
   std::vector<std::pair<std::string, std::string>> registry_mirrors;

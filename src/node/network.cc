@@ -9,6 +9,7 @@
 #include <sstream>
 #include <vector>
 
+#include "base/log.h"
 #include "cluster/cluster_options.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
@@ -116,6 +117,19 @@ Status set_up_node_network(const NodeNetworkOptions& options) {
   }
   for (const std::string& network : options.networks) TRY(linux::add_unreachable_route(network));
   return {};
+}
+
+Result<std::unique_ptr<linux::NetlinkMonitor>> keep_unreachable_routes(const NodeNetworkOptions& options) {
+  return linux::NetlinkMonitor::start([networks = options.networks](const linux::NetlinkMessage& message) {
+    const auto* route = std::get_if<linux::Route>(&message.object);
+    const bool removed = route != nullptr && message.removed && route->type == linux::RouteType::kUnreachable;
+    if (!removed && !std::holds_alternative<std::monostate>(message.object)) return;
+    for (const std::string& network : networks) {
+      if (const Status added = linux::add_unreachable_route(network); !added.ok()) {
+        log::warning("Could not restore a route", {{"error", added}});
+      }
+    }
+  });
 }
 
 Status remove_node_network(const NodeNetworkOptions& options) {

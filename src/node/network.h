@@ -1,9 +1,11 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "linux/netlink_monitor.h"
 
 namespace trireme::node {
 
@@ -16,6 +18,10 @@ struct NodeNetworkOptions {
 /// Turns on forwarding (remembering what was set before) and makes addresses of pods and
 /// services that nothing serves unreachable, so that packets to them never leave by the default route.
 Status set_up_node_network(const NodeNetworkOptions& options);
+
+/// Adds the unreachable routes again whenever another program removes them, as systemd-networkd does when it restarts.
+/// Ends with the result.
+Result<std::unique_ptr<linux::NetlinkMonitor>> keep_unreachable_routes(const NodeNetworkOptions& options);
 
 /// Undoes it: the bridge, the routes, the sysctls.
 Status remove_node_network(const NodeNetworkOptions& options);

@@ -81,6 +81,7 @@ Status Node::prepare_network() {
   const NodeNetworkOptions network = node_network_options(options_);
   TRY(remember_networks(options_, network.networks));
   TRY(set_up_node_network(network));
+  TRY_ASSIGN(route_keeper_, keep_unreachable_routes(network));
   if (Status status = linux::enable_bridge_filter(); !status.ok()) {
     log::error("Network policies and services do not apply between pods of this machine", {{"error", status}});
   }
@@ -99,6 +100,7 @@ Status Node::prepare_runtime(const std::string& cni_config_folder, const std::st
   containerd.folder = options_.containerd_folder();
   containerd.cni_config_folder = cni_config_folder;
   TRY_ASSIGN(containerd.cni_program_folder, cni_program_folder(options_.cni_bin_dir));
+  containerd.cni_leases_folder = options_.cni_leases_folder();
   containerd.sandbox_image = options_.sandbox_image;
   TRY_ASSIGN(containerd.registry_mirrors, cluster::parse_mirrors(options_.registry_mirrors));
   containerd_.reset();  // its keeper would start again what is ended next; the process itself goes on
@@ -198,6 +200,7 @@ std::string node_step_name(const cluster::ClusterOptions& options) {
 }
 
 void Node::stop(bool remove_pods) {
+  route_keeper_.reset();
   kubelet_.reset();
   announcer_.reset();
   proxy_.reset();

@@ -27,6 +27,10 @@ class Announcer;
 class Proxy;
 }  // namespace trireme::proxy
 
+namespace trireme::linux {
+class NetlinkMonitor;
+}
+
 namespace trireme::net {
 class Transport;
 }
@@ -85,6 +89,7 @@ class Node {
 
   const cluster::ClusterOptions& options_;
   std::shared_ptr<Clock> clock_;
+  std::unique_ptr<linux::NetlinkMonitor> route_keeper_;
   std::unique_ptr<Containerd> containerd_;  ///< Null with --container-runtime-endpoint.
   std::string endpoint_;
   std::shared_ptr<client::RawClient> client_;

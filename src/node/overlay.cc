@@ -121,7 +121,7 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const cluster::Clus
   overlay.cni_file = cni_file(options);
   overlay.cni_bridge = cluster::bridge_name(options.network_folder());
   overlay.sibling_bridge_prefix = cluster::kBridgePrefix;
-  overlay.cni_address_folder = options.network_folder() + "/leases";
+  overlay.cni_address_folder = options.cni_leases_folder();
   // A machine alone needs no tunnel, and two clusters on one machine would want the same one.
   overlay.device_always = false;
   overlay::OverlayDeps deps;
