@@ -140,6 +140,7 @@ class Http1Session final : public Session {
     return upgraded_ ? exchange_->wants_input() : !exchange_ || input_.size() < kReadAhead;
   }
   Waiting waiting() const override {
+    if (was_upgraded_) return Waiting::kFollowing;
     if (exchange_) return exchange_->follows_client() ? Waiting::kFollowing : Waiting::kAnswering;
     return parser_ || !input_.empty() ? Waiting::kReceiving : Waiting::kIdle;
   }
@@ -301,7 +302,7 @@ class Http1Session final : public Session {
       if (valid_field(name, value)) text.append(name).append(": ").append(value).append("\r\n");
     }
     out.append(text + "\r\n");
-    upgraded_ = true;
+    upgraded_ = was_upgraded_ = true;
     no_body_ = keep_alive_ = false;
     // What the peer sent ahead of the answer belongs to the new protocol.
     const std::string early = std::move(input_);
@@ -371,6 +372,7 @@ class Http1Session final : public Session {
   bool chunked_ = false;
   bool no_body_ = false;
   bool upgraded_ = false;  // only while `exchange_` is there
+  bool was_upgraded_ = false;
 
   bool last_request_ = false;  // shutting down
   bool input_ended_ = false;

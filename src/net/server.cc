@@ -1,6 +1,8 @@
 #include "net/server.h"
 
+#include <linux/sockios.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -50,6 +52,11 @@ constexpr Duration kVerifyRejectedAgain = std::chrono::seconds(5);
 size_t budget_bytes(const ServerOptions& options) {
   constexpr size_t kMargin = 2 * 1024 * 1024;
   return std::max(options.max_buffered_bytes, 2 * (options.max_body_bytes + options.max_header_bytes) + kMargin);
+}
+
+bool has_unacknowledged_bytes(int descriptor) {
+  int bytes = 0;
+  return ::ioctl(descriptor, SIOCOUTQ, &bytes) == 0 && bytes > 0;
 }
 
 /// A peer that vanished ends its watches within a minute, whether something is on its way to it or not. But TCP counts
@@ -179,6 +186,9 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
 
   /// The deadline passed.
   void expire() {
+    if (lingering_ && pauses_ && authenticated_ && has_unacknowledged_bytes(socket_.native_handle())) {
+      return set_deadline(Steady::now() + options().idle_timeout);
+    }
     if (session_ && !lingering_) {
       session_->shut_down();  // lets HTTP/2 say why
       session_->produce(output_, kOutputTarget);
@@ -343,7 +353,10 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
       if (input_ended_) return close();
       // Closing right away could reset the connection under the last answer.
       lingering_ = true;
-      set_deadline(Steady::now() + kLinger);
+      // A short stream may begin and end within one call of this function.
+      if (session_->waiting() == Session::Waiting::kFollowing) allow_pauses(true);
+      // A client that may pause has megabytes left to read from the kernel's buffers, and sends pings meanwhile.
+      set_deadline(Steady::now() + (pauses_ && authenticated_ ? options().idle_timeout : kLinger));
     }
     if (!input_ended_ && (!session_ || lingering_ || session_->wants_input())) {
       if (std::exchange(more_input_, false) || stream_.has_pending()) {

@@ -20,7 +20,11 @@ class FakeHost final : public SessionHost, public Waker, public std::enable_shar
     const auto handle = ServerExchange::for_handler(std::move(exchange));
     const std::string& target = handle->request().target;
     if (target == "/drop") return;
-    handle->start(200, {});
+    if (target == "/upgrade") {
+      handle->upgrade({{"Upgrade", "echo"}}, [](std::string_view) { return true; });
+    } else {
+      handle->start(200, {});
+    }
     handle->write(share(handle->request().method));
     handle->write(share(handle->take_body()));
     handle->finish();
@@ -91,6 +95,17 @@ std::string mutate(std::string bytes, std::mt19937& random) {
     }
   }
   return bytes;
+}
+
+TEST(Http1Session, AStreamThatEndsAtOnceStillLetsItsClientPause) {
+  const auto host = std::make_shared<FakeHost>();
+  const auto session = new_http1_session(*host);
+  session->receive("GET /upgrade HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n");
+  session->wake(0);
+  OutputQueue out;
+  session->produce(out, 1 << 16);
+  EXPECT_TRUE(session->finished());
+  EXPECT_EQ(session->waiting(), Session::Waiting::kFollowing);
 }
 
 TEST(Http1Session, SurvivesMutatedInput) {

@@ -135,6 +135,23 @@ TEST(Splice, KeepsUpWithASlowReader) {
   EXPECT_EQ(total, size_t{kBlocks} << 20);
 }
 
+TEST(Splice, APausingClientThatPingsStillGetsTheLastBytes) {
+  constexpr size_t kBytes = 32 * 1024;  // More than the client's buffer, and less than the server's.
+  FunctionHandler handler([](const std::shared_ptr<Exchange>& exchange) {
+    exchange->note_authenticated();
+    ASSERT_TRUE(exchange->upgrade({{"Upgrade", "echo"}}, [](std::string_view) { return true; }));
+    exchange->write(share(std::string(kBytes, 'x')));
+    exchange->finish();
+  });
+  const auto server = Server::start({}, handler).value();
+  RawClient client(server->port(), 4096);
+  client.send(kAsk);
+  client.read_until("\r\n\r\n");
+  std::this_thread::sleep_for(std::chrono::milliseconds(2500));  // Longer than other connections linger.
+  client.send("ping");
+  EXPECT_EQ(client.read_all().size(), kBytes);
+}
+
 TEST(Splice, PassesOnMoreThanASlowServerTakesAtOnce) {
   constexpr size_t kSize = size_t{32} << 20;
   auto total = std::make_shared<size_t>(0);
