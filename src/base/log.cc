@@ -1,9 +1,11 @@
 #include "base/log.h"
 
+#include <sys/stat.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <ctime>
 
 namespace trireme::log {
@@ -13,6 +15,14 @@ std::atomic<Level> threshold{Level::kInfo};
 std::atomic<void (*)(Level, std::string_view)> line_sink{nullptr};
 
 char letter(Level level) { return "DIWE"[static_cast<int>(level)]; }
+
+/// The variable is inherited, also by a process whose standard error leads elsewhere (systemd.exec(5)).
+bool writes_to_journal() {
+  const char* stream = std::getenv("JOURNAL_STREAM");
+  struct stat info {};
+  return stream != nullptr && ::fstat(STDERR_FILENO, &info) == 0 &&
+         fmt::format("{}:{}", info.st_dev, info.st_ino) == stream;
+}
 
 bool needs_quotes(std::string_view value) {
   if (value.empty()) return true;
@@ -74,6 +84,8 @@ void write(Level level, std::string_view message, Fields fields) {
     sink(level, line);
     return;
   }
+  static const bool to_journal = writes_to_journal();
+  if (to_journal) line.insert(0, {'<', "7643"[static_cast<int>(level)], '>'});  // syslog's priorities
   line += '\n';
   // One write, so that lines of several threads and processes never interleave.
   [[maybe_unused]] ssize_t written = ::write(STDERR_FILENO, line.data(), line.size());
