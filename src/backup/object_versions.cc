@@ -60,6 +60,12 @@ bool is_first(const store::PastVersion& version, const Value& object) {
   return created.ok() && version.written != 0 && std::abs(version.written - created->unix_seconds()) <= 1;
 }
 
+bool has_account_settings(const Value& account) {
+  return account.find("imagePullSecrets") != nullptr || account.find("automountServiceAccountToken") != nullptr ||
+         account.find("secrets") != nullptr || account.at_path({"metadata", "annotations"}) != nullptr ||
+         account.at_path({"metadata", "labels"}) != nullptr;
+}
+
 }  // namespace
 
 Result<Value> stored_object(std::string_view bytes) {
@@ -166,6 +172,21 @@ void forget_allocations(Value& service) {
   for (Value& port : ports->as_array()) port.erase("nodePort");
 }
 
+bool had_finished(const Value& object) {
+  const std::string_view kind = object.text_at({"kind"});
+  if (kind == "Pod") {
+    // A pod that always restarts gets such a phase from its deletion.
+    const std::string_view phase = object.text_at({"status", "phase"});
+    return object.text_at({"spec", "restartPolicy"}) != "Always" && (phase == "Succeeded" || phase == "Failed");
+  }
+  const Value* conditions = object.at_path({"status", "conditions"});
+  if (kind != "Job" || object.text_at({"apiVersion"}) != "batch/v1" || conditions == nullptr) return false;
+  return conditions->is_array() && std::ranges::any_of(conditions->as_array(), [](const Value& condition) {
+           const std::string_view type = condition.text_at({"type"});
+           return (type == "Complete" || type == "Failed") && condition.text_at({"status"}) == "True";
+         });
+}
+
 bool returns_by_itself(const Value& object) {
   const std::string_view kind = object.text_at({"kind"});
   const std::string_view name = object.text_at({"metadata", "name"});
@@ -173,7 +194,7 @@ bool returns_by_itself(const Value& object) {
                                                      "ControllerRevision"};
   if (std::ranges::find(kMade, kind) != kMade.end()) return true;
   if (kind == "ConfigMap" && name == "kube-root-ca.crt") return true;
-  if (kind == "ServiceAccount" && name == "default") return true;
+  if (kind == "ServiceAccount" && name == "default") return !has_account_settings(object);
   const Value* owners = object.at_path({"metadata", "ownerReferences"});
   if (owners == nullptr || !owners->is_array()) return false;
   // Built-in controllers make their objects again; what an operator does is its own.

@@ -45,6 +45,9 @@ api::Value as_new_object(api::Value object, const std::map<std::string, std::str
 /// Forgets a service's addresses and ports that another one may have by now.
 void forget_allocations(api::Value& service);
 
+/// Whether the object is a Job or a pod that had ended, and would do its work a second time if it were created again.
+bool had_finished(const api::Value& object);
+
 /// Some controller makes this object again by itself, or it is of no use without what it told of: pods of a ReplicaSet,
 /// endpoints, events, the configmap kube-root-ca.crt.
 bool returns_by_itself(const api::Value& object);

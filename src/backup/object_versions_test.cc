@@ -99,6 +99,11 @@ TEST(ReturnsByItself, IsTrueForWhatBuiltInControllersMake) {
   EXPECT_TRUE(returns_by_itself(json(R"({"kind":"Endpoints","metadata":{"name":"web"}})")));
 }
 
+TEST(HadFinished, IsFalseForAPodThatOnlyItsDeletionHasEnded) {
+  EXPECT_TRUE(had_finished(json(R"({"kind":"Pod","spec":{"restartPolicy":"Never"},"status":{"phase":"Failed"}})")));
+  EXPECT_FALSE(had_finished(json(R"({"kind":"Pod","spec":{"restartPolicy":"Always"},"status":{"phase":"Failed"}})")));
+}
+
 TEST(ObjectChanges, TellWhatHappenedAndWhoDidIt) {
   const auto version = [](const char* value, const char* manager, store::Revision revision, store::Revision ended,
                           bool deleted) {

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "api/time.h"
+#include "api/types/corev1.h"
 #include "backup/object_versions.h"
 #include "base/text.h"
 #include "client/discovery.h"
@@ -29,7 +30,7 @@ constexpr int kDefinitionTries = 100;
 /// Recreates objects, and remembers which uid replaced which.
 class Reviver {
  public:
-  explicit Reviver(client::RawClient& server) : server_(server) {}
+  Reviver(client::RawClient& server, bool dry_run) : server_(server), dry_run_(dry_run) {}
 
   void replaced(const std::string& old_uid, const std::string& new_uid) { uids_[old_uid] = new_uid; }
 
@@ -49,10 +50,20 @@ class Reviver {
 
   /// AlreadyExists when there is an object of this name.
   Status create(const Value& old) {
+    if (dry_run_) {
+      fmt::print("{} would be undeleted\n", object_text(old));
+      return {};
+    }
     TRY_ASSIGN(const api::ResourceInfo* resource, resource_of(old));
     Value object = backup::as_new_object(old, uids_);
     const std::string ns = text_at(object, {"metadata", "namespace"});
+    const bool is_claim = resource == &api::resource_of<api::corev1::PersistentVolumeClaim>();
+    TRY_ASSIGN(const bool has_volume, is_claim ? reserve_retained_volume(old) : Result<bool>(false));
+    if (has_volume) object["spec"]["volumeName"] = text_at(old, {"spec", "volumeName"});
     auto created = server_.create(*resource, ns, api::to_json(object));
+    if (created.status().is(Reason::kAlreadyExists) && resource->kind == "ServiceAccount") {
+      created = replace_blank_account(*resource, object, created.status());
+    }
     if (created.status().is(Reason::kInvalid) && resource->kind == "Service") {
       backup::forget_allocations(object);
       created = server_.create(*resource, ns, api::to_json(object));
@@ -62,14 +73,48 @@ class Reviver {
     TRY_ASSIGN(const Value answer, api::parse_value(*created));
     replaced(text_at(old, {"metadata", "uid"}), text_at(answer, {"metadata", "uid"}));
     fmt::print("{} undeleted\n", object_text(object));
-    if (resource->kind == "PersistentVolumeClaim")
-      fmt::print("  It gets a new volume: data is not part of the state\n");
+    if (has_volume) fmt::print("  It gets its retained volume {} again\n", text_at(object, {"spec", "volumeName"}));
+    if (is_claim && !has_volume) fmt::print("  It gets a new volume: data is not part of the state\n");
     return {};
   }
 
   void expect_new_kinds() { tries_ = kDefinitionTries; }
 
  private:
+  /// If the old claim's volume was retained and still names that claim, lets it bind to a new claim of the same name.
+  Result<bool> reserve_retained_volume(const Value& claim) {
+    const api::ResourceInfo& volumes = api::resource_of<api::corev1::PersistentVolume>();
+    const std::string name = text_at(claim, {"spec", "volumeName"});
+    if (name.empty()) return false;
+    const auto found = server_.get(volumes, "", name);
+    if (found.status().is(Reason::kNotFound)) return false;
+    TRY(found.status());
+    TRY_ASSIGN(const Value volume, api::parse_value(*found));
+    const auto names_claim = [&](std::string_view field) {
+      return volume.text_at({"spec", "claimRef", field}) == claim.text_at({"metadata", field});
+    };
+    // A run that was interrupted has already removed the uid.
+    const bool is_its_own = names_claim("namespace") && names_claim("name") &&
+                            (names_claim("uid") || volume.text_at({"spec", "claimRef", "uid"}).empty());
+    if (!is_its_own || volume.text_at({"spec", "persistentVolumeReclaimPolicy"}) != "Retain") return false;
+    TRY(server_
+            .patch(volumes, "", name, client::PatchType::kMerge,
+                   R"({"spec":{"claimRef":{"uid":null,"resourceVersion":null}}})")
+            .status());
+    return true;
+  }
+
+  /// A controller makes the account "default" as soon as its namespace is back. Any other keeps the `refusal`.
+  Result<std::string> replace_blank_account(const api::ResourceInfo& accounts, const Value& account,
+                                            const Status& refusal) {
+    const std::string ns = text_at(account, {"metadata", "namespace"});
+    const std::string name = text_at(account, {"metadata", "name"});
+    TRY_ASSIGN(const std::string json, server_.get(accounts, ns, name));
+    TRY_ASSIGN(const Value present, api::parse_value(json));
+    if (!backup::returns_by_itself(present)) return refusal;
+    return server_.patch(accounts, ns, name, client::PatchType::kMerge, api::to_json(account));
+  }
+
   Result<const api::ResourceInfo*> resource_of(const Value& object) {
     const std::string version = text_at(object, {"apiVersion"});
     const std::string kind = text_at(object, {"kind"});
@@ -83,6 +128,7 @@ class Reviver {
   }
 
   client::RawClient& server_;
+  const bool dry_run_;
   std::map<std::string, std::string, std::less<>> uids_;
   int tries_ = 0;
 };
@@ -228,6 +274,11 @@ std::vector<Value> owners_first(std::vector<Value> objects) {
 Status revive_dependents(Reviver& reviver, const std::vector<Value>& dependents) {
   int failed = 0;
   for (const Value& each : owners_first(dependents)) {
+    if (backup::had_finished(each)) {
+      fmt::print("{0} had finished and is left out; this runs it again: trireme undelete {0} -n {1}\n",
+                 object_text(each), text_at(each, {"metadata", "namespace"}));
+      continue;
+    }
     const Status created = reviver.create(each);
     if (created.ok()) continue;
     if (created.is(Reason::kAlreadyExists)) {
@@ -258,7 +309,7 @@ Status undelete_object(const cluster::ClusterOptions& data, const std::vector<st
                   fmt::format("{} exists: `trireme history {}` shows how it was before", object.text(), object.text()));
   }
   TRY_ASSIGN(const Root root, choose(versions, object, options.revision));
-  Reviver reviver(*server);
+  Reviver reviver(*server, options.dry_run);
   if (living.ok()) {
     TRY_ASSIGN(const Value value, api::parse_value(*living));
     reviver.replaced(text_at(root.object, {"metadata", "uid"}), text_at(value, {"metadata", "uid"}));

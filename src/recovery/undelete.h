@@ -14,6 +14,7 @@ struct UndeleteOptions {
   std::string kubeconfig;
   int64_t revision = 0;
   bool with_dependents = false;
+  bool dry_run = false;
 };
 
 /// Recreates the object that `arguments` name ("KIND/NAME") from its last version in the embedded store, through the
