@@ -109,7 +109,11 @@ Status read_config_file(const std::string& file, const std::function<void(Config
   if (!stream) return Status::bad_request(fmt::format("cannot read {}: {}", file, std::strerror(errno)));
   std::ostringstream text;
   text << stream.rdbuf();
-  const auto value = parse_yaml(text.str());
+  const std::string content = text.str();
+  if (split_yaml_documents(content).size() > 1) {
+    return Status::bad_request(file + ": has several YAML documents; merge them, since only one can be used");
+  }
+  const auto value = parse_yaml(content);
   if (!value.ok()) return value.status().with_context(file);
   validation::ErrorList errors;
   {

@@ -12,6 +12,7 @@
 
 #include "backup/key_files.h"
 #include "base/log.h"
+#include "config/cluster_record.h"
 #include "linux/file.h"
 #include "store/sqlite_snapshot.h"
 
@@ -89,6 +90,9 @@ Result<Restored> unpack(const std::string& path, const DataFolder& fresh, store:
   const BackupInfo& info = restored.summary.info;
   TRY(write_last_start(fresh.last_start_file(),
                        {info.state_version, info.command, info.files, etcd, info.encryption_config}));
+  if (!info.cluster_record.empty()) {
+    TRY(linux::replace_file(config::cluster_record_file(fresh.root), info.cluster_record));
+  }
   return restored;
 }
 
@@ -105,6 +109,7 @@ DataFolder beside(const DataFolder& folder) {
 Status exchange(const DataFolder& folder, const DataFolder& fresh, const std::string& old_state,
                 std::vector<std::string> parts) {
   parts.push_back(folder.last_start_file());
+  parts.push_back(config::cluster_record_file(folder.root));
   parts.push_back(fmt::format("{}/{}", folder.root, kCopies));
   for (const std::string& each : parts) {
     const std::string relative = each.substr(folder.root.size());

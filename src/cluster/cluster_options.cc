@@ -13,6 +13,7 @@
 #include "base/quantity.h"
 #include "base/text.h"
 #include "components/command_line.h"
+#include "config/cluster_record.h"
 #include "controllers/runtime/flags.h"
 #include "controllers/servicelb/balancer_addresses.h"
 #include "linux/file.h"
@@ -66,6 +67,16 @@ Status check_pod_ranges(ClusterOptions& options) {
   return {};
 }
 
+/// Puts the cluster's recorded ranges and domain in place of the defaults. A damaged record stops only a start.
+void use_recorded_settings(ClusterOptions& options) {
+  const auto record = config::read_cluster_record(options.data_dir);
+  if (!record.ok()) return;
+  const ClusterOptions defaults;
+  if (options.cluster_cidr == defaults.cluster_cidr) options.cluster_cidr = record->cluster_cidr;
+  if (options.service_cidr == defaults.service_cidr) options.service_cidr = record->service_cidr;
+  if (options.cluster_domain == defaults.cluster_domain) options.cluster_domain = record->cluster_domain;
+}
+
 /// A flag that may be repeated, and whose values may contain commas.
 void add_unsplit_list(FlagSet& flags, std::string name, std::vector<std::string>& values, std::string help) {
   FlagSet::Flag& flag = flags.add(std::move(name), &values, std::move(help));
@@ -85,7 +96,7 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
   components::add_config_flag(flags, options.config_files);
   flags.section("Node");
   flags.add("data-dir", &options.data_dir, "folder of all state: certificates, store, containers, admin.kubeconfig");
-  flags.add("node-name", &options.node_name, "name of this node (default: the host's name)");
+  flags.add("node-name", &options.node_name, "name of this node (default: that of the last start, or the host's name)");
   flags.add("node-ip", &options.node_ip,
             "address of this node, or an IPv4 and an IPv6 one (default: those of the default route's interface, "
             "followed when they change)");
@@ -185,7 +196,9 @@ Status complete(ClusterOptions& options) {
   options.data_dir = std::filesystem::absolute(options.data_dir).lexically_normal().string();
   while (options.data_dir.size() > 1 && options.data_dir.ends_with('/')) options.data_dir.pop_back();
   if (options.data_dir == "/") return Status::bad_request("flag --data-dir: / cannot be the data folder");
+  if (options.node_name.empty()) options.node_name = config::recorded_node_name(options.data_dir);
   if (options.node_name.empty()) options.node_name = default_node_name();
+  use_recorded_settings(options);
   if (options.node_ip.empty()) {
     options.follow_addresses = true;
     options.node_ip = fmt::format("{}", fmt::join(linux::own_addresses(), ","));

@@ -8,13 +8,14 @@
 #include "base/clock.h"
 #include "base/flags.h"
 #include "cluster/security_options.h"
+#include "config/settings_file.h"
 #include "controllers/runtime/options.h"
 
 namespace trireme::cluster {
 
 /// What `trireme up`, `server`, `join` and `reset` are told.
 struct ClusterOptions {
-  std::string data_dir = "/var/lib/trireme";
+  std::string data_dir = std::string(config::kDefaultDataDir);
   std::string bind_address = "0.0.0.0";
   std::string advertise_address;  ///< Empty: the node's address.
   int https_port = 6443;
@@ -85,6 +86,7 @@ struct ClusterOptions {
   std::string pki_folder() const { return data_dir + "/pki"; }
   std::string containerd_folder() const { return data_dir + "/containerd"; }
   std::string network_folder() const { return data_dir + "/cni"; }
+  std::string cni_leases_folder() const { return network_folder() + "/leases"; }
   /// Where the container runtime looks for the network's configuration.
   std::string cni_config_folder() const { return network == "none" ? "/etc/cni/net.d" : network_folder() + "/conf"; }
   /// Where the cluster's DNS is served; empty: nowhere.
@@ -114,7 +116,8 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options);
 /// Only those of a node.
 FlagSet node_flags(std::string usage, ClusterOptions& options);
 
-/// Makes paths absolute, fills in names and addresses, and checks what can be checked early.
+/// Makes paths absolute, fills in names, addresses and what the data folder has recorded, and checks what can be
+/// checked early.
 Status complete(ClusterOptions& options);
 
 /// --store-quota, or `otherwise` without the flag; 0 for no quota. BadRequest for a text that is no size.

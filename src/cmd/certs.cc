@@ -9,6 +9,7 @@
 #include "cluster/rotate.h"
 #include "cmd/commands.h"
 #include "components/command_line.h"
+#include "config/settings_file.h"
 #include "linux/file.h"
 
 namespace trireme::cmd {
@@ -57,7 +58,7 @@ Status renew_certificates(const CertsOptions& options, std::vector<std::string> 
 
 Status run_certs(const std::vector<std::string>& words) {
   CertsOptions options;
-  options.data_dir = cluster::ClusterOptions().data_dir;
+  options.data_dir = config::installed_data_dir();
   FlagSet flags(
       "trireme certs [list] [flags]\n"
       "       trireme certs renew [NAME...|all] [flags]\n"

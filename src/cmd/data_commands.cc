@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cmd/commands.h"
 #include "components/command_line.h"
+#include "config/settings_file.h"
 #include "linux/file.h"
 
 namespace trireme::cmd {
@@ -16,6 +17,7 @@ int run_data_command(
     FlagSet& flags, const std::vector<std::string>& words,
     const std::function<Status(const cluster::ClusterOptions&, const std::vector<std::string>&)>& run) {
   cluster::ClusterOptions options;
+  options.data_dir = config::installed_data_dir();
   flags.add("data-dir", &options.data_dir, "folder of the control plane's state");
   if (components::print_help_if_asked(flags, words)) return 0;
   const auto arguments = flags.parse(words);

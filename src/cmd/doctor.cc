@@ -6,23 +6,16 @@
 
 #include "cmd/commands.h"
 #include "components/command_line.h"
-#include "linux/file.h"
+#include "config/settings_file.h"
 
 namespace trireme::cmd {
-namespace {
-
-constexpr const char* kPackageSettings = "/etc/trireme/config.yaml";
-
-}  // namespace
 
 int doctor(const std::vector<std::string>& words) {
   cluster::ClusterOptions options;
   FlagSet flags = cluster::cluster_flags("trireme doctor [flags of trireme up]", options);
   if (components::print_help_if_asked(flags, words)) return 0;
-  // Without flags the machine is meant as its service runs it.
-  const bool as_service = words.empty() && linux::exists(kPackageSettings);
-  const auto arguments = components::parse_with_files(
-      flags, as_service ? std::vector<std::string>{"--config", kPackageSettings} : words, options.config_files);
+  options.config_files = config::default_settings_files(words);
+  const auto arguments = components::parse_with_files(flags, words, options.config_files);
   Status status = arguments.status();
   if (status.ok() && !arguments->empty())
     status = Status::bad_request("unexpected argument \"" + arguments->front() + "\"");

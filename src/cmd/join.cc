@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "cmd/commands.h"
 #include "components/command_line.h"
+#include "config/settings_file.h"
 #include "linux/file.h"
 #include "machine/joined_node.h"
 #include "node/kubelet_setup.h"
@@ -32,12 +33,21 @@ FlagSet join_flags(JoinOptions& options) {
   return flags;
 }
 
+/// A node's settings file may have the options of a server, too: one file then serves all machines, and a standby.
+Result<std::vector<std::string>> parse_join_flags(FlagSet& flags, const std::vector<std::string>& words,
+                                                  JoinOptions& options) {
+  cluster::ClusterOptions unused;
+  const FlagSet of_servers = cluster::cluster_flags("", unused);
+  if (options.node.config_files.empty()) options.node.config_files = config::default_settings_files(words);
+  return components::parse_with_files(flags, words, options.node.config_files, &of_servers);
+}
+
 /// Reads the command line; the flags of an earlier join come first, so that what is given now counts for more.
 Result<JoinOptions> read_options(const std::vector<std::string>& words) {
   JoinOptions options;
   options.node.many_machines = true;
   FlagSet flags = join_flags(options);
-  TRY_ASSIGN(auto arguments, components::parse_with_files(flags, words, options.node.config_files));
+  TRY_ASSIGN(auto arguments, parse_join_flags(flags, words, options));
   if (arguments.size() > 1) return Status::bad_request("unexpected argument \"" + arguments[1] + "\"");
   const std::string address = arguments.empty() ? "" : arguments.front();
   const std::string asked_name = options.node.node_name;
@@ -55,7 +65,7 @@ Result<JoinOptions> read_options(const std::vector<std::string>& words) {
     FlagSet all = join_flags(again);
     const std::vector<std::string> kept = node::flags_left(before->flags, words);
     TRY(all.parse(kept).status().with_context(options.node.membership_file()));
-    TRY(components::parse_with_files(all, words, again.node.config_files).status());
+    TRY(parse_join_flags(all, words, again).status());
     again.lasting_flags = kept;
     again.node.node_name = before->node_name;
     TRY(cluster::complete(again.node));

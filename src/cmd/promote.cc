@@ -2,6 +2,7 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
+#include "config/cluster_record.h"
 #include "node/membership.h"
 #include "recovery/standby.h"
 
@@ -16,6 +17,7 @@ Status promote_standby(const cluster::ClusterOptions& data, const std::vector<st
     return Status::not_found(fmt::format("{} is not the folder of a standby", data.data_dir));
   }
   TRY(membership.status());
+  TRY(config::record_node_name(data.data_dir, membership->node_name));
   TRY_ASSIGN(const recovery::Promoted promoted,
              recovery::promote(data, membership->server, membership->facts, force, keys));
   fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n",

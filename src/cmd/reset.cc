@@ -4,6 +4,7 @@
 
 #include "cmd/commands.h"
 #include "components/command_line.h"
+#include "config/settings_file.h"
 
 namespace trireme::cmd {
 
@@ -17,6 +18,7 @@ int reset(const std::vector<std::string>& words) {
       options);
   flags.add("keep-data", &keep_data, "end the pods and undo their network, but keep state, images and volumes");
   if (components::print_help_if_asked(flags, words)) return 0;
+  options.config_files = config::default_settings_files(words);
   const auto arguments = components::parse_with_files(flags, words, options.config_files);
   Status status = arguments.status();
   // `trireme reset DIR` means DIR, and would remove what is in the default folder.

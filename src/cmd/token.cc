@@ -10,6 +10,7 @@
 #include "cluster/credentials.h"
 #include "cmd/commands.h"
 #include "components/connect.h"
+#include "config/settings_file.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/control_plane.h"
@@ -32,7 +33,7 @@ constexpr std::string_view kUsage =
 
 struct TokenOptions {
   std::string kubeconfig;
-  std::string data_dir = cluster::ClusterOptions().data_dir;
+  std::string data_dir = config::installed_data_dir();
   join::TokenSettings settings;
   bool control_plane = false;
   bool standby = false;

@@ -6,6 +6,7 @@
 #include "cmd/commands.h"
 #include "components/command_line.h"
 #include "components/component.h"
+#include "config/settings_file.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "machine/leave.h"
@@ -27,6 +28,7 @@ int run_command(std::string usage, cluster::ClusterOptions options, const std::v
     flags.add("ca-hash", &invitation.ca_hashes, "SHA-256 of the cluster's authority's public key; may be repeated");
   }
   if (components::print_help_if_asked(flags, words)) return 0;
+  options.config_files = config::default_settings_files(words);
   const auto arguments = components::parse_with_files(flags, words, options.config_files);
   Status status = arguments.status();
   if (status.ok() && !arguments->empty())
@@ -54,6 +56,7 @@ int leave_servers(const std::vector<std::string>& words) {
   options.many_machines = true;
   FlagSet flags = cluster::cluster_flags("trireme server leave [flags of the server]", options);
   if (components::print_help_if_asked(flags, words)) return 0;
+  options.config_files = config::default_settings_files(words);
   Status status = components::parse_with_files(flags, words, options.config_files).status();
   if (status.ok()) status = cluster::complete(options);
   if (status.ok()) status = machine::leave_control_plane(options);

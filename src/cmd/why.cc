@@ -7,6 +7,7 @@
 #include "cmd/commands.h"
 #include "components/command_line.h"
 #include "components/connect.h"
+#include "config/settings_file.h"
 
 namespace trireme::cmd {
 namespace {
@@ -17,7 +18,7 @@ Result<diagnosis::Explanation> ask_why(std::string kubeconfig, std::string ns,
     return Status::bad_request("name one pod or workload: trireme why pod/NAME");
   // As kubectl would; on a machine without a kubeconfig, as the administrator of its own cluster.
   if (kubeconfig.empty() && !components::given_client_config("").ok())
-    kubeconfig = cluster::ClusterOptions().kubeconfig_file();
+    kubeconfig = cluster::ClusterOptions{.data_dir = config::installed_data_dir()}.kubeconfig_file();
   TRY_ASSIGN(const client::ClientConfig config, components::given_client_config(kubeconfig));
   if (ns.empty()) ns = config.ns;
   TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(kubeconfig, "trireme-why"));

@@ -18,14 +18,13 @@ using api::Value;
 
 std::string text_of(const Value& value) { return value.is_string() ? value.as_string() : api::to_json(value); }
 
-Status read_options_file(FlagSet& flags, const std::string& file) {
-  TRY_ASSIGN(const std::string text, linux::read_file(file));
-  auto parsed = api::parse_yaml(text);
+Status read_options(FlagSet& flags, std::string_view document, const std::string& file, const FlagSet* skipped) {
+  auto parsed = api::parse_yaml(document);
   if (!parsed.ok()) return parsed.status().with_context(file);
   if (parsed->is_null()) return {};  // nothing but comments
   if (!parsed->is_object()) return Status::bad_request(file + ": must be a map of options, such as `https-port: 6443`");
   for (const auto& [name, value] : parsed->as_object()) {
-    if (value.is_null()) continue;
+    if (value.is_null() || (skipped != nullptr && !flags.has(name) && skipped->has(name))) continue;
     if (name == "config") return Status::bad_request(file + ": a file cannot name further ones");
     std::vector<std::string> values;
     if (value.is_array()) {
@@ -34,6 +33,16 @@ Status read_options_file(FlagSet& flags, const std::string& file) {
       values.push_back(text_of(value));
     }
     TRY(flags.set(name, values).with_context(file));
+  }
+  return {};
+}
+
+Status read_options_file(FlagSet& flags, const std::string& file, const FlagSet* skipped) {
+  TRY_ASSIGN(const std::string text, linux::read_file(file));
+  for (const std::string_view document : api::split_yaml_documents(text)) {
+    // The blank lines make a syntax error name the line of the file.
+    const auto lines_before = static_cast<size_t>(std::count(text.data(), document.data(), '\n'));
+    TRY(read_options(flags, std::string(lines_before, '\n').append(document), file, skipped));
   }
   return {};
 }
@@ -123,12 +132,12 @@ void add_config_flag(FlagSet& flags, std::vector<std::string>& files) {
 }
 
 Result<std::vector<std::string>> parse_with_files(FlagSet& flags, const std::vector<std::string>& words,
-                                                  const std::vector<std::string>& files) {
+                                                  const std::vector<std::string>& files, const FlagSet* skipped) {
   // The first reading finds the files, the second puts the command line above them.
   TRY_ASSIGN(auto arguments, flags.parse(words));
   if (files.empty()) return arguments;
   TRY_ASSIGN(const std::vector<std::string> found, files_of(files));
-  for (const std::string& file : found) TRY(read_options_file(flags, file));
+  for (const std::string& file : found) TRY(read_options_file(flags, file, skipped));
   return flags.parse(words);
 }
 

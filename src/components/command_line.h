@@ -15,9 +15,11 @@ namespace trireme::components {
 void add_config_flag(FlagSet& flags, std::vector<std::string>& files);
 
 /// Reads the files that --config names, then the command line, which counts for more. `files` is the variable of
-/// add_config_flag. Returns the words that are no flags.
+/// add_config_flag. Options of a file that only `skipped` has belong to another command, and are no error. Returns the
+/// words that are no flags.
 Result<std::vector<std::string>> parse_with_files(FlagSet& flags, const std::vector<std::string>& words,
-                                                  const std::vector<std::string>& files);
+                                                  const std::vector<std::string>& files,
+                                                  const FlagSet* skipped = nullptr);
 
 /// With --help or -h among `words`: prints the options, and returns true. --help=yaml prints a configuration file with
 /// every option as a comment, --help=markdown a table.

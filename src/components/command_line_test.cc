@@ -61,6 +61,26 @@ TEST_F(CommandLineTest, FlagsCountForMoreThanFiles) {
   EXPECT_THAT(upstreams_, ElementsAre("192.0.2.9")) << "a list is replaced, not continued";
 }
 
+TEST_F(CommandLineTest, EveryDocumentOfAFileCounts) {
+  ASSERT_TRUE(parse({"--config", write("a.yaml", "---\nhttps-port: 1\nno-node: true\n---\nhttps-port: 2\n")}).ok());
+  EXPECT_EQ(port_, 2);
+  EXPECT_TRUE(no_node_);
+  EXPECT_THAT(parse({"--config", write("b.yaml", "https-port: 1\n---\ngrace: 1s\ngrace: 2s\n")}).message(),
+              HasSubstr("line 4"));
+}
+
+TEST_F(CommandLineTest, OnlyTheOptionsOfAnotherCommandAreSkipped) {
+  FlagSet other("");
+  bool etcd = false;
+  other.add("etcd", &etcd, "");
+  const auto read = [&](const std::string& text) {
+    return parse_with_files(flags_, {"--config", write("a.yaml", text)}, files_, &other).status();
+  };
+  EXPECT_TRUE(read("etcd: true\nhttps-port: 3\n").ok());
+  EXPECT_EQ(port_, 3);
+  EXPECT_THAT(read("etcf: true\n").message(), HasSubstr("unknown option \"etcf\""));
+}
+
 TEST_F(CommandLineTest, AFolderStandsForItsFilesInTheOrderOfTheirNames) {
   write("20-b.yaml", "https-port: 7002\n");
   write("10-a.yaml", "https-port: 7001\ngrace: 2s\n");

@@ -31,6 +31,7 @@
 #include "join/control_plane.h"
 #include "linux/file.h"
 #include "scheduler/scheduler.h"
+#include "store/snapshot.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::controlplane {
@@ -48,6 +49,7 @@ class InProcessControlPlane final : public ControlPlane {
     TRY(cluster::ensure_server_certificate(options_, pki));
     ApiSettings settings;
     if (shares_store()) TRY(connect_to_etcd(settings));
+    TRY(check_state_is_present(settings));
     TRY(prepare_snapshots(settings));
     if (!shares_store()) TRY(open_file(settings));
     settings.sole_writer = !shares_store();
@@ -154,9 +156,26 @@ class InProcessControlPlane final : public ControlPlane {
 
   bool shares_store() const { return !options_.etcd_servers.empty(); }
 
+  /// A server that has run must not begin an empty cluster, because its nodes would accept the keys and end all pods.
+  Status check_state_is_present(const ApiSettings& settings) const {
+    if (!linux::exists(options_.kubeconfig_file()) || linux::exists(data_folder().restore_mark())) return {};
+    const bool is_empty =
+        settings.store ? store::check_empty(*settings.store).ok() : !linux::exists(options_.database_file());
+    if (!is_empty) return {};
+    return {Reason::kConflict,
+            fmt::format("a cluster has run in {}, but {}. Name the store that has its objects, restore a backup with "
+                        "`trireme restore`, or begin a new cluster after `trireme reset`",
+                        options_.data_dir,
+                        settings.store ? "this etcd is empty" : options_.database_file() + " is missing")};
+  }
+
+  backup::DataFolder data_folder() const {
+    return {options_.data_dir, options_.database_file(), options_.pki_folder()};
+  }
+
   /// A store in a file is opened only afterwards.
   Status prepare_snapshots(ApiSettings& settings) {
-    const backup::DataFolder folder{options_.data_dir, options_.database_file(), options_.pki_folder()};
+    const backup::DataFolder folder = data_folder();
     backup::OpenState open = [this] { return store::sqlite_snapshot(options_.database_file()); };
     std::vector<std::string> etcd;
     if (settings.store) {

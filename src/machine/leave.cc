@@ -25,7 +25,9 @@ Status leave_etcd(const cluster::ClusterOptions& options) {
              controlplane::etcd_client_tls({folder + "ca.crt", folder + "member.crt", folder + "member.key"}));
   TRY_ASSIGN(auto members, controlplane::EtcdMembers::connect({kLocalEtcd}, tls));
   TRY_ASSIGN(const auto peers, members.list());
-  const auto own = std::ranges::find(peers, options.node_name, &controlplane::EtcdPeer::name);
+  // By its id, because the machine may have had another name when the member joined.
+  TRY_ASSIGN(const controlplane::EtcdSpace local, members.space());
+  const auto own = std::ranges::find(peers, local.member, &controlplane::EtcdPeer::id);
   if (own == peers.end()) return {};
   if (peers.size() == 1) {
     return Status(Reason::kConflict, "this machine has the only member of etcd: the cluster's objects are here alone");

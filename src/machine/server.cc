@@ -25,13 +25,13 @@
 #include "join/cluster_info.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
+#include "machine/start_checks.h"
 #include "net/x509.h"
 #include "node/address_watcher.h"
 #include "node/dns.h"
 #include "node/ingress.h"
 #include "node/node.h"
 #include "node/overlay.h"
-#include "recovery/cluster_state.h"
 #include "recovery/folder_marker.h"
 
 namespace trireme::machine {
@@ -74,6 +74,7 @@ class Cluster {
       TRY_ASSIGN(control_plane_, controlplane::ControlPlane::start(options_, *pki_, clock_));
       return {};
     });
+    if (status.ok()) status = record_settings(options_);
     if (status.ok()) status = write_admin_kubeconfig();
     if (status.ok()) status = components::step("controllers", [&] { return control_plane_->start_controllers(stop_); });
     if (status.ok()) status = components::step("scheduler", [&] { return control_plane_->start_scheduler(stop_); });
@@ -287,20 +288,6 @@ Status start(Cluster& cluster, const cluster::ClusterOptions& options) {
   return {};
 }
 
-/// Decides where the objects are kept.
-Status choose_store(cluster::ClusterOptions& options) {
-  TRY(recovery::set_aside_unfinished_move(options));
-  const bool member = controlplane::EtcdMember::exists(options.etcd_folder());
-  if (options.etcd && !member && linux::exists(options.database_file())) {
-    return Status(Reason::kConflict,
-                  fmt::format("flag --etcd: the objects of this cluster are in {}; without the flag the server goes on "
-                              "with them, and `trireme store migrate` moves them",
-                              options.database_file()));
-  }
-  options.etcd = options.etcd || member;
-  return {};
-}
-
 }  // namespace
 
 Status run_server(cluster::ClusterOptions options, const controlplane::ServerInvitation& invitation) {
@@ -317,6 +304,7 @@ Status run_server(cluster::ClusterOptions options, const controlplane::ServerInv
   TRY(controlplane::use_cluster_settings(options));
   TRY(choose_store(options));
   TRY(cluster::complete(options));
+  TRY(check_recorded_settings(options));
   components::StopListener stop(signals);
   Cluster cluster(options, stop.token());
   return components::run_command_until_signal(

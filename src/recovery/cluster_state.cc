@@ -15,12 +15,6 @@
 namespace trireme::recovery {
 namespace {
 
-/// The flags about etcd with which the control plane was started last; none when its store is a file.
-std::vector<std::string> last_etcd(const backup::DataFolder& folder) {
-  auto start = backup::read_last_start(folder.last_start_file());
-  return start.ok() ? std::move(start->etcd) : std::vector<std::string>();
-}
-
 /// The options with which the control plane was started last, as far as they are those of `trireme server`.
 Result<cluster::ClusterOptions> last_options(const cluster::ClusterOptions& data) {
   cluster::ClusterOptions options;
@@ -49,6 +43,11 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
 }
 
 }  // namespace
+
+std::vector<std::string> last_etcd(const backup::DataFolder& folder) {
+  auto start = backup::read_last_start(folder.last_start_file());
+  return start.ok() ? std::move(start->etcd) : std::vector<std::string>();
+}
 
 backup::DataFolder data_folder(const cluster::ClusterOptions& options) {
   return {options.data_dir, options.database_file(), options.pki_folder()};

@@ -61,6 +61,9 @@ struct RestoredState {
 Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
                                     store::EtcdOptions given, const KeyOptions& keys);
 
+/// The flags about etcd with which the control plane was started last; none when its store is a file.
+std::vector<std::string> last_etcd(const backup::DataFolder& folder);
+
 /// A move between the stores that did not finish leaves a member of etcd beside the embedded store, which still has the
 /// state. This stops that member and renames its folder. The caller holds the lock.
 Status set_aside_unfinished_move(const cluster::ClusterOptions& data);

@@ -1,0 +1,41 @@
+#include "config/settings_file.h"
+
+#include <algorithm>
+
+#include "api/yaml.h"
+#include "linux/file.h"
+
+namespace trireme::config {
+namespace {
+
+/// In any spelling that FlagSet accepts.
+bool is_flag(std::string word, std::string_view name) {
+  if (!word.starts_with('-')) return false;
+  word = word.substr(0, word.find('='));
+  std::ranges::replace(word, '_', '-');
+  return word.substr(word.starts_with("--") ? 2 : 1) == name;
+}
+
+}  // namespace
+
+std::vector<std::string> default_settings_files(const std::vector<std::string>& words) {
+  const std::string file(kSettingsFile);
+  const bool names_another = std::ranges::any_of(
+      words, [](const std::string& word) { return is_flag(word, "config") || is_flag(word, "data-dir"); });
+  if (names_another || !linux::exists(file)) return {};
+  return {file};
+}
+
+std::string installed_data_dir() {
+  std::string folder(kDefaultDataDir);
+  const std::string text = linux::read_file(std::string(kSettingsFile)).value_or("");
+  for (const std::string_view document : api::split_yaml_documents(text)) {
+    const api::Value settings = api::parse_yaml(document).value_or({});
+    for (const std::string_view name : {"data-dir", "data_dir"}) {
+      if (const std::string_view named = settings.text_at({name}); !named.empty()) folder = named;
+    }
+  }
+  return folder;
+}
+
+}  // namespace trireme::config

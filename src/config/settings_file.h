@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+/// The settings file of this machine's installation, which commands read without being told.
+namespace trireme::config {
+
+inline constexpr std::string_view kSettingsFile = "/etc/trireme/config.yaml";
+inline constexpr std::string_view kDefaultDataDir = "/var/lib/trireme";
+
+/// The value of --config for a command line that has none: `kSettingsFile`, if it exists. A command line with
+/// --data-dir is about another installation and gets no file.
+std::vector<std::string> default_settings_files(const std::vector<std::string>& words);
+
+/// The data folder that `kSettingsFile` names, or else `kDefaultDataDir`.
+std::string installed_data_dir();
+
+}  // namespace trireme::config
