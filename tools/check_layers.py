@@ -45,14 +45,20 @@ LAYERS = {
     "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
 }
 ANYTHING = {"cmd"}
-# The folders of src/apiserver: each may include those before it, and the module's interface, api_server.h.
-APISERVER = ("watch encryption webhook authn authz strategy extensions printers admission audit http fairness streaming aggregation "
-             "discovery registry server legacy").split()
-APISERVER_INCLUDE = re.compile(r'\s*#include "apiserver/([^"/]+)/')
+# module -> its folders in order. A folder may include itself, the folders before it, and the module's SHARED_HEADERS.
+FOLDERS = {
+    "apiserver": ("watch encryption webhook authn authz strategy extensions printers admission audit http fairness streaming aggregation "
+                  "discovery registry server legacy").split(),
+    "kubelet": "support cri spec node logs images probes plugins volumes csi resources pods static eviction config server".split(),
+}
+SHARED_HEADERS = {
+    "apiserver": {"api_server.h"},
+    "kubelet": {"options.h", "metrics.h", "network_hooks.h"},
+}
 
 # Libraries whose headers cost seconds to compile: sources only.
 HEAVY = re.compile(r'#include [<"](boost/|grpc|simdjson|yaml-cpp|nghttp2|sqlite3|openssl|google/protobuf|date/)')
-INCLUDE = re.compile(r'\s*#include "([^"/]+)/')
+INCLUDE = re.compile(r'\s*#include "([^"/]+)/([^"/]+)')
 SOURCE_ENDINGS = {".h", ".cc", ".py", ".sh", ".cmake"}
 
 
@@ -61,6 +67,12 @@ def tracked_files():
         ["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=ROOT, capture_output=True, text=True, check=True
     )
     return [ROOT / line for line in listing.stdout.splitlines() if (ROOT / line).is_file()]
+
+
+def may_include(module, folder, target):
+    """Whether a file in `folder` may include `target`, a folder or a header at the top of the same module."""
+    order = FOLDERS[module]
+    return target in SHARED_HEADERS[module] or (folder in order and target in order[: order.index(folder) + 1])
 
 
 def check_includes(path, lines, complain):
@@ -72,13 +84,12 @@ def check_includes(path, lines, complain):
     for number, line in enumerate(lines, 1):
         if path.suffix == ".h" and HEAVY.match(line):
             complain(path, number, "a heavy library's header belongs in a source file")
-        if module == "apiserver" and len(parts) > 3 and not is_test and (inner := APISERVER_INCLUDE.match(line)):
-            if parts[2] not in APISERVER or inner.group(1) not in APISERVER[: APISERVER.index(parts[2]) + 1]:
-                complain(path, number, f"apiserver/{parts[2]} may not include apiserver/{inner.group(1)}")
         found = INCLUDE.match(line)
         if not found or module in ANYTHING:
             continue
-        target = found.group(1)
+        target, inner = found.groups()
+        if target == module and module in FOLDERS and len(parts) > 3 and not is_test and not may_include(module, parts[2], inner):
+            complain(path, number, f"{module}/{parts[2]} may not include {module}/{inner}")
         if target == "support":
             if not is_test:
                 complain(path, number, "test support included outside a test")

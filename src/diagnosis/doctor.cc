@@ -12,7 +12,7 @@
 #include "cluster/certificates.h"
 #include "components/connect.h"
 #include "diagnosis/listeners.h"
-#include "kubelet/config/amounts.h"
+#include "kubelet/node/amounts.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/runtime_check.h"
 #include "linux/cgroup.h"

@@ -8,7 +8,7 @@
 #include "api/conditions.h"
 #include "api/selectors.h"
 #include "base/text.h"
-#include "kubelet/pods/environment.h"
+#include "kubelet/spec/environment.h"
 
 namespace trireme::diagnosis {
 namespace {

@@ -19,11 +19,11 @@
 #include "kubelet/logs/cri_log.h"
 #include "kubelet/logs/log_rotation.h"
 #include "kubelet/node/node_status.h"
+#include "kubelet/pods/volume_manager.h"
 #include "kubelet/server/log_streamer.h"
 #include "kubelet/volumes/atomic_writer.h"
 #include "kubelet/volumes/mount_points.h"
 #include "kubelet/volumes/ownership.h"
-#include "kubelet/volumes/volume_manager.h"
 #include "linux/file.h"
 #include "support/temp_folder.h"
 

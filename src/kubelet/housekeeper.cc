@@ -4,8 +4,8 @@
 #include "base/thread_name.h"
 #include "kubelet/eviction/disk_limits.h"
 #include "kubelet/logs/log_rotation.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/resources/allocator.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -14,7 +14,7 @@
 #include "fuzz.h"
 #include "kubelet/config/config.h"
 #include "kubelet/images/image_name.h"
-#include "kubelet/resources/topology.h"
+#include "kubelet/node/topology.h"
 #include "kubelet/server/log_streamer.h"
 #include "kubelet/static/manifest.h"
 #include "net/https_proxy.h"

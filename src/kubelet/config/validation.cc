@@ -6,10 +6,10 @@
 #include "api/names.h"
 #include "base/duration.h"
 #include "base/quantity.h"
-#include "kubelet/config/amounts.h"
+#include "kubelet/node/amounts.h"
 #include "kubelet/node/node_status.h"
+#include "kubelet/node/topology.h"
 #include "kubelet/pods/admission.h"
-#include "kubelet/resources/topology.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "api/pod_resources.h"
-#include "kubelet/pods/admission.h"
-#include "kubelet/pods/labels.h"
+#include "kubelet/cri/labels.h"
+#include "kubelet/spec/priority.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {

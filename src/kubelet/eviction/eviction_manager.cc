@@ -5,11 +5,11 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/eviction/disk_limits.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/node_status.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {

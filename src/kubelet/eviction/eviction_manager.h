@@ -4,8 +4,8 @@
 #include <memory>
 
 #include "kubelet/eviction/ranking.h"
-#include "kubelet/eviction/thresholds.h"
 #include "kubelet/images/image_gc.h"
+#include "kubelet/node/thresholds.h"
 #include "kubelet/pods/pod_manager.h"
 
 namespace trireme::kubelet {

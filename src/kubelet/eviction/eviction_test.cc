@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kubelet/eviction/ranking.h"
-#include "kubelet/eviction/thresholds.h"
+#include "kubelet/node/thresholds.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -5,8 +5,8 @@
 #include <tuple>
 
 #include "api/pod_resources.h"
-#include "kubelet/pods/admission.h"
-#include "kubelet/pods/environment.h"
+#include "kubelet/spec/environment.h"
+#include "kubelet/spec/priority.h"
 
 namespace trireme::kubelet {
 

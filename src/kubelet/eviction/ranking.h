@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/types/corev1.h"
-#include "kubelet/eviction/thresholds.h"
+#include "kubelet/node/thresholds.h"
 
 namespace trireme::kubelet {
 

@@ -7,10 +7,10 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/images/image_name.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/node_status.h"
-#include "kubelet/pods/labels.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -19,7 +19,7 @@
 #include "kubelet/images/image_folder.h"
 #include "kubelet/images/image_name.h"
 #include "kubelet/images/pull_verification.h"
-#include "kubelet/pods/backoff.h"
+#include "kubelet/support/backoff.h"
 
 namespace trireme::kubelet {
 

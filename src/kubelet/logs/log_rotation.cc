@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/log.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/logs/log_files.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/pods/labels.h"
+#include "kubelet/spec/container_config.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {

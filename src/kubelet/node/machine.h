@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "kubelet/resources/topology.h"
+#include "kubelet/node/topology.h"
 
 namespace trireme::kubelet {
 

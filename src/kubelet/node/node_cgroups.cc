@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/node_status.h"
-#include "kubelet/pods/resources.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -10,7 +10,7 @@
 #include "api/validation/equal.h"
 #include "api/volumes.h"
 #include "base/version.h"
-#include "kubelet/config/amounts.h"
+#include "kubelet/node/amounts.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -7,8 +7,8 @@
 #include "api/types/corev1.h"
 #include "base/clock.h"
 #include "kubelet/cri/types.h"
-#include "kubelet/eviction/thresholds.h"
 #include "kubelet/node/machine.h"
+#include "kubelet/node/thresholds.h"
 #include "kubelet/options.h"
 
 /// The Node object as this node describes itself. Pure functions.

@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "api/pod_resources.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/pods/environment.h"
-#include "kubelet/pods/labels.h"
+#include "kubelet/cri/labels.h"
+#include "kubelet/spec/container_config.h"
+#include "kubelet/spec/environment.h"
 
 namespace trireme::kubelet {
 namespace {

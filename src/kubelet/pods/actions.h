@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/types/corev1.h"
-#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/cri/runtime_pod.h"
 #include "kubelet/probes/results.h"
 
 namespace trireme::kubelet {

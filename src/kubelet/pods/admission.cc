@@ -10,9 +10,9 @@
 #include "api/containers.h"
 #include "api/node_matching.h"
 #include "api/pod_resources.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
+#include "kubelet/spec/container_config.h"
+#include "kubelet/spec/priority.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -242,19 +242,6 @@ std::optional<PodFailure> pressure_refusal(const Pod& pod, Pressure pressure) {
   if (pressure.pids) conditions.emplace_back("PIDPressure");
   return PodFailure::rejection("Evicted", fmt::format("The node had condition: [{}]. ", fmt::join(conditions, " ")));
 }
-
-int32_t priority_of(const Pod& pod) {
-  // No admission plugin has resolved the class of a static pod.
-  const bool has_system_class = is_static(pod) && pod.spec.priority_class_name.starts_with("system-");
-  return pod.spec.priority.value_or(has_system_class ? kCriticalPriority : 0);
-}
-
-bool is_static(const Pod& pod) {
-  // Any client can write the annotation, but an object from the API always has a version.
-  return pod.metadata.resource_version.empty() && pod.metadata.annotations.get(labels::kConfigSource) == "file";
-}
-
-bool is_critical(const Pod& pod) { return is_static(pod) || priority_of(pod) >= kCriticalPriority; }
 
 std::vector<std::shared_ptr<const Pod>> victims_for(const Pod& pod, std::vector<std::shared_ptr<const Pod>> others,
                                                     const corev1::Node& node) {

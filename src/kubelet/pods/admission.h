@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/types/corev1.h"
-#include "kubelet/eviction/thresholds.h"
+#include "kubelet/node/thresholds.h"
 #include "kubelet/pods/status.h"
 
 namespace trireme::kubelet {
@@ -40,14 +40,6 @@ bool has_selinux_options(const api::corev1::Pod& pod);
 /// The same as `refusal` for a node under pressure, which takes critical pods only; if it lacks only memory, all but
 /// best-effort ones.
 std::optional<PodFailure> pressure_refusal(const api::corev1::Pod& pod, Pressure pressure);
-
-/// That of the class system-cluster-critical.
-inline constexpr int32_t kCriticalPriority = 2'000'000'000;
-int32_t priority_of(const api::corev1::Pod& pod);
-/// The pod comes from a file on the node.
-bool is_static(const api::corev1::Pod& pod);
-/// Static pods and those of a system priority are never evicted, and make room for themselves.
-bool is_critical(const api::corev1::Pod& pod);
 
 /// Which of the `others` must end so that the critical `pod` fits: as few as possible, and best-effort before burstable
 /// before guaranteed ones. Empty when that would not be enough. Pure.

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "kubelet/spec/priority.h"
+
 namespace trireme::kubelet {
 namespace {
 

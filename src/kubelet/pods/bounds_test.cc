@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "kubelet/options.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/volumes/volume_manager.h"
+#include "kubelet/pods/volume_manager.h"
+#include "kubelet/spec/container_config.h"
 #include "support/in_process_api.h"
 #include "support/temp_folder.h"
 

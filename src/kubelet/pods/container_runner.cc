@@ -10,11 +10,11 @@
 #include "api/types/nodev1.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/probes/handlers.h"
 #include "kubelet/resources/allocator.h"
 #include "kubelet/resources/resource_claims.h"
+#include "kubelet/spec/resources.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {

@@ -2,9 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "api/yaml.h"
-#include "kubelet/pods/container_config.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/server/network_usage.h"
+#include "kubelet/spec/container_config.h"
 #include "kubelet/static/manifest.h"
 #include "linux/cgroup.h"
 #include "support/temp_folder.h"

@@ -6,12 +6,13 @@
 #include "api/codec.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/pods/admission.h"
 #include "kubelet/pods/container_runner.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/resources/placement.h"
+#include "kubelet/spec/priority.h"
+#include "kubelet/spec/resources.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {

@@ -11,7 +11,7 @@
 
 #include "api/types/corev1.h"
 #include "client/informer.h"
-#include "kubelet/eviction/thresholds.h"
+#include "kubelet/node/thresholds.h"
 #include "kubelet/pods/node_services.h"
 #include "kubelet/pods/pod_worker.h"
 

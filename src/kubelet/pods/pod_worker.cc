@@ -7,13 +7,14 @@
 
 #include "api/codec.h"
 #include "base/log.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/logs/cri_log.h"
 #include "kubelet/pods/admission.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/resources/allocator.h"
 #include "kubelet/resources/resource_claims.h"
+#include "kubelet/spec/priority.h"
+#include "kubelet/spec/resources.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {

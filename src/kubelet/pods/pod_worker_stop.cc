@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "kubelet/pods/pod_worker.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/resources/resource_claims.h"
+#include "kubelet/spec/resources.h"
 #include "linux/file.h"
 #include "linux/process.h"
 

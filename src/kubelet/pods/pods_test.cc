@@ -6,15 +6,15 @@
 #include <filesystem>
 
 #include "api/conditions.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/eviction/disk_limits.h"
 #include "kubelet/pods/actions.h"
-#include "kubelet/pods/backoff.h"
-#include "kubelet/pods/container_config.h"
 #include "kubelet/pods/container_runner.h"
-#include "kubelet/pods/environment.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/pods/status.h"
+#include "kubelet/spec/container_config.h"
+#include "kubelet/spec/environment.h"
+#include "kubelet/spec/resources.h"
+#include "kubelet/support/backoff.h"
 #include "linux/file.h"
 #include "support/virtual_clock.h"
 

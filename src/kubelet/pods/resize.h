@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/types/corev1.h"
-#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/cri/runtime_pod.h"
 #include "kubelet/pods/status.h"
 
 /// Resizing containers in place. A pod's resources pass three stages: desired (the spec), allocated (admitted by this

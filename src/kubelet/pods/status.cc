@@ -7,9 +7,9 @@
 
 #include "api/conditions.h"
 #include "kubelet/pods/actions.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/pods/environment.h"
-#include "kubelet/pods/resources.h"
+#include "kubelet/spec/container_config.h"
+#include "kubelet/spec/environment.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -461,16 +461,6 @@ class StatusMaker {
 };
 
 }  // namespace
-
-bool container_started(const Container& container, const cri::ContainerStatus& status, const ProbeResults& probes) {
-  if (status.state != cri::ContainerState::kRunning) return false;
-  return !container.startup_probe || probes.get(status.id, ProbeKind::kStartup) == true;
-}
-
-bool container_ready(const Container& container, const cri::ContainerStatus& status, const ProbeResults& probes) {
-  if (!container_started(container, status, probes)) return false;
-  return !container.readiness_probe || probes.get(status.id, ProbeKind::kReadiness) == true;
-}
 
 PodStatus make_pod_status(const StatusInputs& inputs) { return StatusMaker(inputs).make(); }
 

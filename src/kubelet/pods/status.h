@@ -7,7 +7,7 @@
 
 #include "api/types/corev1.h"
 #include "base/clock.h"
-#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/cri/runtime_pod.h"
 #include "kubelet/probes/results.h"
 
 /// The pod status that the node reports, computed from what it knows. Pure functions.
@@ -54,11 +54,5 @@ api::corev1::PodStatus make_pod_status(const StatusInputs& inputs);
 /// `own` with the conditions that are others' to tell (readiness gates, the scheduler, evictions) as the API's object
 /// has them now.
 api::corev1::PodStatus with_conditions_of_others(api::corev1::PodStatus own, const api::corev1::PodStatus& stored);
-
-/// Whether a container that the status shows may serve: running, started and found ready by its probe.
-bool container_ready(const api::corev1::Container& container, const cri::ContainerStatus& status,
-                     const ProbeResults& probes);
-bool container_started(const api::corev1::Container& container, const cri::ContainerStatus& status,
-                       const ProbeResults& probes);
 
 }  // namespace trireme::kubelet

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "kubelet/cri/types.h"
-#include "kubelet/pods/pod_files.h"
+#include "kubelet/support/pod_files.h"
 
 namespace trireme::kubelet {
 

@@ -7,10 +7,9 @@
 
 #include "base/metrics.h"
 #include "kubelet/images/image_manager.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/pods/environment.h"
-#include "kubelet/pods/status.h"
 #include "kubelet/probes/handlers.h"
+#include "kubelet/spec/container_config.h"
+#include "kubelet/spec/environment.h"
 
 namespace trireme::kubelet {
 namespace {

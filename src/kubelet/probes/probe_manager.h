@@ -11,7 +11,7 @@
 #include "base/task_pool.h"
 #include "client/event_recorder.h"
 #include "kubelet/cri/runtime.h"
-#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/cri/runtime_pod.h"
 #include "kubelet/probes/results.h"
 
 namespace trireme::kubelet {

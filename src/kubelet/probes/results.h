@@ -6,6 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "api/types/corev1.h"
+#include "kubelet/cri/types.h"
+
 namespace trireme::kubelet {
 
 enum class ProbeKind { kLiveness, kReadiness, kStartup };
@@ -36,5 +39,11 @@ class ProbeResults {
   mutable std::mutex mutex_;
   std::map<std::pair<std::string, ProbeKind>, bool> results_;
 };
+
+/// Whether a container that the status shows may serve: running, started and found ready by its probe.
+bool container_ready(const api::corev1::Container& container, const cri::ContainerStatus& status,
+                     const ProbeResults& probes);
+bool container_started(const api::corev1::Container& container, const cri::ContainerStatus& status,
+                       const ProbeResults& probes);
 
 }  // namespace trireme::kubelet

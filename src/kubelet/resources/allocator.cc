@@ -5,9 +5,9 @@
 #include "api/pod_resources.h"
 #include "base/base64.h"
 #include "base/log.h"
-#include "kubelet/config/amounts.h"
+#include "kubelet/cri/labels.h"
+#include "kubelet/node/amounts.h"
 #include "kubelet/node/node_status.h"
-#include "kubelet/pods/labels.h"
 
 namespace trireme::kubelet {
 namespace {

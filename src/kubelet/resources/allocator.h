@@ -8,9 +8,9 @@
 #include "api/types/corev1.h"
 #include "kubelet/cri/runtime.h"
 #include "kubelet/options.h"
-#include "kubelet/pods/pod_files.h"
 #include "kubelet/resources/device_plugins.h"
 #include "kubelet/resources/placement.h"
+#include "kubelet/support/pod_files.h"
 
 namespace trireme::kubelet {
 

@@ -7,7 +7,7 @@
 
 #include "api/pod_resources.h"
 #include "api/validation/resources.h"
-#include "kubelet/pods/container_config.h"
+#include "kubelet/spec/container_config.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "api/types/corev1.h"
 #include "base/result.h"
+#include "kubelet/node/topology.h"
 #include "kubelet/options.h"
-#include "kubelet/resources/topology.h"
 
 /// The CPU, memory, device and topology managers' decisions, as pure functions.
 /// https://kubernetes.io/docs/concepts/policy/node-resource-managers/

@@ -10,7 +10,7 @@
 #include "base/task_pool.h"
 #include "client/client.h"
 #include "kubelet/plugins/plugin_watcher.h"
-#include "kubelet/pods/pod_files.h"
+#include "kubelet/support/pod_files.h"
 
 namespace trireme::kubelet {
 

@@ -4,11 +4,11 @@
 
 #include <filesystem>
 
+#include "kubelet/cri/labels.h"
 #include "kubelet/node/machine.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/server/metric_text.h"
 #include "kubelet/server/network_usage.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include "api/pod_resources.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/node/machine.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
 #include "kubelet/server/network_usage.h"
+#include "kubelet/spec/resources.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {

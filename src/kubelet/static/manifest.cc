@@ -9,7 +9,7 @@
 #include "api/object.h"
 #include "api/validation/validation.h"
 #include "api/yaml.h"
-#include "kubelet/pods/labels.h"
+#include "kubelet/cri/labels.h"
 #include "net/digest.h"
 
 namespace trireme::kubelet {

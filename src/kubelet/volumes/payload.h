@@ -7,7 +7,7 @@
 
 #include "api/types/corev1.h"
 #include "base/result.h"
-#include "kubelet/pods/environment.h"
+#include "kubelet/spec/environment.h"
 #include "kubelet/volumes/atomic_writer.h"
 
 /// The files of config map, secret, downward API and projected volumes. Pure but for the look-ups passed in.

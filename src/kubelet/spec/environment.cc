@@ -1,4 +1,4 @@
-#include "kubelet/pods/environment.h"
+#include "kubelet/spec/environment.h"
 
 #include <fmt/format.h>
 

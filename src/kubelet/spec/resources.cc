@@ -1,4 +1,6 @@
-#include "kubelet/pods/resources.h"
+#include "kubelet/spec/resources.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>
@@ -152,7 +154,7 @@ std::string pod_cgroup(std::string_view cgroup_root, const Pod& pod) {
 std::string container_cgroup(const linux::Cgroups& cgroups, const std::string& pod_group,
                              const std::string& container_id) {
   for (const std::string& name : cgroups.children(pod_group)) {
-    if (name.find(container_id) != std::string::npos) return pod_group + "/" + name;
+    if (name.find(container_id) != std::string::npos) return fmt::format("{}/{}", pod_group, name);
   }
   return pod_group + "/" + container_id;
 }

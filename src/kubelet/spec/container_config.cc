@@ -1,4 +1,4 @@
-#include "kubelet/pods/container_config.h"
+#include "kubelet/spec/container_config.h"
 
 #include <fmt/format.h>
 
@@ -9,10 +9,10 @@
 
 #include "api/codec.h"
 #include "api/pod_resources.h"
-#include "kubelet/pods/admission.h"
-#include "kubelet/pods/environment.h"
-#include "kubelet/pods/labels.h"
-#include "kubelet/pods/resources.h"
+#include "kubelet/cri/labels.h"
+#include "kubelet/spec/environment.h"
+#include "kubelet/spec/priority.h"
+#include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
 namespace {

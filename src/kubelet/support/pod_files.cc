@@ -1,4 +1,4 @@
-#include "kubelet/pods/pod_files.h"
+#include "kubelet/support/pod_files.h"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
-#include "kubelet/eviction/thresholds.h"
+#include "kubelet/node/thresholds.h"
 
 #include "base/duration.h"
-#include "kubelet/config/amounts.h"
+#include "kubelet/node/amounts.h"
 
 namespace trireme::kubelet {
 

@@ -1,4 +1,4 @@
-#include "kubelet/resources/topology.h"
+#include "kubelet/node/topology.h"
 
 #include <fmt/format.h>
 #include <unistd.h>

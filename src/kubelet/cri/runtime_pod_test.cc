@@ -1,10 +1,10 @@
-#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/cri/runtime_pod.h"
 
 #include <gtest/gtest.h>
 
 #include "kubelet/cri/hollow_runtime.h"
-#include "kubelet/pods/backoff.h"
-#include "kubelet/pods/labels.h"
+#include "kubelet/cri/labels.h"
+#include "kubelet/support/backoff.h"
 #include "support/virtual_clock.h"
 
 namespace trireme::kubelet {

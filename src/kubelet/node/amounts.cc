@@ -1,4 +1,4 @@
-#include "kubelet/config/amounts.h"
+#include "kubelet/node/amounts.h"
 
 #include "base/quantity.h"
 

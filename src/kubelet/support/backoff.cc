@@ -1,4 +1,4 @@
-#include "kubelet/pods/backoff.h"
+#include "kubelet/support/backoff.h"
 
 #include <algorithm>
 

@@ -1,10 +1,10 @@
-#include "kubelet/node/shutdown.h"
+#include "kubelet/eviction/shutdown.h"
 
 #include <algorithm>
 
 #include "base/log.h"
 #include "kubelet/node/node_status.h"
-#include "kubelet/pods/admission.h"
+#include "kubelet/spec/priority.h"
 #include "linux/systemd.h"
 
 namespace trireme::kubelet {

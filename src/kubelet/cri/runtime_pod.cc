@@ -1,8 +1,8 @@
-#include "kubelet/pods/runtime_pod.h"
+#include "kubelet/cri/runtime_pod.h"
 
 #include <algorithm>
 
-#include "kubelet/pods/labels.h"
+#include "kubelet/cri/labels.h"
 
 namespace trireme::kubelet {
 

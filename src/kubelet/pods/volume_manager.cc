@@ -1,4 +1,4 @@
-#include "kubelet/volumes/volume_manager.h"
+#include "kubelet/pods/volume_manager.h"
 
 #include <fmt/format.h>
 #include <sys/stat.h>
@@ -15,8 +15,8 @@
 #include "base/text.h"
 #include "kubelet/csi/csi_volumes.h"
 #include "kubelet/node/machine.h"
-#include "kubelet/pods/container_config.h"
-#include "kubelet/pods/resources.h"
+#include "kubelet/spec/container_config.h"
+#include "kubelet/spec/resources.h"
 #include "kubelet/volumes/file_systems.h"
 #include "kubelet/volumes/mount_points.h"
 #include "kubelet/volumes/ownership.h"
