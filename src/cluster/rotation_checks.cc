@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/node_authority.h"
+#include "api/pod_phase.h"
 #include "api/time.h"
 #include "api/types/corev1.h"
 #include "api/value.h"
@@ -212,7 +213,7 @@ Findings ApiServers::users_of_earlier_account_key(const Pki& pki, WallTime now) 
   std::vector<std::string> waiting;
   WallTime last{};
   for (const Pod& pod : pods->items) {
-    const bool over = pod.status.phase == "Succeeded" || pod.status.phase == "Failed";
+    const bool over = api::is_finished(pod);
     if (over || pod.spec.node_name.empty() || pod.metadata.creation_timestamp.wall() > since) continue;
     const WallTime renewed = since + std::chrono::duration_cast<WallTime::duration>(renewal_of_tokens(pod));
     if (renewed <= now) continue;

@@ -1,5 +1,6 @@
 #include "kubelet/housekeeper.h"
 
+#include "api/pod_phase.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "kubelet/eviction/disk_limits.h"
@@ -55,8 +56,7 @@ void Housekeeper::share_burstable_cpu() {
   if (!node_.cgroups) return;
   int64_t requested = 0;
   for (const api::corev1::Pod& pod : pods_.pods()) {
-    bool over = pod.status.phase == "Succeeded" || pod.status.phase == "Failed";
-    if (!over && qos_class(pod) == QosClass::kBurstable) requested += pod_request(pod, "cpu");
+    if (!api::is_finished(pod) && qos_class(pod) == QosClass::kBurstable) requested += pod_request(pod, "cpu");
   }
   uint64_t shares = milli_cpu_to_shares(requested);
   if (shares == burstable_shares_) return;

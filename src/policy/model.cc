@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/pod_phase.h"
 #include "api/types/corev1.h"
 #include "api/types/networkingv1.h"
 #include "api/version_number.h"
@@ -378,7 +379,7 @@ void Model::refresh_namespace(NamespaceState& ns) {
 // Pods
 
 std::vector<Address> Model::addresses_of(const corev1::Pod& pod) const {
-  if (pod.spec.host_network || pod.status.phase == "Succeeded" || pod.status.phase == "Failed") return {};
+  if (pod.spec.host_network || api::is_finished(pod)) return {};
   if (auto sandbox = sandboxes_.find(pod.metadata.uid); sandbox != sandboxes_.end()) return sandbox->second;
   std::vector<Address> out;
   auto add = [&](const std::string& text) {

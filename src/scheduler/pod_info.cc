@@ -269,8 +269,4 @@ std::string PodInfo::affinity_key() const {
   return out;
 }
 
-bool is_finished(const Pod& pod) {
-  return pod.status.phase == api::corev1::kPodSucceeded || pod.status.phase == api::corev1::kPodFailed;
-}
-
 }  // namespace trireme::scheduler

@@ -125,7 +125,4 @@ using PodInfoPointer = std::shared_ptr<const PodInfo>;
 api::LabelSelector effective_selector(const api::metav1::LabelSelector* selector, const Labels& pod_labels,
                                       const std::vector<std::string>& match_keys);
 
-/// Succeeded or Failed: it holds nothing of its node any more.
-bool is_finished(const api::corev1::Pod& pod);
-
 }  // namespace trireme::scheduler

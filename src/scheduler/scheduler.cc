@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "api/pod_phase.h"
 #include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "base/duration.h"
@@ -672,7 +673,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     if (!change.after || replaced) forget(*change.before);
     if (!change.after) return;
     const Pod& pod = *change.after;
-    if (is_finished(pod)) {
+    if (api::is_finished(pod)) {
       forget(pod);
     } else if (!pod.spec.node_name.empty()) {
       apply_assigned(change.after);

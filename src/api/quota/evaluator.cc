@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "api/pod_phase.h"
 #include "api/types/resourcev1.h"
 #include "api/validation/resources.h"
 #include "api/volumes.h"
@@ -324,7 +325,7 @@ std::vector<ScopedResourceSelectorRequirement> scopes_of(const corev1::ResourceQ
 bool is_ignored(const ResourceInfo& resource) { return is_event(resource); }
 
 bool is_charged(const Pod& pod, WallTime now, WallTime* until) {
-  if (pod.status.phase == corev1::kPodFailed || pod.status.phase == corev1::kPodSucceeded) return false;
+  if (is_finished(pod)) return false;
   if (!pod.metadata.deletion_timestamp || !pod.metadata.deletion_grace_period_seconds) return true;
   // A node that is lost must not make its pods' owner pay for ever.
   const WallTime end =

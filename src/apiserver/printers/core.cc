@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "api/pod_phase.h"
 #include "api/types/eventsv1.h"
 #include "api/volumes.h"
 #include "apiserver/printers/row.h"
@@ -125,7 +126,7 @@ void print_pod(const corev1::Pod& pod, Row& row) {
     summary.last_restart = of_sidecars.last_restart;
     summarize_containers(pod, summary);
   }
-  const bool finished = status.phase == corev1::kPodSucceeded || status.phase == corev1::kPodFailed;
+  const bool finished = api::is_finished(status);
   if (pod.metadata.deletion_timestamp) {
     if (status.reason == "NodeLost") {
       summary.reason = "Unknown";

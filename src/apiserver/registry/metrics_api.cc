@@ -7,6 +7,7 @@
 #include <set>
 #include <thread>
 
+#include "api/pod_phase.h"
 #include "api/status_convert.h"
 #include "apiserver/http/views.h"
 #include "apiserver/registry/selection.h"
@@ -137,10 +138,7 @@ Result<std::vector<CachedPointer>> MetricsApi::measure_pods(const RequestContext
       if (selection.matches(each->object())) pods.emplace_back(each, each->object().as<Pod>());
     }
   }
-  std::erase_if(pods, [](const auto& pod) {
-    return pod->spec.node_name.empty() || pod->status.phase == corev1::kPodSucceeded ||
-           pod->status.phase == corev1::kPodFailed;
-  });
+  std::erase_if(pods, [](const auto& pod) { return pod->spec.node_name.empty() || api::is_finished(*pod); });
   std::set<std::string> names;
   for (const auto& pod : pods) names.insert(pod->spec.node_name);
   std::vector<NodePointer> nodes;

@@ -6,6 +6,7 @@
 
 #include "api/conditions.h"
 #include "api/custom_resource.h"
+#include "api/pod_phase.h"
 #include "api/types/batchv1.h"
 #include "api/types/certificatesv1.h"
 #include "api/types/corev1.h"
@@ -309,7 +310,7 @@ std::optional<int64_t> grace_period(const Object& object, std::optional<int64_t>
   const auto* pod = object.as<api::corev1::Pod>();
   if (pod == nullptr) return std::nullopt;
   int64_t period = requested.value_or(pod->spec.termination_grace_period_seconds.value_or(0));
-  const bool finished = pod->status.phase == api::corev1::kPodFailed || pod->status.phase == api::corev1::kPodSucceeded;
+  const bool finished = api::is_finished(*pod);
   if (pod->spec.node_name.empty() || finished) period = 0;
   // A negative period asks for the shortest one that still tells the kubelet.
   return period < 0 ? 1 : period;

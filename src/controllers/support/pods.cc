@@ -23,10 +23,6 @@ const api::metav1::OwnerReference* controller_of(const api::metav1::ObjectMeta& 
   return nullptr;
 }
 
-bool is_finished(const Pod& pod) {
-  return pod.status.phase == api::corev1::kPodSucceeded || pod.status.phase == api::corev1::kPodFailed;
-}
-
 bool is_active(const Pod& pod) { return !is_finished(pod) && !pod.metadata.deletion_timestamp; }
 
 bool was_refused(const Pod& pod) {

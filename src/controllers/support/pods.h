@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "api/pod_phase.h"
 #include "api/types/corev1.h"
 #include "base/clock.h"
 #include "client/informer.h"
@@ -22,8 +23,7 @@ const api::metav1::OwnerReference* controller_of(const api::metav1::ObjectMeta& 
 
 /// Neither finished nor being deleted: it counts as a replica.
 bool is_active(const api::corev1::Pod& pod);
-/// Succeeded or Failed.
-bool is_finished(const api::corev1::Pod& pod);
+using api::is_finished;
 
 /// It failed before any of its containers began: a kubelet has refused it, or its node is gone.
 bool was_refused(const api::corev1::Pod& pod);

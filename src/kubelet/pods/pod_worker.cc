@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/codec.h"
+#include "api/pod_phase.h"
 #include "base/log.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/logs/cri_log.h"
@@ -46,8 +47,6 @@ bool differs(const Pod& a, const Pod& b) {
   }
   return api::encode_json(a.spec) != api::encode_json(b.spec);
 }
-
-bool terminal_phase(const PodStatus& status) { return status.phase == "Succeeded" || status.phase == "Failed"; }
 
 /// The value of the metrics' label `container_type`.
 const char* container_type(const Pod& pod, const std::string& name) {
@@ -102,7 +101,7 @@ bool PodWorker::in_api() const {
 
 bool PodWorker::occupies() const {
   std::lock_guard lock(mutex_);
-  return !removed_ && !failure_ && !terminal_phase(pod_->status);
+  return !removed_ && !failure_ && !api::is_finished(pod_->status);
 }
 
 Pod PodWorker::pod_with_status() const {
@@ -270,7 +269,7 @@ void PodWorker::run() {
     bool deleted = removed || pod->metadata.deletion_timestamp.has_value();
     if (stage_ == Stage::kRunning) {
       const Duration began = node_.clock->monotonic();
-      const bool ends = deleted || failed || terminal_phase(pod->status);
+      const bool ends = deleted || failed || api::is_finished(pod->status);
       ends ? terminate(pod) : sync(pod);
       node_.metrics->pod_syncs.observe({ends ? "kill" : "sync"}, node_.clock->monotonic() - began);
     }

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "api/conditions.h"
+#include "api/pod_phase.h"
 #include "kubelet/pods/actions.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/environment.h"
@@ -296,7 +297,7 @@ class StatusMaker {
   std::string phase() const {
     // Controllers replace a failed pod at once, so it is not reported as failed while it may still be writing.
     if (in_.failure && !in_.runtime.any_running()) return "Failed";
-    if (old_.phase == "Failed" || old_.phase == "Succeeded") return old_.phase;
+    if (api::is_finished(old_)) return old_.phase;
     bool init_failed = false;
     for (const ContainerStatus& init : status_.init_container_statuses) {
       const Container* container = find_init(init.name);
@@ -365,7 +366,7 @@ class StatusMaker {
     for (const std::string& ip : ips) status_.pod_ips.emplace_back().ip = ip;
   }
 
-  bool is_terminal() const { return status_.phase == "Succeeded" || status_.phase == "Failed"; }
+  bool is_terminal() const { return api::is_finished(status_); }
 
   void add_condition(std::string_view type, bool value, std::string reason = {}, std::string message = {}) {
     PodCondition condition;

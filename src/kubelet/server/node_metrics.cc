@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "api/pod_phase.h"
 #include "base/process_metrics.h"
 #include "base/version.h"
 #include "kubelet/server/metric_text.h"
@@ -42,7 +43,7 @@ std::string node_metrics(NodeServices& node, PodManager& pods, WallTime started)
   size_t running = 0, desired_volumes = 0, mounted_volumes = 0;
   std::set<std::string> claims;  // Pods may share one.
   for (const api::corev1::Pod& pod : pods.pods()) {
-    if (pod.status.phase == api::corev1::kPodSucceeded || pod.status.phase == api::corev1::kPodFailed) continue;
+    if (api::is_finished(pod)) continue;
     desired_volumes += pod.spec.volumes.size();
     if (pod.status.phase != api::corev1::kPodRunning) continue;
     ++running;
