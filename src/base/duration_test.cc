@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/doubling.h"
+
 namespace trireme {
 namespace {
 
@@ -47,6 +49,16 @@ TEST(Duration, PrintsAsGo) {
   EXPECT_EQ(format_duration(milliseconds(100)), "100ms");
   EXPECT_EQ(format_duration(nanoseconds(1500)), "1.5µs");
   EXPECT_EQ(format_duration(-minutes(2)), "-2m0s");
+}
+
+TEST(Doubling, DelaysDoubleUpToTheLimit) {
+  using std::chrono::seconds;
+  EXPECT_EQ(doubled(seconds(2), seconds(5)), seconds(4));
+  EXPECT_EQ(doubled(seconds(4), seconds(5)), seconds(5));
+  EXPECT_EQ(doubled_times(seconds(1), -1, seconds(10)), seconds(1));
+  EXPECT_EQ(doubled_times(seconds(1), 3, seconds(10)), seconds(8));
+  EXPECT_EQ(doubled_times(seconds(1), 1000, seconds(10)), seconds(10));
+  EXPECT_EQ(doubled_times(seconds(20), 0, seconds(10)), seconds(10));
 }
 
 }  // namespace

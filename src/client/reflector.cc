@@ -6,6 +6,7 @@
 #include "api/level.h"
 #include "api/status_convert.h"
 #include "api/version_number.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/watch_frames.h"
@@ -176,7 +177,7 @@ Reflector::Next Reflector::after(const Status& status) {
   last_failure_ = now;
   due_ = now + jittered(backoff_);
   waiting_ = true;
-  backoff_ = std::min(backoff_ * 2, kLastBackoff);
+  backoff_ = doubled(backoff_, kLastBackoff);
   return Next::kTime;
 }
 

@@ -14,6 +14,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/doubling.h"
 #include "base/log.h"
 
 namespace trireme::dns {
@@ -468,7 +469,7 @@ void Forwarder::probe(const std::shared_ptr<Upstream>& upstream, Duration wait) 
     loop_.after(options_.attempt_timeout, [this, socket, sent, weak, wait] {
       if (sent) loop_.forget(socket->get());
       const auto server = weak.lock();
-      if (server && server->down) probe(server, std::min(wait * 2, kLastProbe));
+      if (server && server->down) probe(server, doubled(wait, kLastProbe));
     });
   });
 }

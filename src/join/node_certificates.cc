@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "api/node_authority.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "join/certificate_request.h"
@@ -324,7 +325,7 @@ void NodeCertificates::run(std::stop_token stop) {
     } else {
       log::warning("A certificate of the node could not be renewed; will try again",
                    {{"node", options_.node_name}, {"error", status}});
-      retry = std::min(retry * 2, kLongestRetry);
+      retry = doubled(retry, kLongestRetry);
     }
     due_ = false;
     lock.unlock();

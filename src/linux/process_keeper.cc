@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "linux/process.h"
@@ -75,7 +76,7 @@ void ProcessKeeper::run(const std::stop_token& stop) {
     log::error(name_ + " has ended; it is started again", {{"log", log_file_}});
     if (clock_->monotonic() - began > kHealthy) wait = kFirstRestart;
     if (!clock_->sleep_for(wait, stop)) return;
-    wait = std::min(wait * 2, kLastRestart);
+    wait = doubled(wait, kLastRestart);
     if (watched() != pid) continue;
     if (const auto started = restart_(); started.ok()) {
       watch(*started);

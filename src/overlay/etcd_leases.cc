@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "linux/file.h"
@@ -222,7 +223,7 @@ class EtcdLeases final : public LeaseSource {
       if (stop.stop_requested()) return;
       log::debug("Watching the leases in etcd begins anew", {{"error", status}});
       if (!clock_->sleep_for(pause, stop)) return;
-      pause = std::min(pause * 2, kLongestPause);
+      pause = doubled(pause, kLongestPause);
     }
   }
 

@@ -13,6 +13,7 @@
 #include "api/types/corev1.h"
 #include "api/types/networkingv1.h"
 #include "api/version_number.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/informer_factory.h"
@@ -293,7 +294,7 @@ class EnforcerImpl final : public Enforcer {
   /// With mutex_.
   void retry() {
     retry_ = clock_->call_after(retry_after_, [inbox = inbox_] { inbox->wake(); });
-    retry_after_ = std::min(retry_after_ * 2, kLongestRetry);
+    retry_after_ = doubled(retry_after_, kLongestRetry);
   }
 
   /// The first policy: from now on pods and namespaces matter. False when stopped.

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "api/endpoint_slices.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
@@ -461,7 +462,7 @@ class RunningProxy final : public Proxy {
 
   /// Doubles `wait`, the first being `kFirstRetry`.
   void retry_after(Duration& wait) {
-    wait = wait.count() == 0 ? kFirstRetry : std::min(kLastRetry, wait * 2);
+    wait = wait.count() == 0 ? kFirstRetry : doubled(wait, kLastRetry);
     retry_ = clock_->call_after(wait, [this] {
       retry_due_ = true;
       wake();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/doubling.h"
+
 namespace trireme::scheduler {
 namespace {
 
@@ -90,9 +92,7 @@ uint32_t Queue::care_of(const Entry& entry) const {
 }
 
 Duration Queue::backoff_end(const Entry& entry) const {
-  Duration wait = times_.initial_backoff;
-  for (int i = 1; i < entry.pod.attempts && wait < times_.maximum_backoff; ++i) wait *= 2;
-  return entry.pod.since + std::min(wait, times_.maximum_backoff);
+  return entry.pod.since + doubled_times(times_.initial_backoff, entry.pod.attempts - 1, times_.maximum_backoff);
 }
 
 bool Queue::gated(Entry& entry) {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "api/conditions.h"
+#include "base/doubling.h"
 
 namespace trireme::controllers {
 
@@ -69,9 +70,8 @@ Duration remaining(const Backoff& backoff, WallTime now) {
   constexpr Duration kFirst = std::chrono::seconds(10);
   constexpr Duration kLongest = std::chrono::minutes(10);
   if (backoff.failures <= 0) return Duration::zero();
-  Duration wait = kFirst;
-  for (int32_t i = 1; i < backoff.failures && wait < kLongest; ++i) wait *= 2;
-  return std::max(std::min(wait, kLongest) - Duration(now - backoff.last_failure), Duration::zero());
+  const Duration wait = doubled_times(kFirst, backoff.failures - 1, kLongest);
+  return std::max(wait - Duration(now - backoff.last_failure), Duration::zero());
 }
 
 }  // namespace trireme::controllers

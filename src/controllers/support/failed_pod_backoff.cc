@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/doubling.h"
+
 namespace trireme::controllers {
 
 namespace {
@@ -18,7 +20,7 @@ Duration FailedPodBackoff::take(const std::string& key, Duration now) {
   Entry& known = entry->second;
   const Duration due = known.last + known.delay;
   if (now < due) return due - now;
-  known = {std::min(known.delay * 2, longest_), now};
+  known = {doubled(known.delay, longest_), now};
   return Duration::zero();
 }
 

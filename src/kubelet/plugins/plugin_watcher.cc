@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "kubelet/cri/grpc_call.h"
@@ -18,7 +19,7 @@ namespace {
 
 constexpr std::chrono::seconds kRegistrationTimeout{5};
 constexpr std::chrono::milliseconds kFirstRegistrationRetry{500};
-constexpr int kMostRetryDoublings = 8;
+constexpr std::chrono::seconds kLongestRegistrationRetry{128};
 
 }  // namespace
 
@@ -64,7 +65,7 @@ std::optional<Duration> PluginWatcher::scan() {
     // The first attempt may come before the plugin listens.
     if (socket.failures == 1)
       log::warning("Could not register a plugin; will try again", {{"socket", path}, {"error", registered}});
-    const Duration delay = kFirstRegistrationRetry * (1 << std::min(socket.failures++, kMostRetryDoublings));
+    const Duration delay = doubled_times(kFirstRegistrationRetry, socket.failures++, kLongestRegistrationRetry);
     retry = std::min(retry.value_or(delay), delay);
   }
   return retry;

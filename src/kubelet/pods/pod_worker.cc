@@ -7,6 +7,7 @@
 
 #include "api/codec.h"
 #include "api/pod_phase.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/logs/cri_log.h"
@@ -246,7 +247,9 @@ void PodWorker::wake_after(Duration delay) {
   });
 }
 
-void PodWorker::retry_soon() { wake_after(std::chrono::milliseconds(500) * (1 << std::min(failures_++, 5))); }
+void PodWorker::retry_soon() {
+  wake_after(doubled_times(std::chrono::milliseconds(500), failures_++, std::chrono::seconds(16)));
+}
 
 bool PodWorker::interrupted() const {
   std::lock_guard lock(mutex_);

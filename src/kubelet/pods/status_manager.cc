@@ -4,6 +4,7 @@
 
 #include "api/conditions.h"
 #include "api/version_number.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "kubelet/pods/status.h"
 
@@ -130,7 +131,7 @@ void StatusManager::run(const std::string& uid) {
                    {{"pod", base->metadata.name}, {"namespace", base->metadata.namespace_}, {"error", result}});
     }
     entry.busy = false;
-    auto delay = std::chrono::milliseconds(250) * (1 << std::min(entry.failures++, 6));
+    const Duration delay = doubled_times(std::chrono::milliseconds(250), entry.failures++, std::chrono::seconds(16));
     if (stopped_) return;
     entry.retry = clock_->call_after(delay, [this, uid] {
       // Not under the lock here: the timer's end waits for its callback.

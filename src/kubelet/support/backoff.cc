@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/doubling.h"
+
 namespace trireme::kubelet {
 
 Duration Backoff::remaining(const std::string& key, WallTime since) {
@@ -19,7 +21,7 @@ void Backoff::next(const std::string& key, WallTime since) {
   if (added || expired(entry->second, since)) {
     entry->second.delay = base_;
   } else {
-    entry->second.delay = std::min(entry->second.delay * 2, maximum_);
+    entry->second.delay = doubled(entry->second.delay, maximum_);
   }
   entry->second.updated = clock_->now();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "store/checks.h"
@@ -110,7 +111,7 @@ void Feed::run() {
     if (!real_clock()->sleep_for(kFirstPause, stop)) return;
     std::unique_lock lock(mutex_);
     changed_.wait_for(lock, stop, pause - kFirstPause, [&] { return retry_now_ || restored_; });
-    pause = std::min(pause * 2, kLongestPause);
+    pause = doubled(pause, kLongestPause);
   }
 }
 

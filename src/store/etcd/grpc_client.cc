@@ -8,6 +8,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/doubling.h"
 #include "base/log.h"
 #include "etcd.grpc.pb.h"
 #include "linux/file.h"
@@ -115,7 +116,7 @@ class Member {
       link_ = nullptr;
       failure_ = failure;
       next_try_ = std::chrono::steady_clock::now() + pause_.load();
-      pause_ = std::min(pause_.load() * 2, kLongestBackOff);
+      pause_ = doubled(pause_.load(), kLongestBackOff);
     }
     return failure;
   }

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <algorithm>
+
+#include "base/clock.h"
+
+/// Delays between retries that double up to a limit.
+namespace trireme {
+
+/// The delay that follows `delay`: twice as long, and at most `longest`.
+template <typename Delay>
+constexpr Delay doubled(Delay delay, Delay longest) {
+  return std::min<Delay>(delay * 2, longest);
+}
+
+/// `first` doubled `doublings` times, and at most `longest`. A large count does not overflow; a negative one means 0.
+constexpr Duration doubled_times(Duration first, int doublings, Duration longest) {
+  Duration delay = std::min(first, longest);
+  for (int i = 0; i < doublings && delay < longest; ++i) delay = doubled(delay, longest);
+  return delay;
+}
+
+}  // namespace trireme
