@@ -16,6 +16,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "base/text.h"
 #include "linux/file.h"
 
@@ -168,11 +169,10 @@ Status ArchiveWriter::finish() {
   if (::rename(unfinished_.c_str(), path_.c_str()) != 0) return cannot("write", path_, errno);
   stream_.reset();
   std::string folder = std::filesystem::path(path_).parent_path().string();
-  const int fd = ::open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return cannot("open", folder, errno);
-  const bool synced = ::fsync(fd) == 0;
+  const Descriptor fd(::open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!fd.valid()) return cannot("open", folder, errno);
+  const bool synced = ::fsync(fd.get()) == 0;
   const int error = errno;
-  ::close(fd);
   return synced ? Status() : cannot("write", folder, error);
 }
 

@@ -12,10 +12,10 @@
 #include "api/time.h"
 #include "api/value.h"
 #include "api/yaml.h"
+#include "base/descriptor.h"
 #include "base/text.h"
 #include "base/version.h"
 #include "linux/build_id.h"
-#include "linux/descriptor.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
@@ -51,7 +51,7 @@ void add_file(std::string_view path, LastStart& start) {
 
 Status sync_folder_of(const std::string& path) {
   const std::string folder = std::filesystem::absolute(path).parent_path().string();
-  const linux::Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   return opened.valid() && ::fsync(opened.get()) == 0 ? Status() : linux::errno_status("sync", folder, errno);
 }
 

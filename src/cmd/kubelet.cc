@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <memory>
 
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
@@ -16,7 +17,6 @@
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
 #include "kubelet/node/machine.h"
-#include "linux/descriptor.h"
 #include "linux/file.h"
 #include "node/policy_hooks.h"
 
@@ -45,8 +45,8 @@ FlagSet kubelet_flags(KubeletFlags& given) {
 }
 
 /// The lock lasts as long as the result.
-Result<linux::Descriptor> take_lock_file(const std::string& path, const std::stop_token& stop) {
-  linux::Descriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+Result<Descriptor> take_lock_file(const std::string& path, const std::stop_token& stop) {
+  Descriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!file.valid()) return linux::errno_status("open --lock-file", path, errno);
   for (bool first = true; ::flock(file.get(), LOCK_EX | LOCK_NB) != 0; first = false) {
     if (errno != EWOULDBLOCK) return linux::errno_status("lock", path, errno);
@@ -74,7 +74,7 @@ int kubelet(const std::vector<std::string>& words) {
   trireme::kubelet::KubeletOptions kubelet_options = given.options;
   trireme::kubelet::protect_from_oom_killer(kubelet_options);
 
-  linux::Descriptor lock;
+  Descriptor lock;
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<policy::Enforcer> policies;
   std::unique_ptr<trireme::kubelet::Kubelet> running;

@@ -20,6 +20,7 @@
 #include "apiserver/legacy/handler.h"
 #include "apiserver/server/quick.h"
 #include "apiserver/watch/reencode.h"
+#include "base/descriptor.h"
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -45,10 +46,9 @@ Result<uint16_t> free_port(const std::string& address) {
     bound.ss_family = AF_INET6;
     size = sizeof(sockaddr_in6);
   }
-  int socket = ::socket(bound.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  bool found = ::bind(socket, reinterpret_cast<sockaddr*>(&bound), size) == 0 &&
-               ::getsockname(socket, reinterpret_cast<sockaddr*>(&bound), &size) == 0;
-  ::close(socket);
+  const Descriptor socket(::socket(bound.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  bool found = ::bind(socket.get(), reinterpret_cast<sockaddr*>(&bound), size) == 0 &&
+               ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&bound), &size) == 0;
   if (!found) return Status::internal(fmt::format("no free port on {}", address));
   return ntohs(bound.ss_family == AF_INET ? v4->sin_port : v6->sin6_port);
 }

@@ -53,17 +53,17 @@ class DnsServerImpl final : public DnsServer, net::Handler {
 
     int count = options_.workers;
     if (count <= 0) count = std::clamp(static_cast<int>(std::thread::hardware_concurrency()), 1, 4);
-    std::vector<std::vector<OwnedFd>> datagrams(static_cast<size_t>(count));
-    std::vector<OwnedFd> listeners;
+    std::vector<std::vector<Descriptor>> datagrams(static_cast<size_t>(count));
+    std::vector<Descriptor> listeners;
     std::vector<bool> v6;
     for (const Address& address : zones_.name_servers) {
       Endpoint endpoint{address, options_.port};
       for (auto& sockets : datagrams) {
-        TRY_ASSIGN(OwnedFd socket, bind_socket(endpoint, SOCK_DGRAM));
+        TRY_ASSIGN(Descriptor socket, bind_socket(endpoint, SOCK_DGRAM));
         endpoint = bound_endpoint(socket.get(), endpoint);
         sockets.push_back(std::move(socket));
       }
-      TRY_ASSIGN(OwnedFd listener, bind_socket(endpoint, SOCK_STREAM));
+      TRY_ASSIGN(Descriptor listener, bind_socket(endpoint, SOCK_STREAM));
       listeners.push_back(std::move(listener));
       v6.push_back(address.v6);
       forward.own.push_back(endpoint);

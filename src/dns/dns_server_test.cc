@@ -120,7 +120,7 @@ class FakeUpstream {
           ::sendto(udp_.get(), out.data(), out.size(), 0, reinterpret_cast<sockaddr*>(&peer), size);
         }
       }
-      if (OwnedFd client(::accept4(tcp_.get(), nullptr, nullptr, SOCK_CLOEXEC)); client) {
+      if (Descriptor client(::accept4(tcp_.get(), nullptr, nullptr, SOCK_CLOEXEC)); client.valid()) {
         got = ::recv(client.get(), buffer.data(), buffer.size(), 0);
         if (got <= 2) continue;
         auto out = reply({buffer.data() + 2, static_cast<size_t>(got) - 2}, true);
@@ -167,8 +167,8 @@ class FakeUpstream {
   }
 
   const Behaviour behaviour_;
-  OwnedFd udp_;
-  OwnedFd tcp_;
+  Descriptor udp_;
+  Descriptor tcp_;
   Endpoint endpoint_;
   std::atomic<int> queries_ = 0;
   std::mutex mutex_;
@@ -203,7 +203,7 @@ class Server : public ::testing::Test {
   }
 
   std::vector<uint8_t> ask_udp(const std::vector<uint8_t>& packet) {
-    OwnedFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
     const sockaddr_in address = loopback(dns_->port());
     EXPECT_EQ(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
     EXPECT_GT(::send(socket.get(), packet.data(), packet.size(), 0), 0);
@@ -214,8 +214,8 @@ class Server : public ::testing::Test {
     response.resize(got > 0 ? static_cast<size_t>(got) : 0);
     return response;
   }
-  OwnedFd connect_tcp() {
-    OwnedFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  Descriptor connect_tcp() {
+    Descriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     const sockaddr_in address = loopback(dns_->port());
     EXPECT_EQ(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
     const timeval limit{kTimeout / 1000, 0};
@@ -260,7 +260,7 @@ class Server : public ::testing::Test {
   }
   std::string udp(std::string_view name, uint16_t type = type::kA) { return summary(ask_udp(make_packet(name, type))); }
   std::string tcp(std::string_view name) {
-    const OwnedFd socket = connect_tcp();
+    const Descriptor socket = connect_tcp();
     const auto packet = framed(make_packet(name, type::kA));
     EXPECT_GT(::send(socket.get(), packet.data(), packet.size(), 0), 0);
     return summary(read_tcp(socket.get()));
@@ -521,7 +521,7 @@ TEST_F(Server, AQuestionThatComesBackIsALoop) {
 
 TEST_F(Server, SeveralQueriesOnOneConnectionAndAPeerThatSendsRubbish) {
   start();
-  const OwnedFd socket = connect_tcp();
+  const Descriptor socket = connect_tcp();
   std::vector<uint8_t> stream;
   for (uint16_t id = 1; id <= 50; ++id) {
     const auto packet = framed(make_packet("ns.dns.cluster.local", type::kA, id));
@@ -536,7 +536,7 @@ TEST_F(Server, SeveralQueriesOnOneConnectionAndAPeerThatSendsRubbish) {
     ASSERT_EQ(summary(response), "0 127.0.0.1");
     EXPECT_EQ(get16(response, 0), id);
   }
-  const OwnedFd bad = connect_tcp();
+  const Descriptor bad = connect_tcp();
   ASSERT_EQ(::send(bad.get(), "\xff\xff garbage", 10, 0), 10);
   EXPECT_TRUE(read_tcp(bad.get()).empty()) << "closed";
 }
@@ -545,7 +545,7 @@ TEST_F(Server, AFloodOfConnectionsPushesOutTheSilentOnes) {
   DnsOptions options;
   options.max_tcp_connections = 16;
   start(options);
-  std::vector<OwnedFd> silent;
+  std::vector<Descriptor> silent;
   for (int i = 0; i < 100; ++i) silent.push_back(connect_tcp());
   EXPECT_EQ(tcp("ns.dns.cluster.local"), "0 127.0.0.1");
 }
@@ -560,7 +560,7 @@ TEST_F(Server, TooManyForwardsAreRefused) {
   options.upstreams = {upstream.text()};
   options.max_concurrent = 4;
   start(options);
-  OwnedFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   const sockaddr_in address = loopback(dns_->port());
   ASSERT_EQ(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
   for (int i = 0; i < 10; ++i) {

@@ -64,8 +64,8 @@ bool give_up_edns(Bytes response, bool& edns) {
   return unknown && std::exchange(edns, false);
 }
 
-OwnedFd open_socket(const Endpoint& endpoint, int kind) {
-  return OwnedFd(::socket(endpoint.address.v6 ? AF_INET6 : AF_INET, kind | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+Descriptor open_socket(const Endpoint& endpoint, int kind) {
+  return Descriptor(::socket(endpoint.address.v6 ? AF_INET6 : AF_INET, kind | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
 }
 
 int connect_to(int fd, const Endpoint& endpoint) {
@@ -88,7 +88,7 @@ struct Forwarder::Pending {
   std::vector<std::shared_ptr<Upstream>> tried;
   Duration deadline{};
   std::shared_ptr<Upstream> upstream;
-  OwnedFd socket;
+  Descriptor socket;
   uint16_t id = 0;
   bool edns = true;
   int forgeries = 0;
@@ -219,8 +219,8 @@ void Forwarder::check_for_loop(const std::shared_ptr<Upstream>& upstream) {
        {fmt::format("{:016x}", random_number()), fmt::format("{:016x}", random_number()), std::string("loop-check")}) {
     upstream->token.append(std::string_view(label));
   }
-  OwnedFd socket = open_socket(upstream->endpoint, SOCK_DGRAM);
-  if (!socket || connect_to(socket.get(), upstream->endpoint) != 0) return;
+  Descriptor socket = open_socket(upstream->endpoint, SOCK_DGRAM);
+  if (!socket.valid() || connect_to(socket.get(), upstream->endpoint) != 0) return;
   const auto packet =
       make_query(static_cast<uint16_t>(random_number()), upstream->token, type::kHinfo, flag::kRecursionDesired, false);
   // Nobody waits for the answer: it is the question that would come back.
@@ -283,7 +283,7 @@ void Forwarder::attempt_udp(const std::shared_ptr<Pending>& pending) {
                                  pending->waiting[0].query.dnssec_ok, pending->edns);
   const int fd = pending->socket.get();
   // A connected socket takes datagrams of this server only, and hears when nobody listens there.
-  const bool sent = pending->socket && connect_to(fd, pending->upstream->endpoint) == 0 &&
+  const bool sent = pending->socket.valid() && connect_to(fd, pending->upstream->endpoint) == 0 &&
                     ::send(fd, packet.data(), packet.size(), 0) == static_cast<ssize_t>(packet.size()) &&
                     loop_.watch(fd, EPOLLIN, [this, weak = std::weak_ptr(pending)](uint32_t) {
                       if (const auto strong = weak.lock()) on_udp(strong);
@@ -330,7 +330,7 @@ void Forwarder::attempt_tcp(const std::shared_ptr<Pending>& pending) {
   std::copy(packet.begin(), packet.end(), pending->out.begin() + 2);
   pending->in.clear();
   const int fd = pending->socket.get();
-  const bool connecting = pending->socket &&
+  const bool connecting = pending->socket.valid() &&
                           (connect_to(fd, pending->upstream->endpoint) == 0 || errno == EINPROGRESS) &&
                           loop_.watch(fd, EPOLLIN | EPOLLOUT, [this, weak = std::weak_ptr(pending)](uint32_t events) {
                             if (const auto strong = weak.lock()) on_tcp(strong, events);
@@ -371,8 +371,8 @@ void Forwarder::on_tcp(const std::shared_ptr<Pending>& pending, uint32_t events)
 void Forwarder::close(Pending& pending) {
   if (pending.timer != 0) loop_.cancel(pending.timer);
   pending.timer = 0;
-  if (pending.socket) loop_.forget(pending.socket.get());
-  pending.socket = OwnedFd();
+  if (pending.socket.valid()) loop_.forget(pending.socket.get());
+  pending.socket = Descriptor();
 }
 
 void Forwarder::failed(const std::shared_ptr<Pending>& pending) {
@@ -446,13 +446,13 @@ void Forwarder::probe(const std::shared_ptr<Upstream>& upstream, Duration wait) 
   loop_.after(wait, [this, weak = std::weak_ptr(upstream), wait] {
     const auto strong = weak.lock();
     if (!strong || !strong->down) return;
-    auto socket = std::make_shared<OwnedFd>(open_socket(strong->endpoint, SOCK_DGRAM));
+    auto socket = std::make_shared<Descriptor>(open_socket(strong->endpoint, SOCK_DGRAM));
     Name root;
     root.clear();
     const auto packet =
         make_query(static_cast<uint16_t>(random_number()), root, type::kNs, flag::kRecursionDesired, false);
     const int fd = socket->get();
-    const bool sent = *socket && connect_to(fd, strong->endpoint) == 0 &&
+    const bool sent = socket->valid() && connect_to(fd, strong->endpoint) == 0 &&
                       ::send(fd, packet.data(), packet.size(), 0) > 0 &&
                       loop_.watch(fd, EPOLLIN, [this, weak, fd](uint32_t) {
                         std::array<uint8_t, kSmallPacket> buffer;

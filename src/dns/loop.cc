@@ -9,14 +9,10 @@
 
 namespace trireme::dns {
 
-OwnedFd::~OwnedFd() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
 Result<std::unique_ptr<Loop>> Loop::create(std::shared_ptr<Clock> clock) {
-  OwnedFd poll(::epoll_create1(EPOLL_CLOEXEC));
-  OwnedFd wake(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  if (!poll || !wake) return Status::internal(std::string("epoll: ") + std::strerror(errno));
+  Descriptor poll(::epoll_create1(EPOLL_CLOEXEC));
+  Descriptor wake(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  if (!poll.valid() || !wake.valid()) return Status::internal(std::string("epoll: ") + std::strerror(errno));
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.fd = wake.get();

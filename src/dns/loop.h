@@ -13,27 +13,10 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/result.h"
 
 namespace trireme::dns {
-
-/// A file descriptor that is closed with its owner.
-class OwnedFd {
- public:
-  OwnedFd() = default;
-  explicit OwnedFd(int fd) : fd_(fd) {}
-  OwnedFd(OwnedFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  OwnedFd& operator=(OwnedFd&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~OwnedFd();
-  int get() const { return fd_; }
-  explicit operator bool() const { return fd_ >= 0; }
-
- private:
-  int fd_ = -1;
-};
 
 /// Sockets and timers of one thread. Everything but `post` and `stop` belongs to the thread that runs it, or to whoever
 /// sets it up before.
@@ -61,15 +44,15 @@ class Loop {
   void stop();
 
  private:
-  Loop(std::shared_ptr<Clock> clock, OwnedFd poll, OwnedFd wake)
+  Loop(std::shared_ptr<Clock> clock, Descriptor poll, Descriptor wake)
       : clock_(std::move(clock)), poll_(std::move(poll)), wake_(std::move(wake)) {}
   void wake();
   void run_posted();
   int run_timers();
 
   const std::shared_ptr<Clock> clock_;
-  const OwnedFd poll_;
-  const OwnedFd wake_;
+  const Descriptor poll_;
+  const Descriptor wake_;
   std::unordered_map<int, std::shared_ptr<Ready>> watched_;
   std::map<std::pair<Duration, TimerId>, std::function<void()>> timers_;
   std::unordered_map<TimerId, Duration> due_;

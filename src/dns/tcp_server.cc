@@ -9,7 +9,7 @@ namespace trireme::dns {
 
 struct TcpServer::Connection {
   uint64_t id = 0;
-  OwnedFd socket;
+  Descriptor socket;
   bool v6 = false;
   std::vector<uint8_t> in;
   std::vector<uint8_t> out;
@@ -25,7 +25,7 @@ TcpServer::TcpServer(Loop& loop, Responder& responder, TcpOptions options)
 
 TcpServer::~TcpServer() = default;
 
-bool TcpServer::listen(OwnedFd socket, bool v6) {
+bool TcpServer::listen(Descriptor socket, bool v6) {
   const int fd = socket.get();
   listeners_.push_back(std::move(socket));
   return loop_.watch(fd, EPOLLIN, [this, fd, v6](uint32_t) { accept(fd, v6); });
@@ -34,8 +34,8 @@ bool TcpServer::listen(OwnedFd socket, bool v6) {
 void TcpServer::accept(int listener, bool v6) {
   constexpr int kAtOnce = 64;
   for (int i = 0; i < kAtOnce; ++i) {
-    OwnedFd socket(::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-    if (!socket) {
+    Descriptor socket(::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!socket.valid()) {
       // Out of descriptors: whoever was silent longest gives up its own.
       const bool exhausted = errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
       if (exhausted && !by_use_.empty()) {

@@ -27,7 +27,7 @@ class TcpServer {
   ~TcpServer();
 
   /// Takes a listening socket.
-  bool listen(OwnedFd socket, bool v6);
+  bool listen(Descriptor socket, bool v6);
   size_t connections() const { return connections_.size(); }
   const Metrics& metrics() const { return metrics_; }
 
@@ -46,7 +46,7 @@ class TcpServer {
   Responder& responder_;
   const TcpOptions options_;
   Metrics metrics_;
-  std::vector<OwnedFd> listeners_;
+  std::vector<Descriptor> listeners_;
   std::unordered_map<uint64_t, std::shared_ptr<Connection>> connections_;
   std::list<uint64_t> by_use_;  ///< The longest silent first.
   uint64_t last_id_ = 0;

@@ -22,13 +22,13 @@ constexpr size_t kMaxDatagram = 2048;  // of a query
 
 }  // namespace
 
-Result<OwnedFd> bind_socket(const Endpoint& endpoint, int kind) {
+Result<Descriptor> bind_socket(const Endpoint& endpoint, int kind) {
   const int family = endpoint.address.v6 ? AF_INET6 : AF_INET;
-  OwnedFd socket(::socket(family, kind | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  Descriptor socket(::socket(family, kind | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const auto fail = [&] {
     return Status::internal(fmt::format("listen on {}: {}", to_text(endpoint), std::strerror(errno)));
   };
-  if (!socket) return fail();
+  if (!socket.valid()) return fail();
   const int on = 1;
   if (endpoint.address.v6) ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
   // The address may be assigned later, or be taken away and come back.
@@ -65,7 +65,7 @@ struct UdpWorker::Batch {
   std::array<mmsghdr, kBatch> sent;
 };
 
-UdpWorker::UdpWorker(std::vector<OwnedFd> sockets, std::vector<bool> v6, Responder& responder,
+UdpWorker::UdpWorker(std::vector<Descriptor> sockets, std::vector<bool> v6, Responder& responder,
                      std::shared_ptr<Clock> clock)
     : sockets_(std::move(sockets)),
       v6_(std::move(v6)),
@@ -93,7 +93,7 @@ void UdpWorker::run() {
   auto batch = std::make_unique<Batch>();
   std::memset(batch.get(), 0, sizeof *batch);
   std::vector<pollfd> polled;
-  for (const OwnedFd& socket : sockets_) polled.push_back({socket.get(), POLLIN, 0});
+  for (const Descriptor& socket : sockets_) polled.push_back({socket.get(), POLLIN, 0});
   polled.push_back({wake_.get(), POLLIN, 0});
   while (true) {
     if (::poll(polled.data(), polled.size(), -1) < 0 && errno != EINTR) return;

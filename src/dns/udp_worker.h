@@ -11,7 +11,7 @@
 namespace trireme::dns {
 
 /// A datagram or listening socket on `endpoint`, which need not be an address of this machine yet. `port` 0 picks one.
-Result<OwnedFd> bind_socket(const Endpoint& endpoint, int kind);
+Result<Descriptor> bind_socket(const Endpoint& endpoint, int kind);
 /// Where it is bound.
 Endpoint bound_endpoint(int fd, const Endpoint& endpoint);
 
@@ -19,7 +19,7 @@ Endpoint bound_endpoint(int fd, const Endpoint& endpoint);
 /// datagrams in batches, and allocates nothing for a cluster name.
 class UdpWorker {
  public:
-  UdpWorker(std::vector<OwnedFd> sockets, std::vector<bool> v6, Responder& responder, std::shared_ptr<Clock> clock);
+  UdpWorker(std::vector<Descriptor> sockets, std::vector<bool> v6, Responder& responder, std::shared_ptr<Clock> clock);
   ~UdpWorker();
 
   void start();
@@ -33,11 +33,11 @@ class UdpWorker {
   /// False when nothing had come.
   bool serve(int fd, bool v6, Batch& batch);
 
-  const std::vector<OwnedFd> sockets_;
+  const std::vector<Descriptor> sockets_;
   const std::vector<bool> v6_;
   Responder& responder_;
   const std::shared_ptr<Clock> clock_;
-  OwnedFd wake_;
+  Descriptor wake_;
   Metrics metrics_;
   uint32_t rotation_ = 0;
   std::thread thread_;

@@ -15,6 +15,7 @@
 
 #include "api/endpoint_slices.h"
 #include "api/ingress_guards.h"
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
@@ -62,11 +63,10 @@ Status check_free(const std::string& address, int port) {
   addrinfo* place = nullptr;
   const char* host = address.empty() ? nullptr : address.c_str();
   if (::getaddrinfo(host, std::to_string(port).c_str(), &hints, &place) != 0) return {};  // nginx will say
-  const int listener = ::socket(place->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const Descriptor listener(::socket(place->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int on = 1;
-  ::setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  const bool taken = ::bind(listener, place->ai_addr, place->ai_addrlen) != 0 && errno == EADDRINUSE;
-  ::close(listener);
+  ::setsockopt(listener.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  const bool taken = ::bind(listener.get(), place->ai_addr, place->ai_addrlen) != 0 && errno == EADDRINUSE;
   ::freeaddrinfo(place);
   if (!taken) return {};
   return Status::unavailable(fmt::format(

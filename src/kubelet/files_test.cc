@@ -267,7 +267,7 @@ TEST(FsGroup, DoesNotFollowLinksOutOfTheVolume) {
 TEST(FsGroup, ContinuesPastAFileThatCannotBeChanged) {
   test::TempFolder dir;
   for (const char* name : {"/a", "/b"}) ASSERT_TRUE(linux::write_file(dir.path() + name, "", 0600).ok());
-  const linux::Descriptor locked(::open((dir.path() + "/a").c_str(), O_RDONLY | O_CLOEXEC));
+  const Descriptor locked(::open((dir.path() + "/a").c_str(), O_RDONLY | O_CLOEXEC));
   int flags = 0;
   (void)::ioctl(locked.get(), FS_IOC_GETFLAGS, &flags);
   int immutable = flags | FS_IMMUTABLE_FL;

@@ -12,7 +12,7 @@
 #include <cstring>
 #include <memory>
 
-#include "linux/descriptor.h"
+#include "base/descriptor.h"
 
 namespace trireme::linux {
 namespace {

@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "base/thread_name.h"
 #include "linux/file.h"
 
@@ -30,17 +31,16 @@ class InotifyChange final : public FileChange {
     if (wake_ >= 0) [[maybe_unused]]
       const ssize_t written = ::write(wake_, &one, sizeof one);
     if (thread_.joinable()) thread_.join();
-    if (events_ >= 0) ::close(events_);
     if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin() {
-    events_ = ::inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+    events_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
     wake_ = ::eventfd(0, EFD_CLOEXEC);
     std::string folder = std::filesystem::path(path_).parent_path();
     if (folder.empty()) folder = ".";
     const uint32_t mask = IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
-    if (events_ < 0 || wake_ < 0 || ::inotify_add_watch(events_, folder.c_str(), mask) < 0) {
+    if (!events_.valid() || wake_ < 0 || ::inotify_add_watch(events_.get(), folder.c_str(), mask) < 0) {
       return errno_status("watch", folder, errno);
     }
     TRY_ASSIGN(before_, read_file(path_));
@@ -54,7 +54,7 @@ class InotifyChange final : public FileChange {
  private:
   /// False when it is time to stop.
   bool wait(int milliseconds) const {
-    std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{events_, POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
     ::poll(files.data(), milliseconds < 0 ? files.size() : 1, milliseconds);
     return files[0].revents == 0;
   }
@@ -62,7 +62,7 @@ class InotifyChange final : public FileChange {
   void run() const {
     while (wait(-1) && wait(kSettleMilliseconds)) {
       std::array<char, 4096> buffer;
-      while (::read(events_, buffer.data(), buffer.size()) > 0) {
+      while (::read(events_.get(), buffer.data(), buffer.size()) > 0) {
       }
       const auto now = read_file(path_);
       if (now.ok() && *now == before_) continue;
@@ -74,7 +74,7 @@ class InotifyChange final : public FileChange {
   const std::string path_;
   const std::function<void()> changed_;
   std::string before_;
-  int events_ = -1;
+  Descriptor events_;
   int wake_ = -1;
   std::thread thread_;
 };

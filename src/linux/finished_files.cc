@@ -12,6 +12,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "base/thread_name.h"
 #include "linux/file.h"
 
@@ -27,15 +28,14 @@ class InotifyFinishedFiles final : public FinishedFiles {
     if (wake_ >= 0) [[maybe_unused]]
       const ssize_t written = ::write(wake_, &one, sizeof one);
     if (thread_.joinable()) thread_.join();
-    if (events_ >= 0) ::close(events_);
     if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin(const std::string& folder) {
-    events_ = ::inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+    events_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
     wake_ = ::eventfd(0, EFD_CLOEXEC);
-    if (events_ < 0 || wake_ < 0 ||
-        ::inotify_add_watch(events_, folder.c_str(), IN_CLOSE_WRITE | IN_MOVED_TO | IN_ONLYDIR) < 0) {
+    if (!events_.valid() || wake_ < 0 ||
+        ::inotify_add_watch(events_.get(), folder.c_str(), IN_CLOSE_WRITE | IN_MOVED_TO | IN_ONLYDIR) < 0) {
       return errno_status("watch", folder, errno);
     }
     thread_ = named_thread("finished-files", [this] { run(); });
@@ -45,11 +45,11 @@ class InotifyFinishedFiles final : public FinishedFiles {
  private:
   void run() const {
     for (;;) {
-      std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{events_, POLLIN, 0}};
+      std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
       ::poll(files.data(), files.size(), -1);
       if (files[0].revents != 0) return;
       alignas(inotify_event) char buffer[4096];
-      const ssize_t size = ::read(events_, buffer, sizeof buffer);
+      const ssize_t size = ::read(events_.get(), buffer, sizeof buffer);
       for (ssize_t at = 0; at < size;) {
         const auto* event = reinterpret_cast<const inotify_event*>(buffer + at);
         if (event->len > 0) finished_(std::string(event->name));
@@ -59,7 +59,7 @@ class InotifyFinishedFiles final : public FinishedFiles {
   }
 
   const std::function<void(const std::string&)> finished_;
-  int events_ = -1;
+  Descriptor events_;
   int wake_ = -1;
   std::jthread thread_;
 };

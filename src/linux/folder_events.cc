@@ -11,6 +11,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
@@ -21,17 +22,16 @@ constexpr int kFolderSettleMilliseconds = 100;
 class InotifyFolders final : public FolderEvents {
  public:
   ~InotifyFolders() override {
-    if (events_ >= 0) ::close(events_);
     if (stopped_ >= 0) ::close(stopped_);
   }
 
   Status begin(const std::vector<std::string>& folders) {
-    events_ = ::inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+    events_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
     stopped_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (events_ < 0 || stopped_ < 0) return errno_status("watch", folders.front(), errno);
+    if (!events_.valid() || stopped_ < 0) return errno_status("watch", folders.front(), errno);
     for (const std::string& folder : folders) {
       const uint32_t mask = IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
-      if (::inotify_add_watch(events_, folder.c_str(), mask) < 0) return errno_status("watch", folder, errno);
+      if (::inotify_add_watch(events_.get(), folder.c_str(), mask) < 0) return errno_status("watch", folder, errno);
     }
     return {};
   }
@@ -43,7 +43,7 @@ class InotifyFolders final : public FolderEvents {
     });
     const auto asked = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
     const int longest = static_cast<int>(std::clamp<int64_t>(asked, 0, std::numeric_limits<int>::max()));
-    std::array<pollfd, 2> files{pollfd{stopped_, POLLIN, 0}, pollfd{events_, POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{stopped_, POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
     int ready = 0;
     do {
       ready = ::poll(files.data(), files.size(), longest);
@@ -52,13 +52,13 @@ class InotifyFolders final : public FolderEvents {
     if (ready <= 0) return Outcome::kTimeout;
     ::poll(files.data(), 1, kFolderSettleMilliseconds);
     std::array<char, 4096> buffer;
-    while (::read(events_, buffer.data(), buffer.size()) > 0) {
+    while (::read(events_.get(), buffer.data(), buffer.size()) > 0) {
     }
     return stop.stop_requested() ? Outcome::kStopped : Outcome::kChanged;
   }
 
  private:
-  int events_ = -1;
+  Descriptor events_;
   int stopped_ = -1;
 };
 

@@ -25,17 +25,17 @@ Status last_error() { return errno_status("watch", "rtnetlink", errno); }
 
 Result<std::unique_ptr<NetlinkMonitor>> NetlinkMonitor::start(Handler handler) {
   std::unique_ptr<NetlinkMonitor> monitor(new NetlinkMonitor(std::move(handler)));
-  monitor->socket_ = ::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+  monitor->socket_ = Descriptor(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
   monitor->wake_ = ::eventfd(0, EFD_CLOEXEC);
-  if (monitor->socket_ < 0 || monitor->wake_ < 0) return last_error();
-  if (::setsockopt(monitor->socket_, SOL_SOCKET, SO_RCVBUFFORCE, &kQueueBytes, sizeof kQueueBytes) != 0) {
-    ::setsockopt(monitor->socket_, SOL_SOCKET, SO_RCVBUF, &kQueueBytes, sizeof kQueueBytes);
+  if (!monitor->socket_.valid() || monitor->wake_ < 0) return last_error();
+  if (::setsockopt(monitor->socket_.get(), SOL_SOCKET, SO_RCVBUFFORCE, &kQueueBytes, sizeof kQueueBytes) != 0) {
+    ::setsockopt(monitor->socket_.get(), SOL_SOCKET, SO_RCVBUF, &kQueueBytes, sizeof kQueueBytes);
   }
   sockaddr_nl address{};
   address.nl_family = AF_NETLINK;
-  if (::bind(monitor->socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return last_error();
+  if (::bind(monitor->socket_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return last_error();
   for (const int group : kGroups) {
-    if (::setsockopt(monitor->socket_, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &group, sizeof group) != 0) {
+    if (::setsockopt(monitor->socket_.get(), SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &group, sizeof group) != 0) {
       return last_error();
     }
   }
@@ -52,17 +52,16 @@ NetlinkMonitor::~NetlinkMonitor() {
     [[maybe_unused]] const ssize_t written = ::write(wake_, &one, sizeof one);
     thread_.join();
   }
-  if (socket_ >= 0) ::close(socket_);
   if (wake_ >= 0) ::close(wake_);
 }
 
 void NetlinkMonitor::run() {
   alignas(8) std::array<char, size_t{64} << 10> buffer;
-  std::array<pollfd, 2> waiting{pollfd{socket_, POLLIN, 0}, pollfd{wake_, POLLIN, 0}};
+  std::array<pollfd, 2> waiting{pollfd{socket_.get(), POLLIN, 0}, pollfd{wake_, POLLIN, 0}};
   while (true) {
     if (::poll(waiting.data(), waiting.size(), -1) < 0 && errno != EINTR) return;
     if (waiting[1].revents != 0) return;
-    const ssize_t got = ::recv(socket_, buffer.data(), buffer.size(), 0);
+    const ssize_t got = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
     if (got > 0) {
       const bool whole = parse_netlink({buffer.data(), static_cast<size_t>(got)}, [&](const NetlinkMessage& message) {
         if (!std::holds_alternative<std::monostate>(message.object)) handler_(message);

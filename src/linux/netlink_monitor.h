@@ -4,6 +4,7 @@
 #include <memory>
 #include <thread>
 
+#include "base/descriptor.h"
 #include "base/result.h"
 #include "linux/netlink_parse.h"
 
@@ -27,7 +28,7 @@ class NetlinkMonitor {
   void run();
 
   const Handler handler_;
-  int socket_ = -1;
+  Descriptor socket_;
   int wake_ = -1;  ///< An eventfd that ends the wait.
   std::thread thread_;
 };

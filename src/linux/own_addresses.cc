@@ -10,6 +10,7 @@
 #include <array>
 #include <memory>
 
+#include "base/descriptor.h"
 #include "linux/route.h"
 
 namespace trireme::linux {
@@ -64,12 +65,11 @@ std::vector<std::string> own_addresses() {
 }
 
 bool has_ipv6() {
-  const int socket = ::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (socket < 0) return false;
+  const Descriptor socket(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (!socket.valid()) return false;
   sockaddr_in6 any{};
   any.sin6_family = AF_INET6;
-  const bool bound = ::bind(socket, reinterpret_cast<sockaddr*>(&any), sizeof any) == 0;
-  ::close(socket);
+  const bool bound = ::bind(socket.get(), reinterpret_cast<sockaddr*>(&any), sizeof any) == 0;
   return bound;
 }
 

@@ -20,7 +20,7 @@
 #include <sstream>
 #include <thread>
 
-#include "linux/descriptor.h"
+#include "base/descriptor.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 
@@ -187,22 +187,20 @@ bool ChildProcess::running() {
 void ChildProcess::terminate(Duration grace) {
   if (!running()) return;
   ::kill(pid_, SIGTERM);
-  int pidfd = pidfd_open(pid_);
-  if (pidfd < 0 || !wait_for_end(pidfd, grace)) ::kill(pid_, SIGKILL);
-  if (pidfd >= 0) ::close(pidfd);
+  const Descriptor pidfd(pidfd_open(pid_));
+  if (!pidfd.valid() || !wait_for_end(pidfd.get(), grace)) ::kill(pid_, SIGKILL);
   ::waitpid(pid_, nullptr, 0);
   ended_ = true;
 }
 
 void terminate_process(pid_t pid, Duration grace) {
-  int pidfd = pidfd_open(pid);
-  if (pidfd < 0) return;
+  const Descriptor pidfd(pidfd_open(pid));
+  if (!pidfd.valid()) return;
   ::kill(pid, SIGTERM);
-  if (!wait_for_end(pidfd, grace)) {
+  if (!wait_for_end(pidfd.get(), grace)) {
     ::kill(pid, SIGKILL);
-    wait_for_end(pidfd, std::chrono::seconds(10));
+    wait_for_end(pidfd.get(), std::chrono::seconds(10));
   }
-  ::close(pidfd);
   ::waitpid(pid, nullptr, WNOHANG);  // in case it was a child
 }
 

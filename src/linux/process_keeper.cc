@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/descriptor.h"
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -60,16 +61,16 @@ void ProcessKeeper::run(const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     const pid_t pid = watched();
     const Duration began = clock_->monotonic();
-    const int process = pid > 0 ? pidfd_open(pid) : -1;
-    bool ended = pid > 0 && process < 0 && errno == ESRCH;
+    Descriptor process(pid > 0 ? pidfd_open(pid) : -1);
+    bool ended = pid > 0 && !process.valid() && errno == ESRCH;
     if (!ended) {
-      pollfd entries[] = {{wake_, POLLIN, 0}, {process, POLLIN, 0}};
+      pollfd entries[] = {{wake_, POLLIN, 0}, {process.get(), POLLIN, 0}};
       ::poll(entries, 2, -1);
       uint64_t value = 0;
       [[maybe_unused]] const ssize_t got = ::read(wake_, &value, sizeof value);
       ended = entries[1].revents != 0;
     }
-    if (process >= 0) ::close(process);
+    process = Descriptor();
     if (stop.stop_requested()) return;
     if (!ended || watched() != pid) continue;
     ::waitpid(pid, nullptr, WNOHANG);  // in case it was a child

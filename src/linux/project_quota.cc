@@ -10,7 +10,7 @@
 #include <cerrno>
 #include <mutex>
 
-#include "linux/descriptor.h"
+#include "base/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::linux {

@@ -9,6 +9,7 @@
 
 #include <array>
 
+#include "base/descriptor.h"
 #include "linux/netlink_client.h"
 
 namespace trireme::linux {
@@ -56,15 +57,14 @@ std::string primary_address() {
   // Connecting a datagram socket makes the kernel choose a route and source address; nothing is sent. The
   // destination is of the range reserved for documentation (RFC 5737).
   std::array<char, INET_ADDRSTRLEN> text{};
-  if (int socket = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0); socket >= 0) {
+  if (const Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)); socket.valid()) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_port = htons(9);
     ::inet_pton(AF_INET, "198.51.100.1", &address.sin_addr);
     socklen_t size = sizeof address;
-    bool found = ::connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0 &&
-                 ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size) == 0;
-    ::close(socket);
+    bool found = ::connect(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0 &&
+                 ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&address), &size) == 0;
     if (found) return ::inet_ntop(AF_INET, &address.sin_addr, text.data(), text.size());
   }
   std::string result = "127.0.0.1";

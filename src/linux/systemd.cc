@@ -14,8 +14,8 @@
 #include <memory>
 #include <optional>
 
+#include "base/descriptor.h"
 #include "base/log.h"
-#include "linux/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::linux {

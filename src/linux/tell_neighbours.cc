@@ -13,31 +13,18 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
 namespace {
-
-class Socket {
- public:
-  Socket(int family, int type, int protocol) : descriptor_(::socket(family, type | SOCK_CLOEXEC, protocol)) {}
-  ~Socket() {
-    if (descriptor_ >= 0) ::close(descriptor_);
-  }
-  Socket(const Socket&) = delete;
-  Socket& operator=(const Socket&) = delete;
-  int get() const { return descriptor_; }
-
- private:
-  const int descriptor_;
-};
 
 Status sending_failed(const IpAddress& address) {
   return errno_status("tell the neighbours of", address.to_string(), errno);
 }
 
 Status send_arp(int link, const MacAddress& mac, const IpAddress& address) {
-  const Socket socket(AF_PACKET, SOCK_DGRAM, htons(ETH_P_ARP));
+  const Descriptor socket(::socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, htons(ETH_P_ARP)));
   sockaddr_ll everybody{};
   everybody.sll_family = AF_PACKET;
   everybody.sll_protocol = htons(ETH_P_ARP);
@@ -66,7 +53,7 @@ Status send_arp(int link, const MacAddress& mac, const IpAddress& address) {
 
 Status send_advertisement(int link, const MacAddress& mac, const IpAddress& address) {
   constexpr int kHops = 255;  // receivers take no other for one of a neighbour
-  const Socket socket(AF_INET6, SOCK_RAW, IPPROTO_ICMPV6);
+  const Descriptor socket(::socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6));
   ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &kHops, sizeof kHops);
   ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_MULTICAST_IF, &link, sizeof link);
   struct {

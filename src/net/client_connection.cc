@@ -89,7 +89,7 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
                                                                  const Patience& patience, const HttpsProxy* proxy) {
   const int wake = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (wake < 0) return Status::unavailable("cannot create an eventfd: " + system_error(errno));
-  std::unique_ptr<ClientConnection> connection(new ClientConnection(-1, wake));
+  std::unique_ptr<ClientConnection> connection(new ClientConnection(wake));
   if (!endpoint.unix_path.empty()) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
@@ -113,14 +113,14 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
     TRY(outcome.with_context("connect to " + next_hop.authority));
   }
   if (proxy != nullptr) {
-    connection->stream_ = SocketStream(connection->descriptor_, nullptr);
+    connection->stream_ = SocketStream(connection->descriptor_.get(), nullptr);
     TRY(open_tunnel(*connection, *proxy, endpoint, patience).with_context("proxy " + proxy->endpoint.authority));
   }
   ssl_st* session = nullptr;
   if (tls != nullptr) {
-    TRY_ASSIGN(session, tls->connect(connection->descriptor_, endpoint.host));
+    TRY_ASSIGN(session, tls->connect(connection->descriptor_.get(), endpoint.host));
   }
-  connection->stream_ = SocketStream(connection->descriptor_, session);
+  connection->stream_ = SocketStream(connection->descriptor_.get(), session);
   for (;;) {
     switch (connection->stream_.handshake()) {
       case Io::kDone:
@@ -139,42 +139,39 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
   }
 }
 
-ClientConnection::~ClientConnection() {
-  if (descriptor_ >= 0) ::close(descriptor_);
-  ::close(wake_);
-}
+ClientConnection::~ClientConnection() { ::close(wake_); }
 
 Status ClientConnection::connect_to(const sockaddr* address, unsigned length, const Patience& patience) {
-  if (descriptor_ >= 0) ::close(descriptor_);
-  descriptor_ = ::socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (descriptor_ < 0) return Status::unavailable(system_error(errno));
+  descriptor_ = Descriptor(::socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!descriptor_.valid()) return Status::unavailable(system_error(errno));
   if (address->sa_family != AF_UNIX) {
     const int on = 1;
     const int idle_seconds = 15;
     const int interval_seconds = 5;
     const int probes = 3;
     const unsigned int patience_milliseconds = 15'000;
-    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    ::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     // A server that vanished ends a silent watch within half a minute, and what was sent to it and never arrived counts
     // as lost sooner than TCP's own growing pauses would tell: a node that was cut off is back when its link is.
-    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_milliseconds, sizeof patience_milliseconds);
-    ::setsockopt(descriptor_, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_KEEPIDLE, &idle_seconds, sizeof idle_seconds);
-    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_KEEPINTVL, &interval_seconds, sizeof interval_seconds);
-    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+    ::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_milliseconds,
+                 sizeof patience_milliseconds);
+    ::setsockopt(descriptor_.get(), SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    ::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_KEEPIDLE, &idle_seconds, sizeof idle_seconds);
+    ::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_KEEPINTVL, &interval_seconds, sizeof interval_seconds);
+    ::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
   }
-  if (::connect(descriptor_, address, length) == 0) return {};
+  if (::connect(descriptor_.get(), address, length) == 0) return {};
   if (errno != EINPROGRESS) return Status::unavailable(system_error(errno));
   TRY(wait(POLLOUT, patience));
   int error = 0;
   socklen_t size = sizeof error;
-  ::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &error, &size);
+  ::getsockopt(descriptor_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
   return error == 0 ? Status() : Status::unavailable(system_error(error));
 }
 
 void ClientConnection::allow_pauses() {
   const unsigned int unlimited = 0;
-  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_USER_TIMEOUT, &unlimited, sizeof unlimited);
+  ::setsockopt(descriptor_.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &unlimited, sizeof unlimited);
 }
 
 Status ClientConnection::wait(short events, const Patience& patience) {  // NOLINT: poll's type
@@ -196,7 +193,7 @@ Status ClientConnection::wait(short events, const Patience& patience) {  // NOLI
         [[maybe_unused]] const ssize_t written = ::write(wake, &one, sizeof one);
       });
     }
-    pollfd descriptors[] = {{descriptor_, events, 0}, {wake_, POLLIN, 0}};
+    pollfd descriptors[] = {{descriptor_.get(), events, 0}, {wake_, POLLIN, 0}};
     const int ready = ::poll(descriptors, patience.stop.stop_possible() ? 2 : 1, timeout);
     if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
     if (ready < 0 && errno != EINTR) return Status::unavailable("poll: " + system_error(errno));
@@ -257,7 +254,7 @@ Result<size_t> ClientConnection::read(char* buffer, size_t capacity, const Patie
 }
 
 bool ClientConnection::reusable() {
-  pollfd descriptor{descriptor_, POLLIN, 0};
+  pollfd descriptor{descriptor_.get(), POLLIN, 0};
   if (::poll(&descriptor, 1, 0) == 0) return !stream_.has_pending();
   if (!stream_.encrypted()) return false;
   // A TLS server may have sent a session ticket, which is not data.

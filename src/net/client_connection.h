@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/result.h"
 #include "net/socket_stream.h"
 #include "net/tls_context.h"
@@ -55,7 +56,7 @@ class ClientConnection {
   /// Waits for bytes; 0 at the end of input.
   Result<size_t> read(char* buffer, size_t capacity, const Patience& patience);
   /// Its socket, for a caller that waits for several things at once.
-  int descriptor() const { return descriptor_; }
+  int descriptor() const { return descriptor_.get(); }
   SocketStream& stream() { return stream_; }
   /// From now on the server may stop reading for any time while it lives.
   void allow_pauses();
@@ -63,13 +64,13 @@ class ClientConnection {
   bool reusable();
 
  private:
-  ClientConnection(int descriptor, int wake) : descriptor_(descriptor), wake_(wake) {}
+  explicit ClientConnection(int wake) : wake_(wake) {}
   Status connect_to(const sockaddr* address, unsigned length, const Patience& patience);
   /// Blocks until the socket is ready for `events`.
   Status wait(short events, const Patience& patience);  // NOLINT: poll's type
   std::string why_refused();
 
-  int descriptor_;
+  Descriptor descriptor_;
   int wake_;  // becomes readable at a stop request
   SocketStream stream_;
 };

@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "cluster/cluster_options.h"
@@ -35,17 +36,17 @@ class KernelWatcher final : public AddressWatcher {
     if (wake_ >= 0) [[maybe_unused]]
       ssize_t written = ::write(wake_, &one, sizeof one);
     if (thread_.joinable()) thread_.join();
-    if (socket_ >= 0) ::close(socket_);
     if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin() {
-    socket_ = ::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+    socket_ = Descriptor(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
     sockaddr_nl groups{};
     groups.nl_family = AF_NETLINK;
     groups.nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE;
     wake_ = ::eventfd(0, EFD_CLOEXEC);
-    if (socket_ < 0 || wake_ < 0 || ::bind(socket_, reinterpret_cast<sockaddr*>(&groups), sizeof groups) != 0) {
+    if (!socket_.valid() || wake_ < 0 ||
+        ::bind(socket_.get(), reinterpret_cast<sockaddr*>(&groups), sizeof groups) != 0) {
       return linux::errno_status("listen", "rtnetlink", errno);
     }
     thread_ = std::thread([this] {
@@ -58,7 +59,7 @@ class KernelWatcher final : public AddressWatcher {
  private:
   /// False when it is time to stop. `milliseconds` -1: until something happens.
   bool wait(int milliseconds) {
-    std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{socket_, POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{socket_.get(), POLLIN, 0}};
     ::poll(files.data(), files.size(), milliseconds);
     return files[0].revents == 0;
   }
@@ -66,7 +67,7 @@ class KernelWatcher final : public AddressWatcher {
   /// What the messages say is looked up afterwards; also when some were lost (ENOBUFS).
   void drain() const {
     std::array<char, 16384> buffer;
-    while (::recv(socket_, buffer.data(), buffer.size(), 0) >= 0 || errno == ENOBUFS || errno == EINTR) {
+    while (::recv(socket_.get(), buffer.data(), buffer.size(), 0) >= 0 || errno == ENOBUFS || errno == EINTR) {
     }
   }
 
@@ -99,7 +100,7 @@ class KernelWatcher final : public AddressWatcher {
   const AddressWatcherOptions options_;
   const Changed changed_;
   std::vector<std::string> present_;
-  int socket_ = -1;
+  Descriptor socket_;
   int wake_ = -1;
   std::thread thread_;
 };

@@ -13,6 +13,7 @@
 #include <map>
 #include <thread>
 
+#include "base/descriptor.h"
 #include "base/text.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -182,9 +183,8 @@ bool accepts_connections(const std::string& socket) {
   address.sun_family = AF_UNIX;
   if (socket.size() >= sizeof address.sun_path) return false;
   std::memcpy(address.sun_path, socket.data(), socket.size());
-  int client = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  bool connected = ::connect(client, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
-  ::close(client);
+  const Descriptor client(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  bool connected = ::connect(client.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
   return connected;
 }
 

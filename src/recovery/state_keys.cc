@@ -11,7 +11,7 @@
 
 #include "apiserver/encryption/providers.h"
 #include "backup/key_files.h"
-#include "linux/descriptor.h"
+#include "base/descriptor.h"
 #include "linux/file.h"
 #include "recovery/cluster_state.h"
 
@@ -37,9 +37,9 @@ std::string last_config(const cluster::ClusterOptions& data) {
 
 Result<Keyring> read_keyring(const KeyCandidate& candidate, const std::string& prefix) {
   std::string path = candidate.path;
-  linux::Descriptor memory;
+  Descriptor memory;
   if (candidate.text) {
-    memory = linux::Descriptor(::memfd_create("keys", MFD_CLOEXEC));
+    memory = Descriptor(::memfd_create("keys", MFD_CLOEXEC));
     if (!memory.valid()) return linux::errno_status("make a file in memory for", path, errno);
     path = fmt::format("/proc/self/fd/{}", memory.get());
     TRY(linux::write_existing(path, *candidate.text));

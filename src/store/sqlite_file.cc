@@ -11,6 +11,8 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/descriptor.h"
+
 namespace trireme::store::sqlite {
 namespace {
 
@@ -75,20 +77,18 @@ Status make_directories(const std::filesystem::path& directory) {
 }
 
 Status make_file(const std::string& path) {
-  int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return system_error("can't open", path);
-  Status status;
-  if (::fchmod(fd, 0600) != 0) status = system_error("can't set the mode of", path);
-  ::close(fd);
-  TRY(status);
+  {
+    const Descriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+    if (!file.valid()) return system_error("can't open", path);
+    if (::fchmod(file.get(), 0600) != 0) return system_error("can't set the mode of", path);
+  }
   // A power cut must not lose the directory's entry for a file with acknowledged writes.
   std::string directory = std::filesystem::path(path).parent_path().string();
   if (directory.empty()) directory = ".";
-  int directory_fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (directory_fd < 0) return system_error("can't open", directory);
-  if (::fsync(directory_fd) != 0) status = system_error("can't sync", directory);
-  ::close(directory_fd);
-  return status;
+  const Descriptor directory_fd(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory_fd.valid()) return system_error("can't open", directory);
+  if (::fsync(directory_fd.get()) != 0) return system_error("can't sync", directory);
+  return {};
 }
 
 Status transact(Connection& db, const std::string& sql) {
@@ -139,8 +139,6 @@ Result<std::unique_ptr<FileLock>> FileLock::take(const std::string& path) {
   }
   return lock;
 }
-
-FileLock::~FileLock() { ::close(fd_); }
 
 Status check_identity(Connection& db) {
   TRY_ASSIGN(int64_t application, db.number("PRAGMA application_id"));

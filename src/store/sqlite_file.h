@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "base/descriptor.h"
 #include "base/result.h"
 #include "store/sqlite_db.h"
 
@@ -13,13 +14,12 @@ class FileLock {
  public:
   /// ServiceUnavailable when another process (or another store of this one) holds it.
   static Result<std::unique_ptr<FileLock>> take(const std::string& path);
-  ~FileLock();
   FileLock(const FileLock&) = delete;
   FileLock& operator=(const FileLock&) = delete;
 
  private:
   explicit FileLock(int fd) : fd_(fd) {}
-  int fd_;
+  const Descriptor fd_;
 };
 
 /// A database that this process alone may use, with its schema in place.

@@ -10,6 +10,7 @@
 #include <map>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "store/sqlite_db.h"
 #include "store/sqlite_file.h"
 
@@ -81,10 +82,9 @@ class SqliteSnapshot final : public Snapshot {
 };
 
 Status sync_path(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  const bool synced = fd >= 0 && ::fsync(fd) == 0;
+  const Descriptor fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const bool synced = fd.valid() && ::fsync(fd.get()) == 0;
   const int error = errno;
-  if (fd >= 0) ::close(fd);
   return synced ? Status() : Status::unavailable(fmt::format("can't sync {}: {}", path, std::strerror(error)));
 }
 

@@ -43,7 +43,7 @@ void enter_namespace() {
     fmt::print("not root: in the machine's own network namespace, on loopback\n");
     return;
   }
-  const dns::OwnedFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   ifreq request{};
   std::strcpy(request.ifr_name, "lo");
   request.ifr_flags = IFF_UP | IFF_RUNNING | IFF_LOOPBACK;
@@ -99,13 +99,13 @@ class Upstream {
   const dns::Endpoint& endpoint() const { return endpoint_; }
 
  private:
-  dns::OwnedFd socket_;
+  Descriptor socket_;
   dns::Endpoint endpoint_;
   std::jthread thread_;
 };
 
-dns::OwnedFd connect_to(uint16_t port, int kind) {
-  dns::OwnedFd socket(::socket(AF_INET, kind | SOCK_CLOEXEC, 0));
+Descriptor connect_to(uint16_t port, int kind) {
+  Descriptor socket(::socket(AF_INET, kind | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
@@ -117,7 +117,7 @@ dns::OwnedFd connect_to(uint16_t port, int kind) {
 /// One client: `window` queries under way, each answered before the next. Returns how many were answered with `rcode`.
 uint64_t ask(uint16_t port, const std::vector<std::vector<uint8_t>>& queries, size_t window, Duration time,
              uint8_t rcode, std::vector<float>* latencies) {
-  const dns::OwnedFd socket = connect_to(port, SOCK_DGRAM);
+  const Descriptor socket = connect_to(port, SOCK_DGRAM);
   const timeval limit{0, 200'000};
   ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   std::vector<std::array<uint8_t, 1500>> buffers(window);
@@ -263,9 +263,9 @@ int run(int argc, char** argv) {
     flood.push_back(make_query(fmt::format("flood-{}.with-a-rather-long-name.example.com", i), dns::type::kA));
   }
   const double with_queries = resident_megabytes();
-  std::vector<dns::OwnedFd> connections;
+  std::vector<Descriptor> connections;
   for (int i = 0; i < 900; ++i) {
-    if (dns::OwnedFd socket = connect_to(port, SOCK_STREAM)) connections.push_back(std::move(socket));
+    if (Descriptor socket = connect_to(port, SOCK_STREAM); socket.valid()) connections.push_back(std::move(socket));
   }
   std::atomic<uint64_t> answered = 0;
   {

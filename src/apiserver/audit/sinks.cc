@@ -11,6 +11,7 @@
 #include <set>
 #include <thread>
 
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 
@@ -23,24 +24,22 @@ class LogSink final : public Sink {
  public:
   LogSink(LogSettings settings, std::shared_ptr<Clock> clock)
       : settings_(std::move(settings)), clock_(std::move(clock)) {}
-  ~LogSink() override { ::close(file_); }
 
   Status open() {
     const int opened = to_file() ? ::open(settings_.path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600)
                                  : ::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
     if (opened < 0)
       return Status::bad_request(fmt::format("cannot open the audit log {}: {}", settings_.path, std::strerror(errno)));
-    if (file_ >= 0) ::close(file_);
-    file_ = opened;
+    file_ = Descriptor(opened);
     return {};
   }
 
   bool write(const api::Value& event, bool before_request) override {
     const std::string line = api::to_json(event) + '\n';
     const std::lock_guard lock(mutex_);
-    if (to_file() && settings_.max_megabytes > 0 && ::lseek(file_, 0, SEEK_END) >= settings_.max_megabytes << 20)
+    if (to_file() && settings_.max_megabytes > 0 && ::lseek(file_.get(), 0, SEEK_END) >= settings_.max_megabytes << 20)
       rotate();
-    const bool failed = ::write(file_, line.data(), line.size()) != std::ssize(line);
+    const bool failed = ::write(file_.get(), line.data(), line.size()) != std::ssize(line);
     if (failed && !failing_)
       log::error("Cannot write the audit log", {{"path", settings_.path}, {"error", std::strerror(errno)}});
     failing_ = failed;
@@ -81,7 +80,7 @@ class LogSink final : public Sink {
   const LogSettings settings_;
   const std::shared_ptr<Clock> clock_;
   std::mutex mutex_;
-  int file_ = -1;
+  Descriptor file_;
   bool failing_ = false;
 };
 

@@ -5,8 +5,8 @@
 
 #include <cerrno>
 
+#include "base/descriptor.h"
 #include "base/log.h"
-#include "linux/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -15,7 +15,7 @@ namespace {
 Status sync_image_filesystems(cri::Runtime& runtime) {
   TRY_ASSIGN(const auto filesystems, runtime.image_filesystems());
   for (const cri::FilesystemUsage& each : filesystems) {
-    const linux::Descriptor folder(::open(each.mountpoint.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const Descriptor folder(::open(each.mountpoint.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!folder.valid() || ::syncfs(folder.get()) != 0) return linux::errno_status("sync", each.mountpoint, errno);
   }
   return {};

@@ -8,6 +8,8 @@
 #include <ctime>
 #include <vector>
 
+#include "base/descriptor.h"
+
 namespace trireme::kubelet {
 namespace {
 
@@ -107,26 +109,25 @@ std::string read_between(int fd, int64_t begin, int64_t end) {
 }  // namespace
 
 std::string file_tail(const std::string& path, size_t max_bytes) {
-  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-  if (fd < 0) return {};
+  const Descriptor fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (!fd.valid()) return {};
   struct stat info {};
-  ::fstat(fd, &info);
+  ::fstat(fd.get(), &info);
   const int64_t offset = std::max<int64_t>(info.st_size - static_cast<int64_t>(max_bytes), 0);
-  std::string text = read_between(fd, offset, info.st_size);
-  ::close(fd);
+  std::string text = read_between(fd.get(), offset, info.st_size);
   return text;
 }
 
 std::string log_tail(const std::string& path, size_t max_lines, size_t max_bytes) {
-  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-  if (fd < 0) return {};
+  const Descriptor fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (!fd.valid()) return {};
   struct stat info {};
-  ::fstat(fd, &info);
+  ::fstat(fd.get(), &info);
   // A record's prefix is about 40 bytes; more than this can never be shown.
   int64_t wanted = static_cast<int64_t>(max_bytes + max_lines * 64);
-  int64_t offset = std::max(tail_offset(fd, info.st_size, static_cast<int64_t>(max_lines)), info.st_size - wanted);
-  const std::string raw = read_between(fd, offset, info.st_size);
-  ::close(fd);
+  int64_t offset =
+      std::max(tail_offset(fd.get(), info.st_size, static_cast<int64_t>(max_lines)), info.st_size - wanted);
+  const std::string raw = read_between(fd.get(), offset, info.st_size);
   std::string text;
   for (size_t start = 0; start < raw.size();) {
     size_t end = std::min(raw.find('\n', start), raw.size());

@@ -23,7 +23,7 @@ constexpr std::chrono::milliseconds kReopenWait{10};
 
 Result<LogFile> LogFile::open(const std::string& path) {
   LogFile log;
-  log.file_ = linux::Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  log.file_ = Descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
   struct stat info {};
   if (!log.file_.valid() || ::fstat(log.file_.get(), &info) != 0) return linux::errno_status("open", path, errno);
   if (!S_ISREG(info.st_mode)) return Status::bad_request(path + " is not a regular file");

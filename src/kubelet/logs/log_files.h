@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "base/result.h"
-#include "linux/descriptor.h"
 
 struct gzFile_s;
 
@@ -31,7 +31,7 @@ class LogFile {
  private:
   void rewind();
 
-  linux::Descriptor file_;
+  Descriptor file_;
   std::shared_ptr<gzFile_s> compressed_;
 };
 

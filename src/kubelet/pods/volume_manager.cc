@@ -353,7 +353,7 @@ Status VolumeManager::write_hosts_file(const Pod& pod, const std::string& conten
 Result<std::string> VolumeManager::bind_sub_path(const std::string& pod_uid, const std::string& container, size_t index,
                                                  const std::string& volume_name, const std::string& volume_path,
                                                  const std::string& sub_path) {
-  TRY_ASSIGN(const linux::Descriptor target, open_sub_path(volume_path, sub_path));
+  TRY_ASSIGN(const Descriptor target, open_sub_path(volume_path, sub_path));
   std::string mount_point = fmt::format("{}/volume-subpaths/{}/{}/{}", pod_dir(pod_uid), volume_name, container, index);
   struct stat info {};
   ::fstat(target.get(), &info);

@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstring>
 
+#include "base/descriptor.h"
 #include "base/host_port.h"
 #include "net/transport.h"
 
@@ -31,27 +32,26 @@ bool valid_port(int port) { return port > 0 && port < 65536; }
 
 /// Connects without blocking beyond `timeout`; returns 0 or an errno.
 int connect_within(const addrinfo& address, Duration timeout) {
-  int fd = ::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return errno;
+  const Descriptor fd(::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!fd.valid()) return errno;
   int error = 0;
-  if (::connect(fd, address.ai_addr, address.ai_addrlen) != 0) {
+  if (::connect(fd.get(), address.ai_addr, address.ai_addrlen) != 0) {
     error = errno;
     if (error == EINPROGRESS) {
-      pollfd waiting{fd, POLLOUT, 0};
+      pollfd waiting{fd.get(), POLLOUT, 0};
       auto milliseconds = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
       int ready = ::poll(&waiting, 1, static_cast<int>(milliseconds));
       socklen_t size = sizeof(error);
       if (ready == 0) {
         error = ETIMEDOUT;
       } else {
-        ::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
+        ::getsockopt(fd.get(), SOL_SOCKET, SO_ERROR, &error, &size);
       }
     }
   }
   // One second, as upstream: zero would end the connection with a reset, which servers log as an error.
   const linger brief{1, 1};
-  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &brief, sizeof(brief));
-  ::close(fd);
+  ::setsockopt(fd.get(), SOL_SOCKET, SO_LINGER, &brief, sizeof(brief));
   return error;
 }
 

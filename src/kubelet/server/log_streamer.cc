@@ -157,7 +157,7 @@ Result<LogOptions> parse_log_options(std::string_view query, WallTime now) {
 
 Status stream_log(const std::string& path, const LogOptions& options, const std::function<bool()>& running,
                   const std::function<bool(std::string)>& out) {
-  const linux::Descriptor watch(options.follow ? ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1);
+  const Descriptor watch(options.follow ? ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1);
   // The directory, so that the file made after a rotation is noticed. Without inotify the file is polled.
   if (watch.valid())
     ::inotify_add_watch(watch.get(), path.substr(0, path.rfind('/')).c_str(), IN_MODIFY | IN_CREATE | IN_MOVED_TO);

@@ -10,9 +10,9 @@
 #include <cerrno>
 
 #include "api/volumes.h"
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "linux/descriptor.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "linux/process.h"
@@ -35,7 +35,7 @@ Status run_mount(const std::string& type, const std::vector<std::string>& option
 
 Status format_if_blank(const std::string& device, const std::string& type, bool read_only) {
   // Two pods may start at once. The lock is the one that udev and the disk tools respect, too.
-  const linux::Descriptor lock(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
+  const Descriptor lock(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
   if (lock.get() < 0 || ::flock(lock.get(), LOCK_EX) != 0) return linux::errno_status("lock", device, errno);
   // wipefs only lists without further options. Unlike blkid, it fails if it cannot read the device.
   TRY_ASSIGN(const std::string wipefs, system_program("wipefs", "util-linux"));

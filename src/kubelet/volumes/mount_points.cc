@@ -18,23 +18,23 @@ namespace trireme::kubelet {
 namespace {
 
 /// Invalid, with errno set, on failure.
-linux::Descriptor open_beneath(const linux::Descriptor& root, const std::string& path, uint64_t flags) {
+Descriptor open_beneath(const Descriptor& root, const std::string& path, uint64_t flags) {
   open_how how{};
   how.flags = flags | O_CLOEXEC;
   // A link inside a volume must not lead a mount out of it.
   how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
-  return linux::Descriptor(static_cast<int>(::syscall(SYS_openat2, root.get(), path.c_str(), &how, sizeof(how))));
+  return Descriptor(static_cast<int>(::syscall(SYS_openat2, root.get(), path.c_str(), &how, sizeof(how))));
 }
 
 /// Creates the directories of `path` below `root` that are missing, never leaving `root`. They may be used as the
 /// volume itself may.
-Status make_dirs_beneath(const linux::Descriptor& root, const std::string& path) {
+Status make_dirs_beneath(const Descriptor& root, const std::string& path) {
   struct stat volume {};
   if (::fstat(root.get(), &volume) != 0) return linux::errno_status("stat the volume of", path, errno);
   const mode_t mode = volume.st_mode & 03777;
   std::filesystem::path prefix = ".";
   for (const std::filesystem::path& name : std::filesystem::path(path)) {
-    const linux::Descriptor parent = open_beneath(root, prefix, O_PATH);
+    const Descriptor parent = open_beneath(root, prefix, O_PATH);
     if (!parent.valid()) return linux::errno_status("open subPath", path, errno);
     prefix /= name;
     if (open_beneath(root, prefix, O_PATH).valid()) continue;
@@ -43,7 +43,7 @@ Status make_dirs_beneath(const linux::Descriptor& root, const std::string& path)
       return linux::errno_status("create subPath", path, errno);
     }
     // The umask must not take away what the volume grants. By descriptor: a container may put a link in its place.
-    const linux::Descriptor directory = open_beneath(root, prefix, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+    const Descriptor directory = open_beneath(root, prefix, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
     if (directory.valid()) (void)::fchmod(directory.get(), mode);
   }
   return {};
@@ -67,8 +67,8 @@ std::string normal_mount_path(const std::string& path) {
 
 }  // namespace
 
-Result<linux::Descriptor> open_sub_path(const std::string& volume_path, const std::string& sub_path) {
-  const linux::Descriptor root(::open(volume_path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+Result<Descriptor> open_sub_path(const std::string& volume_path, const std::string& sub_path) {
+  const Descriptor root(::open(volume_path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!root.valid()) return linux::errno_status("open", volume_path, errno);
   std::string path = sub_path;
   // The kernel refuses every absolute link, wherever it leads.
@@ -76,7 +76,7 @@ Result<linux::Descriptor> open_sub_path(const std::string& volume_path, const st
     TRY_ASSIGN(path, resolve_inside(volume_path, sub_path));
   }
   if (!open_beneath(root, path, O_PATH).valid() && errno == ENOENT) TRY(make_dirs_beneath(root, path));
-  linux::Descriptor target = open_beneath(root, path, O_PATH);
+  Descriptor target = open_beneath(root, path, O_PATH);
   if (!target.valid()) return linux::errno_status("open subPath", sub_path, errno);
   return target;
 }

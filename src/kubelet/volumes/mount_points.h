@@ -4,16 +4,16 @@
 #include <string>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "base/result.h"
 #include "kubelet/cri/types.h"
-#include "linux/descriptor.h"
 
 /// Places inside volumes: those that a subPath names, and those that other volumes are mounted on.
 namespace trireme::kubelet {
 
 /// Opens the clean `sub_path` of a volume with O_PATH; missing directories are created. Links are followed while they
 /// end inside the volume. The result is inside even if a container swaps links meanwhile.
-Result<linux::Descriptor> open_sub_path(const std::string& volume_path, const std::string& sub_path);
+Result<Descriptor> open_sub_path(const std::string& volume_path, const std::string& sub_path);
 
 enum class OuterVolume { kWhole, kSubPath };
 

@@ -7,8 +7,8 @@
 
 #include <cerrno>
 
+#include "base/descriptor.h"
 #include "base/log.h"
-#include "linux/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -28,7 +28,7 @@ struct OwnershipFailures {
 };
 
 void give_to_group(int parent, const std::string& name, gid_t group, int depth, OwnershipFailures& failures) {
-  const linux::Descriptor entry(::openat(parent, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+  const Descriptor entry(::openat(parent, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
   struct stat info {};
   if (!entry.valid() || ::fstat(entry.get(), &info) != 0) {
     if (errno != ENOENT) failures.add("open", name, errno);

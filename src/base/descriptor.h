@@ -4,12 +4,13 @@
 
 #include <utility>
 
-namespace trireme::linux {
+namespace trireme {
 
-/// Owns a file descriptor; a negative one is none.
+/// Owns a file descriptor and closes it. A negative number, as a failed system call returns it, means none.
 class Descriptor {
  public:
-  explicit Descriptor(int fd = -1) : fd_(fd) {}
+  Descriptor() = default;
+  explicit Descriptor(int fd) : fd_(fd) {}
   Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
   Descriptor& operator=(Descriptor&& other) noexcept {
     std::swap(fd_, other.fd_);
@@ -23,7 +24,7 @@ class Descriptor {
   bool valid() const { return fd_ >= 0; }
 
  private:
-  int fd_;
+  int fd_ = -1;
 };
 
-}  // namespace trireme::linux
+}  // namespace trireme
