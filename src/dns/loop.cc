@@ -1,8 +1,5 @@
 #include "dns/loop.h"
 
-#include <sys/eventfd.h>
-#include <unistd.h>
-
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -11,12 +8,12 @@ namespace trireme::dns {
 
 Result<std::unique_ptr<Loop>> Loop::create(std::shared_ptr<Clock> clock) {
   Descriptor poll(::epoll_create1(EPOLL_CLOEXEC));
-  Descriptor wake(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  Wakeup wake;
   if (!poll.valid() || !wake.valid()) return Status::internal(std::string("epoll: ") + std::strerror(errno));
   epoll_event event{};
   event.events = EPOLLIN;
-  event.data.fd = wake.get();
-  if (::epoll_ctl(poll.get(), EPOLL_CTL_ADD, wake.get(), &event) != 0) {
+  event.data.fd = wake.fd();
+  if (::epoll_ctl(poll.get(), EPOLL_CTL_ADD, wake.fd(), &event) != 0) {
     return Status::internal(std::string("epoll: ") + std::strerror(errno));
   }
   return std::unique_ptr<Loop>(new Loop(std::move(clock), std::move(poll), std::move(wake)));
@@ -58,11 +55,6 @@ void Loop::cancel(TimerId id) {
   due_.erase(due);
 }
 
-void Loop::wake() {
-  const uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = ::write(wake_.get(), &one, sizeof one);
-}
-
 void Loop::post(std::function<void()> task) {
   bool first = false;
   {
@@ -70,7 +62,7 @@ void Loop::post(std::function<void()> task) {
     first = posted_.empty();
     posted_.push_back(std::move(task));
   }
-  if (first) wake();
+  if (first) wake_.notify();
 }
 
 void Loop::stop() {
@@ -78,7 +70,7 @@ void Loop::stop() {
     const std::lock_guard lock(mutex_);
     stopped_ = true;
   }
-  wake();
+  wake_.notify();
 }
 
 void Loop::run_posted() {
@@ -119,9 +111,8 @@ void Loop::run() {
     const int count = ::epoll_wait(poll_.get(), events.data(), static_cast<int>(events.size()), timeout);
     for (int i = 0; i < count; ++i) {
       const epoll_event& event = events[static_cast<size_t>(i)];
-      if (event.data.fd == wake_.get()) {
-        uint64_t value = 0;
-        [[maybe_unused]] const ssize_t got = ::read(wake_.get(), &value, sizeof value);
+      if (event.data.fd == wake_.fd()) {
+        wake_.clear();
         continue;
       }
       // Held while it runs: it may forget its own descriptor.

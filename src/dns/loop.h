@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/result.h"
+#include "base/wakeup.h"
 
 namespace trireme::dns {
 
@@ -44,15 +45,14 @@ class Loop {
   void stop();
 
  private:
-  Loop(std::shared_ptr<Clock> clock, Descriptor poll, Descriptor wake)
+  Loop(std::shared_ptr<Clock> clock, Descriptor poll, Wakeup wake)
       : clock_(std::move(clock)), poll_(std::move(poll)), wake_(std::move(wake)) {}
-  void wake();
   void run_posted();
   int run_timers();
 
   const std::shared_ptr<Clock> clock_;
   const Descriptor poll_;
-  const Descriptor wake_;
+  const Wakeup wake_;
   std::unordered_map<int, std::shared_ptr<Ready>> watched_;
   std::map<std::pair<Duration, TimerId>, std::function<void()>> timers_;
   std::unordered_map<TimerId, Duration> due_;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -67,11 +66,7 @@ struct UdpWorker::Batch {
 
 UdpWorker::UdpWorker(std::vector<Descriptor> sockets, std::vector<bool> v6, Responder& responder,
                      std::shared_ptr<Clock> clock)
-    : sockets_(std::move(sockets)),
-      v6_(std::move(v6)),
-      responder_(responder),
-      clock_(std::move(clock)),
-      wake_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+    : sockets_(std::move(sockets)), v6_(std::move(v6)), responder_(responder), clock_(std::move(clock)) {}
 
 UdpWorker::~UdpWorker() { stop(); }
 
@@ -84,8 +79,7 @@ void UdpWorker::start() {
 
 void UdpWorker::stop() {
   if (!thread_.joinable()) return;
-  const uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = ::write(wake_.get(), &one, sizeof one);
+  wake_.notify();
   thread_.join();
 }
 
@@ -94,7 +88,7 @@ void UdpWorker::run() {
   std::memset(batch.get(), 0, sizeof *batch);
   std::vector<pollfd> polled;
   for (const Descriptor& socket : sockets_) polled.push_back({socket.get(), POLLIN, 0});
-  polled.push_back({wake_.get(), POLLIN, 0});
+  polled.push_back({wake_.fd(), POLLIN, 0});
   while (true) {
     if (::poll(polled.data(), polled.size(), -1) < 0 && errno != EINTR) return;
     if (polled.back().revents != 0) return;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/wakeup.h"
 #include "dns/loop.h"
 #include "dns/responder.h"
 
@@ -37,7 +38,7 @@ class UdpWorker {
   const std::vector<bool> v6_;
   Responder& responder_;
   const std::shared_ptr<Clock> clock_;
-  Descriptor wake_;
+  const Wakeup wake_;
   Metrics metrics_;
   uint32_t rotation_ = 0;
   std::thread thread_;

@@ -1,7 +1,6 @@
 #include "linux/file_change.h"
 
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
@@ -13,6 +12,7 @@
 
 #include "base/descriptor.h"
 #include "base/thread_name.h"
+#include "base/wakeup.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
@@ -27,20 +27,16 @@ class InotifyChange final : public FileChange {
       : path_(std::move(path)), changed_(std::move(changed)) {}
 
   ~InotifyChange() override {
-    const uint64_t one = 1;
-    if (wake_ >= 0) [[maybe_unused]]
-      const ssize_t written = ::write(wake_, &one, sizeof one);
+    wake_.notify();
     if (thread_.joinable()) thread_.join();
-    if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin() {
     events_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
-    wake_ = ::eventfd(0, EFD_CLOEXEC);
     std::string folder = std::filesystem::path(path_).parent_path();
     if (folder.empty()) folder = ".";
     const uint32_t mask = IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
-    if (!events_.valid() || wake_ < 0 || ::inotify_add_watch(events_.get(), folder.c_str(), mask) < 0) {
+    if (!events_.valid() || !wake_.valid() || ::inotify_add_watch(events_.get(), folder.c_str(), mask) < 0) {
       return errno_status("watch", folder, errno);
     }
     TRY_ASSIGN(before_, read_file(path_));
@@ -54,7 +50,7 @@ class InotifyChange final : public FileChange {
  private:
   /// False when it is time to stop.
   bool wait(int milliseconds) const {
-    std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
     ::poll(files.data(), milliseconds < 0 ? files.size() : 1, milliseconds);
     return files[0].revents == 0;
   }
@@ -75,7 +71,7 @@ class InotifyChange final : public FileChange {
   const std::function<void()> changed_;
   std::string before_;
   Descriptor events_;
-  int wake_ = -1;
+  const Wakeup wake_;
   std::thread thread_;
 };
 

@@ -1,7 +1,6 @@
 #include "linux/finished_files.h"
 
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 
 #include "base/descriptor.h"
 #include "base/thread_name.h"
+#include "base/wakeup.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
@@ -24,17 +24,13 @@ class InotifyFinishedFiles final : public FinishedFiles {
   explicit InotifyFinishedFiles(std::function<void(const std::string&)> finished) : finished_(std::move(finished)) {}
 
   ~InotifyFinishedFiles() override {
-    const uint64_t one = 1;
-    if (wake_ >= 0) [[maybe_unused]]
-      const ssize_t written = ::write(wake_, &one, sizeof one);
+    wake_.notify();
     if (thread_.joinable()) thread_.join();
-    if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin(const std::string& folder) {
     events_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
-    wake_ = ::eventfd(0, EFD_CLOEXEC);
-    if (!events_.valid() || wake_ < 0 ||
+    if (!events_.valid() || !wake_.valid() ||
         ::inotify_add_watch(events_.get(), folder.c_str(), IN_CLOSE_WRITE | IN_MOVED_TO | IN_ONLYDIR) < 0) {
       return errno_status("watch", folder, errno);
     }
@@ -45,7 +41,7 @@ class InotifyFinishedFiles final : public FinishedFiles {
  private:
   void run() const {
     for (;;) {
-      std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
+      std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
       ::poll(files.data(), files.size(), -1);
       if (files[0].revents != 0) return;
       alignas(inotify_event) char buffer[4096];
@@ -60,7 +56,7 @@ class InotifyFinishedFiles final : public FinishedFiles {
 
   const std::function<void(const std::string&)> finished_;
   Descriptor events_;
-  int wake_ = -1;
+  const Wakeup wake_;
   std::jthread thread_;
 };
 

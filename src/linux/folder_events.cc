@@ -1,7 +1,6 @@
 #include "linux/folder_events.h"
 
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 #include <utility>
 
 #include "base/descriptor.h"
+#include "base/wakeup.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
@@ -21,14 +21,9 @@ constexpr int kFolderSettleMilliseconds = 100;
 
 class InotifyFolders final : public FolderEvents {
  public:
-  ~InotifyFolders() override {
-    if (stopped_ >= 0) ::close(stopped_);
-  }
-
   Status begin(const std::vector<std::string>& folders) {
     events_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
-    stopped_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (!events_.valid() || stopped_ < 0) return errno_status("watch", folders.front(), errno);
+    if (!events_.valid() || !stopped_.valid()) return errno_status("watch", folders.front(), errno);
     for (const std::string& folder : folders) {
       const uint32_t mask = IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
       if (::inotify_add_watch(events_.get(), folder.c_str(), mask) < 0) return errno_status("watch", folder, errno);
@@ -37,13 +32,10 @@ class InotifyFolders final : public FolderEvents {
   }
 
   Outcome wait(Duration timeout, std::stop_token stop) override {
-    const std::stop_callback wake(stop, [this] {
-      const uint64_t one = 1;
-      [[maybe_unused]] const ssize_t written = ::write(stopped_, &one, sizeof one);
-    });
+    const std::stop_callback wake(stop, [this] { stopped_.notify(); });
     const auto asked = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
     const int longest = static_cast<int>(std::clamp<int64_t>(asked, 0, std::numeric_limits<int>::max()));
-    std::array<pollfd, 2> files{pollfd{stopped_, POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{stopped_.fd(), POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
     int ready = 0;
     do {
       ready = ::poll(files.data(), files.size(), longest);
@@ -59,7 +51,7 @@ class InotifyFolders final : public FolderEvents {
 
  private:
   Descriptor events_;
-  int stopped_ = -1;
+  const Wakeup stopped_;
 };
 
 }  // namespace

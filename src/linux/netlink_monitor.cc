@@ -2,7 +2,6 @@
 
 #include <linux/rtnetlink.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -26,8 +25,7 @@ Status last_error() { return errno_status("watch", "rtnetlink", errno); }
 Result<std::unique_ptr<NetlinkMonitor>> NetlinkMonitor::start(Handler handler) {
   std::unique_ptr<NetlinkMonitor> monitor(new NetlinkMonitor(std::move(handler)));
   monitor->socket_ = Descriptor(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
-  monitor->wake_ = ::eventfd(0, EFD_CLOEXEC);
-  if (!monitor->socket_.valid() || monitor->wake_ < 0) return last_error();
+  if (!monitor->socket_.valid() || !monitor->wake_.valid()) return last_error();
   if (::setsockopt(monitor->socket_.get(), SOL_SOCKET, SO_RCVBUFFORCE, &kQueueBytes, sizeof kQueueBytes) != 0) {
     ::setsockopt(monitor->socket_.get(), SOL_SOCKET, SO_RCVBUF, &kQueueBytes, sizeof kQueueBytes);
   }
@@ -48,16 +46,14 @@ Result<std::unique_ptr<NetlinkMonitor>> NetlinkMonitor::start(Handler handler) {
 
 NetlinkMonitor::~NetlinkMonitor() {
   if (thread_.joinable()) {
-    const uint64_t one = 1;
-    [[maybe_unused]] const ssize_t written = ::write(wake_, &one, sizeof one);
+    wake_.notify();
     thread_.join();
   }
-  if (wake_ >= 0) ::close(wake_);
 }
 
 void NetlinkMonitor::run() {
   alignas(8) std::array<char, size_t{64} << 10> buffer;
-  std::array<pollfd, 2> waiting{pollfd{socket_.get(), POLLIN, 0}, pollfd{wake_, POLLIN, 0}};
+  std::array<pollfd, 2> waiting{pollfd{socket_.get(), POLLIN, 0}, pollfd{wake_.fd(), POLLIN, 0}};
   while (true) {
     if (::poll(waiting.data(), waiting.size(), -1) < 0 && errno != EINTR) return;
     if (waiting[1].revents != 0) return;

@@ -6,6 +6,7 @@
 
 #include "base/descriptor.h"
 #include "base/result.h"
+#include "base/wakeup.h"
 #include "linux/netlink_parse.h"
 
 namespace trireme::linux {
@@ -29,7 +30,7 @@ class NetlinkMonitor {
 
   const Handler handler_;
   Descriptor socket_;
-  int wake_ = -1;  ///< An eventfd that ends the wait.
+  const Wakeup wake_;  ///< Ends the wait.
   std::thread thread_;
 };
 

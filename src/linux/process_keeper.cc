@@ -1,7 +1,6 @@
 #include "linux/process_keeper.h"
 
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -28,14 +27,12 @@ ProcessKeeper::ProcessKeeper(std::string name, std::string log_file, std::shared
       log_file_(std::move(log_file)),
       clock_(std::move(clock)),
       restart_(std::move(restart)),
-      wake_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       thread_(named_thread("process-keeper", [this](const std::stop_token& stop) { run(stop); })) {}
 
 ProcessKeeper::~ProcessKeeper() {
   thread_.request_stop();
-  wake();
+  wake_.notify();
   thread_.join();
-  ::close(wake_);
 }
 
 void ProcessKeeper::watch(pid_t pid) {
@@ -43,12 +40,7 @@ void ProcessKeeper::watch(pid_t pid) {
     const std::lock_guard lock(mutex_);
     pid_ = pid;
   }
-  wake();
-}
-
-void ProcessKeeper::wake() const {
-  const uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = ::write(wake_, &one, sizeof one);
+  wake_.notify();
 }
 
 pid_t ProcessKeeper::watched() {
@@ -64,10 +56,9 @@ void ProcessKeeper::run(const std::stop_token& stop) {
     Descriptor process(pid > 0 ? pidfd_open(pid) : -1);
     bool ended = pid > 0 && !process.valid() && errno == ESRCH;
     if (!ended) {
-      pollfd entries[] = {{wake_, POLLIN, 0}, {process.get(), POLLIN, 0}};
+      pollfd entries[] = {{wake_.fd(), POLLIN, 0}, {process.get(), POLLIN, 0}};
       ::poll(entries, 2, -1);
-      uint64_t value = 0;
-      [[maybe_unused]] const ssize_t got = ::read(wake_, &value, sizeof value);
+      wake_.clear();
       ended = entries[1].revents != 0;
     }
     process = Descriptor();

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "base/wakeup.h"
 
 namespace trireme::linux {
 
@@ -32,14 +33,13 @@ class ProcessKeeper {
 
  private:
   void run(const std::stop_token& stop);
-  void wake() const;
   pid_t watched();
 
   const std::string name_;
   const std::string log_file_;
   const std::shared_ptr<Clock> clock_;
   const Restart restart_;
-  const int wake_;  ///< An eventfd: there is another process to mind, or none any more.
+  const Wakeup wake_;  ///< There is another process to mind, or none any more.
   std::mutex mutex_;
   pid_t pid_ = 0;
   std::jthread thread_;

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <systemd/sd-bus.h>
 
 #include <algorithm>
@@ -16,6 +15,7 @@
 
 #include "base/descriptor.h"
 #include "base/log.h"
+#include "base/wakeup.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
@@ -161,8 +161,8 @@ Status delay_shutdowns(Duration delay, const std::function<void(bool)>& on_shutd
     return errno_status("subscribe to", kLogind.name, -code);
   }
   TRY_ASSIGN(Descriptor lock, inhibit_shutdown(bus));
-  const Descriptor stopped(::eventfd(0, EFD_CLOEXEC));
-  const std::stop_callback wake(stop, [&] { ::eventfd_write(stopped.get(), 1); });
+  const Wakeup stopped;
+  const std::stop_callback wake(stop, [&] { stopped.notify(); });
   while (!stop.stop_requested()) {
     const int processed = sd().process(bus.get(), nullptr);
     if (processed < 0) return errno_status("read", "the system bus", -processed);
@@ -170,7 +170,7 @@ Status delay_shutdowns(Duration delay, const std::function<void(bool)>& on_shutd
       on_shutdown(*shuts_down);
       TRY_ASSIGN(lock, *shuts_down ? Result<Descriptor>(Descriptor()) : inhibit_shutdown(bus));
     }
-    pollfd files[] = {{sd().get_fd(bus.get()), POLLIN, 0}, {stopped.get(), POLLIN, 0}};
+    pollfd files[] = {{sd().get_fd(bus.get()), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
     if (processed == 0) ::poll(files, 2, -1);
   }
   return {};

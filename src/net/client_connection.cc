@@ -5,7 +5,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/wakeup.h"
 #include "net/http.h"
 #include "net/https_proxy.h"
 
@@ -87,9 +87,9 @@ Result<Endpoint> parse_base_url(const std::string& url) {
 
 Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint& endpoint, const TlsClientContext* tls,
                                                                  const Patience& patience, const HttpsProxy* proxy) {
-  const int wake = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (wake < 0) return Status::unavailable("cannot create an eventfd: " + system_error(errno));
-  std::unique_ptr<ClientConnection> connection(new ClientConnection(wake));
+  Wakeup wake;
+  if (!wake.valid()) return Status::unavailable("cannot create an eventfd: " + system_error(errno));
+  std::unique_ptr<ClientConnection> connection(new ClientConnection(std::move(wake)));
   if (!endpoint.unix_path.empty()) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
@@ -139,8 +139,6 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
   }
 }
 
-ClientConnection::~ClientConnection() { ::close(wake_); }
-
 Status ClientConnection::connect_to(const sockaddr* address, unsigned length, const Patience& patience) {
   descriptor_ = Descriptor(::socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!descriptor_.valid()) return Status::unavailable(system_error(errno));
@@ -186,14 +184,10 @@ Status ClientConnection::wait(short events, const Patience& patience) {  // NOLI
       timeout = static_cast<int>(std::min<int64_t>(left, INT32_MAX));
     }
     if (!waker && patience.stop.stop_possible()) {
-      uint64_t old;
-      [[maybe_unused]] const ssize_t emptied = ::read(wake_, &old, sizeof old);
-      waker.emplace(patience.stop, [wake = wake_] {
-        const uint64_t one = 1;
-        [[maybe_unused]] const ssize_t written = ::write(wake, &one, sizeof one);
-      });
+      wake_.clear();
+      waker.emplace(patience.stop, [this] { wake_.notify(); });
     }
-    pollfd descriptors[] = {{descriptor_.get(), events, 0}, {wake_, POLLIN, 0}};
+    pollfd descriptors[] = {{descriptor_.get(), events, 0}, {wake_.fd(), POLLIN, 0}};
     const int ready = ::poll(descriptors, patience.stop.stop_possible() ? 2 : 1, timeout);
     if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
     if (ready < 0 && errno != EINTR) return Status::unavailable("poll: " + system_error(errno));

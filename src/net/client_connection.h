@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/result.h"
+#include "base/wakeup.h"
 #include "net/socket_stream.h"
 #include "net/tls_context.h"
 
@@ -47,7 +48,6 @@ class ClientConnection {
   /// `proxy` for direct ones.
   static Result<std::unique_ptr<ClientConnection>> open(const Endpoint& endpoint, const TlsClientContext* tls,
                                                         const Patience& patience, const HttpsProxy* proxy = nullptr);
-  ~ClientConnection();
   ClientConnection(const ClientConnection&) = delete;
   ClientConnection& operator=(const ClientConnection&) = delete;
 
@@ -64,14 +64,14 @@ class ClientConnection {
   bool reusable();
 
  private:
-  explicit ClientConnection(int wake) : wake_(wake) {}
+  explicit ClientConnection(Wakeup wake) : wake_(std::move(wake)) {}
   Status connect_to(const sockaddr* address, unsigned length, const Patience& patience);
   /// Blocks until the socket is ready for `events`.
   Status wait(short events, const Patience& patience);  // NOLINT: poll's type
   std::string why_refused();
 
   Descriptor descriptor_;
-  int wake_;  // becomes readable at a stop request
+  const Wakeup wake_;  // becomes readable at a stop request
   SocketStream stream_;
 };
 

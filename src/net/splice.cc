@@ -1,7 +1,6 @@
 #include "net/splice.h"
 
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +10,8 @@
 #include <functional>
 #include <mutex>
 #include <thread>
+
+#include "base/wakeup.h"
 
 namespace trireme::net {
 namespace {
@@ -23,14 +24,7 @@ constexpr std::chrono::milliseconds kThrottleStep{100};  // likewise
 /// What the event loop tells the thread that splices. Shared with the exchange's callbacks, which may outlive it.
 class Mailbox {
  public:
-  Mailbox() : event_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
-  ~Mailbox() {
-    if (event_ >= 0) ::close(event_);
-  }
-  Mailbox(const Mailbox&) = delete;
-  Mailbox& operator=(const Mailbox&) = delete;
-
-  int event() const { return event_; }
+  int event() const { return event_.fd(); }
 
   /// The client sent something, or nothing more. False when there is enough for now.
   bool put(std::string_view bytes) {
@@ -54,10 +48,7 @@ class Mailbox {
     closed_ = true;
     ring();
   }
-  void ring() const {
-    const uint64_t one = 1;
-    [[maybe_unused]] const ssize_t written = ::write(event_, &one, sizeof one);
-  }
+  void ring() const { event_.notify(); }
 
   uint64_t drains() {
     const std::lock_guard lock(mutex_);
@@ -73,8 +64,7 @@ class Mailbox {
   };
   /// Everything since the last time; the bytes only with `take_bytes`.
   Letters collect(bool take_bytes) {
-    uint64_t rung;
-    [[maybe_unused]] const ssize_t emptied = ::read(event_, &rung, sizeof rung);
+    event_.clear();
     const std::lock_guard lock(mutex_);
     Letters letters;
     if (take_bytes) {
@@ -88,7 +78,7 @@ class Mailbox {
   }
 
  private:
-  const int event_;
+  const Wakeup event_;
   std::mutex mutex_;
   std::string from_client_;
   bool paused_ = false;

@@ -2,7 +2,6 @@
 
 #include <linux/rtnetlink.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include "base/descriptor.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "base/wakeup.h"
 #include "cluster/cluster_options.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
@@ -32,11 +32,8 @@ class KernelWatcher final : public AddressWatcher {
       : options_(std::move(options)), changed_(std::move(changed)), present_(options_.present) {}
 
   ~KernelWatcher() override {
-    const uint64_t one = 1;
-    if (wake_ >= 0) [[maybe_unused]]
-      ssize_t written = ::write(wake_, &one, sizeof one);
+    wake_.notify();
     if (thread_.joinable()) thread_.join();
-    if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin() {
@@ -44,8 +41,7 @@ class KernelWatcher final : public AddressWatcher {
     sockaddr_nl groups{};
     groups.nl_family = AF_NETLINK;
     groups.nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE;
-    wake_ = ::eventfd(0, EFD_CLOEXEC);
-    if (!socket_.valid() || wake_ < 0 ||
+    if (!socket_.valid() || !wake_.valid() ||
         ::bind(socket_.get(), reinterpret_cast<sockaddr*>(&groups), sizeof groups) != 0) {
       return linux::errno_status("listen", "rtnetlink", errno);
     }
@@ -59,7 +55,7 @@ class KernelWatcher final : public AddressWatcher {
  private:
   /// False when it is time to stop. `milliseconds` -1: until something happens.
   bool wait(int milliseconds) {
-    std::array<pollfd, 2> files{pollfd{wake_, POLLIN, 0}, pollfd{socket_.get(), POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{socket_.get(), POLLIN, 0}};
     ::poll(files.data(), files.size(), milliseconds);
     return files[0].revents == 0;
   }
@@ -81,7 +77,7 @@ class KernelWatcher final : public AddressWatcher {
     while (wait(patience)) {
       patience = -1;
       // Addresses come one by one; the sleep ends early only to stop.
-      pollfd stop{wake_, POLLIN, 0};
+      pollfd stop{wake_.fd(), POLLIN, 0};
       if (::poll(&stop, 1, kSettleMilliseconds) > 0) return;
       drain();
       const std::vector<std::string> now = linux::own_addresses();
@@ -101,7 +97,7 @@ class KernelWatcher final : public AddressWatcher {
   const Changed changed_;
   std::vector<std::string> present_;
   Descriptor socket_;
-  int wake_ = -1;
+  const Wakeup wake_;
   std::thread thread_;
 };
 

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +17,7 @@
 
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "base/wakeup.h"
 #include "client/work_queue.h"
 #include "linux/file.h"
 #include "linux/netlink_monitor.h"
@@ -74,11 +74,9 @@ class RunningOverlay final : public Overlay {
     leases_->stop();
     queue_.shut_down();
     if (nft_thread_.joinable()) {
-      const uint64_t one = 1;
-      [[maybe_unused]] const ssize_t written = ::write(nft_wake_, &one, sizeof one);
+      nft_wake_->notify();
       nft_thread_.join();
     }
-    if (nft_wake_ >= 0) ::close(nft_wake_);
     monitor_.reset();
     worker_.request_stop();
     if (worker_.joinable()) worker_.join();
@@ -311,11 +309,10 @@ class RunningOverlay final : public Overlay {
     nft_.emplace(std::move(socket));
     TRY_ASSIGN(auto monitor, nft::Monitor::open(nft_->port_id()));
     nft_monitor_.emplace(std::move(monitor));
-    nft_wake_ = ::eventfd(0, EFD_CLOEXEC);
-    if (nft_wake_ < 0) return linux::errno_status("watch", "nftables", errno);
+    if (!nft_wake_.emplace().valid()) return linux::errno_status("watch", "nftables", errno);
     nft_thread_ = std::thread([this] {
       name_thread("overlay-nft");
-      std::array<pollfd, 2> waiting{pollfd{nft_monitor_->fd(), POLLIN, 0}, pollfd{nft_wake_, POLLIN, 0}};
+      std::array<pollfd, 2> waiting{pollfd{nft_monitor_->fd(), POLLIN, 0}, pollfd{nft_wake_->fd(), POLLIN, 0}};
       while (true) {
         if (::poll(waiting.data(), waiting.size(), -1) < 0 && errno != EINTR) return;
         if (waiting[1].revents != 0) return;
@@ -359,7 +356,7 @@ class RunningOverlay final : public Overlay {
   std::atomic<bool> forward_touched_ = true;
   std::optional<nft::Socket> nft_;
   std::optional<nft::Monitor> nft_monitor_;
-  int nft_wake_ = -1;
+  std::optional<Wakeup> nft_wake_;
   std::thread nft_thread_;
   std::unique_ptr<linux::NetlinkMonitor> monitor_;
   std::jthread worker_;

@@ -2,7 +2,6 @@
 
 #include <netinet/in.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <array>
@@ -13,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "base/wakeup.h"
 #include "linux/netlink_client.h"
 #include "linux/nft.h"
 #include "policy/compile.h"
@@ -228,12 +228,12 @@ void add_changes(nft::Batch& batch, const Changes& changes, bool with_base_chain
 
 class KernelTableImpl final : public KernelTable {
  public:
-  KernelTableImpl(nft::Socket socket, linux::Netlink netlink, nft::Monitor monitor, int wake,
+  KernelTableImpl(nft::Socket socket, linux::Netlink netlink, nft::Monitor monitor, Wakeup wake,
                   std::function<void()> on_lost)
       : socket_(std::move(socket)),
         netlink_(std::move(netlink)),
         monitor_(std::move(monitor)),
-        wake_(wake),
+        wake_(std::move(wake)),
         on_lost_(std::move(on_lost)) {
     // What an earlier run knew holds until it is told of the pods again.
     if (const auto known = socket_.elements(table(), bridges_set().name); known.ok()) {
@@ -244,10 +244,8 @@ class KernelTableImpl final : public KernelTable {
 
   ~KernelTableImpl() override {
     watcher_.request_stop();
-    const uint64_t one = 1;
-    [[maybe_unused]] const ssize_t written = ::write(wake_, &one, sizeof(one));
+    wake_.notify();
     watcher_.join();
-    ::close(wake_);
   }
 
   Status replace(const Changes& everything) override {
@@ -306,7 +304,7 @@ class KernelTableImpl final : public KernelTable {
   }
 
   void watch(std::stop_token stop) {
-    std::array<pollfd, 2> waits{{{monitor_.fd(), POLLIN, 0}, {wake_, POLLIN, 0}}};
+    std::array<pollfd, 2> waits{{{monitor_.fd(), POLLIN, 0}, {wake_.fd(), POLLIN, 0}}};
     while (!stop.stop_requested()) {
       if (::poll(waits.data(), waits.size(), -1) < 0 && errno != EINTR) {
         log::error("Cannot monitor network policy rules for changes by other programs", {{"errno", errno}});
@@ -327,7 +325,7 @@ class KernelTableImpl final : public KernelTable {
   std::set<std::string> bridges_;
   bool stands_ = false;
   nft::Monitor monitor_;
-  const int wake_;
+  const Wakeup wake_;
   const std::function<void()> on_lost_;
   std::jthread watcher_;
 };
@@ -338,10 +336,10 @@ Result<std::unique_ptr<KernelTable>> KernelTable::open(std::function<void()> on_
   TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
   TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
   TRY_ASSIGN(nft::Monitor monitor, nft::Monitor::open(socket.port_id()));
-  const int wake = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (wake < 0) return Status::internal("eventfd failed");
-  return std::unique_ptr<KernelTable>(std::make_unique<KernelTableImpl>(std::move(socket), std::move(netlink),
-                                                                        std::move(monitor), wake, std::move(on_lost)));
+  Wakeup wake;
+  if (!wake.valid()) return Status::internal("eventfd failed");
+  return std::unique_ptr<KernelTable>(std::make_unique<KernelTableImpl>(
+      std::move(socket), std::move(netlink), std::move(monitor), std::move(wake), std::move(on_lost)));
 }
 
 Result<std::vector<PolicyCount>> policy_counts() {

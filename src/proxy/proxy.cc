@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -19,6 +18,7 @@
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "base/wakeup.h"
 #include "client/event_recorder.h"
 #include "linux/bridge_filter.h"
 #include "linux/own_addresses.h"
@@ -89,7 +89,6 @@ class RunningProxy final : public Proxy {
         clock_(std::move(dependencies.clock)),
         applier_(std::move(dependencies.applier)),
         events_(std::move(dependencies.events)),
-        wake_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
         health_(clock_, options_.sync_period * 2),
         health_checks_(everywhere(options_.health_check_address), health_),
         shared_(std::make_shared<Shared>()) {
@@ -109,11 +108,10 @@ class RunningProxy final : public Proxy {
     allowed_.reset();
     healthz_server_.reset();
     metrics_server_.reset();
-    if (wake_ >= 0) ::close(wake_);
   }
 
   Status begin() {
-    if (wake_ < 0) return Status::internal("eventfd failed");
+    if (!wake_.valid()) return Status::internal("eventfd failed");
     if (!applier_) {
       TRY_ASSIGN(applier_, nft_applier());
     }
@@ -293,10 +291,7 @@ class RunningProxy final : public Proxy {
     wake();
   }
 
-  void wake() const {
-    const uint64_t one = 1;
-    [[maybe_unused]] ssize_t written = ::write(wake_, &one, sizeof(one));  // full: awake anyway
-  }
+  void wake() const { wake_.notify(); }
 
   void run(const std::stop_token& stop) {
     if (!informers_.wait_synced(stop)) return;
@@ -311,10 +306,9 @@ class RunningProxy final : public Proxy {
           continue;
         }
       }
-      std::array<pollfd, 2> waits = {pollfd{wake_, POLLIN, 0}, pollfd{applier_->watch_fd(), POLLIN, 0}};
+      std::array<pollfd, 2> waits = {pollfd{wake_.fd(), POLLIN, 0}, pollfd{applier_->watch_fd(), POLLIN, 0}};
       ::poll(waits.data(), waits.size(), -1);
-      uint64_t count = 0;
-      [[maybe_unused]] ssize_t got = ::read(wake_, &count, sizeof(count));  // nothing there: fine
+      wake_.clear();
       if (retry_due_.exchange(false)) due_ = true;
       if (applier_->watch_fd() >= 0 && (waits[1].revents & POLLIN) != 0 && applier_->disturbed() && !need_replace_) {
         log::warning("Service rules were changed by another program; restoring them");
@@ -524,7 +518,7 @@ class RunningProxy final : public Proxy {
   const WallTime began_ = clock_->now();
   std::unique_ptr<Applier> applier_;
   const std::shared_ptr<client::EventBroadcaster> events_;
-  const int wake_;
+  const Wakeup wake_;
   Health health_;
   HealthCheckPorts health_checks_;
   Metrics metrics_;
