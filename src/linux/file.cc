@@ -29,15 +29,6 @@ Status write_all(int fd, const std::string& path, std::string_view data) {
   return {};
 }
 
-/// Makes a rename to `path` durable. EINVAL: the file system cannot sync folders.
-Status sync_parent(const std::string& path) {
-  const size_t slash = path.find_last_of('/');
-  const std::string parent = slash == std::string::npos ? "." : path.substr(0, slash + 1);
-  const Descriptor folder(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!folder.valid()) return errno_status("open", parent, errno);
-  return ::fsync(folder.get()) == 0 || errno == EINVAL ? Status() : errno_status("sync", parent, errno);
-}
-
 struct FtsCloser {
   void operator()(FTS* tree) const { ::fts_close(tree); }
 };
@@ -93,6 +84,14 @@ Status write_existing(const std::string& path, std::string_view data) {
   Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
   if (file.get() < 0) return errno_status("open", path, errno);
   return write_all(file.get(), path, data);
+}
+
+Status sync_parent(const std::string& path) {
+  const size_t slash = path.find_last_of('/');
+  const std::string parent = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+  const Descriptor folder(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder.valid()) return errno_status("open", parent, errno);
+  return ::fsync(folder.get()) == 0 || errno == EINVAL ? Status() : errno_status("sync", parent, errno);
 }
 
 Status replace_file(const std::string& path, std::string_view data, mode_t mode) {
