@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "config/cluster_record.h"
 #include "linux/file.h"
+#include "store/encrypted_marker.h"
 
 namespace trireme::backup {
 namespace {
@@ -99,7 +100,7 @@ Result<std::vector<std::string>> files_below(const std::string& folder) {
 void count_entry(const store::SnapshotEntry& entry, BackupSummary& summary) {
   ++summary.entries;
   summary.state_bytes += static_cast<int64_t>(entry.key.size() + entry.value->size());
-  if (entry.value->starts_with(kEncryptedValue)) ++summary.encrypted;
+  if (entry.value->starts_with(store::kEncryptedMarker)) ++summary.encrypted;
 }
 
 Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary& summary) {

@@ -8,9 +8,6 @@
 
 namespace trireme::backup {
 
-/// What an encrypted value of the store begins with.
-inline constexpr std::string_view kEncryptedValue = "k8s:enc:";
-
 /// Whether `text` declares the kind EncryptionConfiguration, also where an edit has left it no valid YAML.
 bool is_encryption_config(std::string_view text);
 

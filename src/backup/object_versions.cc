@@ -10,6 +10,7 @@
 #include "api/time.h"
 #include "api/yaml.h"
 #include "backup/key_files.h"
+#include "store/encrypted_marker.h"
 
 namespace trireme::backup {
 namespace {
@@ -82,7 +83,7 @@ Result<Value> stored_object(std::string_view bytes) {
 }
 
 bool is_whole_object(std::string_view bytes) {
-  if (bytes.starts_with(kEncryptedValue)) return true;
+  if (bytes.starts_with(store::kEncryptedMarker)) return true;
   if (!bytes.starts_with(std::string_view("k8s\0", 4))) return api::parse_value(bytes).ok();
   const auto unwrapped = api::unwrap_proto(bytes);
   return unwrapped.ok() &&

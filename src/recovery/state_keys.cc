@@ -14,6 +14,7 @@
 #include "base/descriptor.h"
 #include "linux/file.h"
 #include "recovery/cluster_state.h"
+#include "store/encrypted_marker.h"
 
 namespace trireme::recovery {
 namespace {
@@ -29,7 +30,7 @@ struct KeyCandidate {
   std::optional<std::string> text;  ///< Of a copy in the backup.
 };
 
-bool is_encrypted(const SharedBytes& value) { return value->starts_with(backup::kEncryptedValue); }
+bool is_encrypted(const SharedBytes& value) { return value->starts_with(store::kEncryptedMarker); }
 
 std::string last_config(const cluster::ClusterOptions& data) {
   return backup::KeyFiles(backup::read_last_start(data_folder(data).last_start_file()).value_or({})).config();

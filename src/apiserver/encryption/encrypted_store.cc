@@ -7,6 +7,7 @@
 
 #include "apiserver/watch/cached_object.h"
 #include "base/log.h"
+#include "store/encrypted_marker.h"
 
 namespace trireme::apiserver::encryption {
 namespace {
@@ -27,7 +28,7 @@ class EncryptedStore::Decrypter {
 
   /// False, with the entry unchanged, when no key decrypts it.
   Result<bool> decrypt(store::KeyValue& entry) {
-    if (!entry.value || !entry.value->starts_with(kEncryptedMarker)) return true;
+    if (!entry.value || !entry.value->starts_with(store::kEncryptedMarker)) return true;
     auto plain = keys.decrypt(*entry.value, entry.key);
     if (plain.ok()) {
       entry.value = share(std::move(plain->value));
@@ -123,7 +124,7 @@ Status EncryptedStore::check_readable() {
   while (const std::optional<std::string> key = decrypter_->an_unreadable_key()) {
     const auto entry = get(*key);
     if (!entry.ok() && !entry.status().is(Reason::kNotFound)) return entry.status();
-    if (entry.ok() && entry->value->starts_with(kEncryptedMarker)) return no_key_for(*key);
+    if (entry.ok() && entry->value->starts_with(store::kEncryptedMarker)) return no_key_for(*key);
     decrypter_->forget(*key);
   }
   return {};

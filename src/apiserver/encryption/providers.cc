@@ -8,6 +8,7 @@
 #include "api/config_reader.h"
 #include "apiserver/watch/caches.h"
 #include "base/base64.h"
+#include "store/encrypted_marker.h"
 
 namespace trireme::apiserver::encryption {
 namespace {
@@ -81,7 +82,7 @@ bool begins_like_object(std::string_view plain) {
 }  // namespace
 
 bool Key::has_written(std::string_view value) const {
-  return cipher == Cipher::kIdentity ? !value.starts_with(kEncryptedMarker) : value.starts_with(marker);
+  return cipher == Cipher::kIdentity ? !value.starts_with(store::kEncryptedMarker) : value.starts_with(marker);
 }
 
 bool Key::is_current(std::string_view value) const {

@@ -83,9 +83,6 @@ class CachedObject {
 
 using CachedPointer = std::shared_ptr<const CachedObject>;
 
-/// What a value begins with that is encrypted in the store.
-inline constexpr std::string_view kEncryptedMarker = "k8s:enc:";
-
 /// What the store holds for `object`: its protobuf envelope (JSON for custom kinds), with resourceVersion empty as
 /// upstream keeps it.
 std::string encode_stored(api::Object& object);

@@ -10,6 +10,7 @@
 #include "api/types/corev1.h"
 #include "apiserver/watch/watcher.h"
 #include "base/log.h"
+#include "store/encrypted_marker.h"
 
 namespace trireme::apiserver {
 
@@ -150,7 +151,7 @@ Status ResourceCache::load() {
   TRY_ASSIGN(store::RangeResult range, options_.store->range(prefix_, end, {}));
   for (const store::KeyValue& entry : range.entries) {
     // A list without it would make controllers act as if the object had been deleted.
-    if (entry.value->starts_with(kEncryptedMarker)) {
+    if (entry.value->starts_with(store::kEncryptedMarker)) {
       return Status::internal(entry.key +
                               " is encrypted, and --encryption-provider-config has no key that decrypts it");
     }
