@@ -4,6 +4,7 @@
 
 #include <atomic>
 
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 
 namespace trireme::controlplane {
@@ -30,10 +31,7 @@ struct Worker {
   }
 };
 
-bool soon(const std::function<bool()>& condition) {
-  for (int i = 0; i < 1000 && !condition(); ++i) real_clock()->sleep_for(std::chrono::milliseconds(10), {});
-  return condition();
-}
+constexpr test::Eventually soon{.limit = std::chrono::seconds(10)};
 
 TEST(ElectedTest, OneWorksAndAnotherFollowsWhenItStops) {
   const auto server = test::start_api_server();

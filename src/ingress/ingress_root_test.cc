@@ -22,6 +22,7 @@
 #include "net/server.h"
 #include "net/transport.h"
 #include "net/x509.h"
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 #include "support/test_machine.h"
 
@@ -179,11 +180,9 @@ class IngressRootTest : public testing::Test {
   }
   /// Until `holds` gives what is expected; the last that it gave.
   static std::string eventually(const std::string& expected, const std::function<std::string()>& holds) {
-    const auto deadline = std::chrono::steady_clock::now() + kPatience;
+    constexpr test::Eventually polling{.limit = kPatience, .pause = std::chrono::milliseconds(50)};
     std::string got;
-    while ((got = holds()).find(expected) == std::string::npos && std::chrono::steady_clock::now() < deadline) {
-      std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    }
+    polling([&] { return (got = holds()).find(expected) != std::string::npos; });
     return got;
   }
 

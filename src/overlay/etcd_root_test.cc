@@ -15,6 +15,7 @@
 #include "linux/process.h"
 #include "net/x509.h"
 #include "overlay/etcd_leases.h"
+#include "support/eventually.h"
 #include "support/test_machine.h"
 
 namespace trireme::overlay {
@@ -98,14 +99,7 @@ class EtcdRootTest : public testing::Test {
     EXPECT_TRUE(folder_.empty() || linux::remove_tree(folder_).ok());
   }
 
-  static bool eventually(const std::function<bool()>& holds) {
-    const auto deadline = std::chrono::steady_clock::now() + seconds(20);
-    while (!holds()) {
-      if (std::chrono::steady_clock::now() > deadline) return false;
-      std::this_thread::sleep_for(milliseconds(10));
-    }
-    return true;
-  }
+  static constexpr test::Eventually eventually{};
 
   std::unique_ptr<LeaseSource> source(const std::string& subnet_file = {}) {
     EtcdLeaseOptions options;

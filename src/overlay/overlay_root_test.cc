@@ -22,6 +22,7 @@
 #include "overlay/files.h"
 #include "overlay/kube_leases.h"
 #include "overlay/overlay.h"
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 #include "support/test_machine.h"
 
@@ -40,14 +41,7 @@ IpPrefix net(std::string_view text) { return IpPrefix::parse(text).value(); }
 void must(const Status& status) { ASSERT_TRUE(status.ok()) << status.to_string(); }
 
 /// Tries until it holds, because it is waited for what threads and the kernel do on events.
-bool eventually(const std::function<bool()>& holds) {
-  const auto deadline = std::chrono::steady_clock::now() + seconds(15);
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(milliseconds(5));
-  }
-  return true;
-}
+constexpr test::Eventually eventually{.limit = std::chrono::seconds(15), .pause = std::chrono::milliseconds(5)};
 
 /// A datagram socket of the namespace it was made in.
 class Udp {

@@ -17,6 +17,7 @@
 #include "scheduler/scheduler.h"
 #include "scheduler/testing.h"
 #include "store/memory_store.h"
+#include "support/eventually.h"
 #include "support/virtual_clock.h"
 
 namespace trireme::scheduler {
@@ -155,13 +156,7 @@ class SchedulerSuite : public ::testing::Test {
     return changed_.wait_for(lock, limit, holds);
   }
   /// The same for what no watch tells of: looks again now and then.
-  [[nodiscard]] static bool eventually(const std::function<bool()>& holds) {
-    for (int i = 0; i < 2000; ++i) {
-      if (holds()) return true;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    return false;
-  }
+  static constexpr test::Eventually eventually{};
   [[nodiscard]] bool bound(const std::string& name) {
     return until([&] { return !node_of(name).empty(); });
   }

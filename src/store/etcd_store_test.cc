@@ -17,6 +17,7 @@
 #include "store/store_test_support.h"
 #include "support/broken_grpc_server.h"
 #include "support/etcd_server.h"
+#include "support/eventually.h"
 #include "support/virtual_clock.h"
 
 namespace trireme::store {
@@ -49,13 +50,7 @@ class EtcdStoreTest : public ::testing::Test {
     EXPECT_TRUE(running.ok()) << running.status().to_string();
     return running.ok() ? *std::move(running) : nullptr;
   }
-  static bool eventually(const std::function<bool()>& holds) {
-    for (int i = 0; i < 2000; ++i) {
-      if (holds()) return true;
-      std::this_thread::sleep_for(10ms);
-    }
-    return false;
-  }
+  static constexpr test::Eventually eventually{};
   static std::vector<std::string> keys(const std::vector<Event>& events) {
     std::vector<std::string> found;
     for (const Event& event : events) found.push_back(event.entry.key);

@@ -8,6 +8,7 @@
 #include "api/types/apiextensionsv1.h"
 #include "base/bytes.h"
 #include "integration/support/test_api_server.h"
+#include "support/eventually.h"
 
 namespace trireme::test {
 namespace {
@@ -54,11 +55,7 @@ class CustomResources : public ::testing::Test {
   static std::string tab(std::string_view name) { return std::string(kTabs) + "/" + std::string(name); }
   /// Whether `path` is answered as `wanted` within a few seconds.
   bool soon(const std::string& path, const std::function<bool(const Answer&)>& wanted) {
-    for (int i = 0; i < 500; ++i) {
-      if (wanted(server_.get(path))) return true;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    return false;
+    return test::Eventually{.limit = std::chrono::seconds(5)}([&] { return wanted(server_.get(path)); });
   }
   bool soon(const std::string& path, int code) {
     return soon(path, [code](const Answer& answer) { return answer.status == code; });

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "integration/support/test_api_server.h"
+#include "support/eventually.h"
 
 namespace trireme::apiserver::extensions {
 namespace {
@@ -21,11 +22,8 @@ class ApiServicesTest : public testing::Test {
 
   /// Waits until the APIService exists, or no longer does: those of custom kinds follow on a thread of their own.
   bool becomes(const std::string& name, bool existing) {
-    for (int i = 0; i < 1000; ++i) {
-      if ((server_.get(std::string(kServices) + "/" + name).status == 200) == existing) return true;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    return false;
+    return test::Eventually{.limit = std::chrono::seconds(10)}(
+        [&] { return (server_.get(std::string(kServices) + "/" + name).status == 200) == existing; });
   }
 
   test::TestApiServer server_;

@@ -4,6 +4,7 @@
 #include "api/value.h"
 #include "controllers/support/custom_kinds.h"
 #include "controllers/testing/suite.h"
+#include "support/eventually.h"
 
 namespace trireme::controllers {
 namespace {
@@ -108,11 +109,7 @@ class GarbageCollectorSuite : public ControllersSuite {
     return out;
   }
   [[nodiscard]] bool until_missing(const std::string& target) {
-    for (int i = 0; i < 1000; ++i) {
-      if (send("GET", target).status == 404) return true;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    return false;
+    return test::Eventually{.limit = std::chrono::seconds(10)}([&] { return send("GET", target).status == 404; });
   }
   /// Until the collector sees the widgets that there are: it deletes one without its owner.
   [[nodiscard]] bool until_followed() {

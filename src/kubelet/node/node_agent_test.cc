@@ -8,6 +8,7 @@
 #include "api/conditions.h"
 #include "kubelet/cri/hollow_runtime.h"
 #include "net/transport.h"
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 #include "support/virtual_clock.h"
 
@@ -16,13 +17,7 @@ namespace {
 
 using api::corev1::Node;
 
-bool until(const std::function<bool()>& holds) {
-  for (int i = 0; i < 1000; ++i) {
-    if (holds()) return true;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  return false;
-}
+constexpr test::Eventually until{.limit = std::chrono::seconds(10)};
 
 class NodeAgentTest : public testing::Test {
  protected:

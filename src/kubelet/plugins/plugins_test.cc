@@ -23,6 +23,7 @@
 #include "kubelet/kubelet.h"
 #include "pod_resources.grpc.pb.h"
 #include "registration.grpc.pb.h"
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 #include "support/temp_folder.h"
 
@@ -152,10 +153,7 @@ class PluginsTest : public testing::Test {
     EXPECT_TRUE(soon(
         [&] { return linux::exists(root_.path() + "/pod-resources/kubelet.sock") && !node().metadata.uid.empty(); }));
   }
-  static bool soon(const std::function<bool()>& holds) {
-    for (int i = 0; i < 4000 && !holds(); ++i) std::this_thread::sleep_for(std::chrono::milliseconds(5));
-    return holds();
-  }
+  static constexpr test::Eventually soon{.pause = std::chrono::milliseconds(5)};
   Node node() { return client_.get<Node>("", "n1").value_or({}); }
   template <typename T>
   T create(const std::string& yaml, const char* ns = "") {

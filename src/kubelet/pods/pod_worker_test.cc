@@ -23,6 +23,7 @@
 #include "linux/mounts.h"
 #include "net/server.h"
 #include "net/transport.h"
+#include "support/eventually.h"
 #include "support/virtual_clock.h"
 
 namespace trireme::kubelet {
@@ -121,15 +122,7 @@ class PodWorkerTest : public testing::Test {
   }
 
   /// The workers' threads are real; only their clock is not.
-  template <typename Condition>
-  bool eventually(Condition condition) {
-    auto end = std::chrono::steady_clock::now() + seconds(20);
-    while (!condition()) {
-      if (std::chrono::steady_clock::now() > end) return false;
-      std::this_thread::yield();
-    }
-    return true;
-  }
+  static constexpr test::Eventually eventually{.pause = std::chrono::milliseconds(0)};
   /// Lets virtual seconds pass until the condition holds.
   template <typename Condition>
   bool passing_time(Condition condition) {

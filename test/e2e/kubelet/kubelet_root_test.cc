@@ -338,12 +338,11 @@ TEST_F(KubeletRootTest, EndsContainersOfPodsThatAreGone) {
   remove("orphan", 0);
   start_kubelet();
   auto runtime = kubelet::cri::grpc_runtime(containerd_->endpoint());
-  EXPECT_TRUE(eventually(
-      [&] {
-        auto sandboxes = runtime->list_sandboxes({{}, {{"io.kubernetes.pod.uid", pod.metadata.uid}}});
-        return sandboxes.ok() && sandboxes->empty();
-      },
-      seconds(45)));
+  constexpr test::Eventually patiently{.limit = seconds(45), .pause = eventually.pause};
+  EXPECT_TRUE(patiently([&] {
+    auto sandboxes = runtime->list_sandboxes({{}, {{"io.kubernetes.pod.uid", pod.metadata.uid}}});
+    return sandboxes.ok() && sandboxes->empty();
+  }));
 }
 
 TEST_F(KubeletRootTest, LivenessAndReadinessProbes) {

@@ -15,6 +15,7 @@
 #include "client/client.h"
 #include "containerd_instance.h"
 #include "kubelet/kubelet.h"
+#include "support/eventually.h"
 
 namespace trireme::test {
 
@@ -44,15 +45,8 @@ class NodeSuite : public testing::Test {
   static std::string cgroup_root();
 
   /// Waits for a condition of the real world, which no clock of ours drives.
-  template <typename Condition>
-  static bool eventually(Condition condition, std::chrono::seconds limit = std::chrono::seconds(40)) {
-    const auto end = std::chrono::steady_clock::now() + limit;
-    while (!condition()) {
-      if (std::chrono::steady_clock::now() > end) return false;
-      std::this_thread::sleep_for(std::chrono::milliseconds(5));
-    }
-    return true;
-  }
+  static constexpr test::Eventually eventually{.limit = std::chrono::seconds(40),
+                                               .pause = std::chrono::milliseconds(5)};
 
   /// One container "main" of the busybox image; a second is enough to end it.
   static Pod make_pod(const std::string& name, std::vector<std::string> command);

@@ -14,6 +14,7 @@
 #include "net/transport.h"
 #include "proxy/proxy.h"
 #include "proxy/testing/objects.h"
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 #include "support/wires.h"
 
@@ -102,14 +103,7 @@ class ProxyProcessRootTest : public ::testing::Test {
     return created.ok() ? created->spec.cluster_ip : std::string();
   }
   /// Until the answer is as wanted, for ten seconds at most.
-  [[nodiscard]] bool until(const std::function<bool()>& holds) {
-    auto end = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (!holds()) {
-      if (std::chrono::steady_clock::now() > end) return false;
-      std::this_thread::sleep_for(std::chrono::milliseconds(20));
-    }
-    return true;
-  }
+  static constexpr test::Eventually until{.limit = std::chrono::seconds(10), .pause = std::chrono::milliseconds(20)};
 
   void move_endpoint(const std::string& name, const std::string& node) {
     auto slice = client_->get<testing::EndpointSlice>("default", name);
