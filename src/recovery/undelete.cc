@@ -166,6 +166,7 @@ class Dependents {
                    found_.push_back(*std::move(object));
                  }));
     }
+    if (text_at(root_.object, {"kind"}) == "Namespace") add_default_account();
     // Pods start when what they read is there.
     std::stable_partition(found_.begin(), found_.end(), [](const Value& object) {
       const std::string version = text_at(object, {"apiVersion"});
@@ -179,6 +180,19 @@ class Dependents {
   const std::vector<std::string>& unreadable() const { return unreadable_; }
 
  private:
+  /// A controller makes a blank one as soon as the namespace is back, so its key does not count as deleted.
+  void add_default_account() {
+    const std::string key =
+        fmt::format("/registry/serviceaccounts/{}/default", text_at(root_.object, {"metadata", "name"}));
+    for (const PastVersion& version : readable_versions(data_, key, kVersionsRead).value_or({})) {
+      auto account = backup::stored_object(*version.value);
+      if (!version.deleted || version.ended < root_.deletion_began || !account.ok() ||
+          backup::returns_by_itself(*account))
+        continue;
+      if (owners_.insert(text_at(*account, {"metadata", "uid"})).second) found_.push_back(*std::move(account));
+    }
+  }
+
   bool belongs(const Value& object) const {
     const std::string kind = text_at(root_.object, {"kind"});
     if (text_at(object, {"metadata", "uid"}) == text_at(root_.object, {"metadata", "uid"})) return false;
