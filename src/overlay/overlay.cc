@@ -1,7 +1,6 @@
 #include "overlay/overlay.h"
 
 #include <fmt/format.h>
-#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,11 +16,10 @@
 
 #include "base/log.h"
 #include "base/thread_name.h"
-#include "base/wakeup.h"
 #include "client/work_queue.h"
 #include "linux/file.h"
 #include "linux/netlink_monitor.h"
-#include "linux/nft.h"
+#include "linux/nft_watcher.h"
 #include "overlay/applier.h"
 #include "overlay/files.h"
 #include "overlay/forward.h"
@@ -73,10 +71,7 @@ class RunningOverlay final : public Overlay {
   ~RunningOverlay() override {
     leases_->stop();
     queue_.shut_down();
-    if (nft_thread_.joinable()) {
-      nft_wake_->notify();
-      nft_thread_.join();
-    }
+    nft_watcher_.reset();
     monitor_.reset();
     worker_.request_stop();
     if (worker_.joinable()) worker_.join();
@@ -307,27 +302,19 @@ class RunningOverlay final : public Overlay {
   Status watch_rules() {
     TRY_ASSIGN(auto socket, nft::Socket::open());
     nft_.emplace(std::move(socket));
-    TRY_ASSIGN(auto monitor, nft::Monitor::open(nft_->port_id()));
-    nft_monitor_.emplace(std::move(monitor));
-    if (!nft_wake_.emplace().valid()) return linux::errno_status("watch", "nftables", errno);
-    nft_thread_ = std::thread([this] {
-      name_thread("overlay-nft");
-      std::array<pollfd, 2> waiting{pollfd{nft_monitor_->fd(), POLLIN, 0}, pollfd{nft_wake_->fd(), POLLIN, 0}};
-      while (true) {
-        if (::poll(waiting.data(), waiting.size(), -1) < 0 && errno != EINTR) return;
-        if (waiting[1].revents != 0) return;
-        for (const nft::Monitor::Event& event : nft_monitor_->read()) {
-          const bool lost = event.what == nft::Monitor::What::kOverrun;
-          const bool deleted = event.what == nft::Monitor::What::kDeleted;
-          const bool ours = deleted && event.table.name == options_.masquerade_table;
-          const bool forward = options_.forward_rules && concerns_forwarding(event.table) &&
-                               (deleted || event.what == nft::Monitor::What::kChainAdded);
-          if (lost || ours) rules_touched_ = true;
-          if (lost || forward) forward_touched_ = true;
-          if (lost || ours || forward) queue_.add(kSync);
-        }
+    const auto on_change = [this](const std::vector<nft::Monitor::Event>& events, const std::stop_token& /*stop*/) {
+      for (const nft::Monitor::Event& event : events) {
+        const bool lost = event.what == nft::Monitor::What::kOverrun;
+        const bool deleted = event.what == nft::Monitor::What::kDeleted;
+        const bool ours = deleted && event.table.name == options_.masquerade_table;
+        const bool forward = options_.forward_rules && concerns_forwarding(event.table) &&
+                             (deleted || event.what == nft::Monitor::What::kChainAdded);
+        if (lost || ours) rules_touched_ = true;
+        if (lost || forward) forward_touched_ = true;
+        if (lost || ours || forward) queue_.add(kSync);
       }
-    });
+    };
+    TRY_ASSIGN(nft_watcher_, nft::Watcher::start("overlay-nft", nft_->port_id(), on_change));
     return {};
   }
 
@@ -355,9 +342,7 @@ class RunningOverlay final : public Overlay {
   std::atomic<bool> rules_touched_ = true;
   std::atomic<bool> forward_touched_ = true;
   std::optional<nft::Socket> nft_;
-  std::optional<nft::Monitor> nft_monitor_;
-  std::optional<Wakeup> nft_wake_;
-  std::thread nft_thread_;
+  std::unique_ptr<nft::Watcher> nft_watcher_;
   std::unique_ptr<linux::NetlinkMonitor> monitor_;
   std::jthread worker_;
 };

@@ -1,20 +1,15 @@
 #include "policy/kernel_table.h"
 
 #include <netinet/in.h>
-#include <poll.h>
-#include <unistd.h>
 
 #include <array>
 #include <map>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "base/log.h"
-#include "base/thread_name.h"
-#include "base/wakeup.h"
 #include "linux/netlink_client.h"
-#include "linux/nft.h"
+#include "linux/nft_watcher.h"
 #include "policy/compile.h"
 
 namespace trireme::policy {
@@ -228,24 +223,12 @@ void add_changes(nft::Batch& batch, const Changes& changes, bool with_base_chain
 
 class KernelTableImpl final : public KernelTable {
  public:
-  KernelTableImpl(nft::Socket socket, linux::Netlink netlink, nft::Monitor monitor, Wakeup wake,
-                  std::function<void()> on_lost)
-      : socket_(std::move(socket)),
-        netlink_(std::move(netlink)),
-        monitor_(std::move(monitor)),
-        wake_(std::move(wake)),
-        on_lost_(std::move(on_lost)) {
+  KernelTableImpl(nft::Socket socket, linux::Netlink netlink, std::unique_ptr<nft::Watcher> watcher)
+      : socket_(std::move(socket)), netlink_(std::move(netlink)), watcher_(std::move(watcher)) {
     // What an earlier run knew holds until it is told of the pods again.
     if (const auto known = socket_.elements(table(), bridges_set().name); known.ok()) {
       for (const nft::Element& element : *known) bridges_.insert(element.key);
     }
-    watcher_ = named_thread("policy-nft", [this](std::stop_token stop) { watch(std::move(stop)); });
-  }
-
-  ~KernelTableImpl() override {
-    watcher_.request_stop();
-    wake_.notify();
-    watcher_.join();
   }
 
   Status replace(const Changes& everything) override {
@@ -303,31 +286,11 @@ class KernelTableImpl final : public KernelTable {
     return std::string();
   }
 
-  void watch(std::stop_token stop) {
-    std::array<pollfd, 2> waits{{{monitor_.fd(), POLLIN, 0}, {wake_.fd(), POLLIN, 0}}};
-    while (!stop.stop_requested()) {
-      if (::poll(waits.data(), waits.size(), -1) < 0 && errno != EINTR) {
-        log::error("Cannot monitor network policy rules for changes by other programs", {{"errno", errno}});
-        return;
-      }
-      if (stop.stop_requested()) return;
-      bool lost = false;
-      for (const nft::Monitor::Event& event : monitor_.read()) {
-        lost = lost || event.what == nft::Monitor::What::kOverrun ||
-               (event.what == nft::Monitor::What::kDeleted && event.table == table());
-      }
-      if (lost) on_lost_();
-    }
-  }
-
   nft::Socket socket_;
   linux::Netlink netlink_;
   std::set<std::string> bridges_;
   bool stands_ = false;
-  nft::Monitor monitor_;
-  const Wakeup wake_;
-  const std::function<void()> on_lost_;
-  std::jthread watcher_;
+  const std::unique_ptr<nft::Watcher> watcher_;
 };
 
 }  // namespace
@@ -335,11 +298,12 @@ class KernelTableImpl final : public KernelTable {
 Result<std::unique_ptr<KernelTable>> KernelTable::open(std::function<void()> on_lost) {
   TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
   TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
-  TRY_ASSIGN(nft::Monitor monitor, nft::Monitor::open(socket.port_id()));
-  Wakeup wake;
-  if (!wake.valid()) return Status::internal("eventfd failed");
-  return std::unique_ptr<KernelTable>(std::make_unique<KernelTableImpl>(
-      std::move(socket), std::move(netlink), std::move(monitor), std::move(wake), std::move(on_lost)));
+  const auto on_change = [on_lost = std::move(on_lost)](const auto& events, const std::stop_token& /*stop*/) {
+    if (nft::has_deletion(events, table().name)) on_lost();
+  };
+  TRY_ASSIGN(auto watcher, nft::Watcher::start("policy-nft", socket.port_id(), on_change));
+  return std::unique_ptr<KernelTable>(
+      std::make_unique<KernelTableImpl>(std::move(socket), std::move(netlink), std::move(watcher)));
 }
 
 Result<std::vector<PolicyCount>> policy_counts() {
