@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "linux/process.h"
+#include "linux/rotate_log.h"
 
 namespace trireme::linux {
 namespace {
@@ -19,6 +20,8 @@ namespace {
 constexpr Duration kFirstRestart = std::chrono::milliseconds(200);
 constexpr Duration kLastRestart = std::chrono::seconds(30);
 constexpr Duration kHealthy = std::chrono::seconds(10);  // ran this long: the next restart is soon again
+constexpr int64_t kLogLimit = int64_t{10} << 20;
+constexpr std::chrono::milliseconds kLogCheck = std::chrono::minutes(1);
 
 }  // namespace
 
@@ -57,7 +60,11 @@ void ProcessKeeper::run(const std::stop_token& stop) {
     bool ended = pid > 0 && !process.valid() && errno == ESRCH;
     if (!ended) {
       pollfd entries[] = {{wake_.fd(), POLLIN, 0}, {process.get(), POLLIN, 0}};
-      ::poll(entries, 2, -1);
+      do {
+        if (const Status rotated = rotate_log(log_file_, kLogLimit); !rotated.ok()) {
+          log::warning("The log of " + name_ + " could not be rotated", {{"error", rotated}});
+        }
+      } while (::poll(entries, 2, static_cast<int>(kLogCheck.count())) == 0);
       wake_.clear();
       ended = entries[1].revents != 0;
     }

@@ -21,7 +21,7 @@ class ProcessKeeper {
   /// Starts the process anew and returns its id. Called on the keeper's thread.
   using Restart = std::function<Result<pid_t>()>;
 
-  /// `name` and `log_file` are for the log.
+  /// `name` is for messages. `log_file` is the process's log, which is rotated within a minute of reaching 10 MiB.
   ProcessKeeper(std::string name, std::string log_file, std::shared_ptr<Clock> clock, Restart restart);
   /// The process goes on.
   ~ProcessKeeper();
