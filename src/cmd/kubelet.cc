@@ -18,6 +18,7 @@
 #include "kubelet/config/validation.h"
 #include "kubelet/node/machine.h"
 #include "linux/file.h"
+#include "linux/service_manager.h"
 #include "node/policy_hooks.h"
 
 namespace trireme::cmd {
@@ -104,6 +105,7 @@ int kubelet(const std::vector<std::string>& words) {
     return {};
   });
   health.reset();
+  if (running && linux::machine_is_shutting_down()) running->stop_containers();
   running.reset();
   return status.ok() ? 0 : components::fail("kubelet", status);
 }

@@ -41,6 +41,9 @@ class Kubelet {
   virtual uint16_t port() const = 0;
   /// The node's addresses have changed: its status tells at once, pods with their next report. Thread-safe.
   virtual void set_addresses(std::vector<std::string> addresses) = 0;
+  /// For a shutdown of the machine: stops all containers, with their hooks and at most a minute of their grace periods.
+  /// The pods stay as they are in the API and restart after the boot. The kubelet starts nothing afterwards.
+  virtual void stop_containers() = 0;
   /// Pods known to the node that are not gone yet.
   virtual size_t pod_count() const = 0;
 };

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "base/descriptor.h"
+#include "linux/process.h"
 
 namespace trireme::linux {
 
@@ -27,6 +28,16 @@ void notify_service_manager(std::string_view state) {
   // Without an answer: a manager that is not there any more needs no notice.
   (void)::sendto(socket.get(), state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&address),
                  size);
+}
+
+bool runs_as_service() { return std::getenv(kNotifySocket.data()) != nullptr; }
+
+bool machine_is_shutting_down() {
+  if (!runs_as_service()) return false;
+  // systemctl needs no D-Bus daemon, which may have stopped already.
+  const auto state =
+      run_program({"systemctl", "show", "--property=SystemState", "--value"}, {.timeout = std::chrono::seconds(10)});
+  return state.ok() && state->starts_with("stopping");
 }
 
 }  // namespace trireme::linux

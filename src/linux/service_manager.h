@@ -12,4 +12,10 @@ inline constexpr std::string_view kNotifySocket = "NOTIFY_SOCKET";
 /// Does nothing when no service manager asked for it.
 void notify_service_manager(std::string_view state);
 
+/// Whether a service manager has started this process and waits for its notices.
+bool runs_as_service();
+
+/// Whether systemd is shutting the machine down. False for a process that does not run as a service.
+bool machine_is_shutting_down();
+
 }  // namespace trireme::linux

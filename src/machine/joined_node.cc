@@ -18,6 +18,7 @@
 #include "join/discovery.h"
 #include "join/node_certificates.h"
 #include "linux/file.h"
+#include "linux/service_manager.h"
 #include "node/address_watcher.h"
 #include "node/ingress.h"
 #include "node/membership.h"
@@ -241,9 +242,12 @@ Status start(JoinedNode& joined, const cluster::ClusterOptions& node) {
   const auto started = std::chrono::steady_clock::now();
   TRY(joined.start());
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - started);
-  fmt::print(
-      "Ready after {} ms. `trireme join` without arguments starts this node again. {}\n", taken.count(),
-      node.stop_pods ? "Ctrl-C stops it." : "Ctrl-C stops it; containers go on until the next start finds them.");
+  if (linux::runs_as_service()) {
+    fmt::print("Ready after {} ms.\n", taken.count());
+  } else {
+    fmt::print("Ready after {} ms. `trireme join` without arguments starts this node again. {}\n", taken.count(),
+               node.stop_pods ? "Ctrl-C stops it." : "Ctrl-C stops it; containers keep running.");
+  }
   std::fflush(stdout);
   return {};
 }

@@ -25,6 +25,7 @@
 #include "join/cluster_info.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
+#include "linux/service_manager.h"
 #include "machine/start_checks.h"
 #include "net/x509.h"
 #include "node/address_watcher.h"
@@ -278,11 +279,13 @@ Status start(Cluster& cluster, const cluster::ClusterOptions& options) {
   const auto started = std::chrono::steady_clock::now();
   TRY(cluster.start());
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - started);
-  fmt::print("Ready after {} ms. In another terminal:\n\n  export KUBECONFIG={}\n  kubectl get nodes\n\n{}\n",
-             taken.count(), options.kubeconfig_file(),
-             options.no_node || options.stop_pods
-                 ? "Ctrl-C stops it."
-                 : "Ctrl-C stops it; containers go on until the next start finds them.");
+  if (linux::runs_as_service()) {
+    fmt::print("Ready after {} ms. The administrator's kubeconfig is {}\n", taken.count(), options.kubeconfig_file());
+  } else {
+    fmt::print("Ready after {} ms. In another terminal:\n\n  export KUBECONFIG={}\n  kubectl get nodes\n\n{}\n",
+               taken.count(), options.kubeconfig_file(),
+               options.no_node || options.stop_pods ? "Ctrl-C stops it." : "Ctrl-C stops it; containers keep running.");
+  }
   if (options.many_machines) print_join_command(cluster, first_start);
   std::fflush(stdout);
   return {};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/thread_name.h"
 #include "kubelet/node/node_status.h"
 #include "kubelet/spec/priority.h"
 #include "linux/systemd.h"
@@ -12,6 +13,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kShutdownCheck{100};
 constexpr std::chrono::seconds kLogindRetry{30};
+/// systemd gives a service 90 seconds to stop.
+constexpr std::chrono::seconds kLongestGrace{60};
 /// After the last pod, for its status to reach the API server.
 constexpr std::chrono::seconds kLastStatusWait{1};
 
@@ -43,6 +46,15 @@ void end_pods_for_shutdown(PodManager& pods, const std::vector<ShutdownStage>& s
     while (!std::ranges::all_of(ending, &PodWorker::has_ended) && clock.monotonic() < deadline) {
       if (!clock.sleep_for(kShutdownCheck, stop)) return;
     }
+  }
+}
+
+void stop_containers_for_shutdown(PodManager& pods) {
+  log::info("The machine shuts down; stopping containers");
+  pods.stop();
+  std::vector<std::jthread> stops;
+  for (const auto& worker : pods.workers()) {
+    stops.push_back(named_thread("shutdown", [worker] { worker->stop_containers(kLongestGrace); }));
   }
 }
 

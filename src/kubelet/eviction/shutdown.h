@@ -16,6 +16,9 @@ std::vector<ShutdownStage> shutdown_stages(const KubeletOptions& options);
 void end_pods_for_shutdown(PodManager& pods, const std::vector<ShutdownStage>& stages, Clock& clock,
                            const std::stop_token& stop);
 
+/// See Kubelet::stop_containers.
+void stop_containers_for_shutdown(PodManager& pods);
+
 /// Delays each shutdown of the machine until the pods have ended; returns at `stop`. `on_change` is called when
 /// `pods.shuts_down()` has changed.
 void follow_shutdowns(NodeServices& node, PodManager& pods, const std::function<void()>& on_change,

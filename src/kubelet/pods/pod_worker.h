@@ -54,6 +54,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void restore_readiness();
   /// No further runs; one that is under way returns as soon as it can.
   void stop();
+  /// After `stop`: stops the containers and the sandbox without reporting it. Blocks, unlike the other calls.
+  void stop_containers(std::chrono::seconds longest_grace);
 
   std::shared_ptr<const api::corev1::Pod> pod() const;
   /// `pod()` with the resources that the node has allocated to it.

@@ -99,6 +99,14 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds gr
   return first_failure(results);
 }
 
+void PodWorker::stop_containers(seconds longest_grace) {
+  const std::shared_ptr<const Pod> current = pod();
+  const auto runtime = node_.observer.observe(uid_);
+  if (!runtime.ok() || has_ended()) return;
+  (void)stop_all(*current, *runtime, std::min(grace_of(*current), longest_grace),
+                 "Stopping container {} for a shutdown");
+}
+
 void PodWorker::forget_containers(const std::vector<std::string>& ids) {
   for (const std::string& id : ids) {
     termination_messages_.erase(id);
