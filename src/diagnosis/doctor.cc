@@ -161,7 +161,8 @@ class Doctor {
     std::vector<std::pair<int, const char*>> ports;
     if (!linux::exists(options_.membership_file())) ports.emplace_back(options_.https_port, "--https-port");
     if (!options_.no_node) ports.emplace_back(options_.kubelet_port, "--kubelet-port");
-    if (options_.ingress)
+    // The cluster's own nginx keeps its ports while the cluster is stopped.
+    if (options_.ingress && !linux::executable_of(linux::read_pid_file(options_.ingress_folder() + "/nginx.pid")))
       ports.insert(ports.end(), {{options_.ingress_http_port, "--ingress-http-port"},
                                  {options_.ingress_https_port, "--ingress-https-port"}});
     for (const auto& [port, flag] : started_ ? decltype(ports)() : ports) {
@@ -195,7 +196,10 @@ class Doctor {
       if (const auto plugins = node::cni_program_folder(options_.cni_bin_dir); !plugins.ok())
         add("runtime", Level::kProblem, plugins.status().message());
       if (!started_) return otherwise("runtime", "containerd, runc and the CNI plugins are installed");
-      endpoint = "unix://" + options_.containerd_folder() + "/containerd.sock";
+      // The units of the single components use the machine's own containerd.
+      const bool has_own = linux::exists(options_.containerd_folder());
+      endpoint = has_own ? "unix://" + options_.containerd_folder() + "/containerd.sock"
+                         : "unix:///run/containerd/containerd.sock";
     }
     const auto runtime = kubelet::check_runtime(*kubelet::cri::grpc_runtime(endpoint), endpoint);
     if (!runtime.ok()) return add("runtime", Level::kProblem, runtime.status().message());

@@ -94,9 +94,12 @@ class IngressControllerImpl final : public IngressController {
     TRY(linux::make_dirs(options_.folder, 0700));
     TRY(linux::make_dirs(options_.folder + "/certs", 0700));
     TRY(make_default_certificate());
-    TRY_ASSIGN(nginx_, Nginx::create(options_.folder, deps_.clock));
-    // nginx itself would go on trying, and another server would answer in its place.
-    for (const int port : {options_.http_port, options_.https_port}) TRY(check_free(options_.address, port));
+    const std::string listen = fmt::format("{} {} {}\n", options_.address, options_.http_port, options_.https_port);
+    TRY_ASSIGN(nginx_, Nginx::create(options_.folder, listen, deps_.clock));
+    if (nginx_->pid() == 0) {
+      // nginx itself would keep trying, and another server would answer in its place.
+      for (const int port : {options_.http_port, options_.https_port}) TRY(check_free(options_.address, port));
+    }
     factory_.informer<EndpointSlice>().add_index(
         kByService, [](const EndpointSlice& slice) { return std::vector<std::string>{api::service_key(slice)}; });
     on_change<Ingress>([](const Ingress&) { return true; });
@@ -112,6 +115,7 @@ class IngressControllerImpl final : public IngressController {
     return {};
   }
 
+  void leave_running() override { nginx_->leave_running(); }
   int reloads() const override { return reloads_; }
 
   void set_published(std::vector<std::string> addresses) override {

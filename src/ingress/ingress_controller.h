@@ -32,9 +32,11 @@ class IngressController {
  public:
   /// NotFound when nginx is not installed. Returns when the informers and nginx have been started.
   static Result<std::unique_ptr<IngressController>> start(IngressOptions options, IngressDeps deps);
-  /// Stops nginx, too.
+  /// Stops nginx, too, unless `leave_running` was called.
   virtual ~IngressController() = default;
 
+  /// nginx will outlive the controller and serve its last configuration, until the next controller takes it over.
+  virtual void leave_running() = 0;
   /// This node's addresses have changed: they take the place of `published`. Thread-safe.
   virtual void set_published(std::vector<std::string> addresses) = 0;
   /// How often nginx took a new configuration over.

@@ -2,11 +2,14 @@
 
 #include <fmt/format.h>
 #include <signal.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 
 #include "linux/file.h"
+#include "linux/process.h"
 
 namespace trireme::ingress {
 namespace {
@@ -41,25 +44,44 @@ std::string complaint(const Status& status, const std::string& file) {
   return first.substr(0, first.find(" in " + file));
 }
 
+bool is_master_in(const std::string& folder, pid_t pid) {
+  const auto names_folder = [&](const std::string& word) { return word.find(folder) != std::string::npos; };
+  return pid != 0 && is_nginx(pid) && std::ranges::any_of(linux::command_line_of(pid), names_folder);
+}
+
+bool runs_installed_program(pid_t pid) {
+  std::error_code error;
+  return std::filesystem::equivalent(fmt::format("/proc/{}/exe", pid), program().value_or(""), error);
+}
+
 }  // namespace
 
 void Nginx::end_leftover(const std::string& folder) {
   const pid_t pid = linux::read_pid_file(folder + "/nginx.pid");
   if (pid == 0) return;
   if (!linux::executable_of(pid)) return end_workers(pid);  // killed
-  if (!is_nginx(pid)) return;
-  const std::vector<std::string> words = linux::command_line_of(pid);
-  const bool ours = std::any_of(words.begin(), words.end(),
-                                [&](const std::string& word) { return word.find(folder) != std::string::npos; });
-  if (ours) linux::terminate_process(pid, kStopGrace);
+  if (is_master_in(folder, pid)) linux::terminate_process(pid, kStopGrace);
 }
 
-Result<std::unique_ptr<Nginx>> Nginx::create(std::string folder, std::shared_ptr<Clock> clock) {
+Result<std::unique_ptr<Nginx>> Nginx::create(std::string folder, const std::string& listen,
+                                             std::shared_ptr<Clock> clock) {
   if (!program()) {
     return Status::not_found("nginx is not installed; on Debian: apt-get install nginx-light");
   }
-  end_leftover(folder);
+  const std::string listen_file = folder + "/listen";
+  const pid_t left = linux::read_pid_file(folder + "/nginx.pid");
+  const bool takes_over = is_master_in(folder, left) && runs_installed_program(left) &&
+                          linux::read_file(listen_file).value_or("") == listen;
+  if (!takes_over) {
+    end_leftover(folder);
+    TRY(linux::write_file(listen_file, listen));
+  }
   std::unique_ptr<Nginx> nginx(new Nginx(std::move(folder), std::move(clock)));
+  if (takes_over) {
+    const std::lock_guard lock(nginx->mutex_);
+    nginx->pid_ = left;
+    nginx->keeper_->watch(left);
+  }
   return nginx;
 }
 
@@ -67,28 +89,31 @@ Nginx::Nginx(std::string folder, std::shared_ptr<Clock> clock)
     : folder_(std::move(folder)),
       keeper_(std::in_place, "nginx", folder_ + "/error.log", std::move(clock), [this]() -> Result<pid_t> {
         const std::lock_guard lock(mutex_);
-        if (!process_->running()) TRY(spawn());
-        return process_->pid();
+        if (!is_nginx(pid_)) TRY(spawn());
+        return pid_;
       }) {}
 
 Nginx::~Nginx() {
   keeper_.reset();  // first: it could be about to start another
-  if (process_) process_->terminate(kStopGrace);
+  if (!leaves_running_ && pid_ != 0 && is_nginx(pid_)) linux::terminate_process(pid_, kStopGrace);
 }
 
 pid_t Nginx::pid() const {
   const std::lock_guard lock(mutex_);
-  return process_ ? process_->pid() : 0;
+  return pid_;
 }
 
 Status Nginx::spawn() {
-  if (process_) end_workers(process_->pid());
+  if (pid_ != 0) {
+    ::waitpid(pid_, nullptr, WNOHANG);
+    end_workers(pid_);
+  }
   linux::SpawnOptions options;
   options.arguments = command(folder_, folder_ + "/nginx.conf");
   options.log_file = folder_ + "/error.log";
   options.new_session = true;
-  TRY_ASSIGN(auto process, linux::ChildProcess::spawn(options));
-  process_.emplace(std::move(process));
+  TRY_ASSIGN(const auto process, linux::ChildProcess::spawn(options));
+  pid_ = process.pid();
   return {};
 }
 
@@ -106,12 +131,12 @@ Status Nginx::apply(const std::string& configuration) {
   TRY(check(configuration));
   TRY(linux::replace_file(folder_ + "/nginx.conf", configuration, 0600));
   const std::lock_guard lock(mutex_);
-  if (process_ && process_->running()) {
-    ::kill(process_->pid(), SIGHUP);
+  if (pid_ != 0 && is_nginx(pid_)) {
+    ::kill(pid_, SIGHUP);
     return {};
   }
   TRY(spawn());
-  keeper_->watch(process_->pid());
+  keeper_->watch(pid_);
   return {};
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <functional>
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -8,27 +8,31 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "linux/process.h"
 #include "linux/process_keeper.h"
 
 namespace trireme::ingress {
 
-/// One nginx, a child process, with a configuration of its own. Comes back when it ends. Thread-safe.
+/// One nginx with a configuration of its own. It is restarted when it ends. Thread-safe.
 class Nginx {
  public:
-  /// `folder` must exist. Ends an nginx that an earlier process left behind there. NotFound when nginx is not
-  /// installed.
-  static Result<std::unique_ptr<Nginx>> create(std::string folder, std::shared_ptr<Clock> clock);
-  /// Ends it.
+  /// `folder` must exist. Takes over the nginx that an earlier process left there, if that one was started with the
+  /// same `listen` text and its program has not been upgraded; else it is ended. NotFound when nginx is not installed.
+  static Result<std::unique_ptr<Nginx>> create(std::string folder, const std::string& listen,
+                                               std::shared_ptr<Clock> clock);
+  /// Ends nginx, unless `leave_running` was called.
   ~Nginx();
-  /// Ends one that a killed process left behind: it would keep the ports.
+  /// Ends the nginx that an earlier process left in `folder`.
   static void end_leftover(const std::string& folder);
+
+  /// nginx will outlive this object, with its last configuration.
+  void leave_running() { leaves_running_ = true; }
 
   /// BadRequest with nginx's words when it refuses the configuration.
   Status check(const std::string& configuration) const;
   /// Has nginx check the configuration, then starts it or lets it take the new one over: connections go on. When it is
   /// refused everything stays as it was.
   Status apply(const std::string& configuration);
+  /// 0 while none was started or taken over.
   pid_t pid() const;
 
  private:
@@ -37,7 +41,8 @@ class Nginx {
 
   const std::string folder_;
   mutable std::mutex mutex_;
-  std::optional<linux::ChildProcess> process_;
+  pid_t pid_ = 0;
+  std::atomic<bool> leaves_running_ = false;
   std::optional<linux::ProcessKeeper> keeper_;  ///< Ends before the process.
 };
 

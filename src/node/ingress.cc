@@ -21,7 +21,10 @@ Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const clu
   ingress.max_rules = options.ingress_max_rules;
   ingress.published = options.node_addresses();
   auto raw = std::make_shared<client::RawClient>(std::move(transport), "trireme-ingress");
-  return ingress::IngressController::start(std::move(ingress), {std::move(raw), std::move(clock)});
+  TRY_ASSIGN(auto controller,
+             ingress::IngressController::start(std::move(ingress), {std::move(raw), std::move(clock)}));
+  if (!options.stop_pods) controller->leave_running();
+  return controller;
 }
 
 std::string missing_ingress_grant(const cluster::ClusterOptions& options, std::shared_ptr<net::Transport> transport) {
