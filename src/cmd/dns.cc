@@ -6,6 +6,7 @@
 #include "cmd/commands.h"
 #include "components/component.h"
 #include "components/connect.h"
+#include "linux/file.h"
 
 namespace trireme::cmd {
 
@@ -17,13 +18,17 @@ int dns(const std::vector<std::string>& words) {
   dns_options.addresses = {"10.96.0.10"};
   dns_options.ranges = {"10.96.0.0/16", "10.244.0.0/16"};
   bool remove = false;
+  bool fallback = false;
+  std::string ready_file;
   flags.add("cluster-dns", &dns_options.addresses, "addresses to serve; they are put on the loopback interface");
   flags.add("cluster-domain", &dns_options.domain, "domain of the cluster");
   flags.add("reverse-ranges", &dns_options.ranges, "networks of services and pods");
   flags.add("resolv-conf", &dns_options.resolv_conf, "file that names the servers for all other names");
   flags.add("dns-upstream", &dns_options.upstreams, "ask these servers instead");
   flags.add("dns-stub-domain", &dns_options.stub_domains, "DOMAIN=ADDRESS[,ADDRESS]; may be repeated");
-  flags.add("state-dir", &dns_options.folder, "folder that remembers which addresses were put up");
+  flags.add("state-dir", &dns_options.folder, "folder of the saved names and the assigned addresses");
+  flags.add("fallback", &fallback, "serve only the saved names, without an API server");
+  flags.add("ready-file", &ready_file, "create this file when names are served");
   flags.add("remove", &remove, "take the addresses away again, and end");
   if (const auto code = components::parse(flags, words, options, "dns")) return *code;
   if (remove) {
@@ -33,10 +38,14 @@ int dns(const std::vector<std::string>& words) {
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<node::NodeDns> running;
   Status status = components::run_until_signal([&](const std::stop_token&) -> Status {
-    TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(options.kubeconfig, "trireme-dns"));
-    informers = std::make_unique<client::InformerFactory>(raw, real_clock());
-    TRY_ASSIGN(running, node::NodeDns::start(dns_options, *informers, real_clock()));
-    informers->start();
+    if (!fallback) {
+      TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(options.kubeconfig, "trireme-dns"));
+      informers = std::make_unique<client::InformerFactory>(raw, real_clock());
+    }
+    TRY_ASSIGN(running, node::NodeDns::start(dns_options, informers.get(), real_clock()));
+    if (informers) informers->start();
+    // A full disk does not keep names from being served.
+    if (!ready_file.empty()) static_cast<void>(linux::write_file(ready_file, ""));
     return {};
   });
   running.reset();

@@ -5,12 +5,13 @@
 #include <algorithm>
 #include <atomic>
 #include <thread>
+#include <utility>
 
 #include "base/log.h"
 #include "base/thread_name.h"
-#include "client/informer_factory.h"
 #include "dns/forwarder.h"
 #include "dns/loop.h"
+#include "dns/record_feed.h"
 #include "dns/responder.h"
 #include "dns/tcp_server.h"
 #include "dns/udp_worker.h"
@@ -19,15 +20,9 @@
 namespace trireme::dns {
 namespace {
 
-/// What the informers' handlers hold on to: they outlive the server.
-struct Followed {
-  SharedRecords records;
-};
-
 class DnsServerImpl final : public DnsServer, net::Handler {
  public:
-  DnsServerImpl(DnsOptions options, DnsDeps deps)
-      : options_(std::move(options)), deps_(std::move(deps)), followed_(std::make_shared<Followed>()) {}
+  DnsServerImpl(DnsOptions options, DnsDeps deps) : options_(std::move(options)), deps_(std::move(deps)) {}
 
   ~DnsServerImpl() override {
     http_.reset();
@@ -50,6 +45,10 @@ class DnsServerImpl final : public DnsServer, net::Handler {
     }
     TRY_ASSIGN(forward.stub_domains, parse_stub_domains(options_.stub_domains));
     TRY_ASSIGN(loop_, Loop::create(deps_.clock));
+    // The serial number must not go back when the process restarts.
+    const auto now = std::chrono::duration_cast<std::chrono::seconds>(deps_.clock->now().time_since_epoch()).count();
+    feed_ = std::make_unique<RecordFeed>(deps_.informers, std::exchange(deps_.saved_state, {}), deps_.save,
+                                         static_cast<uint32_t>(now));
 
     int count = options_.workers;
     if (count <= 0) count = std::clamp(static_cast<int>(std::thread::hardware_concurrency()), 1, 4);
@@ -67,10 +66,12 @@ class DnsServerImpl final : public DnsServer, net::Handler {
       listeners.push_back(std::move(listener));
       v6.push_back(address.v6);
       forward.own.push_back(endpoint);
+      if (options_.public_port != 0) forward.own.push_back({address, options_.public_port});
       options_.port = endpoint.port;
     }
     forwarder_ = std::make_unique<Forwarder>(*loop_, std::move(forward));
-    responder_ = std::make_unique<Responder>(followed_->records, zones_, *forwarder_, [this] { return synced(); });
+    responder_ =
+        std::make_unique<Responder>(feed_->records(), zones_, *forwarder_, [this] { return feed_->complete(); });
     TcpOptions tcp;
     tcp.max_connections = options_.max_tcp_connections;
     tcp_ = std::make_unique<TcpServer>(*loop_, *responder_, tcp);
@@ -80,7 +81,6 @@ class DnsServerImpl final : public DnsServer, net::Handler {
     for (auto& sockets : datagrams) {
       workers_.push_back(std::make_unique<UdpWorker>(std::move(sockets), v6, *responder_, deps_.clock));
     }
-    follow();
     thread_ = std::thread([this] {
       name_thread("dns");
       loop_->run();
@@ -92,7 +92,8 @@ class DnsServerImpl final : public DnsServer, net::Handler {
 
   uint16_t port() const override { return options_.port; }
   uint16_t metrics_port() const override { return http_ ? http_->port() : 0; }
-  bool synced() const override { return services_->synced() && slices_->synced() && namespaces_->synced(); }
+  bool synced() const override { return feed_->synced(); }
+  void save_now() override { feed_->save_now(); }
 
   std::string metrics() const override {
     Metrics sum;
@@ -105,29 +106,6 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   }
 
  private:
-  void follow() {
-    using api::corev1::Namespace;
-    using api::corev1::Service;
-    using api::discoveryv1::EndpointSlice;
-    // The serial number must not go back when the process starts anew.
-    const auto now = std::chrono::duration_cast<std::chrono::seconds>(deps_.clock->now().time_since_epoch()).count();
-    followed_->records.change([&](Records& records) { records.set_serial(static_cast<uint32_t>(now)); });
-    services_ = &deps_.informers->informer<Service>();
-    slices_ = &deps_.informers->informer<EndpointSlice>();
-    namespaces_ = &deps_.informers->informer<Namespace>();
-    services_->add_handler([followed = followed_](const auto& before, const auto& after) {
-      followed->records.change([&](Records& records) { records.apply(before, after); });
-    });
-    slices_->add_handler([followed = followed_](const auto& before, const auto& after) {
-      followed->records.change([&](Records& records) { records.apply(before, after); });
-    });
-    namespaces_->add_handler([followed = followed_](const auto& before, const auto& after) {
-      if (before && after) return;
-      const std::string& name = (after ? after : before)->metadata.name;
-      followed->records.change([&](Records& records) { records.set_namespace(name, after != nullptr); });
-    });
-  }
-
   /// Metrics are worth having, not worth failing for: another program may have the port.
   void serve_metrics() {
     net::ServerOptions server;
@@ -156,12 +134,9 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   }
 
   DnsOptions options_;
-  const DnsDeps deps_;
-  const std::shared_ptr<Followed> followed_;
+  DnsDeps deps_;
   Zones zones_;
-  client::Informer<api::corev1::Service>* services_ = nullptr;
-  client::Informer<api::discoveryv1::EndpointSlice>* slices_ = nullptr;
-  client::Informer<api::corev1::Namespace>* namespaces_ = nullptr;
+  std::unique_ptr<RecordFeed> feed_;
   std::unique_ptr<Loop> loop_;
   std::unique_ptr<Forwarder> forwarder_;
   std::unique_ptr<Responder> responder_;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -18,6 +19,7 @@ namespace trireme::dns {
 struct DnsOptions {
   std::vector<std::string> addresses;            ///< --cluster-dns: what it listens on; need not be assigned yet.
   uint16_t port = 53;                            ///< 0: any free port; see DnsServer::port.
+  uint16_t public_port = 0;                      ///< The port that clients use, if rules translate it to `port`.
   std::string domain = "cluster.local";          ///< --cluster-domain
   std::vector<std::string> reverse_ranges;       ///< Of services and pods: "10.96.0.0/16".
   std::string resolv_conf = "/etc/resolv.conf";  ///< Names the upstream servers; empty: none.
@@ -31,14 +33,19 @@ struct DnsOptions {
 };
 
 struct DnsDeps {
-  client::InformerFactory* informers = nullptr;  ///< Services, EndpointSlices and Namespaces; started by its owner.
+  /// Services, EndpointSlices and Namespaces; started by its owner. Null: only `saved_state` is served.
+  client::InformerFactory* informers = nullptr;
   std::shared_ptr<Clock> clock;
+  /// What an earlier server passed to `save`. It is served until the informers' first lists have come.
+  std::string saved_state = {};
+  /// Called soon after names have changed, and at destruction. May be empty.
+  std::function<void(std::string_view state)> save = {};
 };
 
 /// The cluster's DNS server: UDP and TCP on its own threads, following Services, EndpointSlices and Namespaces.
-/// Before the first lists have come, names of the cluster are answered SERVFAIL, so that nobody takes them for absent.
-/// Thread-safe. Destruction stops the threads and closes the sockets; the informers' handlers stay behind, without
-/// effect.
+/// Without the first lists or a saved state, names of the cluster are answered SERVFAIL, so that no client takes them
+/// for absent. Two servers can listen on the same port, so that one can take over from the other. Thread-safe.
+/// Destruction stops the threads and closes the sockets; the informers' handlers stay behind, without effect.
 class DnsServer {
  public:
   /// BadRequest for options that cannot be read; InternalError when an address cannot be listened on.
@@ -50,6 +57,8 @@ class DnsServer {
   /// In Prometheus' text format, by CoreDNS's names.
   virtual std::string metrics() const = 0;
   virtual bool synced() const = 0;
+  /// Passes the latest changes to `DnsDeps::save`.
+  virtual void save_now() = 0;
 };
 
 }  // namespace trireme::dns

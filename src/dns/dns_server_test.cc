@@ -23,6 +23,7 @@
 #include "dns/relay.h"
 #include "dns/udp_worker.h"
 #include "net/transport.h"
+#include "support/eventually.h"
 #include "support/in_process_api.h"
 
 namespace trireme::dns {
@@ -330,6 +331,42 @@ TEST_F(Server, BeforeTheFirstListsNothingIsCalledAbsent) {
   factory_->start();
   ASSERT_TRUE(factory_->wait_synced());
   EXPECT_EQ(udp("nothing.default.svc.cluster.local"), "3");
+}
+
+TEST_F(Server, SavedNamesAreServedUntilTheFirstListsReplaceThem) {
+  const auto serve = [&](DnsDeps deps) {
+    dns_.reset();
+    ASSERT_TRUE(with_free_port([&]() -> Status {
+      TRY_ASSIGN(
+          dns_, DnsServer::start({.addresses = {"127.0.0.1"}, .port = 0, .resolv_conf = "", .metrics_port = -1}, deps));
+      return {};
+    }));
+  };
+  client::Client client(raw_);
+  Service service;
+  service.metadata.namespace_ = "default";
+  service.metadata.name = "old";
+  service.spec.ports.emplace_back().port = 80;
+  const auto created = client.create(service);
+  ASSERT_TRUE(created.ok());
+  const std::string found = fmt::format("0 {}", created->spec.cluster_ip);
+  const auto saved = std::make_shared<std::string>();
+  serve({factory_.get(), real_clock(), {}, [saved](std::string_view state) { *saved = state; }});
+  factory_->start();
+  ASSERT_TRUE(test::Eventually{}([&] { return udp("old.default.svc.cluster.local") == found; }));
+  dns_.reset();
+
+  serve({nullptr, real_clock(), saved->substr(0, saved->size() - 1)});
+  EXPECT_EQ(udp("old.default.svc.cluster.local"), "2");
+
+  ASSERT_TRUE(raw_->remove(api::resource_of<Service>(), "default", "old", {}).ok());
+  dns_.reset();
+  factory_ = std::make_unique<client::InformerFactory>(raw_, real_clock());
+  serve({factory_.get(), real_clock(), *saved});
+  EXPECT_EQ(udp("old.default.svc.cluster.local"), found);
+  EXPECT_EQ(udp("other.default.svc.cluster.local"), "3");
+  factory_->start();
+  EXPECT_TRUE(test::Eventually{}([&] { return udp("old.default.svc.cluster.local") == "3"; }));
 }
 
 TEST_F(Server, ForwardsAndCaches) {

@@ -33,7 +33,8 @@ Result<Descriptor> bind_socket(const Endpoint& endpoint, int kind) {
   // The address may be assigned later, or be taken away and come back.
   ::setsockopt(socket.get(), endpoint.address.v6 ? IPPROTO_IPV6 : IPPROTO_IP,
                endpoint.address.v6 ? IPV6_FREEBIND : IP_FREEBIND, &on, sizeof on);
-  ::setsockopt(socket.get(), SOL_SOCKET, kind == SOCK_DGRAM ? SO_REUSEPORT : SO_REUSEADDR, &on, sizeof on);
+  ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+  if (kind == SOCK_STREAM) ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   const int room = 1 << 20;
   if (kind == SOCK_DGRAM) ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVBUF, &room, sizeof room);
   sockaddr_storage address;

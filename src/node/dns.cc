@@ -5,6 +5,8 @@
 #include <net/if.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdio>
 #include <sstream>
 
 #include "api/types/corev1.h"
@@ -14,15 +16,44 @@
 #include "linux/file.h"
 #include "linux/netlink_client.h"
 #include "linux/netlink_monitor.h"
+#include "node/dns_fallback.h"
+#include "node/dns_redirect.h"
 
 namespace trireme::node {
 namespace {
 
 constexpr const char* kLoopback = "lo";
+constexpr size_t kLargestNamesFile = size_t{256} << 20;
 constexpr auto kServiceTimeout = std::chrono::seconds(10);
 constexpr auto kServiceRetry = std::chrono::milliseconds(50);
 
 std::string record_file(const std::string& folder) { return folder + "/addresses"; }
+std::string names_file(const std::string& folder) { return folder + "/names"; }
+
+/// Without a sync, because a file that a power cut has torn is ignored, and flash memory wears.
+void save_names(const std::string& file, std::string_view state) {
+  const std::string unfinished = file + ".new";
+  Status status = linux::write_file(unfinished, state);
+  if (status.ok() && ::rename(unfinished.c_str(), file.c_str()) != 0)
+    status = linux::errno_status("write", file, errno);
+  if (!status.ok()) log::warning("The cluster's names could not be saved", {{"error", status}});
+}
+
+std::vector<std::string> fallback_command(const NodeDnsOptions& options) {
+  std::vector<std::string> words = {options.fallback_program,
+                                    "dns",
+                                    "--fallback",
+                                    "--ready-file=" + DnsFallback::ready_file(options.folder),
+                                    "--state-dir=" + options.folder,
+                                    "--cluster-domain=" + options.domain,
+                                    "--resolv-conf=" + options.resolv_conf};
+  for (const auto& [flag, values] :
+       {std::pair("cluster-dns", &options.addresses), std::pair("reverse-ranges", &options.ranges),
+        std::pair("dns-upstream", &options.upstreams), std::pair("dns-stub-domain", &options.stub_domains)}) {
+    for (const std::string& value : *values) words.push_back(fmt::format("--{}={}", flag, value));
+  }
+  return words;
+}
 
 Result<linux::Address> loopback_address(linux::Netlink& netlink, const std::string& text) {
   const auto parsed = IpAddress::parse(text);
@@ -49,9 +80,16 @@ Status assign(const std::vector<std::string>& addresses) {
 }  // namespace
 
 NodeDns::NodeDns() = default;
-NodeDns::~NodeDns() = default;
 
-Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, client::InformerFactory& informers,
+NodeDns::~NodeDns() {
+  if (server_) server_->save_now();  // The fallback reads the names next.
+}
+
+void NodeDns::end_fallback() {
+  if (fallback_) fallback_->cancel();
+}
+
+Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, client::InformerFactory* informers,
                                                 std::shared_ptr<Clock> clock) {
   TRY(linux::make_dirs(options.folder, 0755));
   std::vector<std::string> recorded = options.addresses;
@@ -62,24 +100,38 @@ Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, c
     }
   }
   // Written before anything is assigned: a crash must not leave an address that nobody knows of.
-  TRY(linux::replace_file(record_file(options.folder), fmt::format("{}\n", fmt::join(recorded, "\n")), 0644));
+  if (informers != nullptr) {
+    TRY(linux::replace_file(record_file(options.folder), fmt::format("{}\n", fmt::join(recorded, "\n")), 0644));
+  }
   TRY(assign(options.addresses));
 
   std::unique_ptr<NodeDns> node(new NodeDns());
   dns::DnsOptions server;
   server.addresses = options.addresses;
+  server.port = kDnsListenPort;
+  server.public_port = kDnsPort;
   server.domain = options.domain;
   server.reverse_ranges = options.ranges;
   server.resolv_conf = options.resolv_conf;
   server.upstreams = options.upstreams;
   server.stub_domains = options.stub_domains;
-  auto started = dns::DnsServer::start(std::move(server), {&informers, std::move(clock)});
-  if (!started.ok()) {
-    return started.status().with_context(
-        "the cluster's DNS server (--cluster-dns=none leaves it out; another DNS server on port 53 of all addresses is "
-        "in its way)");
-  }
+  const std::string names = names_file(options.folder);
+  dns::DnsDeps deps{informers, std::move(clock), linux::read_file(names, kLargestNamesFile).value_or("")};
+  if (informers != nullptr) deps.save = [names](std::string_view state) { save_names(names, state); };
+  if (informers == nullptr) server.metrics_port = -1;
+  auto started = dns::DnsServer::start(std::move(server), std::move(deps));
+  if (!started.ok())
+    return started.status().with_context("the cluster's DNS server (--cluster-dns=none leaves it out)");
   node->server_ = std::move(*started);
+  if (!options.fallback_program.empty()) {
+    auto fallback = DnsFallback::start(options.folder, fallback_command(options));
+    if (fallback.ok()) {
+      node->fallback_ = std::move(*fallback);
+    } else {
+      log::warning("Pods will resolve no names while this process is down", {{"error", fallback.status()}});
+    }
+  }
+  TRY_ASSIGN(node->redirect_, keep_dns_redirect(options.addresses));
   TRY_ASSIGN(node->monitor_,
              linux::NetlinkMonitor::start([addresses = options.addresses](const linux::NetlinkMessage& message) {
                const auto* change = std::get_if<linux::Address>(&message.object);
@@ -102,6 +154,8 @@ Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, c
 Status remove_node_dns(const std::string& folder) {
   auto recorded = linux::read_file(record_file(folder));
   if (!recorded.ok()) return recorded.status().is(Reason::kNotFound) ? Status() : recorded.status();
+  DnsFallback::end(folder);
+  TRY(remove_dns_redirect());
   TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
   std::istringstream lines(*recorded);
   for (std::string line; std::getline(lines, line);) {

@@ -17,37 +17,49 @@ class DnsServer;
 namespace trireme::linux {
 class NetlinkMonitor;
 }
+namespace trireme::linux::nft {
+class Watcher;
+}
 
 namespace trireme::node {
 
+class DnsFallback;
+
 struct NodeDnsOptions {
-  std::string folder;                  ///< Remembers which addresses were assigned, for `remove_node_dns`.
+  std::string folder;                  ///< Has the saved names, and the assigned addresses for `remove_node_dns`.
   std::vector<std::string> addresses;  ///< --cluster-dns
   std::string domain = "cluster.local";
   std::vector<std::string> ranges;  ///< Of services and pods.
   std::string resolv_conf = "/etc/resolv.conf";
   std::vector<std::string> upstreams;
   std::vector<std::string> stub_domains;
+  /// This program's path, for `PROGRAM dns --fallback`, which serves when the process has ended; empty: no fallback.
+  std::string fallback_program;
 };
 
 /// The cluster's DNS on this node: its addresses on the loopback interface, where pods and processes of the node reach
 /// them without any rule of the service proxy, and the server that listens there.
 class NodeDns {
  public:
-  /// Assigns the addresses, puts back what others take away, and serves. `informers` must be started by the caller
-  /// after.
-  static Result<std::unique_ptr<NodeDns>> start(const NodeDnsOptions& options, client::InformerFactory& informers,
+  /// Assigns the addresses, puts back what other programs remove, and serves. The caller starts `informers` afterwards.
+  /// With null `informers` it serves the saved names only, and no metrics.
+  static Result<std::unique_ptr<NodeDns>> start(const NodeDnsOptions& options, client::InformerFactory* informers,
                                                 std::shared_ptr<Clock> clock);
-  /// Stops serving. The addresses stay, so that the next start takes over without a gap; queries are refused meanwhile.
+  /// Hands over to the fallback and stops serving. Addresses and rules stay, for the fallback and the next start.
   ~NodeDns();
+
+  /// Ends the fallback, for a stop after which no pod runs.
+  void end_fallback();
 
  private:
   NodeDns();
   std::unique_ptr<linux::NetlinkMonitor> monitor_;
+  std::unique_ptr<linux::nft::Watcher> redirect_;
   std::unique_ptr<dns::DnsServer> server_;
+  std::unique_ptr<DnsFallback> fallback_;  ///< May be null.
 };
 
-/// Takes away the addresses that a NodeDns of this folder assigned.
+/// Removes the fallback, the addresses and the rules of a NodeDns of this folder.
 Status remove_node_dns(const std::string& folder);
 
 /// The Service kube-system/kube-dns at the cluster's DNS addresses, as every cluster has it. It has neither selector

@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <thread>
@@ -13,12 +14,15 @@
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
 #include "cluster/cluster_options.h"
+#include "ingress/nginx.h"
 #include "kubelet/cri/runtime.h"
 #include "kubelet/kubelet.h"
 #include "kubelet/node/runtime_check.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
+#include "linux/service_manager.h"
 #include "node/dns.h"
+#include "node/host_ports.h"
 #include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "node/overlay.h"
@@ -124,6 +128,7 @@ Status Node::start(const NodeIdentity& identity) {
   client_ = std::make_shared<client::RawClient>(identity.transport, "kubelet");
   informers_ = std::make_unique<client::InformerFactory>(client_, clock_);
   TRY(start_dns());
+  if (!options_.ingress) ingress::Nginx::end_leftover(options_.ingress_folder());
   TRY_ASSIGN(policies_, policy::Enforcer::start({.node_name = options_.node_name}, {*informers_, client_, clock_, {}}));
   TRY_ASSIGN(overlay_, start_node_overlay(options_, client_, *informers_, clock_));
   TRY_ASSIGN(proxy_, start_node_proxy(options_, *informers_, clock_));
@@ -133,6 +138,9 @@ Status Node::start(const NodeIdentity& identity) {
   const auto open_way = [this] { return open_way_to_containers(options_); };
   TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(std::move(kubelet), {client_, clock_, nullptr, policy_hooks(*policies_),
                                                                     open_way, identity.certificate_metrics}));
+  if (const auto plugins = cni_program_folder(options_.cni_bin_dir); plugins.ok()) {
+    TRY_ASSIGN(host_ports_, keep_host_ports(endpoint_, *plugins, clock_));
+  }
   return {};
 }
 
@@ -152,7 +160,7 @@ void Node::set_addresses(const std::vector<std::string>& addresses) {
 }
 
 Status Node::start_dns() {
-  if (options_.dns_addresses().empty()) return {};
+  if (options_.dns_addresses().empty()) return remove_node_dns(options_.dns_folder());
   NodeDnsOptions dns;
   dns.folder = options_.dns_folder();
   dns.addresses = options_.dns_addresses();
@@ -163,7 +171,8 @@ Status Node::start_dns() {
   dns.resolv_conf = options_.resolv_conf;
   dns.upstreams = options_.dns_upstreams;
   dns.stub_domains = options_.dns_stub_domains;
-  TRY_ASSIGN(dns_, NodeDns::start(dns, *informers_, clock_));
+  dns.fallback_program = linux::executable_of(::getpid()).value_or("");
+  TRY_ASSIGN(dns_, NodeDns::start(dns, informers_.get(), clock_));
   return {};
 }
 
@@ -201,11 +210,15 @@ std::string node_step_name(const cluster::ClusterOptions& options) {
 
 void Node::stop(bool remove_pods) {
   route_keeper_.reset();
+  host_ports_.reset();
+  const bool machine_stops = kubelet_ && linux::machine_is_shutting_down();
+  if (machine_stops) kubelet_->stop_containers();
   kubelet_.reset();
   announcer_.reset();
   proxy_.reset();
   overlay_.reset();
   policies_.reset();
+  if (dns_ && (remove_pods || machine_stops)) dns_->end_fallback();
   dns_.reset();
   if (informers_) informers_->stop();
   const std::string endpoint = std::exchange(endpoint_, {});  // called again it finds nothing to do

@@ -31,6 +31,10 @@ namespace trireme::linux {
 class NetlinkMonitor;
 }
 
+namespace trireme::linux::nft {
+class Watcher;
+}
+
 namespace trireme::net {
 class Transport;
 }
@@ -81,7 +85,8 @@ class Node {
   /// Until the Node object says Ready. With --network=none also when nothing else is missing for it than a network
   /// plugin, which is then printed: it may be installed by means of this cluster.
   Status wait_ready(Duration timeout, const std::stop_token& stop = {});
-  /// Stops the kubelet, with `remove_pods` also the containers, and the containerd that was started here.
+  /// Stops the kubelet, with `remove_pods` also the containers, and the containerd that was started here. When the
+  /// machine shuts down it stops the containers in order and keeps their pods.
   void stop(bool remove_pods);
 
  private:
@@ -101,6 +106,7 @@ class Node {
   std::unique_ptr<NodeDns> dns_;  ///< Null with --cluster-dns=none.
   std::unique_ptr<policy::Enforcer> policies_;
   std::unique_ptr<kubelet::Kubelet> kubelet_;
+  std::unique_ptr<linux::nft::Watcher> host_ports_;  ///< Null without CNI plugins on this machine.
 };
 
 /// What the user reads about a node's start: "node NAME Ready", unless somebody else makes it Ready.
