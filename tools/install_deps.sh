@@ -21,7 +21,7 @@ RUN=(gcc libc6-dev tzdata runc containernetworking-plugins iproute2 nftables ipt
 SANITIZE=(clang libclang-rt-dev)
 PACKAGE=(debhelper dpkg-dev)
 TEST=(clang-format clang-tidy python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server mmdebstrap
-  systemd e2fsprogs shellcheck mypy)
+  systemd e2fsprogs shellcheck mypy strace)
 
 first_known() { # first_known PACKAGE... : the first that is installed or that apt knows
   local candidate

@@ -1,6 +1,7 @@
 #include "backup/data_folder.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,7 +13,6 @@
 #include "api/time.h"
 #include "api/value.h"
 #include "api/yaml.h"
-#include "base/descriptor.h"
 #include "base/text.h"
 #include "base/version.h"
 #include "linux/build_id.h"
@@ -49,18 +49,31 @@ void add_file(std::string_view path, LastStart& start) {
   }
 }
 
-Status sync_folder_of(const std::string& path) {
-  const std::string folder = std::filesystem::absolute(path).parent_path().string();
-  const Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return opened.valid() && ::fsync(opened.get()) == 0 ? Status() : linux::errno_status("sync", folder, errno);
-}
-
 }  // namespace
 
 Status move_durably(const std::string& from, const std::string& to) {
   if (::rename(from.c_str(), to.c_str()) != 0) return linux::errno_status("move", from + " to " + to, errno);
-  TRY(sync_folder_of(to));
-  return sync_folder_of(from);
+  TRY(linux::sync_parent(to));
+  return linux::sync_parent(from);
+}
+
+Status swap_durably(const std::string& one, const std::string& other) {
+  if (::renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0) {
+    TRY(linux::sync_parent(one));
+    return linux::sync_parent(other);
+  }
+  if (errno != EINVAL && errno != ENOSYS) return linux::errno_status("exchange", one + " and " + other, errno);
+  const std::string between = one + ".swapped";
+  TRY(move_durably(one, between));
+  TRY(move_durably(other, one));
+  return move_durably(between, other);
+}
+
+std::string stamped_folder(const std::string& root, std::string_view name, WallTime time) {
+  const std::string stamped = fmt::format("{}/{}-{}", root, name, name_stamp(time));
+  std::string folder = stamped;
+  for (int i = 2; linux::exists(folder); ++i) folder = fmt::format("{}-{}", stamped, i);
+  return folder;
 }
 
 std::string etcd_prefix_of(const std::vector<std::string>& etcd) {

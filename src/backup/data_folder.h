@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -25,6 +26,9 @@ struct DataFolder {
 /// "20261225T181500Z", for names of files and folders.
 std::string name_stamp(WallTime time);
 
+/// "ROOT/NAME-20261225T181500Z", with a number behind it if that exists.
+std::string stamped_folder(const std::string& root, std::string_view name, WallTime time);
+
 /// "v1.34.3+trireme build 1a2b3c4d5e6f". Many releases serve the same version of Kubernetes, so that alone shows no
 /// upgrade.
 std::string program_version();
@@ -47,6 +51,9 @@ Status write_last_start(const std::string& path, const LastStart& start);
 
 /// Renames a file or folder, and returns when both of the folders concerned are on the disk.
 Status move_durably(const std::string& from, const std::string& to);
+
+/// Exchanges two files or folders, durably, and in one step where the file system can.
+Status swap_durably(const std::string& one, const std::string& other);
 
 /// The value of --etcd-prefix among LastStart::etcd; empty when it is not there or the default.
 std::string etcd_prefix_of(const std::vector<std::string>& etcd);

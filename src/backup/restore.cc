@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <sys/statvfs.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -42,13 +41,6 @@ Status check_space(const std::string& folder, const BackupSummary& summary) {
   return Status::unavailable(
       fmt::format("{} needs {} MiB for the restored state and has {} MiB free; nothing was changed", folder,
                   needed / kMebibyte + 1, free / kMebibyte));
-}
-
-std::string old_state_folder(const DataFolder& folder, const Clock& clock) {
-  const std::string name = folder.root + "/before-restore-" + name_stamp(clock.now());
-  std::string free_name = name;
-  for (int i = 2; linux::exists(free_name); ++i) free_name = fmt::format("{}-{}", name, i);
-  return free_name;
 }
 
 bool is_public(std::string_view name) { return name.ends_with(".crt") || name.ends_with(".pub"); }
@@ -113,12 +105,18 @@ Status exchange(const DataFolder& folder, const DataFolder& fresh, const std::st
   parts.push_back(fmt::format("{}/{}", folder.root, kCopies));
   for (const std::string& each : parts) {
     const std::string relative = each.substr(folder.root.size());
-    TRY(move(each, old_state + relative));
-    TRY(move(fresh.root + relative, each));
+    if (linux::exists(each) && linux::exists(fresh.root + relative)) {
+      // A repeated restore finds its store by these files, so none is ever missing. The old part must not pass through
+      // `fresh`, which that restore deletes.
+      TRY(move(fresh.root + relative, old_state + relative));
+      TRY(swap_durably(old_state + relative, each));
+    } else {
+      TRY(move(each, old_state + relative));
+      TRY(move(fresh.root + relative, each));
+    }
   }
-  if (::unlink(folder.restore_mark().c_str()) != 0) {
-    return linux::errno_status("remove", folder.restore_mark(), errno);
-  }
+  // A rename, because its sync keeps the mark from returning after a power cut.
+  TRY(move(folder.restore_mark(), fresh.root + "/finished"));
   return linux::remove_tree(fresh.root);
 }
 
@@ -177,11 +175,11 @@ Result<Restored> restore(const std::string& path, const DataFolder& folder, cons
     static_cast<void>(linux::remove_tree(fresh.root));
     return unpacked.status();
   }
-  const std::string old_state = old_state_folder(folder, clock);
+  const std::string old_state = stamped_folder(folder.root, "before-restore", clock.now());
+  TRY(keep_key_files(folder.pki_folder, fresh.pki_folder));
   TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
   TRY(exchange(folder, fresh, old_state,
                {std::filesystem::path(folder.database_file).parent_path().string(), folder.pki_folder}));
-  TRY(keep_key_files(old_state + folder.pki_folder.substr(folder.root.size()), folder.pki_folder));
   return in_place(*unpacked, folder, old_state);
 }
 
@@ -189,7 +187,7 @@ Result<Restored> restore_into(store::Store& store, const std::vector<std::string
                               const DataFolder& folder, const Clock& clock, const EntryFilter& filter) {
   TRY(read_backup(path).status());
   TRY(linux::make_dirs(folder.root, 0700));
-  const std::string old_state = old_state_folder(folder, clock);
+  const std::string old_state = stamped_folder(folder.root, "before-restore", clock.now());
   if (const Status empty = store::check_empty(store); empty.is(Reason::kAlreadyExists)) {
     TRY(linux::make_dirs(old_state, 0700));
     TRY_ASSIGN(const auto old, store::snapshot_of(store));

@@ -99,7 +99,8 @@ struct ClusterOptions {
   /// Of the directories that claims of the class local-path get.
   std::string local_path_folder() const { return data_dir + "/volumes"; }
   std::string kubeconfig_file() const { return data_dir + "/admin.kubeconfig"; }
-  std::string database_file() const { return data_dir + "/store/state.db"; }
+  std::string store_folder() const { return data_dir + "/store"; }
+  std::string database_file() const { return store_folder() + "/state.db"; }
   std::string etcd_folder() const { return data_dir + "/etcd"; }
   /// The objects are in an etcd that servers of this cluster run, on other machines perhaps.
   bool uses_own_etcd() const;

@@ -46,10 +46,12 @@ class Rotation {
     if (options_.finish) {
       TRY(check_finish(account_key_step(pki_), "key",
                        [&] { return servers_->users_of_earlier_account_key(pki_, now()); }));
+      if (options_.dry_run) return describe(RotationStep::kSigning, "key");
       TRY(drop_earlier_account_keys(pki_));
       fmt::print("Only tokens of the key that signs are accepted now.\n");
       return {};
     }
+    if (options_.dry_run) return describe(account_key_step(pki_), "key");
     if (account_key_step(pki_) != RotationStep::kSigning) {
       TRY(trust_next_account_key(pki_));
       const std::string id = next_account_key_id(pki_);
@@ -66,14 +68,19 @@ class Rotation {
 
   Status rotate_authority(const std::string& name, std::string_view word) {
     if (options_.finish) {
+      // An interrupted --finish may have dropped the authority, and left it in the kubeconfigs.
+      if (!options_.dry_run && authority_step(pki_, name) == RotationStep::kNone)
+        TRY(renew_outdated(pki_, options_.data_dir));
       TRY(check_finish(authority_step(pki_, name), "authority", [&] {
         return name == "ca" ? servers_->users_of_earlier_authority(pki_, options_.data_dir, now()) : Findings();
       }));
+      if (options_.dry_run) return describe(RotationStep::kSigning, "authority");
       TRY(drop_earlier_authority(pki_, name));
       TRY(renew_outdated(pki_, options_.data_dir));
       fmt::print("Only the authority that signs is trusted now.\n");
       return {};
     }
+    if (options_.dry_run) return describe(authority_step(pki_, name), "authority");
     if (authority_step(pki_, name) != RotationStep::kSigning) {
       TRY(trust_next_authority(pki_, name));
       TRY(renew_outdated(pki_, options_.data_dir));
@@ -100,6 +107,19 @@ class Rotation {
 
  private:
   static WallTime now() { return real_clock()->now(); }
+
+  /// For a dry run. `what` is "key" or "authority".
+  Status describe(RotationStep step, std::string_view what) const {
+    if (options_.finish) {
+      fmt::print("Would stop trusting the earlier {}.\n", what);
+    } else if (step == RotationStep::kSigning) {
+      fmt::print("The new {} signs already; --finish is the next step.\n", what);
+    } else {
+      fmt::print("Would trust {} new {} beside the present one{}.\n", step == RotationStep::kNone ? "a" : "the", what,
+                 options_.prepare ? "" : ", and sign with it");
+    }
+    return {};
+  }
 
   static Status say_how_to_go_on(std::string_view word) {
     fmt::print("`trireme certs rotate {}` lets it sign.\n", word);

@@ -12,6 +12,7 @@ struct RotationRequest {
   bool prepare = false;  ///< The new key or authority is trusted, and does not sign yet.
   bool finish = false;   ///< The earlier one is dropped, unless something depends on it.
   bool force = false;    ///< With `finish`: even then.
+  bool dry_run = false;  ///< The checks run, and the steps are only printed.
 };
 
 /// Takes the next steps of a rotation (rotation.h), waits until a running cluster has followed each

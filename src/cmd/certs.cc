@@ -8,6 +8,7 @@
 #include "cluster/pki.h"
 #include "cluster/rotate.h"
 #include "cmd/commands.h"
+#include "cmd/data_commands.h"
 #include "components/command_line.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
@@ -47,6 +48,10 @@ Status renew_certificates(const CertsOptions& options, std::vector<std::string> 
       if (!each.info.is_ca) names.push_back(each.name);
     }
   }
+  if (options.dry_run) {
+    fmt::print("Would renew {}\n", fmt::join(names, ", "));
+    return {};
+  }
   Status first_failure;
   for (const std::string& name : names) {
     const Status renewed = cluster::renew_certificate(pki, options.data_dir, name);
@@ -69,6 +74,7 @@ Status run_certs(const std::vector<std::string>& words) {
   flags.add("prepare", &options.prepare, "rotate: have the new one trusted, and let it not sign yet");
   flags.add("finish", &options.finish, "rotate: accept nothing of the earlier one any more, if nothing depends on it");
   flags.add("force", &options.force, "rotate --finish: whatever depends on it");
+  add_dry_run_flag(flags, options.dry_run);
   if (components::print_help_if_asked(flags, words)) return {};
   TRY_ASSIGN(std::vector<std::string> arguments, flags.parse(words));
   if (options.output != "table" && options.output != "json") {

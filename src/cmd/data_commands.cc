@@ -31,11 +31,18 @@ int run_data_command(
   return exit_code(status);
 }
 
+void add_dry_run_flag(FlagSet& flags, bool& dry_run) {
+  flags.add("dry-run", &dry_run, "check and print what would be done, and change nothing");
+}
+
 void print_settings(const backup::Restored& restored, bool in_etcd) {
   const std::vector<std::string>& command = restored.summary.info.command;
   if (command.empty()) return;
   fmt::print("The control plane of the backup was started on {} by\n\n  {}\n\n", restored.summary.info.host,
              shell_command(command));
+  if (std::ranges::count(command, fmt::format("--config={}", config::kSettingsFile)) > 0) {
+    fmt::print("With the package, start it by `systemctl enable --now trireme`.\n");
+  }
   const bool had_etcd =
       std::ranges::any_of(command, [](const std::string& word) { return word.starts_with("--etcd"); });
   if (had_etcd && !in_etcd) {

@@ -18,6 +18,8 @@ namespace trireme::cmd {
 int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
                      const std::function<Status(const cluster::ClusterOptions&, const std::vector<std::string>&)>& run);
 
+void add_dry_run_flag(FlagSet& flags, bool& dry_run);
+
 /// Prints how the control plane of a restored backup was started, and where the files are that its flags name.
 void print_settings(const backup::Restored& restored, bool in_etcd);
 

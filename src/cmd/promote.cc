@@ -3,6 +3,7 @@
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "config/cluster_record.h"
+#include "linux/file.h"
 #include "node/membership.h"
 #include "recovery/standby.h"
 
@@ -10,13 +11,21 @@ namespace trireme::cmd {
 namespace {
 
 Status promote_standby(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments, bool force,
-                       const recovery::KeyOptions& keys) {
+                       const recovery::KeyOptions& keys, bool dry_run) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   const auto membership = node::read_membership(data.membership_file());
   if (membership.status().is(Reason::kNotFound)) {
-    return Status::not_found(fmt::format("{} is not the folder of a standby", data.data_dir));
+    const char* why = linux::exists(data.database_file()) ? ": it is a server's already" : "";
+    return Status::not_found(fmt::format("{} is not the folder of a standby{}", data.data_dir, why));
   }
   TRY(membership.status());
+  if (dry_run) {
+    TRY_ASSIGN(const WallTime current_until, recovery::check_promotion(data, membership->server, force));
+    TRY(recovery::describe_restore(data, recovery::standby_copy(data), recovery::no_etcd(), keys));
+    fmt::print("Would make node {} the server; writes after {} would be lost\n", membership->node_name,
+               api::Time(current_until).to_string());
+    return {};
+  }
   TRY(config::record_node_name(data.data_dir, membership->node_name));
   TRY_ASSIGN(const recovery::Promoted promoted,
              recovery::promote(data, membership->server, membership->facts, force, keys));
@@ -41,10 +50,12 @@ int promote_command(const std::vector<std::string>& words) {
       "containers keep running. Writes since the standby's last copy are lost.");
   bool force = false;
   flags.add("force", &force, "promote although the server still answers");
+  bool dry_run = false;
+  add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return promote_standby(data, arguments, force, keys);
+    return promote_standby(data, arguments, force, keys, dry_run);
   });
 }
 

@@ -24,7 +24,7 @@ Status name_a_backup(const std::string& folder) {
 }
 
 Status restore_file(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
-                    const store::EtcdOptions& given, const recovery::KeyOptions& keys) {
+                    const store::EtcdOptions& given, const recovery::KeyOptions& keys, bool dry_run) {
   if (arguments.size() != 1) return name_a_backup(recovery::data_folder(options).snapshot_folder());
   if (linux::exists(options.membership_file())) {
     return Status::bad_request(
@@ -33,6 +33,7 @@ Status restore_file(const cluster::ClusterOptions& options, const std::vector<st
                     options.data_dir));
   }
   const std::string file = std::filesystem::absolute(arguments.front()).lexically_normal().string();
+  if (dry_run) return recovery::describe_restore(options, file, given, keys);
   TRY_ASSIGN(const recovery::RestoredState state, recovery::restore_state(options, file, given, keys));
   const backup::Restored& restored = state.restored;
   fmt::print("Restored {} objects as of {} into {}\n", restored.summary.entries,
@@ -53,12 +54,14 @@ int restore_command(const std::vector<std::string>& words) {
       "Makes the control plane of this machine what it was when `trireme backup` wrote FILE. It must not run.\n"
       "The file is checked before anything changes, and the old state is kept in a folder of its own.\n"
       "Encrypted objects need their key, which is not in the file.");
+  bool dry_run = false;
+  add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return restore_file(data, arguments, etcd, keys);
+    return restore_file(data, arguments, etcd, keys, dry_run);
   });
 }
 

@@ -10,7 +10,7 @@ namespace trireme::cmd {
 namespace {
 
 Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
-                 const recovery::KeyOptions& keys) {
+                 const recovery::KeyOptions& keys, bool dry_run) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   const backup::DataFolder folder = recovery::data_folder(options);
   const auto snapshots = backup::list_snapshots(folder.snapshot_folder(), backup::kBeforeUpgrade);
@@ -18,6 +18,7 @@ Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::
     return Status::not_found(fmt::format("there is no snapshot of an upgrade in {}", folder.snapshot_folder()));
   }
   const backup::SnapshotFile& newest = snapshots.front();
+  if (dry_run) return recovery::describe_restore(options, newest.path, recovery::no_etcd(), keys);
   TRY_ASSIGN(const recovery::RestoredState state,
              recovery::restore_state(options, newest.path, recovery::no_etcd(), keys));
   const backup::Restored& restored = state.restored;
@@ -43,10 +44,12 @@ int rollback_command(const std::vector<std::string>& words) {
       "Returns to the state before the last upgrade of Trireme, which the upgraded version has saved at its first "
       "start,\n"
       "and tells which version belongs to it. The control plane must not run. What has changed since is kept aside.");
+  bool dry_run = false;
+  add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return roll_back(data, arguments, keys);
+    return roll_back(data, arguments, keys, dry_run);
   });
 }
 

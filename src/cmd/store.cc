@@ -9,15 +9,18 @@ namespace trireme::cmd {
 namespace {
 
 Status run_store_command(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
-                         const std::string& target, const store::EtcdOptions& etcd, const recovery::KeyOptions& keys) {
+                         const std::string& target, const store::EtcdOptions& etcd, const recovery::KeyOptions& keys,
+                         bool dry_run) {
   const std::string verb = arguments.empty() ? "" : arguments.front();
   if (verb == "check" && arguments.size() == 1) return recovery::check_store(options);
+  if (verb == "salvage" && dry_run)
+    return Status::bad_request("flag --dry-run: `store check` shows what a salvage would lose");
   if (verb == "salvage" && arguments.size() == 2) return recovery::salvage_store(options, arguments.back());
   if (verb != "migrate" || arguments.size() != 1) {
     return Status::bad_request("store: check, salvage FILE or migrate; --help tells more");
   }
-  if (target == "etcd") return recovery::migrate_to_etcd(options, etcd);
-  if (target == "embedded") return recovery::migrate_to_file(options, etcd, keys);
+  if (target == "etcd") return recovery::migrate_to_etcd(options, etcd, dry_run);
+  if (target == "embedded") return recovery::migrate_to_file(options, etcd, keys, dry_run);
   return Status::bad_request("migrate where? --to=etcd, or --to=embedded");
 }
 
@@ -34,11 +37,13 @@ int store_command(const std::vector<std::string>& words) {
   std::string target;
   store::EtcdOptions etcd = recovery::no_etcd();
   flags.add("to", &target, "where `migrate` moves the state: etcd or embedded");
+  bool dry_run = false;
+  add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
   controlplane::add_etcd_flags(flags, etcd);
   return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
-    return run_store_command(data, arguments, target, etcd, keys);
+    return run_store_command(data, arguments, target, etcd, keys, dry_run);
   });
 }
 

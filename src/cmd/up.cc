@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cmd/commands.h"
+#include "cmd/data_commands.h"
 #include "components/command_line.h"
 #include "components/component.h"
 #include "config/settings_file.h"
@@ -55,11 +56,13 @@ int leave_servers(const std::vector<std::string>& words) {
   cluster::ClusterOptions options;
   options.many_machines = true;
   FlagSet flags = cluster::cluster_flags("trireme server leave [flags of the server]", options);
+  bool dry_run = false;
+  add_dry_run_flag(flags, dry_run);
   if (components::print_help_if_asked(flags, words)) return 0;
   options.config_files = config::default_settings_files(words);
   Status status = components::parse_with_files(flags, words, options.config_files).status();
   if (status.ok()) status = cluster::complete(options);
-  if (status.ok()) status = machine::leave_control_plane(options);
+  if (status.ok()) status = machine::leave_control_plane(options, dry_run);
   return exit_code(status);
 }
 

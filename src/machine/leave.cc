@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "client/client.h"
 #include "cluster/credentials.h"
@@ -17,9 +19,16 @@ namespace {
 
 constexpr const char* kLocalEtcd = "https://127.0.0.1:2379";
 
-/// Takes this machine's member out. The last one stays: without it the cluster's objects would be gone.
-Status leave_etcd(const cluster::ClusterOptions& options) {
-  if (!controlplane::EtcdMember::exists(options.etcd_folder())) return {};
+/// This machine's member of etcd, and a client of the others, because a member that leaves may stop before it answers.
+struct Member {
+  std::string id;
+  size_t others = 0;
+  controlplane::EtcdMembers staying;
+};
+
+/// Nothing if the machine has no member. Conflict for the last one, without which the cluster's objects would be lost.
+Result<std::optional<Member>> find_member(const cluster::ClusterOptions& options) {
+  if (!controlplane::EtcdMember::exists(options.etcd_folder())) return std::optional<Member>();
   const std::string folder = options.pki_folder() + "/etcd/";
   TRY_ASSIGN(const net::TlsClientOptions tls,
              controlplane::etcd_client_tls({folder + "ca.crt", folder + "member.crt", folder + "member.key"}));
@@ -28,24 +37,21 @@ Status leave_etcd(const cluster::ClusterOptions& options) {
   // By its id, because the machine may have had another name when the member joined.
   TRY_ASSIGN(const controlplane::EtcdSpace local, members.space());
   const auto own = std::ranges::find(peers, local.member, &controlplane::EtcdPeer::id);
-  if (own == peers.end()) return {};
+  if (own == peers.end()) return std::optional<Member>();
   if (peers.size() == 1) {
     return Status(Reason::kConflict, "this machine has the only member of etcd: the cluster's objects are here alone");
   }
-  // A member that goes may stop before it has answered.
   std::vector<std::string> others;
   for (const controlplane::EtcdPeer& peer : peers) {
     if (peer.id != own->id) others.insert(others.end(), peer.client_urls.begin(), peer.client_urls.end());
   }
   TRY_ASSIGN(auto staying, controlplane::EtcdMembers::connect(others, tls));
-  TRY(staying.remove(own->id, *real_clock()));
-  fmt::print("  etcd goes on with {} members\n", peers.size() - 1);
-  return {};
+  return std::optional(Member{own->id, peers.size() - 1, std::move(staying)});
 }
 
 }  // namespace
 
-Status leave_control_plane(const cluster::ClusterOptions& options) {
+Status leave_control_plane(const cluster::ClusterOptions& options, bool dry_run) {
   const std::string file = options.kubeconfig_file();
   if (!linux::exists(file)) {
     return Status::not_found(fmt::format("{} does not exist: no server of {} runs here", file, options.data_dir));
@@ -54,18 +60,33 @@ Status leave_control_plane(const cluster::ClusterOptions& options) {
   const client::Client admin(raw);
   const std::string own = cluster::server_address(options.advertise_address, static_cast<uint16_t>(options.https_port));
   std::vector<std::string> left;
-  TRY(join::change_servers(admin, *real_clock(), [&](join::ServerList& servers) {
+  const auto retire = [&](join::ServerList& servers) {
     if (servers.active.size() > 1) servers.retire(own);
     left = servers.active;
-  }));
-  if (std::ranges::find(left, own) != left.end()) {
+  };
+  const auto check_others_remain = [&] {
+    if (std::ranges::count(left, own) == 0) return Status();
     return Status(Reason::kConflict, "this is the cluster's only server; `trireme reset` removes the cluster");
+  };
+  // All checks come before the first change: this retires the server in a copy of the list.
+  TRY(join::change_servers(admin, *real_clock(), [&](join::ServerList copy) { retire(copy); }));
+  TRY(check_others_remain());
+  TRY_ASSIGN(std::optional<Member> member, find_member(options));
+  if (dry_run) {
+    fmt::print("Would point nodes to {}\n", fmt::join(left, ", "));
+    if (member) fmt::print("Would remove this machine's member of etcd, which leaves {}\n", member->others);
+    return {};
   }
+  TRY(join::change_servers(admin, *real_clock(), retire));
+  TRY(check_others_remain());
   // Machines that join later ask a server that stays.
   TRY_ASSIGN(const std::string authority, linux::read_file(options.pki_folder() + "/ca.crt"));
   if (!left.empty()) TRY(join::update_cluster_address(admin, {left.front(), authority}));
   fmt::print("  nodes use {} from now on\n", fmt::join(left, ", "));
-  TRY(leave_etcd(options));
+  if (member) {
+    TRY(member->staying.remove(member->id, *real_clock()));
+    fmt::print("  etcd goes on with {} members\n", member->others);
+  }
   fmt::print("Now stop the server on this machine; `trireme reset` removes what it leaves behind.\n");
   return {};
 }

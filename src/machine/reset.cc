@@ -93,9 +93,19 @@ Status remove_files(const std::string& folder, const std::vector<std::string>& f
   return linux::remove_tree(folder);
 }
 
+void describe_reset(const cluster::ClusterOptions& options, const std::vector<std::string>& foreign, bool keep_data) {
+  fmt::print("Would end the pods of {}, and remove their control groups, network and mounts\n", options.data_dir);
+  if (keep_data) return;
+  fmt::print("Would delete from it: {}\n", fmt::join(own_entries(options.data_dir, foreign), ", "));
+  if (const std::vector<std::string> volumes = linux::list_dir(options.local_path_folder()); !volumes.empty()) {
+    fmt::print("The data of these volumes would be lost: {}\n", fmt::join(volumes, ", "));
+  }
+  if (!foreign.empty()) fmt::print("Would keep: {}\n", fmt::join(foreign, ", "));
+}
+
 }  // namespace
 
-Status reset(const cluster::ClusterOptions& options, bool keep_data) {
+Status reset(const cluster::ClusterOptions& options, bool keep_data, bool dry_run) {
   const bool is_empty = linux::is_directory(options.data_dir) && ::access(options.data_dir.c_str(), R_OK) == 0 &&
                         linux::list_dir(options.data_dir).empty();
   if (!linux::exists(options.data_dir) || is_empty) {
@@ -103,6 +113,10 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data) {
     return {};
   }
   TRY_ASSIGN(const std::vector<std::string> foreign, recovery::foreign_entries(options.data_dir));
+  if (dry_run) {
+    describe_reset(options, foreign, keep_data);
+    return {};
+  }
   TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
   // A folder of an earlier release gets its marker, since this removes what it was recognised by. A full disk must not
   // keep it from being reset.

@@ -7,6 +7,7 @@ namespace trireme::machine {
 
 /// Removes the pods, control groups, network rules, mounts and files of the stopped cluster or node in the data folder,
 /// and prints each step. With `keep_data` the state, images and volumes stay for a later start. Can be repeated.
-Status reset(const cluster::ClusterOptions& options, bool keep_data);
+/// `dry_run` only prints what would be removed.
+Status reset(const cluster::ClusterOptions& options, bool keep_data, bool dry_run);
 
 }  // namespace trireme::machine

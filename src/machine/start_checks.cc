@@ -6,6 +6,7 @@
 #include "controlplane/etcd_member.h"
 #include "linux/file.h"
 #include "recovery/cluster_state.h"
+#include "recovery/store_move.h"
 
 namespace trireme::machine {
 namespace {
@@ -23,7 +24,7 @@ Status objects_are_in_file(std::string_view flag, const cluster::ClusterOptions&
 }  // namespace
 
 Status choose_store(cluster::ClusterOptions& options) {
-  TRY(recovery::set_aside_unfinished_move(options));
+  TRY(recovery::settle_move(options).status());
   const bool has_member = controlplane::EtcdMember::exists(options.etcd_folder());
   const bool has_file = linux::exists(options.database_file());
   const std::vector<std::string> last_etcd = recovery::last_etcd(recovery::data_folder(options));

@@ -10,6 +10,7 @@
 #include "controlplane/open_store.h"
 #include "linux/file.h"
 #include "recovery/folder_marker.h"
+#include "recovery/store_move.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::recovery {
@@ -42,6 +43,12 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
   return state;
 }
 
+/// The --etcd-prefix of the store that a restore would write to.
+std::string target_prefix(const cluster::ClusterOptions& data, const store::EtcdOptions& given) {
+  return backup::etcd_prefix_of(given.servers.empty() ? last_etcd(data_folder(data))
+                                                      : std::vector{"--etcd-prefix=" + given.prefix});
+}
+
 }  // namespace
 
 std::vector<std::string> last_etcd(const backup::DataFolder& folder) {
@@ -67,6 +74,7 @@ Result<components::InstanceLock> lock_stopped(const cluster::ClusterOptions& dat
   TRY(linux::make_dirs(data.data_dir, 0700));
   auto lock = components::InstanceLock::take(data.data_dir);
   if (!lock.ok()) return Status::unavailable(lock.status().message() + ": stop it first");
+  TRY(settle_move(data).status());
   return lock;
 }
 
@@ -97,7 +105,6 @@ Result<EtcdState> state_in_etcd(const cluster::ClusterOptions& data, store::Etcd
                           "--etcd-cafile=" + given.ca_file, "--etcd-certfile=" + given.certificate_file,
                           "--etcd-keyfile=" + given.key_file, "--etcd-prefix=" + given.prefix});
   }
-  if (stopped) TRY(set_aside_unfinished_move(data));
   if (stopped && controlplane::EtcdMember::exists(data.etcd_folder())) return start_own_etcd(data);
   std::vector<std::string> flags = last_etcd(data_folder(data));
   return flags.empty() ? EtcdState() : open_by_flags(std::move(flags));
@@ -112,9 +119,7 @@ Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOp
 Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
                                     store::EtcdOptions given, const KeyOptions& keys) {
   // A backup that can't be read or decrypted must not leave an empty data folder behind.
-  const std::string prefix = backup::etcd_prefix_of(
-      given.servers.empty() ? last_etcd(data_folder(data)) : std::vector{"--etcd-prefix=" + given.prefix});
-  TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, prefix));
+  TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY(claim_data_folder(data.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(data));
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
@@ -126,15 +131,16 @@ Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const s
   return RestoredState{std::move(restored), std::move(checked), etcd.store != nullptr};
 }
 
-Status set_aside_unfinished_move(const cluster::ClusterOptions& data) {
-  const bool has_both = linux::exists(data.etcd_folder() + "/data") && linux::exists(data.database_file());
-  if (!has_both) return {};
-  const auto start = backup::read_last_start(data_folder(data).last_start_file());
-  if (!start.ok() || !start->etcd.empty()) return {};
-  controlplane::EtcdMember::end_leftover(data.etcd_folder());
-  const std::string aside = data.data_dir + "/etcd-of-unfinished-move-" + backup::name_stamp(real_clock()->now());
-  log::warning("A move between the stores did not finish; the state is in the embedded store", {{"unused", aside}});
-  return backup::move_durably(data.etcd_folder(), aside);
+Status describe_restore(const cluster::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
+                        const KeyOptions& keys) {
+  TRY_ASSIGN(const CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
+  TRY_ASSIGN(const backup::BackupSummary summary, backup::read_backup(file));
+  const bool in_etcd = !given.servers.empty() || !last_etcd(data_folder(data)).empty();
+  fmt::print("Would restore {} objects as of {} into {}, and the certificates of {}\n",
+             summary.entries - checked.dropped, summary.info.created.to_string(), in_etcd ? "etcd" : data.data_dir,
+             file);
+  if (checked.dropped > 0) fmt::print("Would leave out {} objects that no key decrypts\n", checked.dropped);
+  return {};
 }
 
 Status check_embedded(const cluster::ClusterOptions& data) {

@@ -22,7 +22,8 @@ backup::DataFolder data_folder(const cluster::ClusterOptions& options);
 /// NotFound, with the remedy, when the folder has no embedded store.
 Status check_control_plane(const cluster::ClusterOptions& options);
 
-/// Keeps a control plane or node from starting in the folder. ServiceUnavailable while one runs there.
+/// Keeps a control plane or node from starting in the folder, and settles an interrupted move between the stores.
+/// ServiceUnavailable while one runs there.
 Result<components::InstanceLock> lock_stopped(const cluster::ClusterOptions& data);
 
 /// EtcdOptions of a command whose user has not named an etcd.
@@ -61,12 +62,12 @@ struct RestoredState {
 Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
                                     store::EtcdOptions given, const KeyOptions& keys);
 
+/// Checks what `restore_state` would check of the backup, changes nothing, and prints what a restore would do.
+Status describe_restore(const cluster::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
+                        const KeyOptions& keys);
+
 /// The flags about etcd with which the control plane was started last; none when its store is a file.
 std::vector<std::string> last_etcd(const backup::DataFolder& folder);
-
-/// A move between the stores that did not finish leaves a member of etcd beside the embedded store, which still has the
-/// state. This stops that member and renames its folder. The caller holds the lock.
-Status set_aside_unfinished_move(const cluster::ClusterOptions& data);
 
 /// For commands that read old versions, which only the embedded store keeps: fails, with the remedy, where there is
 /// none.

@@ -2,13 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
-#include "join/control_plane.h"
 #include "linux/file.h"
+#include "linux/process.h"
 #include "recovery/cluster_state.h"
 #include "recovery/folder_marker.h"
+#include "recovery/store_move.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::recovery {
@@ -31,105 +33,149 @@ class FilteredImport final : public store::Import {
   const backup::EntryFilter filter_;
 };
 
-std::string store_folder(const cluster::ClusterOptions& options) {
-  return std::filesystem::path(options.database_file()).parent_path().string();
-}
-
-/// "DATA-DIR/NAME-20261225T181500Z", which does not exist.
-std::string kept_folder(const cluster::ClusterOptions& options, std::string_view name) {
-  const std::string stamped = fmt::format("{}/{}-{}", options.data_dir, name, backup::name_stamp(real_clock()->now()));
-  std::string folder = stamped;
-  for (int i = 2; linux::exists(folder); ++i) folder = fmt::format("{}-{}", stamped, i);
-  return folder;
-}
-
-/// Tells `backup`, `restore` and the like where the state is, before the control plane has started again.
-Status note_store(const cluster::ClusterOptions& options, std::vector<std::string> etcd) {
-  const std::string file = data_folder(options).last_start_file();
-  backup::LastStart start = backup::read_last_start(file).value_or({});
-  start.etcd = std::move(etcd);
-  return backup::write_last_start(file, start);
-}
-
-/// A server that has joined others would connect to their etcd again.
-Status forget_joined_etcd(const cluster::ClusterOptions& options) {
-  if (!linux::exists(options.control_plane_file())) return {};
-  TRY_ASSIGN(const std::string json, linux::read_file(options.control_plane_file()));
-  TRY_ASSIGN(join::Handover settings, join::read_settings(json));
-  settings.etcd_servers.clear();
-  return linux::replace_file(options.control_plane_file(), join::handover_json(settings) + "\n");
-}
-
-/// Copies the state, and then renames the old store to `kept`, so that no control plane starts on it by mistake.
-Result<store::Revision> move_into(const EtcdState& etcd, const cluster::ClusterOptions& options,
-                                  const std::string& kept) {
-  TRY_ASSIGN(auto state, store::sqlite_snapshot(options.database_file()));
+Result<store::Revision> copy_into(const EtcdState& etcd, const cluster::ClusterOptions& options) {
+  TRY_ASSIGN(const auto state, store::sqlite_snapshot(options.database_file()));
   TRY_ASSIGN(const store::Revision revision, store::copy_entries(*state, *store::import_into(*etcd.store)));
-  state.reset();
-  TRY(backup::move_durably(store_folder(options), kept));
-  const Status noted = note_store(options, etcd.flags);
-  if (noted.ok()) return revision;
-  TRY(backup::move_durably(kept, store_folder(options)));
-  return noted;
+  TRY(commit_move(options, etcd.flags));
+  return revision;
 }
 
-Result<store::Revision> move_into_own_etcd(const cluster::ClusterOptions& options, const std::string& kept) {
-  if (linux::exists(options.etcd_folder() + "/data")) {
-    return Status(Reason::kAlreadyExists,
-                  fmt::format("the control plane ran on the etcd in {} last, so the store in {} is out of date",
-                              options.etcd_folder(), store_folder(options)));
-  }
+Status check_no_own_etcd(const cluster::ClusterOptions& options) {
+  if (!linux::exists(options.etcd_folder() + "/data") || last_etcd(data_folder(options)).empty()) return {};
+  return {Reason::kAlreadyExists,
+          fmt::format("the control plane ran on the etcd in {} last, so the store in {} is out of date",
+                      options.etcd_folder(), options.store_folder())};
+}
+
+Result<store::Revision> move_into_own_etcd(const cluster::ClusterOptions& options) {
+  TRY(check_no_own_etcd(options));
   const std::string certificates = options.pki_folder() + "/etcd";
   const bool had_certificates = linux::exists(certificates);
+  const bool had_data = linux::exists(options.etcd_folder() + "/data");
   auto moved = [&]() -> Result<store::Revision> {
     TRY_ASSIGN(const EtcdState etcd, start_own_etcd(options));
     TRY(store::check_empty(*etcd.store).with_context("the state can only move to an empty etcd"));
-    return move_into(etcd, options, kept);
+    return copy_into(etcd, options);
   }();
-  if (moved.ok() || !linux::exists(options.database_file())) return moved;
-  TRY(linux::remove_tree(options.etcd_folder() + "/data"));  // Its log stays: the failure may refer to it.
+  if (moved.ok()) return moved;
+  if (!had_data)
+    TRY(linux::remove_tree(options.etcd_folder() + "/data"));  // Its log stays: the failure may refer to it.
   if (!had_certificates) TRY(linux::remove_tree(certificates));
   return moved.status().with_context("the state has not moved");
 }
 
-Result<store::Revision> move_into_other_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given,
-                                             const std::string& kept) {
-  const std::string prefix = given.prefix;
-  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
-  TRY(store::check_empty(*etcd.store).with_context("the state can only move to an empty etcd"));
-  auto moved = move_into(etcd, options, kept);
-  if (moved.ok() || !linux::exists(options.database_file())) return moved;
-  // An import of nothing deletes what was written.
-  if (store::import_into(*etcd.store)->finish().ok()) return moved.status().with_context("the state has not moved");
-  return moved.status().with_context(fmt::format(
-      "the state has not moved; before the next try, delete the keys below {} that were written to etcd", prefix));
+/// Whether the etcd has the namespace kube-system of another cluster than the embedded store's.
+Result<bool> has_another_cluster(store::Store& etcd, const cluster::ClusterOptions& options) {
+  constexpr std::string_view kKey = "/registry/namespaces/kube-system";
+  const auto theirs = etcd.get(kKey);
+  if (theirs.status().is(Reason::kNotFound)) return false;
+  TRY(theirs.status());
+  TRY_ASSIGN(const auto state, store::sqlite_snapshot(options.database_file()));
+  while (true) {
+    TRY_ASSIGN(const std::vector<store::SnapshotEntry> entries, state->next());
+    if (entries.empty()) return true;
+    const auto ours = std::ranges::find(entries, kKey, &store::SnapshotEntry::key);
+    if (ours != entries.end()) return *ours->value != *theirs->value;
+  }
 }
 
-/// Writes the new store beside its place, and renames it when it is complete.
-Result<store::Revision> write_embedded(store::Store& etcd, const cluster::ClusterOptions& options,
-                                       const std::string& unfinished, backup::EntryFilter filter) {
+/// The etcd must be empty, or hold what an interrupted move of this cluster has written.
+Status check_target(const EtcdState& etcd, const cluster::ClusterOptions& options) {
+  const Status empty = store::check_empty(*etcd.store);
+  if (empty.is(Reason::kAlreadyExists) && is_target_of_unfinished_move(options, etcd.flags)) {
+    TRY_ASSIGN(const bool foreign, has_another_cluster(*etcd.store, options));
+    if (!foreign) return {};
+  }
+  return empty.with_context("the state can only move to an empty etcd");
+}
+
+Result<store::Revision> move_into_other_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given) {
+  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
+  TRY(check_target(etcd, options));
+  TRY(begin_move(options, etcd.flags));
+  auto moved = copy_into(etcd, options);
+  if (moved.ok()) return moved;
+  // An import of nothing deletes what was written. If that fails, too, the next try overwrites it.
+  static_cast<void>(store::import_into(*etcd.store)->finish());
+  return moved.status().with_context("the state has not moved");
+}
+
+Status check_in_file(const cluster::ClusterOptions& options) {
+  const std::vector<std::string> etcd = last_etcd(data_folder(options));
+  if (etcd.empty() || linux::exists(options.database_file())) return check_control_plane(options);
+  return {Reason::kAlreadyExists, fmt::format("the state is in etcd already ({})", etcd.front())};
+}
+
+Status check_not_in_file(const cluster::ClusterOptions& options) {
+  if (!linux::exists(options.database_file())) return {};
+  return {Reason::kAlreadyExists,
+          fmt::format("there is a store in {} already: move it away if it is not needed", options.store_folder())};
+}
+
+/// Checks that the etcd has a state, and that the keys for it are at hand where they are needed.
+Result<CheckedKeys> check_source(const EtcdState& etcd, const cluster::ClusterOptions& options,
+                                 const KeyOptions& keys) {
+  if (!etcd.store) return Status::bad_request("which etcd? --etcd-servers names it");
+  const Status empty = store::check_empty(*etcd.store);
+  if (empty.ok()) return Status::not_found("that etcd has no objects: check --etcd-servers and --etcd-prefix");
+  if (!empty.is(Reason::kAlreadyExists)) return empty;
+  const std::string prefix = backup::etcd_prefix_of(etcd.flags);
+  return prefix.empty() ? CheckedKeys() : check_etcd_keys(*etcd.store, prefix, options, keys);
+}
+
+Result<store::Revision> copy_out_of(store::Store& etcd, const cluster::ClusterOptions& options,
+                                    backup::EntryFilter filter) {
+  const std::string unfinished = unfinished_store_folder(options);
   TRY(linux::remove_tree(unfinished));
   TRY_ASSIGN(const auto state, store::snapshot_of(etcd));
   const std::string file = std::filesystem::path(options.database_file()).filename().string();
-  TRY_ASSIGN(const auto import, store::sqlite_import(unfinished + "/" + file, state->revision()));
+  TRY_ASSIGN(auto import, store::sqlite_import(unfinished + "/" + file, state->revision()));
   FilteredImport filtered(*import, std::move(filter));
   TRY_ASSIGN(const store::Revision revision, store::copy_entries(*state, filtered));
-  TRY(linux::remove_tree(store_folder(options)));
-  TRY(backup::move_durably(unfinished, store_folder(options)));
-  TRY(note_store(options, {}));
+  import.reset();
+  TRY(commit_move(options, {}));
   return revision;
+}
+
+Status describe_move_to_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given) {
+  TRY(check_in_file(options));
+  std::string target = fmt::format("the etcd at {}", fmt::join(given.servers, ","));
+  if (given.servers.empty()) {
+    TRY(check_no_own_etcd(options));
+    if (!linux::find_program("etcd"))
+      return Status::not_found("etcd is not installed; on Debian: apt-get install etcd-server");
+    target = "a new etcd in " + options.etcd_folder();
+  } else {
+    TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/false));
+    TRY(check_target(etcd, options));
+  }
+  fmt::print("Would copy the state from {} to {}, and keep the old store\n", options.store_folder(), target);
+  return {};
+}
+
+Status describe_move_to_file(const cluster::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys) {
+  TRY(check_not_in_file(options));
+  // The cluster's own etcd is not read, because starting it would change its files.
+  if (!given.servers.empty() || !controlplane::EtcdMember::exists(options.etcd_folder())) {
+    TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/false));
+    TRY_ASSIGN(const CheckedKeys checked, check_source(etcd, options, keys));
+    if (checked.dropped > 0) fmt::print("Would leave out {} objects that no key decrypts\n", checked.dropped);
+  }
+  fmt::print("Would copy the state from etcd to {}, and keep etcd's data\n", options.store_folder());
+  return {};
 }
 
 }  // namespace
 
-Status migrate_to_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given) {
-  TRY(check_control_plane(options));
+Status migrate_to_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given, bool dry_run) {
+  if (dry_run) return describe_move_to_etcd(options, std::move(given));
+  if (!linux::exists(data_folder(options).last_start_file())) TRY(check_control_plane(options));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
-  TRY(set_aside_unfinished_move(options));
+  TRY(check_in_file(options));
   const std::string servers = fmt::format("{}", fmt::join(given.servers, ","));
-  const std::string kept = kept_folder(options, "store-before-etcd");
-  TRY_ASSIGN(const store::Revision revision, servers.empty() ? move_into_own_etcd(options, kept)
-                                                             : move_into_other_etcd(options, std::move(given), kept));
+  TRY_ASSIGN(const store::Revision revision,
+             servers.empty() ? move_into_own_etcd(options) : move_into_other_etcd(options, std::move(given)));
+  TRY_ASSIGN(const std::string kept, settle_move(options));
   fmt::print("The state is in etcd, at revision {}. The old store is in {}\n", revision, kept);
   if (servers.empty()) {
     fmt::print("Start the control plane as before: it finds the etcd that belongs to it now\n");
@@ -139,40 +185,25 @@ Status migrate_to_etcd(const cluster::ClusterOptions& options, store::EtcdOption
   return {};
 }
 
-Status migrate_to_file(const cluster::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys) {
-  const std::string folder = store_folder(options);
+Status migrate_to_file(const cluster::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys,
+                       bool dry_run) {
+  if (dry_run) return describe_move_to_file(options, std::move(given), keys);
   if (!given.servers.empty()) TRY(claim_data_folder(options.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
-  if (linux::exists(options.database_file())) {
-    return Status(Reason::kAlreadyExists,
-                  fmt::format("there is a store in {} already: move it away if it is not needed", folder));
-  }
+  TRY(check_not_in_file(options));
   TRY_ASSIGN(EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
-  if (!etcd.store) return Status::bad_request("which etcd? --etcd-servers names it");
-  const Status empty = store::check_empty(*etcd.store);
-  if (empty.ok()) return Status::not_found("that etcd has no objects: check --etcd-servers and --etcd-prefix");
-  if (!empty.is(Reason::kAlreadyExists)) return empty;
-  CheckedKeys checked;
-  if (const std::string prefix = backup::etcd_prefix_of(etcd.flags); !prefix.empty()) {
-    TRY_ASSIGN(checked, check_etcd_keys(*etcd.store, prefix, options, keys));
-  }
-  const std::string unfinished = folder + ".unfinished";
-  const auto revision = write_embedded(*etcd.store, options, unfinished, std::move(checked.filter));
+  TRY_ASSIGN(CheckedKeys checked, check_source(etcd, options, keys));
+  const auto revision = copy_out_of(*etcd.store, options, std::move(checked.filter));
   if (!revision.ok()) {
-    TRY(linux::remove_tree(unfinished));
-    TRY(linux::remove_tree(folder));
+    TRY(linux::remove_tree(unfinished_store_folder(options)));
     return revision.status().with_context("the state has not moved");
   }
-  fmt::print("The state is in {}, at revision {}\n", folder, *revision);
+  etcd.store.reset();  // It would miss its etcd.
+  etcd.member.reset();
+  TRY_ASSIGN(const std::string kept, settle_move(options));
+  fmt::print("The state is in {}, at revision {}\n", options.store_folder(), *revision);
   if (checked.dropped > 0) fmt::print("{} objects that no key decrypts were left out\n", checked.dropped);
-  TRY(forget_joined_etcd(options));
-  if (etcd.member) {
-    etcd.store.reset();  // It would miss its etcd.
-    etcd.member->stop();
-    const std::string kept = kept_folder(options, "etcd-before-migration");
-    TRY(backup::move_durably(options.etcd_folder(), kept));
-    fmt::print("The old etcd is in {}\n", kept);
-  }
+  if (!kept.empty()) fmt::print("The old etcd is in {}\n", kept);
   fmt::print("Start the control plane without --etcd or --etcd-servers\n");
   return {};
 }

@@ -126,11 +126,11 @@ Status Standby::keep(const std::string& copy) {
   return backup::move_durably(unchecked, file);
 }
 
-Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
-                         const join::ClusterFacts& facts, bool force, const KeyOptions& keys) {
-  const std::string file = copy_file(data.standby_folder());
+std::string standby_copy(const cluster::ClusterOptions& data) { return copy_file(data.standby_folder()); }
+
+Result<WallTime> check_promotion(const cluster::ClusterOptions& data, const std::string& server, bool force) {
   struct stat info = {};
-  if (::stat(file.c_str(), &info) != 0) {
+  if (::stat(standby_copy(data).c_str(), &info) != 0) {
     return Status::not_found(
         fmt::format("{} has no copy of the cluster's state: this node was not started with --standby", data.data_dir));
   }
@@ -141,14 +141,21 @@ Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string&
                               "(--force promotes in any case)",
                               server));
   }
+  return WallTime(std::chrono::seconds(info.st_mtime));
+}
+
+Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
+                         const join::ClusterFacts& facts, bool force, const KeyOptions& keys) {
+  TRY_ASSIGN(const WallTime current_until, check_promotion(data, server, force));
+  const std::string file = standby_copy(data);
   TRY_ASSIGN(const auto lock, lock_stopped(data));
   TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, ""));
   TRY_ASSIGN(backup::Restored restored, backup::restore(file, data_folder(data), *real_clock(), checked.filter));
   TRY(linux::replace_file(data.control_plane_file(), join::handover_json({.facts = facts}) + "\n"));
-  // Until the membership is deleted, an interrupted promotion can be repeated.
-  TRY(linux::remove_tree(data.membership_file()));
+  // Until the membership is moved away, an interrupted promotion can be repeated.
+  TRY(backup::move_durably(data.membership_file(), data.standby_folder() + "/former-membership.json"));
   TRY(linux::remove_tree(data.standby_folder()));
-  return Promoted{std::move(restored), std::move(checked), WallTime(std::chrono::seconds(info.st_mtime))};
+  return Promoted{std::move(restored), std::move(checked), current_until};
 }
 
 }  // namespace trireme::recovery

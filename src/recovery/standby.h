@@ -52,6 +52,12 @@ struct Promoted {
   WallTime current_until;  ///< When the server confirmed the copy last.
 };
 
+/// When the server confirmed the standby's copy last. Fails as `promote` does without a copy, or while `server`
+/// answers.
+Result<WallTime> check_promotion(const cluster::ClusterOptions& data, const std::string& server, bool force);
+/// The standby's copy, a backup.
+std::string standby_copy(const cluster::ClusterOptions& data);
+
 /// Makes the stopped standby in `data` the cluster's server: restores its copy, and turns the node's folder into a
 /// server's with the cluster's `facts`. Conflict while `server` still answers, unless `force`. Nothing changes unless
 /// the encrypted objects can be decrypted.

@@ -27,3 +27,9 @@ endfunction()
 add_soak(node_soak robustness --pods 20 --no-kills)
 add_soak(node_soak_long long-soaks --pods 200 --no-kills)
 add_soak(node_soak_with_kills long-soaks --pods 100)
+
+foreach(store embedded own-etcd external-etcd)
+  add_test(NAME robustness.interrupted_commands.${store}
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/interrupted_commands.py" $<TARGET_FILE:trireme> ${store})
+  set_tests_properties(robustness.interrupted_commands.${store} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 LABELS long-recovery)
+endforeach()
