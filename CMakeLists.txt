@@ -7,7 +7,7 @@ include(TriremeGrpc)
 
 # One folder, one module. The order is the dependency order of ARCHITECTURE.md;
 # tools/check_layers.py enforces what each may include.
-foreach(module base linux net api cel store config backup client apiserver controllers scheduler kubelet proxy policy overlay dns ingress join kubecfg simulator components cluster controlplane recovery node diagnosis machine cmd)
+foreach(module base linux net api cel store client apiserver controllers scheduler kubelet proxy policy overlay dns ingress kubecfg simulator process config pki join backup controlplane recovery node diagnosis machine cmd)
   if(EXISTS "${CMAKE_SOURCE_DIR}/src/${module}/CMakeLists.txt")
     add_subdirectory(src/${module})
   endif()

@@ -13,6 +13,7 @@
 #include "base/host_name.h"
 #include "base/log.h"
 #include "config/cluster_record.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 #include "store/encrypted_marker.h"
 
@@ -62,7 +63,7 @@ Result<BackupInfo> parse_info(const std::string& path, const std::string& json) 
   if (format->as_int() > kFormat) {
     return Status::bad_request(
         fmt::format("{} was written by a newer Trireme ({}, format {}; this one, {}, knows {}): use that version", path,
-                    info.program, format->as_int(), program_version(), kFormat));
+                    info.program, format->as_int(), config::program_version(), kFormat));
   }
   info.state_version = text("stateVersion");
   info.host = text("host");
@@ -127,19 +128,19 @@ Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary
 
 }  // namespace
 
-Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const DataFolder& folder,
+Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const config::DataFolder& folder,
                                    const Clock& clock, const std::string& etcd_prefix) {
   BackupSummary summary;
   BackupInfo& info = summary.info;
-  info.program = program_version();
+  info.program = config::program_version();
   info.created = api::Time(clock.now());
   info.host = host_name();
   info.revision = state.revision();
   info.etcd_prefix = etcd_prefix;
-  info.cluster_record = linux::read_file(config::cluster_record_file(folder.root)).value_or("");
-  auto last = read_last_start(folder.last_start_file());
+  info.cluster_record = linux::read_file(config::cluster_record_file(folder.data_dir)).value_or("");
+  auto last = config::read_last_start(folder.last_start_file());
   if (!last.ok() && !last.status().is(Reason::kNotFound)) return last.status();
-  const LastStart start = std::move(last).value_or({});
+  const config::LastStart start = std::move(last).value_or({});
   const KeyFiles keys(start);
   info.state_version = start.program;
   info.command = start.command;
@@ -158,9 +159,9 @@ Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& sta
 
   TRY_ASSIGN(auto archive, ArchiveWriter::create(path));
   TRY(archive->add(kInfo, info_json(info)));
-  TRY_ASSIGN(const std::vector<std::string> certificates, files_below(folder.pki_folder));
+  TRY_ASSIGN(const std::vector<std::string> certificates, files_below(folder.pki_folder()));
   for (const std::string& name : certificates) {
-    TRY_ASSIGN(const std::string data, linux::read_file(folder.pki_folder + "/" + name));
+    TRY_ASSIGN(const std::string data, linux::read_file(folder.pki_folder() + "/" + name));
     if (!keys.holds_key(data)) TRY(archive->add(std::string(kCertificates) + name, data));
   }
   for (std::size_t i = 0; i < contents.size(); ++i) TRY(archive->add(fmt::format("{}{}", kFiles, i), contents[i]));

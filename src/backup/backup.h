@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "api/time.h"
-#include "backup/data_folder.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "config/data_folder.h"
 #include "store/snapshot.h"
 
 /// Backups of a control plane: one file with the cluster's state, its certificates and keys, and how it was started.
@@ -39,7 +39,7 @@ struct BackupSummary {
 
 /// Writes `path` (mode 0600) from `state` and the files in `folder`. Keeps a few megabytes in memory. Leaves out every
 /// file that holds a key of the encryption at rest. `etcd_prefix` as in BackupInfo.
-Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const DataFolder& folder,
+Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const config::DataFolder& folder,
                                    const Clock& clock, const std::string& etcd_prefix = {});
 
 /// What a reader of a backup receives, in the order of the file. Empty functions skip their parts.

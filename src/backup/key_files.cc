@@ -4,6 +4,7 @@
 
 #include "api/value.h"
 #include "api/yaml.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 
 namespace trireme::backup {
@@ -34,7 +35,7 @@ bool is_encryption_config(std::string_view text) {
   return false;
 }
 
-KeyFiles::KeyFiles(const LastStart& start) : config_(start.encryption_config) {
+KeyFiles::KeyFiles(const config::LastStart& start) : config_(start.encryption_config) {
   std::vector<std::string> files = start.files;
   if (!config_.empty()) files.push_back(config_);
   for (const std::string& file : files) {

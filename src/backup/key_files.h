@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backup/data_folder.h"
+#include "config/last_start.h"
 
 namespace trireme::backup {
 
@@ -15,7 +15,7 @@ bool is_encryption_config(std::string_view text);
 class KeyFiles {
  public:
   /// Reads the encryption configurations that `start` names.
-  explicit KeyFiles(const LastStart& start);
+  explicit KeyFiles(const config::LastStart& start);
 
   /// The path of the one that the control plane used; empty without encryption.
   const std::string& config() const { return config_; }

@@ -3,10 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "backup/data_folder.h"
 #include "backup/snapshots.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "config/data_folder.h"
 
 namespace trireme::backup {
 
@@ -14,7 +14,7 @@ namespace trireme::backup {
 /// `folder`. Fails when a restore was interrupted there. Backs up
 /// the data of another version, for `trireme rollback`, and notes this start for backups (`etcd` and
 /// `encryption_config` as in LastStart).
-Status prepare_start(const DataFolder& folder, std::vector<std::string> etcd, const OpenState& open_state,
+Status prepare_start(const config::DataFolder& folder, std::vector<std::string> etcd, const OpenState& open_state,
                      const Clock& clock, const std::string& encryption_config = {});
 
 }  // namespace trireme::backup

@@ -12,6 +12,7 @@
 #include "backup/key_files.h"
 #include "base/log.h"
 #include "config/cluster_record.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 #include "store/sqlite_snapshot.h"
 
@@ -28,7 +29,7 @@ constexpr int64_t kMebibyte = 1 << 20;
 Status move(const std::string& from, const std::string& to) {
   if (!linux::exists(from)) return {};
   TRY(linux::make_dirs(std::filesystem::path(to).parent_path().string(), 0700));
-  return move_durably(from, to);
+  return linux::move_durably(from, to);
 }
 
 Status check_space(const std::string& folder, const BackupSummary& summary) {
@@ -48,22 +49,22 @@ bool is_public(std::string_view name) { return name.ends_with(".crt") || name.en
 constexpr std::string_view kCopies = "files-from-backup";
 
 /// Writes the backup's contents below `fresh`, laid out as the data folder is, and its state into `import`.
-Result<Restored> unpack(const std::string& path, const DataFolder& fresh, store::Import& import,
+Result<Restored> unpack(const std::string& path, const config::DataFolder& fresh, store::Import& import,
                         const std::vector<std::string>& etcd, const EntryFilter& filter) {
   Restored restored;
-  TRY(linux::make_dirs(fresh.pki_folder, 0700));
+  TRY(linux::make_dirs(fresh.pki_folder(), 0700));
   BackupVisitor visitor;
   visitor.certificate = [&](const std::string& name, std::string_view data) -> Status {
     if (!etcd.empty() && name.starts_with("etcd/")) return {};
-    const std::string file = fresh.pki_folder + "/" + name;
+    const std::string file = fresh.pki_folder() + "/" + name;
     TRY(linux::make_dirs(std::filesystem::path(file).parent_path().string(), 0700));
     return linux::replace_file(file, data, is_public(name) ? 0644 : 0600);
   };
   visitor.file = [&](const std::string& original, std::string_view data) -> Status {
     const std::string name =
         fmt::format("{}-{}", restored.files.size(), std::filesystem::path(original).filename().string());
-    TRY(linux::make_dirs(fmt::format("{}/{}", fresh.root, kCopies), 0700));
-    TRY(linux::replace_file(fmt::format("{}/{}/{}", fresh.root, kCopies, name), data));
+    TRY(linux::make_dirs(fmt::format("{}/{}", fresh.data_dir, kCopies), 0700));
+    TRY(linux::replace_file(fmt::format("{}/{}/{}", fresh.data_dir, kCopies, name), data));
     restored.files.emplace_back(original, name);
     return {};
   };
@@ -80,44 +81,38 @@ Result<Restored> unpack(const std::string& path, const DataFolder& fresh, store:
   restored.summary.entries -= left_out;
   TRY_ASSIGN(restored.revision, import.finish());
   const BackupInfo& info = restored.summary.info;
-  TRY(write_last_start(fresh.last_start_file(),
-                       {info.state_version, info.command, info.files, etcd, info.encryption_config}));
+  TRY(config::write_last_start(fresh.last_start_file(),
+                               {info.state_version, info.command, info.files, etcd, info.encryption_config}));
   if (!info.cluster_record.empty()) {
-    TRY(linux::replace_file(config::cluster_record_file(fresh.root), info.cluster_record));
+    TRY(linux::replace_file(config::cluster_record_file(fresh.data_dir), info.cluster_record));
   }
   return restored;
 }
 
 /// Where the new state is written before it takes the place of the old one.
-DataFolder beside(const DataFolder& folder) {
-  DataFolder fresh = folder;
-  fresh.root = folder.root + "/restored.unfinished";
-  fresh.database_file = fresh.root + folder.database_file.substr(folder.root.size());
-  fresh.pki_folder = fresh.root + folder.pki_folder.substr(folder.root.size());
-  return fresh;
-}
+config::DataFolder beside(const config::DataFolder& folder) { return {folder.data_dir + "/restored.unfinished"}; }
 
 /// Moves what `parts` names (paths in `folder`) to `old_state`, and puts the new parts in its place.
-Status exchange(const DataFolder& folder, const DataFolder& fresh, const std::string& old_state,
+Status exchange(const config::DataFolder& folder, const config::DataFolder& fresh, const std::string& old_state,
                 std::vector<std::string> parts) {
   parts.push_back(folder.last_start_file());
-  parts.push_back(config::cluster_record_file(folder.root));
-  parts.push_back(fmt::format("{}/{}", folder.root, kCopies));
+  parts.push_back(config::cluster_record_file(folder.data_dir));
+  parts.push_back(fmt::format("{}/{}", folder.data_dir, kCopies));
   for (const std::string& each : parts) {
-    const std::string relative = each.substr(folder.root.size());
-    if (linux::exists(each) && linux::exists(fresh.root + relative)) {
+    const std::string relative = each.substr(folder.data_dir.size());
+    if (linux::exists(each) && linux::exists(fresh.data_dir + relative)) {
       // A repeated restore finds its store by these files, so none is ever missing. The old part must not pass through
       // `fresh`, which that restore deletes.
-      TRY(move(fresh.root + relative, old_state + relative));
-      TRY(swap_durably(old_state + relative, each));
+      TRY(move(fresh.data_dir + relative, old_state + relative));
+      TRY(linux::swap_durably(old_state + relative, each));
     } else {
       TRY(move(each, old_state + relative));
-      TRY(move(fresh.root + relative, each));
+      TRY(move(fresh.data_dir + relative, each));
     }
   }
   // A rename, because its sync keeps the mark from returning after a power cut.
-  TRY(move(folder.restore_mark(), fresh.root + "/finished"));
-  return linux::remove_tree(fresh.root);
+  TRY(move(folder.restore_mark(), fresh.data_dir + "/finished"));
+  return linux::remove_tree(fresh.data_dir);
 }
 
 /// An encryption configuration among the old certificates is in no backup, so it is copied to the new ones.
@@ -135,9 +130,9 @@ Status keep_key_files(const std::string& old_pki, const std::string& new_pki) {
 }
 
 /// Completes what `restored` says of the folders.
-Restored in_place(Restored restored, const DataFolder& folder, const std::string& old_state) {
+Restored in_place(Restored restored, const config::DataFolder& folder, const std::string& old_state) {
   if (linux::exists(old_state)) restored.old_state = old_state;
-  for (auto& [original, copy] : restored.files) copy = fmt::format("{}/{}/{}", folder.root, kCopies, copy);
+  for (auto& [original, copy] : restored.files) copy = fmt::format("{}/{}/{}", folder.data_dir, kCopies, copy);
   return restored;
 }
 
@@ -150,59 +145,58 @@ store::Revision revision_after_restore(const BackupInfo& info, store::Revision e
   return std::max(raised, existing);
 }
 
-Result<Restored> restore(const std::string& path, const DataFolder& folder, const Clock& clock,
+Result<Restored> restore(const std::string& path, const config::DataFolder& folder, const Clock& clock,
                          const EntryFilter& filter) {
   TRY_ASSIGN(const BackupSummary checked, read_backup(path));
-  TRY(linux::make_dirs(folder.root, 0700));
-  TRY(check_space(folder.root, checked));
+  TRY(linux::make_dirs(folder.data_dir, 0700));
+  TRY(check_space(folder.data_dir, checked));
 
   store::Revision existing = 0;
-  if (auto old = store::sqlite_snapshot(folder.database_file); old.ok()) {
+  if (auto old = store::sqlite_snapshot(folder.database_file()); old.ok()) {
     existing = (*old)->revision();
   } else if (!old.status().is(Reason::kNotFound)) {
     log::warning("The old store can't be read", {{"error", old.status()}});
   }
 
   // Everything is written beside the old state; then a few renames exchange them.
-  const DataFolder fresh = beside(folder);
-  TRY(linux::remove_tree(fresh.root));
+  const config::DataFolder fresh = beside(folder);
+  TRY(linux::remove_tree(fresh.data_dir));
   const auto unpacked = [&]() -> Result<Restored> {
-    TRY_ASSIGN(const auto import,
-               store::sqlite_import(fresh.database_file, revision_after_restore(checked.info, existing, clock.now())));
+    TRY_ASSIGN(const auto import, store::sqlite_import(fresh.database_file(),
+                                                       revision_after_restore(checked.info, existing, clock.now())));
     return unpack(path, fresh, *import, {}, filter);
   }();
   if (!unpacked.ok()) {
-    static_cast<void>(linux::remove_tree(fresh.root));
+    static_cast<void>(linux::remove_tree(fresh.data_dir));
     return unpacked.status();
   }
-  const std::string old_state = stamped_folder(folder.root, "before-restore", clock.now());
-  TRY(keep_key_files(folder.pki_folder, fresh.pki_folder));
+  const std::string old_state = folder.stamped_folder("before-restore", clock.now());
+  TRY(keep_key_files(folder.pki_folder(), fresh.pki_folder()));
   TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
-  TRY(exchange(folder, fresh, old_state,
-               {std::filesystem::path(folder.database_file).parent_path().string(), folder.pki_folder}));
+  TRY(exchange(folder, fresh, old_state, {folder.store_folder(), folder.pki_folder()}));
   return in_place(*unpacked, folder, old_state);
 }
 
 Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const DataFolder& folder, const Clock& clock, const EntryFilter& filter) {
+                              const config::DataFolder& folder, const Clock& clock, const EntryFilter& filter) {
   TRY(read_backup(path).status());
-  TRY(linux::make_dirs(folder.root, 0700));
-  const std::string old_state = stamped_folder(folder.root, "before-restore", clock.now());
+  TRY(linux::make_dirs(folder.data_dir, 0700));
+  const std::string old_state = folder.stamped_folder("before-restore", clock.now());
   if (const Status empty = store::check_empty(store); empty.is(Reason::kAlreadyExists)) {
     TRY(linux::make_dirs(old_state, 0700));
     TRY_ASSIGN(const auto old, store::snapshot_of(store));
-    TRY(write_backup(old_state + "/state.backup", *old, folder, clock, etcd_prefix_of(etcd)).status());
+    TRY(write_backup(old_state + "/state.backup", *old, folder, clock, config::etcd_prefix_of(etcd)).status());
   } else {
     TRY(empty);
   }
-  const DataFolder fresh = beside(folder);
-  TRY(linux::remove_tree(fresh.root));
+  const config::DataFolder fresh = beside(folder);
+  TRY(linux::remove_tree(fresh.data_dir));
   TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
   const auto import = store::import_into(store);
   TRY_ASSIGN(const Restored unpacked, unpack(path, fresh, *import, etcd, filter));
   // pki/etcd stays: the parts of pki are exchanged one by one.
   std::vector<std::string> parts;
-  for (const std::string& name : linux::list_dir(fresh.pki_folder)) parts.push_back(folder.pki_folder + "/" + name);
+  for (const std::string& name : linux::list_dir(fresh.pki_folder())) parts.push_back(folder.pki_folder() + "/" + name);
   TRY(exchange(folder, fresh, old_state, std::move(parts)));
   return in_place(unpacked, folder, old_state);
 }

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "backup/backup.h"
-#include "backup/data_folder.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "config/data_folder.h"
 
 namespace trireme::backup {
 
@@ -27,14 +27,15 @@ using EntryFilter = std::function<Result<bool>(store::SnapshotEntry& entry)>;
 ///
 /// The backup is read and checked to its end before anything changes. What was in the folder moves to a folder beside
 /// it. A restore that was interrupted is repeated; until then `prepare_start` refuses to start a control plane on it.
-Result<Restored> restore(const std::string& path, const DataFolder& folder, const Clock& clock,
+Result<Restored> restore(const std::string& path, const config::DataFolder& folder, const Clock& clock,
                          const EntryFilter& filter = nullptr);
 
 /// The same where the state is in `store`, an etcd, which no API server may use meanwhile. What it had is backed up
 /// into the folder of the old state first, as "state.backup". Objects that are the same stay as they are; all revisions
 /// rise as with any write. Certificates for etcd itself (pki/etcd) stay those of this machine. `etcd` as in LastStart.
 Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const DataFolder& folder, const Clock& clock, const EntryFilter& filter = nullptr);
+                              const config::DataFolder& folder, const Clock& clock,
+                              const EntryFilter& filter = nullptr);
 
 /// The revision from which a restored store goes on: above every revision that a client can have seen. Clients may know
 /// the cluster as it was at any time since the backup, and as an earlier restore of the same backup has made it.

@@ -9,6 +9,7 @@
 
 #include "backup/archive.h"
 #include "backup/prepare_start.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 #include "store/memory_store.h"
 #include "store/sqlite_snapshot.h"
@@ -29,10 +30,10 @@ using Contents = std::map<std::string, std::string>;
 
 class RestoreTest : public ::testing::Test {
  protected:
-  static DataFolder data(const std::string& root) { return {root, root + "/store/state.db", root + "/pki"}; }
+  static config::DataFolder data(const std::string& root) { return {root}; }
 
-  std::unique_ptr<Store> open(const DataFolder& folder) {
-    auto opened = store::sqlite_store({.path = folder.database_file, .clock = clock_});
+  std::unique_ptr<Store> open(const config::DataFolder& folder) {
+    auto opened = store::sqlite_store({.path = folder.database_file(), .clock = clock_});
     EXPECT_TRUE(opened.ok()) << opened.status().to_string();
     return opened.ok() ? *std::move(opened) : nullptr;
   }
@@ -45,21 +46,21 @@ class RestoreTest : public ::testing::Test {
     return found;
   }
 
-  Result<BackupSummary> back_up(const DataFolder& folder) {
-    TRY_ASSIGN(auto state, store::sqlite_snapshot(folder.database_file));
+  Result<BackupSummary> back_up(const config::DataFolder& folder) {
+    TRY_ASSIGN(auto state, store::sqlite_snapshot(folder.database_file()));
     return write_backup(file_, *state, folder, *clock_);
   }
 
   /// A control plane with two objects, one of which has a lease, and an authority.
   void make_cluster() {
-    ASSERT_TRUE(linux::make_dirs(folder_.pki_folder + "/etcd").ok());
-    ASSERT_TRUE(linux::write_file(folder_.pki_folder + "/ca.key", "the key").ok());
-    ASSERT_TRUE(linux::write_file(folder_.pki_folder + "/etcd/ca.crt", "etcd's").ok());
+    ASSERT_TRUE(linux::make_dirs(folder_.pki_folder() + "/etcd").ok());
+    ASSERT_TRUE(linux::write_file(folder_.pki_folder() + "/ca.key", "the key").ok());
+    ASSERT_TRUE(linux::write_file(folder_.pki_folder() + "/etcd/ca.crt", "etcd's").ok());
     ASSERT_TRUE(linux::write_file(directory_.file("tokens.csv"), "a,b,c").ok());
-    ASSERT_TRUE(
-        write_last_start(folder_.last_start_file(),
-                         {"v1", {"trireme", "up", "--token-auth-file=tokens.csv"}, {directory_.file("tokens.csv")}, {}})
-            .ok());
+    ASSERT_TRUE(config::write_last_start(
+                    folder_.last_start_file(),
+                    {"v1", {"trireme", "up", "--token-auth-file=tokens.csv"}, {directory_.file("tokens.csv")}, {}})
+                    .ok());
     const auto store = open(folder_);
     ASSERT_TRUE(store->put("/registry/a", share("1"), 0).ok());
     ASSERT_TRUE(store->put("/registry/gone", share("x"), 0).ok());
@@ -69,9 +70,9 @@ class RestoreTest : public ::testing::Test {
 
   TempDirectory directory_;
   std::shared_ptr<test::VirtualClock> clock_ = std::make_shared<test::VirtualClock>();
-  DataFolder folder_ = data(directory_.file("data"));
+  config::DataFolder folder_ = data(directory_.file("data"));
   std::string file_ = directory_.file("one.backup");
-  const OpenState open_ = [this] { return store::sqlite_snapshot(folder_.database_file); };
+  const OpenState open_ = [this] { return store::sqlite_snapshot(folder_.database_file()); };
   const Contents expected_ = {{"/registry/a", "1"}, {"/registry/event", "2"}};
 };
 
@@ -81,13 +82,13 @@ TEST_F(RestoreTest, ABlankMachineGetsEverything) {
   ASSERT_TRUE(summary.ok()) << summary.status().to_string();
   EXPECT_EQ(summary->entries, 2);
 
-  const DataFolder blank = data(directory_.file("blank"));
+  const config::DataFolder blank = data(directory_.file("blank"));
   const auto restored = restore(file_, blank, *clock_);
   ASSERT_TRUE(restored.ok()) << restored.status().to_string();
   EXPECT_EQ(restored->old_state, "");
-  EXPECT_EQ(*linux::read_file(blank.pki_folder + "/ca.key"), "the key");
-  EXPECT_EQ(*linux::read_file(blank.pki_folder + "/etcd/ca.crt"), "etcd's");
-  EXPECT_EQ(read_last_start(blank.last_start_file())->command.back(), "--token-auth-file=tokens.csv");
+  EXPECT_EQ(*linux::read_file(blank.pki_folder() + "/ca.key"), "the key");
+  EXPECT_EQ(*linux::read_file(blank.pki_folder() + "/etcd/ca.crt"), "etcd's");
+  EXPECT_EQ(config::read_last_start(blank.last_start_file())->command.back(), "--token-auth-file=tokens.csv");
   ASSERT_EQ(restored->files.size(), 1u);
   EXPECT_EQ(restored->files[0].first, directory_.file("tokens.csv"));
   EXPECT_EQ(*linux::read_file(restored->files[0].second), "a,b,c");
@@ -110,7 +111,7 @@ TEST_F(RestoreTest, NoFileWithTheEncryptionKeyIsBackedUp) {
   const std::string secret = "MDEyMzQ1Njc4OWFiY2RlZg==";
   const std::string config = "kind: EncryptionConfiguration\nresources: [{providers: [{secret: " + secret + "}]}]\n";
   // An earlier release wrote these notes: they do not say which file has the keys.
-  LastStart start{"v1", {"trireme", "up"}, {}, {}};
+  config::LastStart start{"v1", {"trireme", "up"}, {}, {}};
   for (const auto& [name, text] :
        Contents{{"a-keys", config},
                 {"broken-copy", R"({"kind":"EncryptionConfiguration", "secret": "older)"},
@@ -118,8 +119,8 @@ TEST_F(RestoreTest, NoFileWithTheEncryptionKeyIsBackedUp) {
                 {"options.yaml", "# an EncryptionConfiguration: resources that are encrypted\n"}}) {
     ASSERT_TRUE(linux::write_file(start.files.emplace_back(directory_.file(name)), text).ok());
   }
-  ASSERT_TRUE(write_last_start(folder_.last_start_file(), start).ok());
-  ASSERT_TRUE(linux::write_file(folder_.pki_folder + "/keys.yaml", config).ok());
+  ASSERT_TRUE(config::write_last_start(folder_.last_start_file(), start).ok());
+  ASSERT_TRUE(linux::write_file(folder_.pki_folder() + "/keys.yaml", config).ok());
   ASSERT_TRUE(back_up(folder_).ok());
 
   std::vector<std::string> names;
@@ -132,7 +133,7 @@ TEST_F(RestoreTest, NoFileWithTheEncryptionKeyIsBackedUp) {
 
   // A restore replaces the folder of certificates, but does not take the key from its place.
   ASSERT_TRUE(restore(file_, folder_, *clock_).ok());
-  EXPECT_EQ(linux::read_file(folder_.pki_folder + "/keys.yaml").value_or(""), config);
+  EXPECT_EQ(linux::read_file(folder_.pki_folder() + "/keys.yaml").value_or(""), config);
 }
 
 TEST_F(RestoreTest, OldStateIsKeptAndRevisionsOnlyRise) {
@@ -168,18 +169,18 @@ TEST_F(RestoreTest, AnotherBackendBecomesWhatTheBackupWas) {
   ASSERT_NO_FATAL_FAILURE(make_cluster());
   ASSERT_TRUE(back_up(folder_).ok());
   const auto other = store::memory_store(clock_);
-  const DataFolder target = data(directory_.file("other"));
+  const config::DataFolder target = data(directory_.file("other"));
   for (int round = 0; round < 2; ++round) {
     Revision seen = 0;
     for (int i = 0; i < 50; ++i) seen = *other->put("/registry/new/" + std::to_string(i), share("n"), 0);
-    ASSERT_TRUE(linux::make_dirs(target.pki_folder + "/etcd").ok());
-    ASSERT_TRUE(linux::write_file(target.pki_folder + "/etcd/ca.crt", "this machine's").ok());
+    ASSERT_TRUE(linux::make_dirs(target.pki_folder() + "/etcd").ok());
+    ASSERT_TRUE(linux::write_file(target.pki_folder() + "/etcd/ca.crt", "this machine's").ok());
     const auto restored = restore_into(*other, {"--etcd-servers=x"}, file_, target, *clock_);
     ASSERT_TRUE(restored.ok()) << restored.status().to_string();
     EXPECT_EQ(contents(*other), expected_);
     EXPECT_GT(restored->revision, seen);
-    EXPECT_EQ(*linux::read_file(target.pki_folder + "/ca.key"), "the key");
-    EXPECT_EQ(*linux::read_file(target.pki_folder + "/etcd/ca.crt"), "this machine's");
+    EXPECT_EQ(*linux::read_file(target.pki_folder() + "/ca.key"), "the key");
+    EXPECT_EQ(*linux::read_file(target.pki_folder() + "/etcd/ca.crt"), "this machine's");
     EXPECT_TRUE(prepare_start(target, {}, open_, *clock_).ok());
     const auto old = read_backup(restored->old_state + "/state.backup");
     ASSERT_TRUE(old.ok()) << old.status().to_string();
@@ -204,7 +205,8 @@ TEST_F(RestoreTest, DamagedBackupsChangeNothing) {
   const std::string whole = *linux::read_file(file_);
   const auto listing = [&] {
     std::vector<std::string> names;
-    for (const auto& each : std::filesystem::recursive_directory_iterator(folder_.root)) names.push_back(each.path());
+    for (const auto& each : std::filesystem::recursive_directory_iterator(folder_.data_dir))
+      names.push_back(each.path());
     std::ranges::sort(names);
     return names;
   };
@@ -212,9 +214,9 @@ TEST_F(RestoreTest, DamagedBackupsChangeNothing) {
   ASSERT_TRUE(linux::write_file(file_, whole.substr(0, whole.size() - 9)).ok());
   EXPECT_THAT(restore(file_, folder_, *clock_).status().message(), HasSubstr("its end is missing"));
   EXPECT_EQ(listing(), before);
-  const DataFolder blank = data(directory_.file("blank"));
+  const config::DataFolder blank = data(directory_.file("blank"));
   EXPECT_FALSE(restore(file_, blank, *clock_).ok());
-  EXPECT_FALSE(linux::exists(blank.root));
+  EXPECT_FALSE(linux::exists(blank.data_dir));
 }
 
 TEST_F(RestoreTest, RefusesNewerFormats) {
@@ -235,7 +237,7 @@ TEST_F(RestoreTest, InterruptedRestoresAreNotStartedOn) {
               HasSubstr("run `trireme restore " + file_ + "` again"));
   ASSERT_TRUE(restore(file_, folder_, *clock_).ok());
   EXPECT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
-  EXPECT_EQ(read_last_start(folder_.last_start_file())->program, program_version());
+  EXPECT_EQ(config::read_last_start(folder_.last_start_file())->program, config::program_version());
 }
 
 TEST_F(RestoreTest, AFullDiskIsSaidBeforeAnythingChanges) {
@@ -250,9 +252,9 @@ TEST_F(RestoreTest, AFullDiskIsSaidBeforeAnythingChanges) {
   const std::string small = directory_.file("small");
   std::filesystem::create_directories(small);
   if (::mount("tmpfs", small.c_str(), "tmpfs", 0, "size=4m") != 0) GTEST_SKIP() << "mounting needs root";
-  const DataFolder target = data(small + "/data");
+  const config::DataFolder target = data(small + "/data");
   EXPECT_THAT(restore(file_, target, *clock_).status().message(), HasSubstr("MiB free; nothing was changed"));
-  EXPECT_FALSE(linux::exists(target.database_file));
+  EXPECT_FALSE(linux::exists(target.database_file()));
   EXPECT_EQ(::umount(small.c_str()), 0);
 }
 

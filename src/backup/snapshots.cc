@@ -8,6 +8,7 @@
 #include "api/time_zone.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 
 namespace trireme::backup {
@@ -17,7 +18,7 @@ constexpr std::string_view kEnding = ".backup";
 constexpr std::size_t kUpgradesKept = 3;
 
 std::string file_name(std::string_view prefix, WallTime now) {
-  return fmt::format("{}{}{}", prefix, name_stamp(now), kEnding);
+  return fmt::format("{}{}{}", prefix, config::name_stamp(now), kEnding);
 }
 
 void prune(const std::string& folder, std::string_view prefix, std::size_t kept) {
@@ -54,7 +55,7 @@ std::vector<SnapshotFile> list_snapshots(const std::string& folder, std::string_
   return files;
 }
 
-SnapshotSchedule::SnapshotSchedule(SnapshotOptions options, DataFolder folder, OpenState open,
+SnapshotSchedule::SnapshotSchedule(SnapshotOptions options, config::DataFolder folder, OpenState open,
                                    std::shared_ptr<Clock> clock)
     : options_(std::move(options)),
       folder_(std::move(folder)),
@@ -62,7 +63,7 @@ SnapshotSchedule::SnapshotSchedule(SnapshotOptions options, DataFolder folder, O
       clock_(std::move(clock)),
       considered_(clock_->now()) {}
 
-Result<std::unique_ptr<SnapshotSchedule>> SnapshotSchedule::create(SnapshotOptions options, DataFolder folder,
+Result<std::unique_ptr<SnapshotSchedule>> SnapshotSchedule::create(SnapshotOptions options, config::DataFolder folder,
                                                                    OpenState open, std::shared_ptr<Clock> clock) {
   if (options.retention < 1) return Status::bad_request("flag --snapshot-retention: at least 1");
   std::unique_ptr<SnapshotSchedule> schedule(
@@ -104,9 +105,9 @@ Status SnapshotSchedule::take() {
   return {};
 }
 
-Status snapshot_before_upgrade(const DataFolder& folder, const OpenState& open_state, const Clock& clock) {
-  const auto last = read_last_start(folder.last_start_file());
-  if (last.ok() && last->program == program_version()) return {};
+Status snapshot_before_upgrade(const config::DataFolder& folder, const OpenState& open_state, const Clock& clock) {
+  const auto last = config::read_last_start(folder.last_start_file());
+  if (last.ok() && last->program == config::program_version()) return {};
   if (!last.ok() && !last.status().is(Reason::kNotFound)) return last.status();
   const auto state = open_state();
   if (state.status().is(Reason::kNotFound)) return {};

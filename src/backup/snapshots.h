@@ -8,9 +8,9 @@
 
 #include "api/cron.h"
 #include "backup/backup.h"
-#include "backup/data_folder.h"
 #include "base/clock.h"
 #include "base/result.h"
+#include "config/data_folder.h"
 #include "store/snapshot.h"
 
 /// Backups that a control plane makes by itself: by a schedule, and before another version works on its data.
@@ -45,19 +45,19 @@ Result<std::string> digest_of(store::Snapshot& state);
 class SnapshotSchedule {
  public:
   /// BadRequest when the schedule is none, or the retention less than 1.
-  static Result<std::unique_ptr<SnapshotSchedule>> create(SnapshotOptions options, DataFolder folder, OpenState open,
-                                                          std::shared_ptr<Clock> clock);
+  static Result<std::unique_ptr<SnapshotSchedule>> create(SnapshotOptions options, config::DataFolder folder,
+                                                          OpenState open, std::shared_ptr<Clock> clock);
 
   /// To be called every few minutes: takes a snapshot when one has fallen due since the last call, or since the newest
   /// snapshot, when the control plane was off. Failures are logged, and the next time is the next chance.
   void tick();
 
  private:
-  SnapshotSchedule(SnapshotOptions options, DataFolder folder, OpenState open, std::shared_ptr<Clock> clock);
+  SnapshotSchedule(SnapshotOptions options, config::DataFolder folder, OpenState open, std::shared_ptr<Clock> clock);
   Status take();
 
   const SnapshotOptions options_;
-  const DataFolder folder_;
+  const config::DataFolder folder_;
   const OpenState open_;
   const std::shared_ptr<Clock> clock_;
   std::optional<api::CronSchedule> schedule_;
@@ -66,6 +66,6 @@ class SnapshotSchedule {
 
 /// Backs up the data of another version before this one opens it, when the last start was that version's. Keeps the
 /// three newest of these backups.
-Status snapshot_before_upgrade(const DataFolder& folder, const OpenState& open_state, const Clock& clock);
+Status snapshot_before_upgrade(const config::DataFolder& folder, const OpenState& open_state, const Clock& clock);
 
 }  // namespace trireme::backup

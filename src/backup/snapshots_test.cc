@@ -5,6 +5,7 @@
 
 #include "backup/prepare_start.h"
 #include "backup/restore.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 #include "store/sqlite_snapshot.h"
 #include "store/sqlite_store.h"
@@ -21,8 +22,8 @@ using ::testing::SizeIs;
 class SnapshotsTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    ASSERT_TRUE(linux::make_dirs(folder_.pki_folder).ok());
-    store_ = *store::sqlite_store({.path = folder_.database_file, .clock = clock_});
+    ASSERT_TRUE(linux::make_dirs(folder_.pki_folder()).ok());
+    store_ = *store::sqlite_store({.path = folder_.database_file(), .clock = clock_});
     change("/registry/a");
   }
 
@@ -34,7 +35,7 @@ class SnapshotsTest : public ::testing::Test {
   std::unique_ptr<SnapshotSchedule> schedule(std::string text = "TZ=UTC 0 * * * *", int retention = 3) {
     auto created = SnapshotSchedule::create(
         {folder_.snapshot_folder(), std::move(text), retention}, folder_,
-        [this] { return store::sqlite_snapshot(folder_.database_file); }, clock_);
+        [this] { return store::sqlite_snapshot(folder_.database_file()); }, clock_);
     EXPECT_TRUE(created.ok()) << created.status().to_string();
     return created.ok() ? *std::move(created) : nullptr;
   }
@@ -42,8 +43,8 @@ class SnapshotsTest : public ::testing::Test {
 
   store::TempDirectory directory_;
   std::shared_ptr<test::VirtualClock> clock_ = std::make_shared<test::VirtualClock>();
-  DataFolder folder_{directory_.file("data"), directory_.file("data/store/state.db"), directory_.file("data/pki")};
-  const OpenState open_ = [this] { return store::sqlite_snapshot(folder_.database_file); };
+  config::DataFolder folder_{directory_.file("data")};
+  const OpenState open_ = [this] { return store::sqlite_snapshot(folder_.database_file()); };
   std::unique_ptr<store::Store> store_;
 };
 
@@ -123,18 +124,18 @@ TEST_F(SnapshotsTest, AnotherVersionsDataIsSavedBeforeItsFirstUse) {
   ASSERT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
   EXPECT_THAT(upgrades(), SizeIs(1)) << "the same version again";
 
-  ASSERT_TRUE(write_last_start(folder_.last_start_file(), {"v0.9", {"trireme", "up"}, {}, {}}).ok());
+  ASSERT_TRUE(config::write_last_start(folder_.last_start_file(), {"v0.9", {"trireme", "up"}, {}, {}}).ok());
   clock_->advance(std::chrono::hours(1));
   ASSERT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
   ASSERT_THAT(upgrades(), SizeIs(2));
   EXPECT_EQ(upgrades()[0].info.state_version, "v0.9");
-  EXPECT_EQ(upgrades()[0].info.program, program_version());
+  EXPECT_EQ(upgrades()[0].info.program, config::program_version());
 
   change("/registry/by-the-new-version");
   store_.reset();
   ASSERT_TRUE(restore(upgrades()[0].path, folder_, *clock_).ok());
-  EXPECT_EQ(read_last_start(folder_.last_start_file())->program, "v0.9");
-  store_ = *store::sqlite_store({.path = folder_.database_file, .clock = clock_});
+  EXPECT_EQ(config::read_last_start(folder_.last_start_file())->program, "v0.9");
+  store_ = *store::sqlite_store({.path = folder_.database_file(), .clock = clock_});
   EXPECT_TRUE(store_->get("/registry/a").ok());
   EXPECT_FALSE(store_->get("/registry/by-the-new-version").ok());
 }

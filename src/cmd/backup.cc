@@ -6,26 +6,26 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "components/instance_lock.h"
+#include "config/last_start.h"
 #include "controlplane/open_store.h"
+#include "process/instance_lock.h"
 #include "recovery/cluster_state.h"
 
 namespace trireme::cmd {
 namespace {
 
-Status write_backup_file(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
+Status write_backup_file(const config::ClusterOptions& options, const std::vector<std::string>& arguments,
                          const store::EtcdOptions& given) {
   if (arguments.size() != 1) return Status::bad_request("name one file for the backup: trireme backup FILE");
   // The cluster's own etcd runs only with its control plane; the lock tells.
   const bool own = controlplane::EtcdMember::exists(options.etcd_folder());
-  const auto lock = own ? components::InstanceLock::take(options.data_dir)
-                        : Result<components::InstanceLock>(Status::not_found("not needed"));
+  const auto lock = own ? process::InstanceLock::take(options.data_dir)
+                        : Result<process::InstanceLock>(Status::not_found("not needed"));
   TRY_ASSIGN(const recovery::EtcdState etcd, recovery::state_in_etcd(options, given, lock.ok()));
   TRY_ASSIGN(const auto state, recovery::state_snapshot(options, etcd.store.get()));
   const auto clock = real_clock();
   TRY_ASSIGN(const backup::BackupSummary summary,
-             backup::write_backup(arguments.front(), *state, recovery::data_folder(options), *clock,
-                                  backup::etcd_prefix_of(etcd.flags)));
+             backup::write_backup(arguments.front(), *state, options, *clock, config::etcd_prefix_of(etcd.flags)));
   std::error_code ignored;
   fmt::print("Backed up {} objects at revision {} to {} ({:.2f} MB)\n", summary.entries, summary.info.revision,
              arguments.front(), static_cast<double>(std::filesystem::file_size(arguments.front(), ignored)) / 1e6);
@@ -48,7 +48,7 @@ int backup_command(const std::vector<std::string>& words) {
       "It does not hold the key of encrypted objects (--encryption-provider-config): keep that apart.");
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
-  return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
     return write_backup_file(data, arguments, etcd);
   });
 }

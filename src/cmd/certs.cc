@@ -2,28 +2,28 @@
 
 #include <utility>
 
-#include "cluster/certificate_report.h"
-#include "cluster/certificates.h"
-#include "cluster/cluster_options.h"
-#include "cluster/pki.h"
-#include "cluster/rotate.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "components/command_line.h"
+#include "config/cluster_options.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
+#include "pki/certificate_report.h"
+#include "pki/certificates.h"
+#include "pki/pki.h"
+#include "pki/rotate.h"
+#include "process/command_line.h"
 
 namespace trireme::cmd {
 namespace {
 
-using cluster::KeptCertificate;
+using pki::KeptCertificate;
 
-struct CertsOptions : cluster::RotationRequest {
+struct CertsOptions : pki::RotationRequest {
   std::string output = "table";
 };
 
 Status list_certificates(const CertsOptions& options) {
-  const auto all = cluster::kept_certificates(options.data_dir);
+  const auto all = pki::kept_certificates(options.data_dir);
   if (all.empty()) {
     return Status::not_found(
         fmt::format("{} holds no certificates; --data-dir names a cluster's folder", options.data_dir));
@@ -34,14 +34,14 @@ Status list_certificates(const CertsOptions& options) {
 }
 
 Status renew_certificates(const CertsOptions& options, std::vector<std::string> names) {
-  if (linux::exists(options.data_dir + "/membership.json")) {
+  if (linux::exists(options.membership_file())) {
     return Status::bad_request("this machine has joined a cluster: its node renews its certificates by itself");
   }
   // A folder that holds nothing is not a cluster that should get certificates.
-  const auto all = cluster::kept_certificates(options.data_dir);
+  const auto all = pki::kept_certificates(options.data_dir);
   if (all.empty()) return list_certificates(options);
   const auto clock = real_clock();
-  TRY_ASSIGN(cluster::Pki pki, cluster::Pki::open(options.data_dir + "/pki", *clock));
+  TRY_ASSIGN(pki::Pki pki, pki::Pki::open(options.pki_folder(), *clock));
   if (names.empty() || names == std::vector<std::string>{"all"}) {
     names.clear();
     for (const KeptCertificate& each : all) {
@@ -54,7 +54,7 @@ Status renew_certificates(const CertsOptions& options, std::vector<std::string> 
   }
   Status first_failure;
   for (const std::string& name : names) {
-    const Status renewed = cluster::renew_certificate(pki, options.data_dir, name);
+    const Status renewed = pki::renew_certificate(pki, options.data_dir, name);
     fmt::print("{}: {}\n", name, renewed.ok() ? "renewed" : renewed.message());
     if (first_failure.ok()) first_failure = renewed;
   }
@@ -75,7 +75,7 @@ Status run_certs(const std::vector<std::string>& words) {
   flags.add("finish", &options.finish, "rotate: accept nothing of the earlier one any more, if nothing depends on it");
   flags.add("force", &options.force, "rotate --finish: whatever depends on it");
   add_dry_run_flag(flags, options.dry_run);
-  if (components::print_help_if_asked(flags, words)) return {};
+  if (process::print_help_if_asked(flags, words)) return {};
   TRY_ASSIGN(std::vector<std::string> arguments, flags.parse(words));
   if (options.output != "table" && options.output != "json") {
     return Status::bad_request(fmt::format("flag --output: \"{}\" is not table or json", options.output));
@@ -84,7 +84,7 @@ Status run_certs(const std::vector<std::string>& words) {
   if (!arguments.empty()) arguments.erase(arguments.begin());
   if (verb == "list" && arguments.empty()) return list_certificates(options);
   if (verb == "renew") return renew_certificates(options, std::move(arguments));
-  if (verb == "rotate") return cluster::rotate(options, arguments);
+  if (verb == "rotate") return pki::rotate(options, arguments);
   return Status::bad_request(fmt::format("certs {}: unknown, or too many arguments; --help tells more", verb));
 }
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "components/component.h"
+#include "process/component.h"
 
 /// The commands of the executable; `words` are the arguments after the command's name. Each returns the exit code.
 namespace trireme::cmd {
@@ -12,7 +12,7 @@ namespace trireme::cmd {
 /// 0, or 1 after the failure was printed below the command's own output.
 inline int exit_code(const Status& status) {
   std::fflush(stdout);
-  return status.ok() ? 0 : components::fail("trireme", status);
+  return status.ok() ? 0 : process::fail("trireme", status);
 }
 
 /// `trireme up`: everything in one process on one machine, until SIGINT or SIGTERM.

@@ -7,18 +7,18 @@
 
 #include "base/text.h"
 #include "client/informer_factory.h"
-#include "cluster/certificates.h"
 #include "cmd/commands.h"
-#include "components/command_line.h"
-#include "components/component.h"
-#include "components/led_component.h"
-#include "components/upstream_flags.h"
 #include "controllers/all.h"
 #include "controllers/runtime/flags.h"
 #include "controllers/runtime/manager.h"
 #include "controllers/servicelb/balancer_addresses.h"
 #include "linux/file.h"
 #include "net/x509.h"
+#include "pki/certificates.h"
+#include "process/command_line.h"
+#include "process/component.h"
+#include "process/led_component.h"
+#include "process/upstream_flags.h"
 
 namespace trireme::cmd {
 namespace {
@@ -66,8 +66,8 @@ struct CredentialFiles {
 }  // namespace
 
 int controller_manager(const std::vector<std::string>& words) {
-  components::CommonOptions options;
-  FlagSet flags = components::common_flags("controller-manager --kubeconfig FILE [flags]", options);
+  process::CommonOptions options;
+  FlagSet flags = process::common_flags("controller-manager --kubeconfig FILE [flags]", options);
   CredentialFiles files;
   std::vector<std::string> selection = {"*"};
   controllers::ControllerOptions controller_options;
@@ -85,20 +85,20 @@ int controller_manager(const std::vector<std::string>& words) {
   flags.add("service-account-private-key-file", &files.service_account_key,
             "key that signs the tokens of service account secrets");
   controllers::add_flags(flags, controller_options);
-  components::Leadership leadership;
-  components::add_leadership_flags(flags, leadership, kName);
-  components::ServingOptions serving;
+  process::Leadership leadership;
+  process::add_leadership_flags(flags, leadership, kName);
+  process::ServingOptions serving;
   serving.secure_port = 10257;
-  components::add_serving_flags(flags, serving);
-  components::add_upstream_flags(flags, kName);
-  if (const auto code = components::parse(flags, words, options, "controller-manager")) return *code;
+  process::add_serving_flags(flags, serving);
+  process::add_upstream_flags(flags, kName);
+  if (const auto code = process::parse(flags, words, options, "controller-manager")) return *code;
 
-  Status status = components::run_until_signal([&](std::stop_token stop) -> Status {
+  Status status = process::run_until_signal([&](std::stop_token stop) -> Status {
     TRY_ASSIGN(auto content, files.read());
     const auto credentials = std::make_shared<controllers::Credentials>(std::move(content));
-    std::unique_ptr<cluster::CertificateKeeper> keeper;
+    std::unique_ptr<pki::CertificateKeeper> keeper;
     if (const auto folders = files.folders(); !folders.empty()) {
-      TRY_ASSIGN(keeper, cluster::CertificateKeeper::start(folders, [&files, credentials]() -> Status {
+      TRY_ASSIGN(keeper, pki::CertificateKeeper::start(folders, [&files, credentials]() -> Status {
                    TRY_ASSIGN(auto now, files.read());
                    credentials->set(std::move(now));
                    return {};
@@ -110,7 +110,7 @@ int controller_manager(const std::vector<std::string>& words) {
     const std::string rules =
         fmt::format("{}{}", collects_garbage ? "" : "-garbagecollector,", fmt::join(selection, ","));
     TRY_ASSIGN(const auto selected, controllers::select_controllers(controllers::all_controllers(), rules));
-    const auto configz = [&] { return components::configz(flags, "kubecontrollermanager.config.k8s.io"); };
+    const auto configz = [&] { return process::configz(flags, "kubecontrollermanager.config.k8s.io"); };
     const auto make = [&](const auto& raw, const auto& clock) {
       controllers::ControllerContext context{client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock),
                                              std::make_shared<client::EventBroadcaster>(client::Client(raw), clock),
@@ -120,10 +120,9 @@ int controller_manager(const std::vector<std::string>& words) {
       for (const auto* descriptor : selected) manager->add(*descriptor);
       return manager;
     };
-    return components::run_led_component({kName, options.kubeconfig, leadership, serving, configz}, std::move(stop),
-                                         make);
+    return process::run_led_component({kName, options.kubeconfig, leadership, serving, configz}, std::move(stop), make);
   });
-  return status.ok() ? 0 : components::fail("controller-manager", status);
+  return status.ok() ? 0 : process::fail("controller-manager", status);
 }
 
 }  // namespace trireme::cmd

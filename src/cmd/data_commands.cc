@@ -7,19 +7,18 @@
 
 #include "base/text.h"
 #include "cmd/commands.h"
-#include "components/command_line.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
+#include "process/command_line.h"
 
 namespace trireme::cmd {
 
-int run_data_command(
-    FlagSet& flags, const std::vector<std::string>& words,
-    const std::function<Status(const cluster::ClusterOptions&, const std::vector<std::string>&)>& run) {
-  cluster::ClusterOptions options;
+int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
+                     const std::function<Status(const config::ClusterOptions&, const std::vector<std::string>&)>& run) {
+  config::ClusterOptions options;
   options.data_dir = config::installed_data_dir();
   flags.add("data-dir", &options.data_dir, "folder of the control plane's state");
-  if (components::print_help_if_asked(flags, words)) return 0;
+  if (process::print_help_if_asked(flags, words)) return 0;
   const auto arguments = flags.parse(words);
   Status status = arguments.status();
   if (status.ok()) {

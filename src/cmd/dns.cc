@@ -4,15 +4,15 @@
 
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
-#include "components/component.h"
-#include "components/connect.h"
 #include "linux/file.h"
+#include "process/component.h"
+#include "process/connect.h"
 
 namespace trireme::cmd {
 
 int dns(const std::vector<std::string>& words) {
-  components::CommonOptions options;
-  FlagSet flags = components::common_flags("dns --kubeconfig FILE [flags]", options);
+  process::CommonOptions options;
+  FlagSet flags = process::common_flags("dns --kubeconfig FILE [flags]", options);
   node::NodeDnsOptions dns_options;
   dns_options.folder = "/var/lib/trireme/dns";
   dns_options.addresses = {"10.96.0.10"};
@@ -30,16 +30,16 @@ int dns(const std::vector<std::string>& words) {
   flags.add("fallback", &fallback, "serve only the saved names, without an API server");
   flags.add("ready-file", &ready_file, "create this file when names are served");
   flags.add("remove", &remove, "take the addresses away again, and end");
-  if (const auto code = components::parse(flags, words, options, "dns")) return *code;
+  if (const auto code = process::parse(flags, words, options, "dns")) return *code;
   if (remove) {
     Status removed = node::remove_node_dns(dns_options.folder);
-    return removed.ok() ? 0 : components::fail("dns", removed);
+    return removed.ok() ? 0 : process::fail("dns", removed);
   }
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<node::NodeDns> running;
-  Status status = components::run_until_signal([&](const std::stop_token&) -> Status {
+  Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
     if (!fallback) {
-      TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(options.kubeconfig, "trireme-dns"));
+      TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(options.kubeconfig, "trireme-dns"));
       informers = std::make_unique<client::InformerFactory>(raw, real_clock());
     }
     TRY_ASSIGN(running, node::NodeDns::start(dns_options, informers.get(), real_clock()));
@@ -50,7 +50,7 @@ int dns(const std::vector<std::string>& words) {
   });
   running.reset();
   informers.reset();
-  return status.ok() ? 0 : components::fail("dns", status);
+  return status.ok() ? 0 : process::fail("dns", status);
 }
 
 }  // namespace trireme::cmd

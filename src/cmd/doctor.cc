@@ -5,21 +5,21 @@
 #include <algorithm>
 
 #include "cmd/commands.h"
-#include "components/command_line.h"
 #include "config/settings_file.h"
+#include "process/command_line.h"
 
 namespace trireme::cmd {
 
 int doctor(const std::vector<std::string>& words) {
-  cluster::ClusterOptions options;
-  FlagSet flags = cluster::cluster_flags("trireme doctor [flags of trireme up]", options);
-  if (components::print_help_if_asked(flags, words)) return 0;
+  config::ClusterOptions options;
+  FlagSet flags = config::cluster_flags("trireme doctor [flags of trireme up]", options);
+  if (process::print_help_if_asked(flags, words)) return 0;
   options.config_files = config::default_settings_files(words);
-  const auto arguments = components::parse_with_files(flags, words, options.config_files);
+  const auto arguments = process::parse_with_files(flags, words, options.config_files);
   Status status = arguments.status();
   if (status.ok() && !arguments->empty())
     status = Status::bad_request("unexpected argument \"" + arguments->front() + "\"");
-  if (status.ok()) status = cluster::complete(options);
+  if (status.ok()) status = config::complete(options);
   if (!status.ok()) return exit_code(status);
   constexpr const char* kLevelNames[] = {"ok", "warning", "problem"};
   const std::vector<diagnosis::Finding> findings = diagnosis::examine(options, real_clock()->now());

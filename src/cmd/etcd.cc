@@ -10,10 +10,10 @@
 
 #include "base/host_port.h"
 #include "cmd/commands.h"
-#include "components/component.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
 #include "net/server.h"
+#include "process/component.h"
 
 namespace trireme::cmd {
 namespace {
@@ -50,7 +50,7 @@ Status read_url(const std::string& url, net::ServerOptions& options) {
 }  // namespace
 
 int etcd(const std::vector<std::string>& words) {
-  components::CommonOptions options;
+  process::CommonOptions options;
   FlagSet flags("etcd [flags]");
   std::string url = "http://127.0.0.1:2379";
   flags.add("listen-client-urls", &url, "URL to serve");
@@ -59,10 +59,10 @@ int etcd(const std::vector<std::string>& words) {
     flags.add_ignored(ignored);
   }
   flags.add_without_effect("unsafe-no-fsync", "nothing is written to disk").type = FlagSet::Type::kBool;
-  if (const auto code = components::parse(flags, words, options, "etcd")) return *code;
+  if (const auto code = process::parse(flags, words, options, "etcd")) return *code;
   StandIn handler;
   std::unique_ptr<net::Server> server;
-  const Status status = components::run_until_signal([&](const std::stop_token&) -> Status {
+  const Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
     net::ServerOptions serving;
     serving.workers = 1;
     TRY(read_url(url, serving));
@@ -70,21 +70,21 @@ int etcd(const std::vector<std::string>& words) {
     return {};
   });
   server.reset();
-  return status.ok() ? 0 : components::fail("etcd", status);
+  return status.ok() ? 0 : process::fail("etcd", status);
 }
 
 int envtest(const std::vector<std::string>& words) {
   FlagSet flags(
       "trireme envtest DIR\n\nMakes a folder for KUBEBUILDER_ASSETS, by which operators' tests start an API server");
-  components::CommonOptions options;
+  process::CommonOptions options;
   const auto arguments = flags.parse(words);
   if (words.size() == 1 && (words[0] == "--help" || words[0] == "-h")) {
     fmt::print("{}", flags.help());
     return 0;
   }
-  if (!arguments.ok()) return components::fail("trireme", arguments.status());
+  if (!arguments.ok()) return process::fail("trireme", arguments.status());
   if (arguments->size() != 1) {
-    return components::fail("trireme", Status::bad_request("envtest: which folder? `trireme envtest DIR`"));
+    return process::fail("trireme", Status::bad_request("envtest: which folder? `trireme envtest DIR`"));
   }
   const std::string& folder = arguments->front();
   std::error_code error;
@@ -96,7 +96,7 @@ int envtest(const std::vector<std::string>& words) {
     if (status.ok()) std::filesystem::create_symlink(self, link, error);
     if (status.ok() && error) status = Status::internal(fmt::format("cannot make {}: {}", link, error.message()));
   }
-  if (!status.ok()) return components::fail("trireme", status);
+  if (!status.ok()) return process::fail("trireme", status);
   fmt::print("export KUBEBUILDER_ASSETS={}\n", std::filesystem::absolute(folder).lexically_normal().string());
   return 0;
 }

@@ -17,7 +17,7 @@ int history_command(const std::vector<std::string>& words) {
   flags.add("diff", &options.diff, "print what each change changed; with --revision only that one");
   flags.add("kubeconfig", &options.kubeconfig,
             "how to ask the API server for custom kinds (default: as administrator)");
-  return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
     return recovery::print_history(data, arguments, options);
   });
 }

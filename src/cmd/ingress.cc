@@ -1,15 +1,15 @@
 #include <memory>
 
 #include "cmd/commands.h"
-#include "components/component.h"
-#include "components/connect.h"
 #include "ingress/ingress_controller.h"
+#include "process/component.h"
+#include "process/connect.h"
 
 namespace trireme::cmd {
 
 int ingress(const std::vector<std::string>& words) {
-  components::CommonOptions options;
-  FlagSet flags = components::common_flags("ingress --kubeconfig FILE [flags]", options);
+  process::CommonOptions options;
+  FlagSet flags = process::common_flags("ingress --kubeconfig FILE [flags]", options);
   trireme::ingress::IngressOptions ingress_options;
   ingress_options.folder = "/var/lib/trireme/ingress";
   flags.add("http-port", &ingress_options.http_port, "port for HTTP");
@@ -18,15 +18,15 @@ int ingress(const std::vector<std::string>& words) {
   flags.add("address", &ingress_options.address, "address to listen on (default: all)");
   flags.add("publish-address", &ingress_options.published, "addresses for the Ingresses' status");
   flags.add("state-dir", &ingress_options.folder, "folder of nginx's configuration, certificates and log");
-  if (const auto code = components::parse(flags, words, options, "ingress")) return *code;
+  if (const auto code = process::parse(flags, words, options, "ingress")) return *code;
   std::unique_ptr<trireme::ingress::IngressController> running;
-  Status status = components::run_until_signal([&](const std::stop_token&) -> Status {
-    TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(options.kubeconfig, "trireme-ingress"));
+  Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
+    TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(options.kubeconfig, "trireme-ingress"));
     TRY_ASSIGN(running, trireme::ingress::IngressController::start(ingress_options, {raw, real_clock()}));
     return {};
   });
   running.reset();
-  return status.ok() ? 0 : components::fail("ingress", status);
+  return status.ok() ? 0 : process::fail("ingress", status);
 }
 
 }  // namespace trireme::cmd

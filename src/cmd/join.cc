@@ -5,12 +5,12 @@
 
 #include "base/log.h"
 #include "cmd/commands.h"
-#include "components/command_line.h"
 #include "config/settings_file.h"
+#include "join/membership.h"
 #include "linux/file.h"
 #include "machine/joined_node.h"
 #include "node/kubelet_setup.h"
-#include "node/membership.h"
+#include "process/command_line.h"
 
 namespace trireme::cmd {
 namespace {
@@ -19,7 +19,7 @@ using machine::JoinOptions;
 
 FlagSet join_flags(JoinOptions& options) {
   FlagSet flags =
-      cluster::node_flags("trireme join [ADDRESS:PORT --token ID.SECRET --ca-hash sha256:HASH] [flags]", options.node);
+      config::node_flags("trireme join [ADDRESS:PORT --token ID.SECRET --ca-hash sha256:HASH] [flags]", options.node);
   flags.add("token", &options.invitation.token,
             "bootstrap token that `trireme token create` or `trireme server` printed");
   flags.add("ca-hash", &options.invitation.ca_hashes,
@@ -36,10 +36,10 @@ FlagSet join_flags(JoinOptions& options) {
 /// A node's settings file may have the options of a server, too: one file then serves all machines, and a standby.
 Result<std::vector<std::string>> parse_join_flags(FlagSet& flags, const std::vector<std::string>& words,
                                                   JoinOptions& options) {
-  cluster::ClusterOptions unused;
-  const FlagSet of_servers = cluster::cluster_flags("", unused);
+  config::ClusterOptions unused;
+  const FlagSet of_servers = config::cluster_flags("", unused);
   if (options.node.config_files.empty()) options.node.config_files = config::default_settings_files(words);
-  return components::parse_with_files(flags, words, options.node.config_files, &of_servers);
+  return process::parse_with_files(flags, words, options.node.config_files, &of_servers);
 }
 
 /// Reads the command line; the flags of an earlier join come first, so that what is given now counts for more.
@@ -51,9 +51,9 @@ Result<JoinOptions> read_options(const std::vector<std::string>& words) {
   if (arguments.size() > 1) return Status::bad_request("unexpected argument \"" + arguments[1] + "\"");
   const std::string address = arguments.empty() ? "" : arguments.front();
   const std::string asked_name = options.node.node_name;
-  TRY(cluster::complete(options.node));
+  TRY(config::complete(options.node));
 
-  auto before = node::read_membership(options.node.membership_file());
+  auto before = join::read_membership(options.node.membership_file());
   if (before.ok()) {
     if (!asked_name.empty() && asked_name != before->node_name) {
       return Status::bad_request(
@@ -63,21 +63,21 @@ Result<JoinOptions> read_options(const std::vector<std::string>& words) {
     JoinOptions again;
     again.node.many_machines = true;
     FlagSet all = join_flags(again);
-    const std::vector<std::string> kept = node::flags_left(before->flags, words);
+    const std::vector<std::string> kept = join::flags_left(before->flags, words);
     TRY(all.parse(kept).status().with_context(options.node.membership_file()));
     TRY(parse_join_flags(all, words, again).status());
     again.lasting_flags = kept;
     again.node.node_name = before->node_name;
-    TRY(cluster::complete(again.node));
+    TRY(config::complete(again.node));
     options = std::move(again);
   } else if (linux::exists(options.node.database_file())) {
     return Status::bad_request(
         fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it", options.node.data_dir));
   }
-  TRY(cluster::check_node_name(options.node.node_name));
+  TRY(config::check_node_name(options.node.node_name));
   TRY(node::kubelet_configuration(options.node).status());
   options.invitation.address = address;
-  for (std::string& word : node::lasting_flags(words, address)) options.lasting_flags.push_back(std::move(word));
+  for (std::string& word : join::lasting_flags(words, address)) options.lasting_flags.push_back(std::move(word));
   return options;
 }
 
@@ -85,7 +85,7 @@ Result<JoinOptions> read_options(const std::vector<std::string>& words) {
 
 int join(const std::vector<std::string>& words) {
   JoinOptions defaults;
-  if (components::print_help_if_asked(join_flags(defaults), words)) return 0;
+  if (process::print_help_if_asked(join_flags(defaults), words)) return 0;
   auto options = read_options(words);
   Status status = options.status();
   if (status.ok() && ::geteuid() != 0) {

@@ -8,16 +8,16 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "cluster/certificates.h"
 #include "cmd/commands.h"
-#include "components/component.h"
-#include "components/self_signed.h"
-#include "components/upstream_flags.h"
 #include "controlplane/open_store.h"
 #include "controlplane/served_api.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "net/x509.h"
+#include "pki/certificates.h"
+#include "process/component.h"
+#include "process/self_signed.h"
+#include "process/upstream_flags.h"
 
 namespace trireme::cmd {
 namespace {
@@ -39,7 +39,7 @@ struct ServerFlags {
   std::vector<std::string> feature_gates;
   std::vector<std::string> runtime_config;
   std::string node_ports = "30000-32767";
-  components::CommonOptions common;
+  process::CommonOptions common;
 };
 
 FlagSet server_flags(ServerFlags& given) {
@@ -77,7 +77,7 @@ FlagSet server_flags(ServerFlags& given) {
   flags.add("disable-admission-plugins", &settings.admission.disable, "admission plugins that do not run");
   flags.add("admission-control-config-file", &settings.admission.config_file,
             "an AdmissionConfiguration: settings of admission plugins");
-  cluster::add_security_flags(flags, settings.security);
+  config::add_security_flags(flags, settings.security);
   flags.section("Cluster");
   flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
   flags.add("feature-gates", &given.feature_gates, "features to switch on or off: ImageVolume=true; others are fixed");
@@ -90,7 +90,7 @@ FlagSet server_flags(ServerFlags& given) {
             "authority of the kubelets' certificates; without it they are not verified");
   flags.add("kubelet-client-certificate", &given.kubelet_certificate_file, "certificate for connections to kubelets");
   flags.add("kubelet-client-key", &given.kubelet_key_file, "its key");
-  components::add_upstream_flags(flags, "kube-apiserver");
+  process::add_upstream_flags(flags, "kube-apiserver");
   return flags;
 }
 
@@ -160,7 +160,7 @@ Status complete(ServerFlags& given, Clock& clock) {
   }
   if (settings.tls.certificate_file.empty()) {
     TRY(linux::make_dirs(given.cert_dir, 0755));
-    TRY(components::ensure_self_signed(given.cert_dir, "apiserver", settings.advertise_address, clock, settings.tls));
+    TRY(process::ensure_self_signed(given.cert_dir, "apiserver", settings.advertise_address, clock, settings.tls));
   }
   if (given.service_account_signing_key_file.empty()) {
     return Status::bad_request("flag --service-account-signing-key-file is needed: the key that signs pods' tokens");
@@ -184,11 +184,11 @@ Status complete(ServerFlags& given, Clock& clock) {
 int kube_apiserver(const std::vector<std::string>& words) {
   ServerFlags given;
   FlagSet flags = server_flags(given);
-  if (const auto code = components::parse(flags, words, given.common, "kube-apiserver")) return *code;
+  if (const auto code = process::parse(flags, words, given.common, "kube-apiserver")) return *code;
   const std::shared_ptr<Clock> clock = real_clock();
   std::unique_ptr<controlplane::ServedApi> served;
-  std::unique_ptr<cluster::CertificateKeeper> keeper;
-  const Status status = components::run_until_signal([&](const std::stop_token&) -> Status {
+  std::unique_ptr<pki::CertificateKeeper> keeper;
+  const Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
     TRY(complete(given, *clock));
     if (given.etcd.servers.empty()) return Status::bad_request("flag --etcd-servers is needed: URLs of etcd's members");
     TRY_ASSIGN(given.settings.store, controlplane::open_etcd(given.etcd, clock));
@@ -198,7 +198,7 @@ int kube_apiserver(const std::vector<std::string>& words) {
     given.settings.compaction_interval = Duration::zero();  // the etcd backend sees to it
     const uint16_t port = given.settings.port;
     TRY_ASSIGN(served, controlplane::ServedApi::start(given.settings, clock));
-    TRY_ASSIGN(keeper, cluster::CertificateKeeper::start(credential_folders(given), [&]() -> Status {
+    TRY_ASSIGN(keeper, pki::CertificateKeeper::start(credential_folders(given), [&]() -> Status {
                  TRY_ASSIGN(controlplane::ApiCredentials credentials, read_credentials(given));
                  return served->replace_credentials(std::move(credentials));
                }));
@@ -207,7 +207,7 @@ int kube_apiserver(const std::vector<std::string>& words) {
   });
   keeper.reset();
   served.reset();
-  return status.ok() ? 0 : components::fail("kube-apiserver", status);
+  return status.ok() ? 0 : process::fail("kube-apiserver", status);
 }
 
 }  // namespace trireme::cmd

@@ -10,22 +10,22 @@
 #include "base/log.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
-#include "components/component.h"
-#include "components/component_server.h"
-#include "components/connect.h"
-#include "components/upstream_flags.h"
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
 #include "kubelet/node/machine.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "node/policy_hooks.h"
+#include "process/component.h"
+#include "process/component_server.h"
+#include "process/connect.h"
+#include "process/upstream_flags.h"
 
 namespace trireme::cmd {
 namespace {
 
 struct KubeletFlags {
-  components::CommonOptions common;
+  process::CommonOptions common;
   std::string config_file;
   std::string config_folder;
   std::string lock_file;
@@ -34,14 +34,14 @@ struct KubeletFlags {
 };
 
 FlagSet kubelet_flags(KubeletFlags& given) {
-  FlagSet flags = components::common_flags("kubelet --kubeconfig FILE [flags]", given.common);
+  FlagSet flags = process::common_flags("kubelet --kubeconfig FILE [flags]", given.common);
   flags.add("config", &given.config_file, "a KubeletConfiguration; flags count for more");
   flags.add("config-dir", &given.config_folder,
             "a folder of *.conf files that override fields of --config, in the order of their names");
   flags.add("lock-file", &given.lock_file, "wait until no other process has locked this file, then lock it");
   flags.add("network-policy", &given.network_policy, "keep network policies in force for this node's pods");
   trireme::kubelet::add_flags(flags, given.options);
-  components::add_upstream_flags(flags, "kubelet");
+  process::add_upstream_flags(flags, "kubelet");
   return flags;
 }
 
@@ -64,14 +64,14 @@ int kubelet(const std::vector<std::string>& words) {
   // Twice: the first reading finds the file, whose settings are then the flags' defaults.
   KubeletFlags given;
   FlagSet flags = kubelet_flags(given);
-  if (const auto code = components::parse(flags, words, given.common, "kubelet")) return *code;
+  if (const auto code = process::parse(flags, words, given.common, "kubelet")) return *code;
   auto config = trireme::kubelet::read_configuration(given.config_file, given.config_folder);
-  if (!config.ok()) return components::fail("kubelet", config.status());
+  if (!config.ok()) return process::fail("kubelet", config.status());
   trireme::kubelet::apply_to_log(*config);
   given.options = std::move(config->options);
   Status checked = kubelet_flags(given).parse(words).status();
   if (checked.ok()) checked = trireme::kubelet::validate(given.options);
-  if (!checked.ok()) return components::fail("kubelet", checked);
+  if (!checked.ok()) return process::fail("kubelet", checked);
   trireme::kubelet::KubeletOptions kubelet_options = given.options;
   trireme::kubelet::protect_from_oom_killer(kubelet_options);
 
@@ -79,12 +79,12 @@ int kubelet(const std::vector<std::string>& words) {
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<policy::Enforcer> policies;
   std::unique_ptr<trireme::kubelet::Kubelet> running;
-  std::unique_ptr<components::HealthPort> health;
-  Status status = components::run_until_signal([&](const std::stop_token& stop) -> Status {
+  std::unique_ptr<process::HealthPort> health;
+  Status status = process::run_until_signal([&](const std::stop_token& stop) -> Status {
     if (!given.lock_file.empty()) {
       TRY_ASSIGN(lock, take_lock_file(given.lock_file, stop));
     }
-    TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(given.common.kubeconfig, "kubelet"));
+    TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(given.common.kubeconfig, "kubelet"));
     trireme::kubelet::NetworkHooks hooks;
     if (given.network_policy) {
       // The name that the kubelet will choose, too.
@@ -99,15 +99,15 @@ int kubelet(const std::vector<std::string>& words) {
     TRY_ASSIGN(running, trireme::kubelet::Kubelet::start(std::move(kubelet_options),
                                                          {raw, real_clock(), nullptr, std::move(hooks)}));
     if (given.options.healthz_port != 0) {
-      TRY_ASSIGN(health, components::HealthPort::start(given.options.healthz_bind_address,
-                                                       static_cast<uint16_t>(given.options.healthz_port)));
+      TRY_ASSIGN(health, process::HealthPort::start(given.options.healthz_bind_address,
+                                                    static_cast<uint16_t>(given.options.healthz_port)));
     }
     return {};
   });
   health.reset();
   if (running && linux::machine_is_shutting_down()) running->stop_containers();
   running.reset();
-  return status.ok() ? 0 : components::fail("kubelet", status);
+  return status.ok() ? 0 : process::fail("kubelet", status);
 }
 
 }  // namespace trireme::cmd

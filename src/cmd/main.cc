@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "backup/data_folder.h"
 #include "base/flags.h"
 #include "base/version.h"
 #include "cmd/commands.h"
+#include "config/last_start.h"
 #include "kubecfg/kubecfg.h"
 #include "linux/crash_report.h"
 
@@ -25,7 +25,7 @@ struct Command {
 
 int version(const std::vector<std::string>& words) {
   const bool with_build = words == std::vector<std::string>{"--build"};
-  fmt::print("trireme {}\n", with_build ? backup::program_version() : std::string(kVersion));
+  fmt::print("trireme {}\n", with_build ? config::program_version() : std::string(kVersion));
   return 0;
 }
 
@@ -124,6 +124,6 @@ int main(int argc, char** argv) {
   // Many threads each with a heap of its own would keep megabytes that nobody uses.
   mallopt(M_ARENA_MAX, 2);
   std::signal(SIGPIPE, SIG_IGN);
-  trireme::linux::report_crashes("trireme " + trireme::backup::program_version());
+  trireme::linux::report_crashes("trireme " + trireme::config::program_version());
   return trireme::cmd::dispatch({argv, argv + argc});
 }

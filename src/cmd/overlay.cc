@@ -11,15 +11,15 @@
 #include "base/version.h"
 #include "client/following_transport.h"
 #include "client/informer_factory.h"
-#include "cluster/cluster_options.h"
-#include "cluster/credentials.h"
 #include "cmd/commands.h"
-#include "components/component.h"
-#include "components/component_server.h"
-#include "components/connect.h"
+#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "overlay/etcd_leases.h"
 #include "overlay/kube_leases.h"
+#include "pki/credentials.h"
+#include "process/component.h"
+#include "process/component_server.h"
+#include "process/connect.h"
 
 extern char** environ;
 
@@ -27,7 +27,7 @@ namespace trireme::cmd {
 namespace {
 
 struct FlanneldOptions {
-  components::CommonOptions common;
+  process::CommonOptions common;
   overlay::OverlayOptions overlay;
   store::etcd::ClientOptions etcd = overlay::EtcdLeaseOptions().etcd;
   std::string etcd_prefix = "/coreos.com/network";
@@ -43,12 +43,11 @@ struct FlanneldOptions {
 };
 
 FlagSet flanneld_flags(FlanneldOptions& options) {
-  FlagSet flags =
-      components::common_flags("overlay [--kube-subnet-mgr --kubeconfig-file FILE] [flags]", options.common);
+  FlagSet flags = process::common_flags("overlay [--kube-subnet-mgr --kubeconfig-file FILE] [flags]", options.common);
   options.overlay.subnet_file = "/run/flannel/subnet.env";
   // Those that `trireme up` would have, and `trireme reset` removes.
-  const std::string network_folder = cluster::ClusterOptions().network_folder();
-  options.overlay.cni_bridge = cluster::bridge_name(network_folder);
+  const std::string network_folder = config::ClusterOptions().network_folder();
+  options.overlay.cni_bridge = config::bridge_name(network_folder);
   options.overlay.cni_address_folder = network_folder + "/leases";
   flags.add("kube-subnet-mgr", &options.kube_subnet_mgr,
             "take the node's subnets from its Node object, instead of leasing them from etcd");
@@ -114,7 +113,7 @@ Result<std::shared_ptr<client::RawClient>> connect(const FlanneldOptions& option
                      url = options.kube_api_url]() -> Result<client::ClientConfig> {
     client::ClientConfig config;
     if (!kubeconfig.empty() || url.empty()) {
-      TRY_ASSIGN(config, components::given_client_config(kubeconfig));
+      TRY_ASSIGN(config, process::given_client_config(kubeconfig));
     }
     if (!url.empty()) config.transport.base_url = url;
     return config;
@@ -126,14 +125,14 @@ Result<std::shared_ptr<client::RawClient>> connect(const FlanneldOptions& option
 /// flanneld in a pod is told by NODE_NAME; elsewhere nodes bear their machine's name.
 std::string own_node_name() {
   if (const char* name = std::getenv("NODE_NAME"); name != nullptr && *name != '\0') return name;
-  cluster::ClusterOptions defaults;
+  config::ClusterOptions defaults;
   defaults.node_ip = "127.0.0.1";
-  return cluster::complete(defaults).ok() ? defaults.node_name : "";
+  return config::complete(defaults).ok() ? defaults.node_name : "";
 }
 
 /// In the order of its making.
 struct RunningOverlay {
-  std::unique_ptr<components::HealthPort> health;
+  std::unique_ptr<process::HealthPort> health;
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<overlay::Overlay> overlay;
 };
@@ -147,7 +146,7 @@ Status start(FlanneldOptions& options, RunningOverlay& running) {
   }
   if (options.healthz_port != 0) {
     TRY_ASSIGN(running.health,
-               components::HealthPort::start(options.healthz_ip, static_cast<uint16_t>(options.healthz_port)));
+               process::HealthPort::start(options.healthz_ip, static_cast<uint16_t>(options.healthz_port)));
   }
   auto clock = real_clock();
   overlay::OverlayDeps deps;
@@ -181,14 +180,14 @@ Status start(FlanneldOptions& options, RunningOverlay& running) {
 int overlay(const std::vector<std::string>& words) {
   FlanneldOptions options;
   FlagSet flags = flanneld_flags(options);
-  if (const auto code = components::parse(flags, with_environment(words), options.common, "overlay")) return *code;
+  if (const auto code = process::parse(flags, with_environment(words), options.common, "overlay")) return *code;
   if (options.version) {
     fmt::print("trireme {}\n", kVersion);
     return 0;
   }
   RunningOverlay running;
-  const Status status = components::run_until_signal([&](std::stop_token) { return start(options, running); });
-  return status.ok() ? 0 : components::fail("overlay", status);
+  const Status status = process::run_until_signal([&](std::stop_token) { return start(options, running); });
+  return status.ok() ? 0 : process::fail("overlay", status);
 }
 
 }  // namespace trireme::cmd

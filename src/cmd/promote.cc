@@ -3,17 +3,17 @@
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "config/cluster_record.h"
+#include "join/membership.h"
 #include "linux/file.h"
-#include "node/membership.h"
 #include "recovery/standby.h"
 
 namespace trireme::cmd {
 namespace {
 
-Status promote_standby(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments, bool force,
+Status promote_standby(const config::ClusterOptions& data, const std::vector<std::string>& arguments, bool force,
                        const recovery::KeyOptions& keys, bool dry_run) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
-  const auto membership = node::read_membership(data.membership_file());
+  const auto membership = join::read_membership(data.membership_file());
   if (membership.status().is(Reason::kNotFound)) {
     const char* why = linux::exists(data.database_file()) ? ": it is a server's already" : "";
     return Status::not_found(fmt::format("{} is not the folder of a standby{}", data.data_dir, why));
@@ -54,7 +54,7 @@ int promote_command(const std::vector<std::string>& words) {
   add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
-  return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
     return promote_standby(data, arguments, force, keys, dry_run);
   });
 }

@@ -11,13 +11,13 @@
 #include "base/log.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
-#include "components/command_line.h"
-#include "components/component.h"
-#include "components/connect.h"
-#include "components/upstream_flags.h"
 #include "kubelet/node/machine.h"
 #include "linux/file.h"
 #include "linux/file_change.h"
+#include "process/command_line.h"
+#include "process/component.h"
+#include "process/connect.h"
+#include "process/upstream_flags.h"
 #include "proxy/announcer.h"
 #include "proxy/config.h"
 
@@ -88,7 +88,7 @@ FlagSet proxy_flags(ProxyFlags& given) {
   flags.add("v", &config.verbosity, "verbosity of the log; 2 and more show debugging lines");
   flags.add_ignored("logtostderr");
   flags.add_ignored("nftables-masquerade-bit");
-  components::add_upstream_flags(flags, "kube-proxy");
+  process::add_upstream_flags(flags, "kube-proxy");
   return flags;
 }
 
@@ -142,7 +142,7 @@ Status start_proxy(const ProxyFlags& flags, RunningProxy& running) {
   if (options.node_name.empty()) options.node_name = kubelet::read_machine_info().host_name;
   options.configz = proxy::configz(config);
 
-  TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(config.kubeconfig, "kube-proxy"));
+  TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(config.kubeconfig, "kube-proxy"));
   auto clock = real_clock();
   running.informers = std::make_unique<client::InformerFactory>(raw, clock);
   drop_unread(*running.informers);
@@ -163,17 +163,17 @@ Status start_proxy(const ProxyFlags& flags, RunningProxy& running) {
 
 int proxy_command(const std::vector<std::string>& words) {
   ProxyFlags defaults;
-  if (components::print_help_if_asked(proxy_flags(defaults), words)) return 0;
+  if (process::print_help_if_asked(proxy_flags(defaults), words)) return 0;
   const auto given = read_proxy_flags(words);
-  if (!given.ok()) return components::fail("proxy", given.status());
+  if (!given.ok()) return process::fail("proxy", given.status());
   if (given->config.verbosity >= 2) log::set_level(log::Level::kDebug);
   RunningProxy running;
   Status status = given->cleanup ? proxy::remove_proxy_rules()
                   : given->init_only
                       ? prepare_kernel(given->config)
-                      : components::run_until_signal([&](std::stop_token) { return start_proxy(*given, running); });
+                      : process::run_until_signal([&](std::stop_token) { return start_proxy(*given, running); });
   if (running.outdated) status = Status::bad_request("content of the proxy server's configuration file was updated");
-  return status.ok() ? 0 : components::fail("proxy", status);
+  return status.ok() ? 0 : process::fail("proxy", status);
 }
 
 }  // namespace trireme::cmd

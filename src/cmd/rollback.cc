@@ -4,15 +4,16 @@
 #include "backup/snapshots.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
+#include "config/last_start.h"
 #include "recovery/cluster_state.h"
 
 namespace trireme::cmd {
 namespace {
 
-Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::string>& arguments,
+Status roll_back(const config::ClusterOptions& options, const std::vector<std::string>& arguments,
                  const recovery::KeyOptions& keys, bool dry_run) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
-  const backup::DataFolder folder = recovery::data_folder(options);
+  const config::DataFolder& folder = options;
   const auto snapshots = backup::list_snapshots(folder.snapshot_folder(), backup::kBeforeUpgrade);
   if (snapshots.empty()) {
     return Status::not_found(fmt::format("there is no snapshot of an upgrade in {}", folder.snapshot_folder()));
@@ -31,7 +32,7 @@ Status roll_back(const cluster::ClusterOptions& options, const std::vector<std::
     fmt::print("Install the version that ran here before, and start that: it was older than {}\n", newest.info.program);
   } else {
     fmt::print("Install {} and start that: this program is {} (`trireme version --build`)\n", version,
-               backup::program_version());
+               config::program_version());
   }
   return {};
 }
@@ -48,7 +49,7 @@ int rollback_command(const std::vector<std::string>& words) {
   add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
-  return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
     return roll_back(data, arguments, keys, dry_run);
   });
 }

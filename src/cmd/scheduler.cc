@@ -5,10 +5,10 @@
 #include "base/host_name.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
-#include "components/component.h"
-#include "components/led_component.h"
-#include "components/upstream_flags.h"
 #include "linux/file.h"
+#include "process/component.h"
+#include "process/led_component.h"
+#include "process/upstream_flags.h"
 #include "scheduler/config.h"
 
 namespace trireme::cmd {
@@ -27,38 +27,38 @@ Result<scheduler::Configuration> scheduler_configuration(const std::string& file
 
 int scheduler(const std::vector<std::string>& words) {
   // Twice: the first reading finds the file, whose settings are then the flags' defaults.
-  components::CommonOptions options;
+  process::CommonOptions options;
   std::string config_file;
   std::string scheduler_name;
   scheduler::Configuration config;
-  components::Leadership leadership;
+  process::Leadership leadership;
   scheduler::SchedulerOptions defaults;
   Duration unschedulable_timeout = defaults.unschedulable_timeout;
-  components::ServingOptions serving;
+  process::ServingOptions serving;
   serving.secure_port = 10259;
   const auto make_flags = [&] {
-    FlagSet flags = components::common_flags("scheduler --kubeconfig FILE [flags]", options);
+    FlagSet flags = process::common_flags("scheduler --kubeconfig FILE [flags]", options);
     flags.add("config", &config_file, "a KubeSchedulerConfiguration; flags count for more");
     flags.add("scheduler-name", &scheduler_name, "with one profile: the schedulerName it serves");
     flags.add("pod-max-in-unschedulable-pods-duration", &unschedulable_timeout,
               "an unschedulable pod is tried again after this long, whatever happened");
-    components::add_leadership_flags(flags, leadership, config.leader_election.name);
-    components::add_serving_flags(flags, serving);
-    components::add_upstream_flags(flags, "kube-scheduler");
+    process::add_leadership_flags(flags, leadership, config.leader_election.name);
+    process::add_serving_flags(flags, serving);
+    process::add_upstream_flags(flags, "kube-scheduler");
     return flags;
   };
   {
     FlagSet flags = make_flags();
-    if (const auto code = components::parse(flags, words, options, "scheduler")) return *code;
+    if (const auto code = process::parse(flags, words, options, "scheduler")) return *code;
   }
   auto read = scheduler_configuration(config_file);
-  if (!read.ok()) return components::fail("scheduler", read.status());
+  if (!read.ok()) return process::fail("scheduler", read.status());
   config = std::move(*read);
   leadership.elect = config.leader_elect;
   leadership.options = config.leader_election;
   {
     FlagSet flags = make_flags();
-    if (const auto code = components::parse(flags, words, options, "scheduler")) return *code;
+    if (const auto code = process::parse(flags, words, options, "scheduler")) return *code;
   }
   if (options.kubeconfig.empty()) options.kubeconfig = config.kubeconfig;
   if (!scheduler_name.empty() && config.profiles.size() == 1) config.profiles[0].scheduler_name = scheduler_name;
@@ -69,17 +69,17 @@ int scheduler(const std::vector<std::string>& words) {
   config.leader_elect = leadership.elect;
   config.leader_election = leadership.options;
 
-  Status status = components::run_until_signal([&](std::stop_token stop) {
+  Status status = process::run_until_signal([&](std::stop_token stop) {
     const auto configz = [&] { return trireme::scheduler::configz(config); };
     const auto make = [&](const auto& raw, const auto& clock) {
       return trireme::scheduler::Scheduler::create(
           {client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock),
            std::make_shared<client::EventBroadcaster>(client::Client(raw), clock), clock, scheduler_options});
     };
-    return components::run_led_component({"kube-scheduler", options.kubeconfig, leadership, serving, configz},
-                                         std::move(stop), make);
+    return process::run_led_component({"kube-scheduler", options.kubeconfig, leadership, serving, configz},
+                                      std::move(stop), make);
   });
-  return status.ok() ? 0 : components::fail("scheduler", status);
+  return status.ok() ? 0 : process::fail("scheduler", status);
 }
 
 }  // namespace trireme::cmd

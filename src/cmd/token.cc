@@ -6,16 +6,17 @@
 #include "api/types/corev1.h"
 #include "base/flags.h"
 #include "client/client.h"
-#include "cluster/cluster_options.h"
-#include "cluster/credentials.h"
 #include "cmd/commands.h"
-#include "components/connect.h"
+#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "config/settings_file.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
 #include "net/x509.h"
+#include "pki/credentials.h"
+#include "process/connect.h"
 
 namespace trireme::cmd {
 namespace {
@@ -44,9 +45,9 @@ struct TokenOptions {
 /// As --kubeconfig says; else as the administrator of this machine's own cluster; else as kubectl would.
 Result<client::Client> connect(const TokenOptions& options) {
   std::string file = options.kubeconfig;
-  const std::string own = options.data_dir + "/admin.kubeconfig";
+  const std::string own = config::DataFolder{options.data_dir}.kubeconfig_file();
   if (file.empty() && linux::exists(own)) file = own;
-  TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(file, "trireme-token"));
+  TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(file, "trireme-token"));
   return client::Client(std::move(raw));
 }
 

@@ -18,7 +18,7 @@ int undelete_command(const std::vector<std::string>& words) {
             "also what was deleted with it: a namespace's objects, the objects of a custom kind, what it owned");
   flags.add("dry-run", &options.dry_run, "print what would come back, and change nothing");
   flags.add("kubeconfig", &options.kubeconfig, "how to reach the API server, and as whom (default: as administrator)");
-  return run_data_command(flags, words, [&](const cluster::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
     return recovery::undelete_object(data, arguments, options);
   });
 }

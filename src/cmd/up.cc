@@ -5,21 +5,21 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "components/command_line.h"
-#include "components/component.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "machine/leave.h"
 #include "machine/server.h"
 #include "node/kubelet_setup.h"
+#include "process/command_line.h"
+#include "process/component.h"
 
 namespace trireme::cmd {
 namespace {
 
-int run_command(std::string usage, cluster::ClusterOptions options, const std::vector<std::string>& words) {
+int run_command(std::string usage, config::ClusterOptions options, const std::vector<std::string>& words) {
   if (linux::has_ipv6()) options.bind_address = "::";
-  FlagSet flags = cluster::cluster_flags(std::move(usage), options);
+  FlagSet flags = config::cluster_flags(std::move(usage), options);
   controlplane::ServerInvitation invitation;
   if (options.many_machines) {
     flags.section("More servers");
@@ -28,14 +28,14 @@ int run_command(std::string usage, cluster::ClusterOptions options, const std::v
     flags.add("token", &invitation.token, "what `trireme token create --control-plane` on that server printed");
     flags.add("ca-hash", &invitation.ca_hashes, "SHA-256 of the cluster's authority's public key; may be repeated");
   }
-  if (components::print_help_if_asked(flags, words)) return 0;
+  if (process::print_help_if_asked(flags, words)) return 0;
   options.config_files = config::default_settings_files(words);
-  const auto arguments = components::parse_with_files(flags, words, options.config_files);
+  const auto arguments = process::parse_with_files(flags, words, options.config_files);
   Status status = arguments.status();
   if (status.ok() && !arguments->empty())
     status = Status::bad_request("unexpected argument \"" + arguments->front() + "\"");
-  if (status.ok()) status = cluster::complete(options);
-  if (status.ok() && !options.no_node) status = cluster::check_node_name(options.node_name);
+  if (status.ok()) status = config::complete(options);
+  if (status.ok() && !options.no_node) status = config::check_node_name(options.node_name);
   if (status.ok() && !options.no_node) status = node::kubelet_configuration(options).status();
   if (status.ok() && !options.no_node && ::geteuid() != 0) {
     status = Status(Reason::kForbidden, "a node needs root to start containers; run as root, or with --no-node");
@@ -47,21 +47,21 @@ int run_command(std::string usage, cluster::ClusterOptions options, const std::v
                                         options.data_dir));
   }
   if (!status.ok()) return exit_code(status);
-  components::begin_log(flags, options.verbosity);
+  process::begin_log(flags, options.verbosity);
   if (!options.ready_file.empty()) ::unlink(options.ready_file.c_str());
   return exit_code(machine::run_server(std::move(options), invitation));
 }
 
 int leave_servers(const std::vector<std::string>& words) {
-  cluster::ClusterOptions options;
+  config::ClusterOptions options;
   options.many_machines = true;
-  FlagSet flags = cluster::cluster_flags("trireme server leave [flags of the server]", options);
+  FlagSet flags = config::cluster_flags("trireme server leave [flags of the server]", options);
   bool dry_run = false;
   add_dry_run_flag(flags, dry_run);
-  if (components::print_help_if_asked(flags, words)) return 0;
+  if (process::print_help_if_asked(flags, words)) return 0;
   options.config_files = config::default_settings_files(words);
-  Status status = components::parse_with_files(flags, words, options.config_files).status();
-  if (status.ok()) status = cluster::complete(options);
+  Status status = process::parse_with_files(flags, words, options.config_files).status();
+  if (status.ok()) status = config::complete(options);
   if (status.ok()) status = machine::leave_control_plane(options, dry_run);
   return exit_code(status);
 }
@@ -72,7 +72,7 @@ int up(const std::vector<std::string>& words) { return run_command("trireme up [
 
 int server(const std::vector<std::string>& words) {
   if (!words.empty() && words.front() == "leave") return leave_servers({words.begin() + 1, words.end()});
-  cluster::ClusterOptions options;
+  config::ClusterOptions options;
   options.many_machines = true;
   return run_command("trireme server [flags]", std::move(options), words);
 }

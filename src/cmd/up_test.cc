@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "cmd/commands.h"
-#include "components/stop_signals.h"
 #include "linux/file.h"
+#include "process/stop_signals.h"
 
 namespace trireme::cmd {
 namespace {
@@ -18,7 +18,7 @@ namespace {
 /// Runs a command with a SIGTERM that waits for it already; what it prints goes to `file`.
 [[noreturn]] void run_stopped(int (*command)(const std::vector<std::string>&), const std::vector<std::string>& words,
                               const std::string& file) {
-  components::block_stop_signals();
+  process::block_stop_signals();
   ::kill(::getpid(), SIGTERM);
   if (std::freopen(file.c_str(), "w", stdout) == nullptr) std::_Exit(99);
   const int code = command(words);

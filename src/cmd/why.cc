@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include "client/kubeconfig.h"
-#include "cluster/cluster_options.h"
 #include "cmd/commands.h"
-#include "components/command_line.h"
-#include "components/connect.h"
+#include "config/cluster_options.h"
 #include "config/settings_file.h"
+#include "process/command_line.h"
+#include "process/connect.h"
 
 namespace trireme::cmd {
 namespace {
@@ -17,11 +17,11 @@ Result<diagnosis::Explanation> ask_why(std::string kubeconfig, std::string ns,
   if (arguments.empty() || arguments.size() > 2)
     return Status::bad_request("name one pod or workload: trireme why pod/NAME");
   // As kubectl would; on a machine without a kubeconfig, as the administrator of its own cluster.
-  if (kubeconfig.empty() && !components::given_client_config("").ok())
-    kubeconfig = cluster::ClusterOptions{.data_dir = config::installed_data_dir()}.kubeconfig_file();
-  TRY_ASSIGN(const client::ClientConfig config, components::given_client_config(kubeconfig));
+  if (kubeconfig.empty() && !process::given_client_config("").ok())
+    kubeconfig = config::DataFolder{config::installed_data_dir()}.kubeconfig_file();
+  TRY_ASSIGN(const client::ClientConfig config, process::given_client_config(kubeconfig));
   if (ns.empty()) ns = config.ns;
-  TRY_ASSIGN(auto raw, components::connect_by_kubeconfig(kubeconfig, "trireme-why"));
+  TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(kubeconfig, "trireme-why"));
   client::Client client(std::move(raw));
   return diagnosis::why(client, ns, fmt::format("{}", fmt::join(arguments, "/")));
 }
@@ -34,7 +34,7 @@ int why(const std::vector<std::string>& words) {
   flags.add("namespace", &ns, "its namespace (default: that of the kubeconfig's context)");
   flags.add("n", &ns, "the same");
   flags.add("kubeconfig", &kubeconfig, "how to reach the API server (default: as kubectl does)");
-  if (components::print_help_if_asked(flags, words)) return 0;
+  if (process::print_help_if_asked(flags, words)) return 0;
   const auto arguments = flags.parse(words);
   const auto explanation = arguments.ok() ? ask_why(kubeconfig, ns, *arguments) : arguments.status();
   if (!explanation.ok()) return exit_code(explanation.status());

@@ -14,9 +14,7 @@
 #include "base/host_name.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "cluster/certificates.h"
-#include "cluster/cluster_options.h"
-#include "cluster/credentials.h"
+#include "config/cluster_options.h"
 #include "controllers/all.h"
 #include "controllers/certificates/server_names.h"
 #include "controllers/runtime/manager.h"
@@ -30,6 +28,8 @@
 #include "controlplane/standby_source.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
+#include "pki/certificates.h"
+#include "pki/credentials.h"
 #include "scheduler/scheduler.h"
 #include "store/snapshot.h"
 #include "store/sqlite_snapshot.h"
@@ -41,12 +41,12 @@ constexpr int64_t kDefaultStoreQuota = int64_t{2} << 30;
 
 class InProcessControlPlane final : public ControlPlane {
  public:
-  InProcessControlPlane(const cluster::ClusterOptions& options, std::shared_ptr<Clock> clock)
+  InProcessControlPlane(const config::ClusterOptions& options, std::shared_ptr<Clock> clock)
       : options_(options), clock_(std::move(clock)) {}
   ~InProcessControlPlane() override { stop(); }
 
-  Status start(cluster::Pki& pki) {
-    TRY(cluster::ensure_server_certificate(options_, pki));
+  Status start(pki::Pki& pki) {
+    TRY(pki::ensure_server_certificate(options_, pki));
     ApiSettings settings;
     if (shares_store()) TRY(connect_to_etcd(settings));
     TRY(check_state_is_present(settings));
@@ -81,8 +81,8 @@ class InProcessControlPlane final : public ControlPlane {
     return publish_names(pki);
   }
 
-  Status renew_certificates(cluster::Pki& pki) override {
-    TRY(cluster::ensure_server_certificate(options_, pki));
+  Status renew_certificates(pki::Pki& pki) override {
+    TRY(pki::ensure_server_certificate(options_, pki));
     TRY_ASSIGN(ApiCredentials credentials, credentials_of(pki));
     TRY(api_->replace_credentials(std::move(credentials)));
     controllers_credentials_->set(controllers_credentials_of(pki));
@@ -122,13 +122,13 @@ class InProcessControlPlane final : public ControlPlane {
   }
 
  private:
-  static Result<ApiCredentials> credentials_of(cluster::Pki& pki) {
+  static Result<ApiCredentials> credentials_of(pki::Pki& pki) {
     ApiCredentials credentials;
     credentials.authorities = {pki.authority_pem(), pki.front_proxy_authority().certificate_pem};
     credentials.token_signing_key_pem = pki.service_account_key_pem();
     credentials.token_keys_pem = pki.accepted_account_keys();
     credentials.kubelet_authority_pem = pki.authority_pem();
-    TRY_ASSIGN(credentials.kubelet_client, pki.ensure(cluster::kubelet_client_identity()));
+    TRY_ASSIGN(credentials.kubelet_client, pki.ensure(pki::kubelet_client_identity()));
     const std::string proxy(apiserver::authn::kFrontProxyName);
     const auto front_proxy = pki.ensure({.name = proxy, .common_name = proxy, .by_front_proxy_authority = true});
     // A cluster whose authorities are kept elsewhere starts without it.
@@ -137,20 +137,20 @@ class InProcessControlPlane final : public ControlPlane {
     return credentials;
   }
 
-  static controllers::Credentials::Content controllers_credentials_of(const cluster::Pki& pki) {
+  static controllers::Credentials::Content controllers_credentials_of(const pki::Pki& pki) {
     return {pki.authority_pem(), pki.authority_pem(), pki.authority().key_pem, pki.service_account_key_pem(),
             pki.cross_certificates()};
   }
 
   /// No node gets a serving certificate for these names without an administrator's approval.
-  Status publish_names(const cluster::Pki& pki) {
+  Status publish_names(const pki::Pki& pki) {
     TRY_ASSIGN(const std::string pem, linux::read_file(pki.path("apiserver.crt")));
     TRY_ASSIGN(const net::CertificateInfo certificate, net::parse_certificate(pem));
     std::vector<std::string> names = certificate.dns_names;
     names.insert(names.end(), certificate.ip_addresses.begin(), certificate.ip_addresses.end());
     names.push_back(options_.service_cidr);
-    server_names_.publish(
-        admin(), {cluster::server_address(options_.advertise_address, port()), std::move(names), !shares_store()});
+    server_names_.publish(admin(),
+                          {pki::server_address(options_.advertise_address, port()), std::move(names), !shares_store()});
     return {};
   }
 
@@ -158,7 +158,7 @@ class InProcessControlPlane final : public ControlPlane {
 
   /// A server that has run must not begin an empty cluster, because its nodes would accept the keys and end all pods.
   Status check_state_is_present(const ApiSettings& settings) const {
-    if (!linux::exists(options_.kubeconfig_file()) || linux::exists(data_folder().restore_mark())) return {};
+    if (!linux::exists(options_.kubeconfig_file()) || linux::exists(options_.restore_mark())) return {};
     const bool is_empty =
         settings.store ? store::check_empty(*settings.store).ok() : !linux::exists(options_.database_file());
     if (!is_empty) return {};
@@ -169,13 +169,9 @@ class InProcessControlPlane final : public ControlPlane {
                         settings.store ? "this etcd is empty" : options_.database_file() + " is missing")};
   }
 
-  backup::DataFolder data_folder() const {
-    return {options_.data_dir, options_.database_file(), options_.pki_folder()};
-  }
-
   /// A store in a file is opened only afterwards.
   Status prepare_snapshots(ApiSettings& settings) {
-    const backup::DataFolder folder = data_folder();
+    const config::DataFolder& folder = options_;
     backup::OpenState open = [this] { return store::sqlite_snapshot(options_.database_file()); };
     std::vector<std::string> etcd;
     if (settings.store) {
@@ -213,7 +209,7 @@ class InProcessControlPlane final : public ControlPlane {
       return Status(Reason::kConflict,
                     "the cluster's objects are in etcd, so it needs no standby: `trireme server --join` adds a server");
     }
-    if (url == cluster::server_address(options_.advertise_address, port())) {
+    if (url == pki::server_address(options_.advertise_address, port())) {
       return Status::bad_request("a server cannot be its own standby");
     }
     return join::change_servers(admin(), *clock_, [&](join::ServerList& servers) {
@@ -228,7 +224,7 @@ class InProcessControlPlane final : public ControlPlane {
   }
 
   Status open_file(ApiSettings& settings) const {
-    TRY_ASSIGN(const int64_t quota, cluster::store_quota_bytes(options_, kDefaultStoreQuota));
+    TRY_ASSIGN(const int64_t quota, config::store_quota_bytes(options_, kDefaultStoreQuota));
     TRY_ASSIGN(OpenedStore opened,
                open_embedded(options_.database_file(), quota, options_.security.encryption_config, clock_));
     settings.store = std::move(opened.store);
@@ -340,7 +336,7 @@ class InProcessControlPlane final : public ControlPlane {
       if (controllers_) out += controllers_->metrics();
       if (scheduler_) out += scheduler_->metrics();
     });
-    api.add_metrics([this](std::string& out) { out += cluster::certificate_metrics(options_.data_dir); });
+    api.add_metrics([this](std::string& out) { out += pki::certificate_metrics(options_.data_dir); });
     api.add_component("scheduler", [this] {
       const std::lock_guard lock(components_mutex_);
       return scheduler_ != nullptr;
@@ -351,7 +347,7 @@ class InProcessControlPlane final : public ControlPlane {
     });
   }
 
-  const cluster::ClusterOptions& options_;
+  const config::ClusterOptions& options_;
   std::shared_ptr<Clock> clock_;
   const std::shared_ptr<controllers::Credentials> controllers_credentials_ =
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
@@ -369,7 +365,7 @@ class InProcessControlPlane final : public ControlPlane {
 
 }  // namespace
 
-Result<std::unique_ptr<ControlPlane>> ControlPlane::start(const cluster::ClusterOptions& options, cluster::Pki& pki,
+Result<std::unique_ptr<ControlPlane>> ControlPlane::start(const config::ClusterOptions& options, pki::Pki& pki,
                                                           std::shared_ptr<Clock> clock) {
   auto plane = std::make_unique<InProcessControlPlane>(options, std::move(clock));
   TRY(plane->start(pki));

@@ -7,10 +7,10 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "client/client.h"
-#include "cluster/pki.h"
 #include "net/transport.h"
+#include "pki/pki.h"
 
-namespace trireme::cluster {
+namespace trireme::config {
 struct ClusterOptions;
 }
 
@@ -20,7 +20,7 @@ namespace trireme::controlplane {
 class ControlPlane {
  public:
   /// Opens the store and serves; returns when requests are answered.
-  static Result<std::unique_ptr<ControlPlane>> start(const cluster::ClusterOptions& options, cluster::Pki& pki,
+  static Result<std::unique_ptr<ControlPlane>> start(const config::ClusterOptions& options, pki::Pki& pki,
                                                      std::shared_ptr<Clock> clock);
   virtual ~ControlPlane() = default;
 
@@ -34,7 +34,7 @@ class ControlPlane {
   /// A client in this process with all rights.
   virtual client::Client admin() = 0;
   /// Makes certificates anew whose time is nearly over; connections from then on use them.
-  virtual Status renew_certificates(cluster::Pki& pki) = 0;
+  virtual Status renew_certificates(pki::Pki& pki) = 0;
   /// These return when the component works; Timeout when `stop` was requested before that.
   virtual Status start_controllers(std::stop_token stop = {}) = 0;
   virtual Status start_scheduler(std::stop_token stop = {}) = 0;

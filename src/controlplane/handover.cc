@@ -47,7 +47,7 @@ class HandoverHandler final : public apiserver::PathHandler {
   const std::function<Result<join::Handover>()> describe_;
 };
 
-Status check_security(const join::Handover& handover, const cluster::ClusterOptions& options) {
+Status check_security(const join::Handover& handover, const config::ClusterOptions& options) {
   TRY_ASSIGN(const SecurityDigests own, security_digests(options));
   return check_same_security(own, *handover.security);
 }
@@ -66,7 +66,7 @@ std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
   return std::make_shared<HandoverHandler>(std::move(pki_folder), std::move(describe));
 }
 
-Status join_control_plane(const ServerInvitation& invitation, const cluster::ClusterOptions& options, Clock& clock) {
+Status join_control_plane(const ServerInvitation& invitation, const config::ClusterOptions& options, Clock& clock) {
   if (linux::exists(options.control_plane_file())) return {};
   if (linux::exists(options.pki_folder() + "/ca.crt")) {
     return Status(Reason::kConflict, fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it",
@@ -103,7 +103,7 @@ Status join_control_plane(const ServerInvitation& invitation, const cluster::Clu
   return linux::replace_file(options.control_plane_file(), join::handover_json(handover) + "\n", 0600);
 }
 
-Status check_security_before_first_start(const cluster::ClusterOptions& options) {
+Status check_security_before_first_start(const config::ClusterOptions& options) {
   // Servers that have run may differ for a while: a change of settings reaches them one after the other.
   const bool has_run = linux::exists(options.kubeconfig_file()) || EtcdMember::exists(options.etcd_folder());
   if (has_run || !linux::exists(options.control_plane_file())) return {};
@@ -112,7 +112,7 @@ Status check_security_before_first_start(const cluster::ClusterOptions& options)
   return handover.security ? check_security(handover, options) : Status();
 }
 
-Status use_cluster_settings(cluster::ClusterOptions& options) {
+Status use_cluster_settings(config::ClusterOptions& options) {
   const auto json = linux::read_file(options.control_plane_file());
   if (json.status().is(Reason::kNotFound)) return {};
   TRY(json.status());

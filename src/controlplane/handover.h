@@ -8,7 +8,7 @@
 #include "apiserver/api_server.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "join/control_plane.h"
 
 /// One more server for a control plane: what a running one gives, and what the new one does with it.
@@ -32,12 +32,12 @@ struct ServerInvitation {
 /// Obtains the keys and settings that the servers of a cluster share. Does nothing on a machine that has them, so that
 /// the same command starts it again. Conflict, with nothing written, when the data folder holds another cluster or the
 /// security settings in `options` are not the cluster's.
-Status join_control_plane(const ServerInvitation& invitation, const cluster::ClusterOptions& options, Clock& clock);
+Status join_control_plane(const ServerInvitation& invitation, const config::ClusterOptions& options, Clock& clock);
 
 /// The same comparison for a machine that has the keys and has never served: its flags may have changed since.
-Status check_security_before_first_start(const cluster::ClusterOptions& options);
+Status check_security_before_first_start(const config::ClusterOptions& options);
 
 /// Puts what the cluster has decided in place of the options' defaults, on a machine that has joined one.
-Status use_cluster_settings(cluster::ClusterOptions& options);
+Status use_cluster_settings(config::ClusterOptions& options);
 
 }  // namespace trireme::controlplane

@@ -10,7 +10,7 @@
 namespace trireme::controlplane {
 namespace {
 
-Result<apiserver::authn::OidcIssuer> issuer_of_flags(const cluster::SecurityOptions& options) {
+Result<apiserver::authn::OidcIssuer> issuer_of_flags(const config::SecurityOptions& options) {
   if (!options.oidc_issuer_url.starts_with("https://") || options.oidc_client_id.empty()) {
     return Status::bad_request("flags --oidc-issuer-url, which is an https URL, and --oidc-client-id go together");
   }
@@ -48,7 +48,7 @@ Result<apiserver::audit::Mode> audit_mode_of(std::string_view flag, const std::s
 
 }  // namespace
 
-void apply_restrictions(const cluster::SecurityOptions& security, apiserver::Options& options) {
+void apply_restrictions(const config::SecurityOptions& security, apiserver::Options& options) {
   options.max_body_values = static_cast<size_t>(security.max_request_values);
   options.max_streams_per_user = static_cast<size_t>(security.max_streams_per_user);
   options.max_connection_bytes_per_second = static_cast<size_t>(security.max_connection_bytes_per_second);
@@ -65,7 +65,7 @@ void apply_restrictions(const cluster::SecurityOptions& security, apiserver::Opt
     options.identity_header_prefixes.push_back(lowered(prefix));
 }
 
-void apply_restrictions(const cluster::SecurityOptions& security, net::ServerOptions& options) {
+void apply_restrictions(const config::SecurityOptions& security, net::ServerOptions& options) {
   options.tls->policy = security.tls;
   options.max_header_bytes = static_cast<size_t>(security.max_header_bytes);
   options.max_buffered_bytes = static_cast<size_t>(security.max_buffered_megabytes) << 20;
@@ -74,7 +74,7 @@ void apply_restrictions(const cluster::SecurityOptions& security, net::ServerOpt
     options.max_streams = static_cast<uint32_t>(security.max_streams_per_connection);
 }
 
-Result<apiserver::authn::Configuration> authentication_of(const cluster::SecurityOptions& options) {
+Result<apiserver::authn::Configuration> authentication_of(const config::SecurityOptions& options) {
   const bool by_flags = !options.oidc_issuer_url.empty() || !options.oidc_client_id.empty();
   if (!options.authentication_config.empty()) {
     if (by_flags) return Status::bad_request("flag --authentication-config excludes the flags --oidc-…");
@@ -87,12 +87,12 @@ Result<apiserver::authn::Configuration> authentication_of(const cluster::Securit
   return configuration;
 }
 
-apiserver::authn::RequestHeaderOptions request_headers_of(const cluster::SecurityOptions& options) {
+apiserver::authn::RequestHeaderOptions request_headers_of(const config::SecurityOptions& options) {
   return {options.proxy_names, options.proxy_username_headers, options.proxy_uid_headers, options.proxy_group_headers,
           options.proxy_extra_prefixes};
 }
 
-Result<std::vector<apiserver::authz::Mode>> authorization_of(const cluster::SecurityOptions& options,
+Result<std::vector<apiserver::authz::Mode>> authorization_of(const config::SecurityOptions& options,
                                                              const std::vector<std::string>& modes) {
   const bool has_webhook = !options.authorization_webhook_file.empty();
   if (!options.authorization_config.empty()) {
@@ -115,7 +115,7 @@ Result<std::vector<apiserver::authz::Mode>> authorization_of(const cluster::Secu
   return chain;
 }
 
-Result<std::shared_ptr<apiserver::audit::Auditor>> auditor_of(const cluster::SecurityOptions& options,
+Result<std::shared_ptr<apiserver::audit::Auditor>> auditor_of(const config::SecurityOptions& options,
                                                               const std::shared_ptr<Clock>& clock) {
   namespace audit = apiserver::audit;
   const bool has_sink = !options.audit_log_path.empty() || !options.audit_webhook_file.empty();

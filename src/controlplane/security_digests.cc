@@ -30,7 +30,7 @@ struct ComparedFlag {
   ComparedBy by;
 };
 
-/// Every flag of cluster::add_security_flags is compared by its value, unless it has a row here or is a limit
+/// Every flag of config::add_security_flags is compared by its value, unless it has a row here or is a limit
 /// (--max-…), which may follow the machine's size. A flag that is defined elsewhere is compared only if it has a row
 /// here.
 constexpr ComparedFlag kComparedFlags[] = {
@@ -107,13 +107,13 @@ Result<std::string> compared_content(const std::vector<std::string>& values, Com
 
 }  // namespace
 
-Result<SecurityDigests> security_digests(const cluster::ClusterOptions& options) {
-  cluster::SecurityOptions unused;
+Result<SecurityDigests> security_digests(const config::ClusterOptions& options) {
+  config::SecurityOptions unused;
   FlagSet security("");
-  cluster::add_security_flags(security, unused);
+  config::add_security_flags(security, unused);
   // The flags are bound to `bound`, so they show the defaults first and then the options.
-  cluster::ClusterOptions bound;
-  const FlagSet flags = cluster::cluster_flags("", bound);
+  config::ClusterOptions bound;
+  const FlagSet flags = config::cluster_flags("", bound);
   std::map<std::string, std::vector<std::string>> defaults;
   for (const FlagSet::Flag* flag : flags.visible()) defaults[flag->name] = flag->value();
   bound = options;

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 
 /// The security settings that all servers of a cluster must share, because a client may choose among the servers.
 namespace trireme::controlplane {
@@ -13,7 +13,7 @@ namespace trireme::controlplane {
 using SecurityDigests = std::map<std::string, std::string>;
 
 /// Fails, naming the flag, when a file cannot be read.
-Result<SecurityDigests> security_digests(const cluster::ClusterOptions& options);
+Result<SecurityDigests> security_digests(const config::ClusterOptions& options);
 
 /// Conflict, naming each flag that differs between a server that joins and the cluster.
 Status check_same_security(const SecurityDigests& joining, const SecurityDigests& cluster);

@@ -19,8 +19,8 @@ class SecurityDigestsTest : public testing::Test {
     return status.ok() ? "" : status.message();
   }
   static SecurityDigests digests(const std::vector<std::string>& words) {
-    cluster::ClusterOptions options;
-    EXPECT_TRUE(cluster::cluster_flags("", options).parse(words).ok());
+    config::ClusterOptions options;
+    EXPECT_TRUE(config::cluster_flags("", options).parse(words).ok());
     return security_digests(options).value();
   }
   std::string file(const std::string& name, std::string_view content) {

@@ -65,7 +65,7 @@ Result<std::unique_ptr<ServedApi>> ServedApi::start(ApiSettings settings, std::s
 }
 
 Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepare) {
-  TRY(cluster::check_limits(settings_.security));
+  TRY(config::check_limits(settings_.security));
   uint16_t port = settings_.port;
   if (port == 0) {
     TRY_ASSIGN(port, free_port(settings_.bind_address));
@@ -100,7 +100,7 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
 ServedApi::~ServedApi() {
   begin_shutdown();
   if (listener_) {
-    const cluster::SecurityOptions& options = settings_.security;
+    const config::SecurityOptions& options = settings_.security;
     if (options.shutdown_delay > Duration::zero()) clock_->sleep_for(options.shutdown_delay, {});
     const std::jthread draining([&] { api_->drain_watches(options.watch_drain_period); });
     listener_->shutdown(options.watch_drain_period + std::chrono::seconds(2));
@@ -203,7 +203,7 @@ Status ServedApi::set_authentication(apiserver::Options& options) {
     all.push_back(std::make_shared<apiserver::authn::BootstrapTokenAuthenticator>(caches_, clock_));
   }
   const size_t local = all.size();
-  const cluster::SecurityOptions& security = settings_.security;
+  const config::SecurityOptions& security = settings_.security;
   TRY_ASSIGN(auto configuration, authentication_of(security));
   for (auto& issuer : configuration.issuers)
     all.push_back(apiserver::authn::oidc_authenticator(std::move(issuer), clock_));
@@ -273,7 +273,7 @@ Status ServedApi::create_server(uint16_t port) {
   options.admission =
       apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission, settings_.level);
   TRY_ASSIGN(options.token_issuer, apiserver::authn::service_account_issuer(settings_.tokens));
-  const cluster::SecurityOptions& load = settings_.security;
+  const config::SecurityOptions& load = settings_.security;
   apply_restrictions(load, options);
   if (load.priority_and_fairness)
     options.seats = std::min(load.max_requests, kMostSeats) + std::min(load.max_mutating_requests, kMostSeats);

@@ -18,7 +18,7 @@
 #include "apiserver/authn/x509.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "cluster/security_options.h"
+#include "config/security_options.h"
 #include "controlplane/store_layers.h"
 #include "net/server.h"
 #include "net/tls.h"
@@ -58,7 +58,7 @@ struct ApiSettings {
   bool nodes_run_network = true;  ///< Nodes get the rights that Trireme's overlay, proxy, DNS and policies need.
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
-  cluster::SecurityOptions security;
+  config::SecurityOptions security;
 
   api::Level level;
   std::string service_cidr = "10.96.0.0/16";

@@ -22,7 +22,7 @@ constexpr size_t kLongestUrl = 300;
 
 }  // namespace
 
-StandbySource::StandbySource(backup::DataFolder folder, backup::OpenState open,
+StandbySource::StandbySource(config::DataFolder folder, backup::OpenState open,
                              std::function<Status(const std::string& url)> announce, std::shared_ptr<Clock> clock)
     : folder_(std::move(folder)), open_(std::move(open)), announce_(std::move(announce)), clock_(std::move(clock)) {}
 
@@ -49,7 +49,7 @@ Result<net::Response> StandbySource::answer(const apiserver::Call& call) {
   TRY_ASSIGN(const auto before, open_());
   TRY_ASSIGN(std::string version, backup::digest_of(*before));
   for (const std::string& name : join::shared_files()) {
-    version += linux::read_file(folder_.pki_folder + "/" + name).value_or("");
+    version += linux::read_file(folder_.pki_folder() + "/" + name).value_or("");
   }
   const std::string tag = fmt::format("\"{:016x}\"", fnv1a_64(version));
   net::Response response;
@@ -58,7 +58,7 @@ Result<net::Response> StandbySource::answer(const apiserver::Call& call) {
     response.status = 304;
     return response;
   }
-  const std::string file = folder_.root + "/for-standby.backup";
+  const std::string file = folder_.data_dir + "/for-standby.backup";
   TRY_ASSIGN(const auto state, open_());
   TRY(backup::write_backup(file, *state, folder_, *clock_).status());
   auto copy = linux::read_file(file, kLargestCopy);
@@ -79,12 +79,12 @@ Status StandbySource::check_not_replaced() const {
   const std::string known = linux::read_file(standbys_file()).value_or("");
   for (const std::string_view url : split(known, '\n')) {
     if (url.empty()) continue;
-    TRY_ASSIGN(const std::string authority, linux::read_file(folder_.pki_folder + "/ca.crt"));
+    TRY_ASSIGN(const std::string authority, linux::read_file(folder_.pki_folder() + "/ca.crt"));
     if (!join::is_api_server(std::string(url), authority)) continue;
     return Status(Reason::kConflict,
                   fmt::format("the standby {} was promoted and serves this cluster, so the state in {} is out of date. "
                               "`trireme backup FILE` saves it; after `trireme reset` this machine can join again",
-                              url, folder_.root));
+                              url, folder_.data_dir));
   }
   return {};
 }

@@ -17,7 +17,7 @@ namespace trireme::controlplane {
 class StandbySource final : public apiserver::PathHandler {
  public:
   /// `announce` publishes a standby's URL to the cluster's nodes. It is called for each request.
-  StandbySource(backup::DataFolder folder, backup::OpenState open,
+  StandbySource(config::DataFolder folder, backup::OpenState open,
                 std::function<Status(const std::string& url)> announce, std::shared_ptr<Clock> clock);
 
   void handle(apiserver::Call call) override;
@@ -29,9 +29,9 @@ class StandbySource final : public apiserver::PathHandler {
  private:
   Result<net::Response> answer(const apiserver::Call& call);
   Status remember(const std::string& url);
-  std::string standbys_file() const { return folder_.root + "/standbys"; }
+  std::string standbys_file() const { return folder_.data_dir + "/standbys"; }
 
-  const backup::DataFolder folder_;
+  const config::DataFolder folder_;
   const backup::OpenState open_;
   const std::function<Status(const std::string&)> announce_;
   const std::shared_ptr<Clock> clock_;

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "api/value.h"
-#include "backup/object_versions.h"
+#include "backup/stored_object.h"
 #include "base/log.h"
 #include "store/checks.h"
 #include "store/forwarding_store.h"

@@ -9,8 +9,6 @@
 
 #include "base/text.h"
 #include "client/client.h"
-#include "cluster/certificates.h"
-#include "components/connect.h"
 #include "diagnosis/listeners.h"
 #include "kubelet/node/amounts.h"
 #include "kubelet/node/machine.h"
@@ -20,6 +18,8 @@
 #include "linux/process.h"
 #include "node/kubelet_setup.h"
 #include "node/network.h"
+#include "pki/certificates.h"
+#include "process/connect.h"
 
 namespace trireme::diagnosis {
 namespace {
@@ -39,7 +39,7 @@ bool is_running(std::string_view program) {
 
 class Doctor {
  public:
-  Doctor(const cluster::ClusterOptions& options, WallTime now) : options_(options), now_(now) {}
+  Doctor(const config::ClusterOptions& options, WallTime now) : options_(options), now_(now) {}
 
   std::vector<Finding> run() {
     const auto kubelet = node::kubelet_configuration(options_);
@@ -146,7 +146,7 @@ class Doctor {
   }
 
   void check_clock() {
-    const auto is_from_the_future = [&](const cluster::KeptCertificate& each) { return each.info.not_before > now_; };
+    const auto is_from_the_future = [&](const pki::KeptCertificate& each) { return each.info.not_before > now_; };
     timex state{};
     if (std::ranges::any_of(certificates_, is_from_the_future)) {
       add("clock", Level::kProblem, "it is behind the time at which this machine's certificates were made: set it");
@@ -175,11 +175,11 @@ class Doctor {
   }
 
   void check_certificates() {
-    for (const cluster::KeptCertificate& each : cluster::ending_certificates(certificates_, now_)) {
+    for (const pki::KeptCertificate& each : pki::ending_certificates(certificates_, now_)) {
       const bool expired = each.info.not_after < now_;
       add("certificates", expired ? Level::kProblem : Level::kWarning,
           fmt::format("{} {} on {}: {}", each.name, expired ? "has expired" : "expires",
-                      api::Time(each.info.not_after).to_string(), cluster::remedy_for(each)));
+                      api::Time(each.info.not_after).to_string(), pki::remedy_for(each)));
     }
     otherwise("certificates",
               certificates_.empty() ? "none yet" : fmt::format("{}, none about to expire", certificates_.size()));
@@ -208,7 +208,7 @@ class Doctor {
 
   void check_node() {
     if (!linux::exists(options_.kubeconfig_file())) return;  // A node that has joined has none.
-    const auto raw = components::connect_by_kubeconfig(options_.kubeconfig_file(), "trireme-doctor", kApiPatience);
+    const auto raw = process::connect_by_kubeconfig(options_.kubeconfig_file(), "trireme-doctor", kApiPatience);
     const auto nodes =
         raw.ok() ? client::Client(*raw).list<api::corev1::Node, api::corev1::NodeList>("") : raw.status();
     if (!nodes.ok())
@@ -229,18 +229,16 @@ class Doctor {
     return pid != 0 && linux::executable_of(pid).value_or("").ends_with("trireme");
   }
 
-  const cluster::ClusterOptions& options_;
+  const config::ClusterOptions& options_;
   const WallTime now_;
   const bool started_ = is_started();
   const kubelet::MachineInfo machine_ = kubelet::read_machine_info();
-  const std::vector<cluster::KeptCertificate> certificates_ = cluster::kept_certificates(options_.data_dir);
+  const std::vector<pki::KeptCertificate> certificates_ = pki::kept_certificates(options_.data_dir);
   std::vector<Finding> findings_;
 };
 
 }  // namespace
 
-std::vector<Finding> examine(const cluster::ClusterOptions& options, WallTime now) {
-  return Doctor(options, now).run();
-}
+std::vector<Finding> examine(const config::ClusterOptions& options, WallTime now) { return Doctor(options, now).run(); }
 
 }  // namespace trireme::diagnosis

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 
 namespace trireme::diagnosis {
 
@@ -17,6 +17,6 @@ struct Finding {
 
 /// Checks whether this machine can be, or is, a working node with these options. Changes nothing, and connects only to
 /// the container runtime and to the API server of the data folder.
-std::vector<Finding> examine(const cluster::ClusterOptions& options, WallTime now);
+std::vector<Finding> examine(const config::ClusterOptions& options, WallTime now);
 
 }  // namespace trireme::diagnosis

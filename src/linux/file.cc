@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 #include <memory>
 
@@ -112,6 +113,24 @@ Status replace_file(const std::string& path, std::string_view data, mode_t mode)
     if (::rename(temporary.c_str(), path.c_str()) != 0) return errno_status("rename to", path, errno);
     return sync_parent(path);
   }
+}
+
+Status move_durably(const std::string& from, const std::string& to) {
+  if (::rename(from.c_str(), to.c_str()) != 0) return errno_status("move", from + " to " + to, errno);
+  TRY(sync_parent(to));
+  return sync_parent(from);
+}
+
+Status swap_durably(const std::string& one, const std::string& other) {
+  if (::renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0) {
+    TRY(sync_parent(one));
+    return sync_parent(other);
+  }
+  if (errno != EINVAL && errno != ENOSYS) return errno_status("exchange", one + " and " + other, errno);
+  const std::string between = one + ".swapped";
+  TRY(move_durably(one, between));
+  TRY(move_durably(other, one));
+  return move_durably(between, other);
 }
 
 Status make_dirs(const std::string& path, mode_t mode) {

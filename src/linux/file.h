@@ -26,6 +26,10 @@ Status replace_file(const std::string& path, std::string_view data, mode_t mode 
 /// Syncs the folder that holds `path`, which makes a rename to or from it durable. It is no failure when the file
 /// system cannot sync folders.
 Status sync_parent(const std::string& path);
+/// Renames a file or folder, and returns when both of the folders concerned are on the disk.
+Status move_durably(const std::string& from, const std::string& to);
+/// Exchanges two files or folders, durably, and in one step where the file system can.
+Status swap_durably(const std::string& one, const std::string& other);
 
 /// Like mkdir -p; new directories get `mode`, existing ones keep theirs.
 Status make_dirs(const std::string& path, mode_t mode = 0755);

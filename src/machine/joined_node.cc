@@ -11,20 +11,20 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "components/instance_lock.h"
-#include "components/progress.h"
-#include "components/stop_signals.h"
+#include "config/folder_marker.h"
 #include "ingress/ingress_controller.h"
 #include "join/discovery.h"
+#include "join/membership.h"
 #include "join/node_certificates.h"
+#include "join/server_follower.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "node/address_watcher.h"
 #include "node/ingress.h"
-#include "node/membership.h"
 #include "node/node.h"
-#include "node/server_follower.h"
-#include "recovery/folder_marker.h"
+#include "process/instance_lock.h"
+#include "process/progress.h"
+#include "process/stop_signals.h"
 
 namespace trireme::machine {
 namespace {
@@ -53,16 +53,16 @@ class JoinedNode {
         std::async(std::launch::async, [&] { return node_.prepare_runtime(cni_config_folder, stop_); });
     const bool again = !membership_.server.empty();
     Status status = again ? rejoin() : join_as_new();
-    const Status runtime = components::step("containerd", [&] { return prepared.get(); });
+    const Status runtime = process::step("containerd", [&] { return prepared.get(); });
     TRY(status);
     TRY(runtime);
     if (options_.node.cni_config_folder() != cni_config_folder) {
       // The cluster has said meanwhile that another plugin provides the network.
-      TRY(components::step("containerd again",
-                           [&] { return node_.prepare_runtime(options_.node.cni_config_folder(), stop_); }));
+      TRY(process::step("containerd again",
+                        [&] { return node_.prepare_runtime(options_.node.cni_config_folder(), stop_); }));
     }
-    if (options_.standby) TRY(components::step("copy of the cluster's state", [&] { return start_standby(); }));
-    TRY(components::step(node::node_step_name(options_.node), [&]() -> Status {
+    if (options_.standby) TRY(process::step("copy of the cluster's state", [&] { return start_standby(); }));
+    TRY(process::step(node::node_step_name(options_.node), [&]() -> Status {
       TRY(start_node());
       Status ready = node_.wait_ready(again ? kAgainReadyTimeout : kFirstReadyTimeout, stop_);
       if (ready.ok() || !again || stop_.stop_requested()) return ready;
@@ -72,13 +72,13 @@ class JoinedNode {
     }));
     certificates_->start();
     follow_servers();
-    TRY(components::step("serving certificate", [&]() -> Status {
+    TRY(process::step("serving certificate", [&]() -> Status {
       if (certificates_->wait_serving(kServingTimeout)) return {};
       log::warning("The cluster has not issued the kubelet's serving certificate yet; logs cannot be read until then",
                    {{"look", "kubectl get csr"}});
       return {};
     }));
-    if (options_.node.ingress) TRY(components::step("ingress", [&] { return start_ingress(); }));
+    if (options_.node.ingress) TRY(process::step("ingress", [&] { return start_ingress(); }));
     return options_.node.follow_addresses ? follow_addresses() : Status();
   }
 
@@ -96,7 +96,7 @@ class JoinedNode {
 
   /// What an earlier join has left: then no token is needed.
   Status find_membership() {
-    auto found = node::read_membership(options_.node.membership_file());
+    auto found = join::read_membership(options_.node.membership_file());
     if (!found.ok()) return found.status().is(Reason::kNotFound) ? Status() : found.status();
     if (!options_.invitation.address.empty()) {
       TRY_ASSIGN(found->server, join::server_url(options_.invitation.address));
@@ -107,8 +107,8 @@ class JoinedNode {
   }
 
   Status join_as_new() {
-    TRY_ASSIGN(node::Joined joined,
-               node::join_cluster(options_.invitation, options_.node, options_.lasting_flags, clock_, stop_));
+    TRY_ASSIGN(join::Joined joined,
+               join::join_cluster(options_.invitation, options_.node, options_.lasting_flags, clock_, stop_));
     certificates_ = std::move(joined.certificates);
     membership_ = std::move(joined.membership);
     use_facts();
@@ -117,7 +117,7 @@ class JoinedNode {
 
   Status rejoin() {
     TRY_ASSIGN(const std::string ca_pem, linux::read_file(pki("ca.crt")));
-    if (const Status same = node::check_same_cluster(ca_pem, options_.invitation.ca_hashes); !same.ok()) {
+    if (const Status same = join::check_same_cluster(ca_pem, options_.invitation.ca_hashes); !same.ok()) {
       // The cluster may have replaced its authority while this machine was off.
       if (options_.invitation.token.empty() || !join::is_known_server(membership_.server, ca_pem)) return same;
       return join_as_new();
@@ -132,7 +132,7 @@ class JoinedNode {
     if (lost && !options_.invitation.token.empty() && !options_.invitation.address.empty()) return join_as_new();
     TRY(loaded);
     membership_.flags = options_.lasting_flags;
-    auto facts = node::ask_facts(*certificates_);
+    auto facts = join::ask_facts(*certificates_);
     if (facts.ok()) {
       membership_.facts = std::move(*facts);
     } else if (facts.status().is(Reason::kForbidden) || facts.status().is(Reason::kUnauthorized)) {
@@ -145,7 +145,7 @@ class JoinedNode {
     }
     // A new address is kept once an API server has answered there.
     if (facts.ok() || options_.invitation.address.empty()) {
-      TRY(node::write_membership(options_.node.membership_file(), membership_));
+      TRY(join::write_membership(options_.node.membership_file(), membership_));
     }
     use_facts();
     return {};
@@ -200,13 +200,13 @@ class JoinedNode {
 
   /// The cluster's API servers come and go; the next start begins with those that were known last.
   void follow_servers() {
-    servers_ = std::make_unique<node::ServerFollower>(
-        membership_.server, [this] { return node::ask_facts(*certificates_); },
+    servers_ = std::make_unique<join::ServerFollower>(
+        membership_.server, [this] { return join::ask_facts(*certificates_); },
         [this](const std::vector<std::string>& servers) {
           membership_.server = servers.front();
           membership_.known_servers = servers;
           Status status = certificates_->set_servers(servers);
-          if (status.ok()) status = node::write_membership(options_.node.membership_file(), membership_);
+          if (status.ok()) status = join::write_membership(options_.node.membership_file(), membership_);
           if (!status.ok()) log::warning("Cannot store the list of API servers", {{"error", status}});
         },
         clock_);
@@ -228,9 +228,9 @@ class JoinedNode {
   const std::stop_token stop_;
   const bool network_given_;  ///< By a flag; else the cluster says it.
   std::shared_ptr<Clock> clock_;
-  node::Membership membership_;
+  join::Membership membership_;
   std::unique_ptr<join::NodeCertificates> certificates_;
-  std::unique_ptr<node::ServerFollower> servers_;
+  std::unique_ptr<join::ServerFollower> servers_;
   std::unique_ptr<recovery::Standby> standby_;
   node::Node node_;
   std::unique_ptr<ingress::IngressController> ingress_;
@@ -238,7 +238,7 @@ class JoinedNode {
 };
 
 /// Starts the node and tells how to go on.
-Status start(JoinedNode& joined, const cluster::ClusterOptions& node) {
+Status start(JoinedNode& joined, const config::ClusterOptions& node) {
   const auto started = std::chrono::steady_clock::now();
   TRY(joined.start());
   const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - started);
@@ -255,15 +255,15 @@ Status start(JoinedNode& joined, const cluster::ClusterOptions& node) {
 }  // namespace
 
 Status run_joined_node(const JoinOptions& options) {
-  const sigset_t signals = components::block_stop_signals();
+  const sigset_t signals = process::block_stop_signals();
   ::umask(0022);
-  const cluster::ClusterOptions& node = options.node;
-  TRY(recovery::claim_data_folder(node.data_dir));
-  TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(node.data_dir));
+  const config::ClusterOptions& node = options.node;
+  TRY(config::claim_data_folder(node.data_dir));
+  TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(node.data_dir));
   fmt::print("Joining as node {}, state in {}\n", node.node_name, node.data_dir);
-  components::StopListener stop(signals);
+  process::StopListener stop(signals);
   JoinedNode joined(options, stop.token());
-  return components::run_command_until_signal(
+  return process::run_command_until_signal(
       stop, node.ready_file, [&] { return start(joined, node); }, [&] { joined.stop(); });
 }
 

@@ -4,15 +4,15 @@
 #include <vector>
 
 #include "base/result.h"
-#include "cluster/cluster_options.h"
-#include "node/joining.h"
+#include "config/cluster_options.h"
+#include "join/joining.h"
 #include "recovery/standby.h"
 
 namespace trireme::machine {
 
 struct JoinOptions {
-  cluster::ClusterOptions node;
-  node::Invitation invitation;  ///< Empty: to the cluster joined before.
+  config::ClusterOptions node;
+  join::Invitation invitation;  ///< Empty: to the cluster joined before.
   std::vector<std::string> lasting_flags;
   bool standby = false;
   Duration standby_interval = recovery::StandbyOptions().interval;

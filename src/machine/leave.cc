@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "client/client.h"
-#include "cluster/credentials.h"
-#include "components/connect.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
 #include "join/cluster_info.h"
 #include "linux/file.h"
+#include "pki/credentials.h"
+#include "process/connect.h"
 
 namespace trireme::machine {
 namespace {
@@ -27,7 +27,7 @@ struct Member {
 };
 
 /// Nothing if the machine has no member. Conflict for the last one, without which the cluster's objects would be lost.
-Result<std::optional<Member>> find_member(const cluster::ClusterOptions& options) {
+Result<std::optional<Member>> find_member(const config::ClusterOptions& options) {
   if (!controlplane::EtcdMember::exists(options.etcd_folder())) return std::optional<Member>();
   const std::string folder = options.pki_folder() + "/etcd/";
   TRY_ASSIGN(const net::TlsClientOptions tls,
@@ -51,14 +51,14 @@ Result<std::optional<Member>> find_member(const cluster::ClusterOptions& options
 
 }  // namespace
 
-Status leave_control_plane(const cluster::ClusterOptions& options, bool dry_run) {
+Status leave_control_plane(const config::ClusterOptions& options, bool dry_run) {
   const std::string file = options.kubeconfig_file();
   if (!linux::exists(file)) {
     return Status::not_found(fmt::format("{} does not exist: no server of {} runs here", file, options.data_dir));
   }
-  TRY_ASSIGN(const auto raw, components::connect_by_kubeconfig(file, "trireme-server"));
+  TRY_ASSIGN(const auto raw, process::connect_by_kubeconfig(file, "trireme-server"));
   const client::Client admin(raw);
-  const std::string own = cluster::server_address(options.advertise_address, static_cast<uint16_t>(options.https_port));
+  const std::string own = pki::server_address(options.advertise_address, static_cast<uint16_t>(options.https_port));
   std::vector<std::string> left;
   const auto retire = [&](join::ServerList& servers) {
     if (servers.active.size() > 1) servers.retire(own);

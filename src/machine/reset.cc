@@ -6,11 +6,11 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "components/instance_lock.h"
-#include "components/progress.h"
+#include "config/folder_marker.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/handover.h"
 #include "ingress/nginx.h"
+#include "join/membership.h"
 #include "linux/cgroup.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -18,13 +18,13 @@
 #include "node/containerd.h"
 #include "node/dns.h"
 #include "node/kubelet_setup.h"
-#include "node/membership.h"
 #include "node/network.h"
 #include "node/node.h"
 #include "node/overlay.h"
 #include "policy/kernel_table.h"
+#include "process/instance_lock.h"
+#include "process/progress.h"
 #include "proxy/proxy.h"
-#include "recovery/folder_marker.h"
 
 namespace trireme::machine {
 namespace {
@@ -32,7 +32,7 @@ namespace {
 constexpr auto kContainerdTimeout = std::chrono::seconds(30);
 
 /// Removes the pods through containerd, so that sandboxes, addresses and port rules are undone by those who made them.
-Status remove_pods(const cluster::ClusterOptions& options) {
+Status remove_pods(const config::ClusterOptions& options) {
   if (!options.container_runtime_endpoint.empty()) return node::remove_all_pods(options.container_runtime_endpoint);
   if (!linux::exists(options.containerd_folder() + "/root")) return {};
   // With the network plugin that has made them.
@@ -51,7 +51,7 @@ Status remove_pods(const cluster::ClusterOptions& options) {
   return status;
 }
 
-Status remove_network(const cluster::ClusterOptions& options, const node::NodeNetworkOptions& network) {
+Status remove_network(const config::ClusterOptions& options, const node::NodeNetworkOptions& network) {
   TRY(proxy::remove_proxy_rules());
   TRY(node::remove_node_dns(options.dns_folder()));
   TRY(node::remove_node_overlay(options));
@@ -61,7 +61,7 @@ Status remove_network(const cluster::ClusterOptions& options, const node::NodeNe
 
 /// Ends what the runtime did not: shims that their containerd knows nothing of any more, and processes still in the
 /// cluster's control groups. A crash in the middle of a removal can leave both.
-void end_leftovers(const cluster::ClusterOptions& options, const linux::Cgroups& cgroups, const std::string& cgroup) {
+void end_leftovers(const config::ClusterOptions& options, const linux::Cgroups& cgroups, const std::string& cgroup) {
   std::string address = options.containerd_folder() + "/containerd.sock";
   for (const pid_t pid : linux::all_processes()) {
     std::vector<std::string> words = linux::command_line_of(pid);
@@ -85,7 +85,7 @@ Status remove_files(const std::string& folder, const std::vector<std::string>& f
   std::vector<std::string> entries = own_entries(folder, foreign);
   std::stable_partition(entries.begin(), entries.end(), [](const std::string& entry) { return entry != "lock"; });
   std::stable_partition(entries.begin(), entries.end(),
-                        [](const std::string& entry) { return entry != recovery::kFolderMarker; });
+                        [](const std::string& entry) { return entry != config::kFolderMarker; });
   for (const std::string& entry : entries) TRY(linux::remove_tree(fmt::format("{}/{}", folder, entry)));
   if (!foreign.empty()) return {};
   // A link or a file system that the user has put there stays.
@@ -93,7 +93,7 @@ Status remove_files(const std::string& folder, const std::vector<std::string>& f
   return linux::remove_tree(folder);
 }
 
-void describe_reset(const cluster::ClusterOptions& options, const std::vector<std::string>& foreign, bool keep_data) {
+void describe_reset(const config::ClusterOptions& options, const std::vector<std::string>& foreign, bool keep_data) {
   fmt::print("Would end the pods of {}, and remove their control groups, network and mounts\n", options.data_dir);
   if (keep_data) return;
   fmt::print("Would delete from it: {}\n", fmt::join(own_entries(options.data_dir, foreign), ", "));
@@ -105,34 +105,34 @@ void describe_reset(const cluster::ClusterOptions& options, const std::vector<st
 
 }  // namespace
 
-Status reset(const cluster::ClusterOptions& options, bool keep_data, bool dry_run) {
+Status reset(const config::ClusterOptions& options, bool keep_data, bool dry_run) {
   const bool is_empty = linux::is_directory(options.data_dir) && ::access(options.data_dir.c_str(), R_OK) == 0 &&
                         linux::list_dir(options.data_dir).empty();
   if (!linux::exists(options.data_dir) || is_empty) {
     fmt::print("There is nothing in {}\n", options.data_dir);
     return {};
   }
-  TRY_ASSIGN(const std::vector<std::string> foreign, recovery::foreign_entries(options.data_dir));
+  TRY_ASSIGN(const std::vector<std::string> foreign, config::foreign_entries(options.data_dir));
   if (dry_run) {
     describe_reset(options, foreign, keep_data);
     return {};
   }
-  TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
+  TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(options.data_dir));
   // A folder of an earlier release gets its marker, since this removes what it was recognised by. A full disk must not
   // keep it from being reset.
-  static_cast<void>(recovery::claim_data_folder(options.data_dir));
-  cluster::ClusterOptions joined = options;
-  if (auto membership = node::read_membership(options.membership_file()); membership.ok()) {
-    cluster::ClusterOptions given;
-    if (joined.container_runtime_endpoint.empty() && cluster::node_flags("", given).parse(membership->flags).ok()) {
+  static_cast<void>(config::claim_data_folder(options.data_dir));
+  config::ClusterOptions joined = options;
+  if (auto membership = join::read_membership(options.membership_file()); membership.ok()) {
+    config::ClusterOptions given;
+    if (joined.container_runtime_endpoint.empty() && config::node_flags("", given).parse(membership->flags).ok()) {
       joined.container_runtime_endpoint = given.container_runtime_endpoint;
     }
     joined.cluster_cidr = membership->facts.cluster_cidr;
     joined.service_cidr = membership->facts.service_cidr;
   }
   TRY(controlplane::use_cluster_settings(joined));
-  Status pods = components::step("pods", [&] { return remove_pods(joined); });
-  TRY(components::step("control groups", [&]() -> Status {
+  Status pods = process::step("pods", [&] { return remove_pods(joined); });
+  TRY(process::step("control groups", [&]() -> Status {
     TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
     std::string cgroup = options.cgroup_root().empty() ? "/kubepods" : options.cgroup_root();
     end_leftovers(options, cgroups, cgroup);
@@ -144,9 +144,9 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data, bool dry_ru
   if (linux::exists(options.network_folder())) {
     node::NodeNetworkOptions network = node::node_network_options(joined);
     for (std::string& each : node::remembered_networks(options)) network.networks.push_back(std::move(each));
-    TRY(components::step("network", [&] { return remove_network(options, network); }));
+    TRY(process::step("network", [&] { return remove_network(options, network); }));
   }
-  TRY(components::step("mounts", [&]() -> Status {
+  TRY(process::step("mounts", [&]() -> Status {
     TRY(node::remove_kubelet_folders(options, keep_data));
     for (const std::string& entry : own_entries(options.data_dir, foreign)) {
       TRY(linux::unmount_under(options.data_dir + "/" + entry));
@@ -158,7 +158,7 @@ Status reset(const cluster::ClusterOptions& options, bool keep_data, bool dry_ru
     TRY(linux::remove_tree(options.network_folder()));
     return pods;
   }
-  TRY(components::step("files", [&] { return remove_files(options.data_dir, foreign); }));
+  TRY(process::step("files", [&] { return remove_files(options.data_dir, foreign); }));
   if (!foreign.empty()) {
     fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, fmt::join(foreign, ", "));
   }

@@ -12,12 +12,7 @@
 #include "base/log.h"
 #include "client/client.h"
 #include "client/event_recorder.h"
-#include "cluster/certificates.h"
-#include "cluster/credentials.h"
-#include "cluster/pki.h"
-#include "components/instance_lock.h"
-#include "components/progress.h"
-#include "components/stop_signals.h"
+#include "config/folder_marker.h"
 #include "controlplane/control_plane.h"
 #include "controlplane/etcd_member.h"
 #include "ingress/ingress_controller.h"
@@ -33,7 +28,12 @@
 #include "node/ingress.h"
 #include "node/node.h"
 #include "node/overlay.h"
-#include "recovery/folder_marker.h"
+#include "pki/certificates.h"
+#include "pki/credentials.h"
+#include "pki/pki.h"
+#include "process/instance_lock.h"
+#include "process/progress.h"
+#include "process/stop_signals.h"
 
 namespace trireme::machine {
 namespace {
@@ -41,9 +41,9 @@ namespace {
 constexpr auto kNodeReadyTimeout = std::chrono::seconds(60);
 
 /// The identity of the node in the control plane's own process.
-Result<node::NodeIdentity> local_identity(const cluster::ClusterOptions& options, cluster::Pki& pki,
+Result<node::NodeIdentity> local_identity(const config::ClusterOptions& options, pki::Pki& pki,
                                           controlplane::ControlPlane& control_plane) {
-  const cluster::Pki::Identity server = cluster::kubelet_server_identity(options);
+  const pki::Pki::Identity server = pki::kubelet_server_identity(options);
   TRY(pki.ensure(server).status());
   return node::NodeIdentity{.transport = control_plane.transport(server.common_name, server.organizations),
                             .serving_certificate_file = pki.path("kubelet-server.crt"),
@@ -55,13 +55,13 @@ Result<node::NodeIdentity> local_identity(const cluster::ClusterOptions& options
 class Cluster {
  public:
   /// A request of `stop` ends `start` early, with a failure.
-  Cluster(cluster::ClusterOptions options, std::stop_token stop)
+  Cluster(config::ClusterOptions options, std::stop_token stop)
       : options_(std::move(options)), stop_(std::move(stop)), clock_(real_clock()) {}
   ~Cluster() { stop(); }
 
   Status start() {
-    TRY(components::step("certificates", [&] { return make_certificates(); }));
-    if (options_.etcd || options_.uses_own_etcd()) TRY(components::step("etcd", [&] { return prepare_etcd(); }));
+    TRY(process::step("certificates", [&] { return make_certificates(); }));
+    if (options_.etcd || options_.uses_own_etcd()) TRY(process::step("etcd", [&] { return prepare_etcd(); }));
     // containerd takes longest to start: it does so while the control plane comes up.
     std::future<Status> node_prepared;
     if (!options_.no_node) {
@@ -71,18 +71,17 @@ class Cluster {
         return node_->prepare_runtime(options_.cni_config_folder(), stop_);
       });
     }
-    Status status = components::step("API server", [&]() -> Status {
+    Status status = process::step("API server", [&]() -> Status {
       TRY_ASSIGN(control_plane_, controlplane::ControlPlane::start(options_, *pki_, clock_));
       return {};
     });
     if (status.ok()) status = record_settings(options_);
     if (status.ok()) status = write_admin_kubeconfig();
-    if (status.ok()) status = components::step("controllers", [&] { return control_plane_->start_controllers(stop_); });
-    if (status.ok()) status = components::step("scheduler", [&] { return control_plane_->start_scheduler(stop_); });
+    if (status.ok()) status = process::step("controllers", [&] { return control_plane_->start_controllers(stop_); });
+    if (status.ok()) status = process::step("scheduler", [&] { return control_plane_->start_scheduler(stop_); });
     if (node_prepared.valid()) {
-      Status prepared = status.ok()
-                            ? components::step("containerd and node network", [&] { return node_prepared.get(); })
-                            : node_prepared.get();
+      Status prepared = status.ok() ? process::step("containerd and node network", [&] { return node_prepared.get(); })
+                                    : node_prepared.get();
       if (status.ok()) status = prepared;
     }
     TRY(status);
@@ -92,18 +91,18 @@ class Cluster {
       if (!service.ok()) log::warning("The service kube-dns could not be made", {{"error", service}});
     }
     if (node_) {
-      TRY(components::step(node::node_step_name(options_), [&]() -> Status {
+      TRY(process::step(node::node_step_name(options_), [&]() -> Status {
         TRY_ASSIGN(const node::NodeIdentity identity, local_identity(options_, *pki_, *control_plane_));
         TRY(node_->start(identity));
         return node_->wait_ready(kNodeReadyTimeout, stop_);
       }));
     }
-    if (options_.many_machines) TRY(components::step("open to other machines", [&] { return open_to_others(); }));
-    if (node_ && options_.ingress) TRY(components::step("ingress", [&] { return start_ingress(); }));
+    if (options_.many_machines) TRY(process::step("open to other machines", [&] { return open_to_others(); }));
+    if (node_ && options_.ingress) TRY(process::step("ingress", [&] { return start_ingress(); }));
     if (options_.follow_addresses) TRY(follow_addresses());
     events_ = std::make_unique<client::EventBroadcaster>(control_plane_->admin(), clock_);
     warn_of_ending_certificates();
-    TRY_ASSIGN(keeper_, cluster::CertificateKeeper::start({pki_->folder()}, [this] { return keep_certificates(); }));
+    TRY_ASSIGN(keeper_, pki::CertificateKeeper::start({pki_->folder()}, [this] { return keep_certificates(); }));
     return {};
   }
 
@@ -138,9 +137,9 @@ class Cluster {
   }
 
   Status make_certificates() {
-    TRY_ASSIGN(cluster::Pki pki, cluster::Pki::open(options_.pki_folder(), *clock_));
-    pki_ = std::make_unique<cluster::Pki>(std::move(pki));
-    return cluster::check_external_certificates(options_, *pki_);
+    TRY_ASSIGN(pki::Pki pki, pki::Pki::open(options_.pki_folder(), *clock_));
+    pki_ = std::make_unique<pki::Pki>(std::move(pki));
+    return pki::check_external_certificates(options_, *pki_);
   }
 
   /// The cluster's own: the certificate for it and, with --etcd, this machine's member.
@@ -156,7 +155,7 @@ class Cluster {
     member.address = options_.advertise_address;
     member.files = files;
     member.join = options_.etcd_servers;
-    TRY_ASSIGN(member.quota, cluster::store_quota_bytes(options_, member.quota));
+    TRY_ASSIGN(member.quota, config::store_quota_bytes(options_, member.quota));
     TRY_ASSIGN(etcd_, controlplane::EtcdMember::start(std::move(member), clock_, stop_));
     options_.etcd_servers.insert(options_.etcd_servers.begin(), etcd_->client_url());
     return {};
@@ -170,7 +169,7 @@ class Cluster {
   }
 
   join::ClusterAddress cluster_address() const {
-    return {cluster::server_address(options_.advertise_address, control_plane_->port()), pki_->authority_pem()};
+    return {pki::server_address(options_.advertise_address, control_plane_->port()), pki_->authority_pem()};
   }
 
   Status open_to_others() {
@@ -220,12 +219,12 @@ class Cluster {
   }
 
   Status write_admin_kubeconfig() {
-    return cluster::write_client_kubeconfig(*pki_, options_, control_plane_->port(), "admin", "kubernetes-admin",
-                                            {"system:masters"});
+    return pki::write_client_kubeconfig(*pki_, options_, control_plane_->port(), "admin", "kubernetes-admin",
+                                        {"system:masters"});
   }
 
   void warn_of_ending_certificates() {
-    cluster::warn_of_ending(options_.data_dir, clock_->now(), events_->recorder("trireme"));
+    pki::warn_of_ending(options_.data_dir, clock_->now(), events_->recorder("trireme"));
   }
 
   /// The node, both servers' certificates and what tells others where the API server is. On the watcher's thread.
@@ -234,7 +233,7 @@ class Cluster {
     const bool advertised = options_.advertise_address == options_.node_addresses().front();
     options_.node_ip = fmt::format("{}", fmt::join(addresses, ","));
     if (advertised) options_.advertise_address = addresses.front();
-    TRY(cluster::ensure_server_certificate(options_, *pki_));
+    TRY(pki::ensure_server_certificate(options_, *pki_));
     if (node_) {
       TRY(local_identity(options_, *pki_, *control_plane_).status());
       node_->set_addresses(addresses);
@@ -248,16 +247,16 @@ class Cluster {
   }
 
   std::mutex mutex_;  ///< Between the watcher of addresses and the keeper of certificates.
-  cluster::ClusterOptions options_;
+  config::ClusterOptions options_;
   const std::stop_token stop_;
   std::shared_ptr<Clock> clock_;
-  std::unique_ptr<cluster::Pki> pki_;
+  std::unique_ptr<pki::Pki> pki_;
   std::unique_ptr<controlplane::EtcdMember> etcd_;  ///< With --etcd.
   std::unique_ptr<controlplane::ControlPlane> control_plane_;
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<node::AddressWatcher> watcher_;
   std::unique_ptr<client::EventBroadcaster> events_;
-  std::unique_ptr<cluster::CertificateKeeper> keeper_;
+  std::unique_ptr<pki::CertificateKeeper> keeper_;
   std::unique_ptr<ingress::IngressController> ingress_;
 };
 
@@ -274,7 +273,7 @@ void print_join_command(Cluster& cluster, bool first_start) {
 }
 
 /// Starts the cluster and tells how to use it.
-Status start(Cluster& cluster, const cluster::ClusterOptions& options) {
+Status start(Cluster& cluster, const config::ClusterOptions& options) {
   const bool first_start = !linux::exists(options.kubeconfig_file());
   const auto started = std::chrono::steady_clock::now();
   TRY(cluster.start());
@@ -293,24 +292,24 @@ Status start(Cluster& cluster, const cluster::ClusterOptions& options) {
 
 }  // namespace
 
-Status run_server(cluster::ClusterOptions options, const controlplane::ServerInvitation& invitation) {
-  const sigset_t signals = components::block_stop_signals();
+Status run_server(config::ClusterOptions options, const controlplane::ServerInvitation& invitation) {
+  const sigset_t signals = process::block_stop_signals();
   ::umask(0022);
-  TRY(recovery::claim_data_folder(options.data_dir));
-  TRY_ASSIGN(components::InstanceLock lock, components::InstanceLock::take(options.data_dir));
+  TRY(config::claim_data_folder(options.data_dir));
+  TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(options.data_dir));
   fmt::print("Starting Trireme in {}\n", options.data_dir);
   if (!invitation.address.empty()) {
-    TRY(components::step("keys of the cluster",
-                         [&] { return controlplane::join_control_plane(invitation, options, *real_clock()); }));
+    TRY(process::step("keys of the cluster",
+                      [&] { return controlplane::join_control_plane(invitation, options, *real_clock()); }));
   }
   TRY(controlplane::check_security_before_first_start(options));
   TRY(controlplane::use_cluster_settings(options));
   TRY(choose_store(options));
-  TRY(cluster::complete(options));
+  TRY(config::complete(options));
   TRY(check_recorded_settings(options));
-  components::StopListener stop(signals);
+  process::StopListener stop(signals);
   Cluster cluster(options, stop.token());
-  return components::run_command_until_signal(
+  return process::run_command_until_signal(
       stop, options.ready_file, [&] { return start(cluster, options); }, [&] { cluster.stop(); });
 }
 

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "base/wakeup.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 
@@ -69,7 +69,7 @@ class KernelWatcher final : public AddressWatcher {
 
   bool usable(const std::vector<std::string>& addresses) const {
     return !addresses.empty() && addresses.front() != "127.0.0.1" &&
-           !cluster::in_networks(options_.cluster_cidr, addresses.front());
+           !config::in_networks(options_.cluster_cidr, addresses.front());
   }
 
   void run() {

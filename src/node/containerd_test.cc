@@ -8,7 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "node/node.h"
@@ -58,7 +58,7 @@ class ContainerdTest : public ::testing::Test {
 
   const std::string folder_ = make_folder();
   const std::string path_ = std::getenv("PATH");
-  cluster::ClusterOptions options_;
+  config::ClusterOptions options_;
 };
 
 TEST_F(ContainerdTest, OneIsLeftWhenItIsStartedAnew) {

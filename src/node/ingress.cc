@@ -6,12 +6,12 @@
 
 #include "api/types/networkingv1.h"
 #include "client/client.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "ingress/ingress_controller.h"
 
 namespace trireme::node {
 
-Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const cluster::ClusterOptions& options,
+Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const config::ClusterOptions& options,
                                                                        std::shared_ptr<net::Transport> transport,
                                                                        std::shared_ptr<Clock> clock) {
   ingress::IngressOptions ingress;
@@ -27,7 +27,7 @@ Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const clu
   return controller;
 }
 
-std::string missing_ingress_grant(const cluster::ClusterOptions& options, std::shared_ptr<net::Transport> transport) {
+std::string missing_ingress_grant(const config::ClusterOptions& options, std::shared_ptr<net::Transport> transport) {
   client::Client client(std::make_shared<client::RawClient>(std::move(transport), "trireme-ingress"));
   client::ListOptions one;
   one.limit = 1;

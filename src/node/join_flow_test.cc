@@ -8,18 +8,18 @@
 #include "api/types/certificatesv1.h"
 #include "api/types/rbacv1.h"
 #include "client/client.h"
-#include "cluster/cluster_options.h"
-#include "cluster/credentials.h"
-#include "cluster/pki.h"
-#include "cluster/rotation.h"
+#include "config/cluster_options.h"
 #include "controlplane/control_plane.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/discovery.h"
+#include "join/joining.h"
 #include "join/node_certificates.h"
 #include "linux/file.h"
 #include "net/x509.h"
-#include "node/joining.h"
+#include "pki/credentials.h"
+#include "pki/pki.h"
+#include "pki/rotation.h"
 
 namespace trireme::node {
 namespace {
@@ -57,7 +57,7 @@ class JoinFlowTest : public testing::Test {
     options_.controllers = {"csrapproving", "csrsigning", "bootstrapsigner", "kubelet-serving-approving-controller"};
     options_.controller_options.cluster_signing_duration = seconds(12);
     ASSERT_TRUE(linux::make_dirs(options_.data_dir + "/store", 0700).ok());
-    auto pki = cluster::Pki::open(options_.pki_folder(), *clock_);
+    auto pki = pki::Pki::open(options_.pki_folder(), *clock_);
     ASSERT_TRUE(pki.ok());
     pki_.emplace(std::move(*pki));
     auto plane = controlplane::ControlPlane::start(options_, *pki_, clock_);
@@ -65,7 +65,7 @@ class JoinFlowTest : public testing::Test {
     plane_ = std::move(*plane);
     ASSERT_TRUE(plane_->start_controllers().ok());
     admin_.emplace(std::make_shared<client::RawClient>(plane_->transport("admin", {"system:masters"}), "test"));
-    server_ = cluster::server_address("127.0.0.1", plane_->port());
+    server_ = pki::server_address("127.0.0.1", plane_->port());
     const Status opened = join::open_cluster(*admin_, {server_, pki_->authority_pem()}, {"10.1.0.0/16", "10.2.0.0/16"});
     ASSERT_TRUE(opened.ok()) << opened.message();
     ASSERT_TRUE(admin_->create(*join::token_secret(token_, {}, clock_->now())).ok());
@@ -115,9 +115,9 @@ class JoinFlowTest : public testing::Test {
   }
 
   std::string folder_;
-  cluster::ClusterOptions options_;
+  config::ClusterOptions options_;
   const std::shared_ptr<Clock> clock_ = real_clock();
-  std::optional<cluster::Pki> pki_;
+  std::optional<pki::Pki> pki_;
   std::unique_ptr<controlplane::ControlPlane> plane_;
   std::optional<client::Client> admin_;
   std::string server_;
@@ -264,9 +264,9 @@ TEST_F(JoinFlowTest, ANodeFollowsTheClustersAuthority) {
     facts.authorities_pem = pki_->authority_pem();
     ASSERT_TRUE(join::open_cluster(*admin_, {server_, pki_->authority_pem()}, facts).ok());
   };
-  ASSERT_TRUE(cluster::trust_next_authority(*pki_, "ca").ok());
+  ASSERT_TRUE(pki::trust_next_authority(*pki_, "ca").ok());
   publish();
-  ASSERT_TRUE(cluster::sign_with_next_authority(*pki_, "ca").ok());
+  ASSERT_TRUE(pki::sign_with_next_authority(*pki_, "ca").ok());
   publish();
   EXPECT_TRUE(within(seconds(20), [&] {
     return join::is_known_server(server_, net::first_certificate(pki_->authority_pem()));
@@ -281,7 +281,7 @@ TEST_F(JoinFlowTest, ANodeFollowsTheClustersAuthority) {
   EXPECT_EQ(certificate_in(folder_ + "/n1/kubelet-client.pem").issuer_common_name, "kubernetes-2");
   EXPECT_EQ(certificate_in(certificates.serving_file()).issuer_common_name, "kubernetes-2");
 
-  ASSERT_TRUE(cluster::drop_earlier_authority(*pki_, "ca").ok());
+  ASSERT_TRUE(pki::drop_earlier_authority(*pki_, "ca").ok());
   publish();
   EXPECT_TRUE(within(seconds(20),
                      [&] { return linux::read_file(folder_ + "/n1/ca.crt").value_or("") == pki_->authority_pem(); }));
@@ -326,25 +326,25 @@ TEST_F(JoinFlowTest, ANodeMayBeApprovedByHand) {
 }
 
 TEST_F(JoinFlowTest, AJoinThatFailsLeavesNothingBehind) {
-  cluster::ClusterOptions node;
+  config::ClusterOptions node;
   node.data_dir = folder_ + "/n1";
   node.node_name = "n1";
   ASSERT_TRUE(linux::make_dirs(node.data_dir, 0700).ok());
-  const Invitation invitation{server_, token_.text(), discovery().ca_hashes};
+  const join::Invitation invitation{server_, token_.text(), discovery().ca_hashes};
   ASSERT_TRUE(admin_->remove<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts).ok());
-  EXPECT_FALSE(join_cluster(invitation, node, {}, clock_).ok());
-  EXPECT_TRUE(cluster::Pki::open(node.pki_folder(), *clock_).ok()) << "a cluster of its own can begin here";
+  EXPECT_FALSE(join::join_cluster(invitation, node, {}, clock_).ok());
+  EXPECT_TRUE(pki::Pki::open(node.pki_folder(), *clock_).ok()) << "a cluster of its own can begin here";
   ASSERT_TRUE(linux::remove_tree(node.pki_folder()).ok());
 
   ASSERT_TRUE(join::open_cluster(*admin_, {server_, pki_->authority_pem()}, {"10.1.0.0/16", "10.2.0.0/16"}).ok());
-  const auto joined = join_cluster(invitation, node, {"--ingress"}, clock_);
+  const auto joined = join::join_cluster(invitation, node, {"--ingress"}, clock_);
   ASSERT_TRUE(joined.ok()) << joined.status().message();
-  EXPECT_EQ(read_membership(node.membership_file())->flags, std::vector<std::string>{"--ingress"});
+  EXPECT_EQ(join::read_membership(node.membership_file())->flags, std::vector<std::string>{"--ingress"});
   const auto authority = linux::read_file(node.pki_folder() + "/ca.crt");
   ASSERT_TRUE(authority.ok());
-  EXPECT_TRUE(check_same_cluster(*authority, invitation.ca_hashes).ok());
-  EXPECT_TRUE(check_same_cluster(*authority, {}).ok());
-  const Status other = check_same_cluster(*authority, {"sha256:" + std::string(64, '0')});
+  EXPECT_TRUE(join::check_same_cluster(*authority, invitation.ca_hashes).ok());
+  EXPECT_TRUE(join::check_same_cluster(*authority, {}).ok());
+  const Status other = join::check_same_cluster(*authority, {"sha256:" + std::string(64, '0')});
   EXPECT_NE(other.message().find("`trireme reset`"), std::string::npos) << other.message();
 }
 

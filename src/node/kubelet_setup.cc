@@ -9,12 +9,12 @@
 
 #include "api/node_labels.h"
 #include "base/text.h"
-#include "cluster/credentials.h"
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "linux/own_addresses.h"
+#include "pki/credentials.h"
 
 namespace trireme::node {
 namespace {
@@ -25,7 +25,7 @@ using kubelet::KubeletOptions;
 constexpr const char* kKubeletEntries[] = {"pods",           "plugins",       "plugins_registry",
                                            "device-plugins", "pod-resources", "pulled-images"};
 
-std::string folders_file(const cluster::ClusterOptions& options) { return options.data_dir + "/kubelet-folders"; }
+std::string folders_file(const config::ClusterOptions& options) { return options.data_dir + "/kubelet-folders"; }
 
 /// Whether the folder `former` is mounted at `path`.
 bool shows(const std::string& path, const std::string& former) {
@@ -49,7 +49,7 @@ std::vector<std::string> ssh_ports() {
   return ports;
 }
 
-Result<std::vector<std::string>> reserved_ports(const cluster::ClusterOptions& options) {
+Result<std::vector<std::string>> reserved_ports(const config::ClusterOptions& options) {
   std::vector<std::string> ports = ssh_ports();
   ports.insert(ports.end(), options.reserved_ports.begin(), options.reserved_ports.end());
   if (options.network != "none" && options.network != "host-gw") ports.emplace_back("8472/UDP");
@@ -73,17 +73,17 @@ Result<std::vector<std::string>> reserved_ports(const cluster::ClusterOptions& o
   return std::vector(unique.begin(), unique.end());
 }
 
-KubeletOptions default_kubelet_options(const cluster::ClusterOptions& options) {
+KubeletOptions default_kubelet_options(const config::ClusterOptions& options) {
   KubeletOptions kubelet;
   if (!options.in_default_folder()) {
     kubelet.root_dir = options.kubelet_folder();
-    kubelet.pod_logs_dir = options.data_dir + "/logs/pods";
-    kubelet.container_logs_dir = options.data_dir + "/logs/containers";
+    kubelet.pod_logs_dir = options.logs_folder() + "/pods";
+    kubelet.container_logs_dir = options.logs_folder() + "/containers";
   }
   kubelet.node_name = options.node_name;
   kubelet.local_path_dir = options.local_path_folder();
-  kubelet.static_pod_path = options.data_dir + "/static-pods";
-  kubelet.images_dir = options.data_dir + "/images";
+  kubelet.static_pod_path = options.static_pods_folder();
+  kubelet.images_dir = options.images_folder();
   kubelet.node_ip = options.node_addresses();
   kubelet.node_lease_duration_seconds = options.node_lease_duration_seconds;
   kubelet.cgroup_root = options.cgroup_root();
@@ -92,7 +92,7 @@ KubeletOptions default_kubelet_options(const cluster::ClusterOptions& options) {
   if (options.many_machines || options.follow_addresses) kubelet.address = linux::has_ipv6() ? "::" : "0.0.0.0";
   kubelet.port = options.kubelet_port;
   // This cluster's authority issues the name to its API servers, which bind it to system:kubelet-api-admin.
-  kubelet.server_allowed_names = {cluster::kubelet_client_identity().common_name};
+  kubelet.server_allowed_names = {pki::kubelet_client_identity().common_name};
   kubelet.cluster_dns = options.dns_addresses();
   kubelet.cluster_domain = options.cluster_domain;
   kubelet.resolv_conf = options.resolv_conf;
@@ -110,7 +110,7 @@ Status check_own_label(std::string_view key) {
 
 }  // namespace
 
-Result<kubelet::Configuration> kubelet_configuration(const cluster::ClusterOptions& options) {
+Result<kubelet::Configuration> kubelet_configuration(const config::ClusterOptions& options) {
   const bool is_folder = linux::is_directory(options.kubelet_config);
   TRY_ASSIGN(kubelet::Configuration config,
              kubelet::read_configuration(is_folder ? "" : options.kubelet_config,
@@ -134,13 +134,13 @@ Result<kubelet::Configuration> kubelet_configuration(const cluster::ClusterOptio
   return config;
 }
 
-Status prepare_kubelet_folders(const cluster::ClusterOptions& options, const KubeletOptions& kubelet) {
-  TRY(linux::make_dirs(options.data_dir + "/static-pods", 0700));
+Status prepare_kubelet_folders(const config::ClusterOptions& options, const KubeletOptions& kubelet) {
+  TRY(linux::make_dirs(options.static_pods_folder(), 0700));
   // containerd has the paths of the former places, and the kubelet uses the present ones.
   const std::pair<std::string, std::string> moved[] = {
       {options.kubelet_folder() + "/pods", kubelet.root_dir + "/pods"},
       {options.kubelet_folder() + "/seccomp", kubelet.root_dir + "/seccomp"},
-      {options.data_dir + "/logs/pods", kubelet.pod_logs_dir}};
+      {options.logs_folder() + "/pods", kubelet.pod_logs_dir}};
   std::string folders;
   for (const char* entry : kKubeletEntries) folders += fmt::format("{}/{}\n", kubelet.root_dir, entry);
   TRY(linux::replace_file(folders_file(options),
@@ -158,7 +158,7 @@ Status prepare_kubelet_folders(const cluster::ClusterOptions& options, const Kub
   return {};
 }
 
-Status open_way_to_containers(const cluster::ClusterOptions& options) {
+Status open_way_to_containers(const config::ClusterOptions& options) {
   namespace fs = std::filesystem;
   if (!options.container_runtime_endpoint.empty()) return {};
   TRY(linux::make_dirs(options.local_path_folder(), 0700));
@@ -174,7 +174,7 @@ Status open_way_to_containers(const cluster::ClusterOptions& options) {
                : Status();
 }
 
-Status remove_kubelet_folders(const cluster::ClusterOptions& options, bool keep_data) {
+Status remove_kubelet_folders(const config::ClusterOptions& options, bool keep_data) {
   const std::string text = linux::read_file(folders_file(options)).value_or("");
   const auto folders = split_list(text, '\n');
   if (folders.empty()) return {};
@@ -183,7 +183,7 @@ Status remove_kubelet_folders(const cluster::ClusterOptions& options, bool keep_
   for (const std::string_view folder : folders) {
     const std::string path(folder);
     // A file system that the administrator has mounted for logs stays.
-    const bool is_own_mount = path.starts_with(root) || shows(path, options.data_dir + "/logs/pods");
+    const bool is_own_mount = path.starts_with(root) || shows(path, options.logs_folder() + "/pods");
     if (is_own_mount) TRY(linux::unmount_under(path));
     for (const std::string& entry : keep_data ? std::vector<std::string>() : linux::list_dir(path)) {
       // The folders of logs may be shared: a pod's entries have two underscores in their names.

@@ -1,24 +1,24 @@
 #pragma once
 
 #include "base/result.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "kubelet/config/config.h"
 
 namespace trireme::node {
 
 /// The settings of the kubelet of `up`, `server` and `join`: what follows from the cluster's options, then
 /// --kubelet-config, then --kubelet-arg. BadRequest names what is wrong.
-Result<kubelet::Configuration> kubelet_configuration(const cluster::ClusterOptions& options);
+Result<kubelet::Configuration> kubelet_configuration(const config::ClusterOptions& options);
 
 /// Records the kubelet's folders outside the data folder for `remove_kubelet_folders`. What an earlier release has kept
 /// in the data folder is mounted at its new place, so that running pods keep their volumes and logs.
-Status prepare_kubelet_folders(const cluster::ClusterOptions& options, const kubelet::KubeletOptions& kubelet);
+Status prepare_kubelet_folders(const config::ClusterOptions& options, const kubelet::KubeletOptions& kubelet);
 
 /// Root of a pod's user namespace is an ordinary user of the machine, and must pass through the data folder to its root
 /// file system. This lets all users pass, after closing everything else in that folder to them.
-Status open_way_to_containers(const cluster::ClusterOptions& options);
+Status open_way_to_containers(const config::ClusterOptions& options);
 
 /// Unmounts and deletes what the kubelet has made outside the data folder; with `keep_data` it only unmounts.
-Status remove_kubelet_folders(const cluster::ClusterOptions& options, bool keep_data);
+Status remove_kubelet_folders(const config::ClusterOptions& options, bool keep_data);
 
 }  // namespace trireme::node

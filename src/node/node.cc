@@ -13,8 +13,9 @@
 #include "client/client.h"
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "ingress/nginx.h"
+#include "join/server_follower.h"
 #include "kubelet/cri/runtime.h"
 #include "kubelet/kubelet.h"
 #include "kubelet/node/runtime_check.h"
@@ -28,7 +29,6 @@
 #include "node/overlay.h"
 #include "node/policy_hooks.h"
 #include "node/proxy.h"
-#include "node/server_follower.h"
 #include "overlay/overlay.h"
 #include "proxy/announcer.h"
 #include "proxy/proxy.h"
@@ -55,9 +55,9 @@ bool lacks_only_a_network_plugin(const std::string& message) {
          message.find(", container runtime") == std::string::npos;
 }
 
-std::string networks_file(const cluster::ClusterOptions& options) { return options.network_folder() + "/networks"; }
+std::string networks_file(const config::ClusterOptions& options) { return options.network_folder() + "/networks"; }
 
-Status remember_networks(const cluster::ClusterOptions& options, const std::vector<std::string>& networks) {
+Status remember_networks(const config::ClusterOptions& options, const std::vector<std::string>& networks) {
   const std::vector<std::string> before = remembered_networks(options);
   std::vector<std::string> all = before;
   for (const std::string& network : networks) {
@@ -70,13 +70,13 @@ Status remember_networks(const cluster::ClusterOptions& options, const std::vect
 
 }  // namespace
 
-std::vector<std::string> remembered_networks(const cluster::ClusterOptions& options) {
+std::vector<std::string> remembered_networks(const config::ClusterOptions& options) {
   const std::string text = linux::read_file(networks_file(options)).value_or("");
   const auto lines = split_list(text, '\n');
   return {lines.begin(), lines.end()};
 }
 
-Node::Node(const cluster::ClusterOptions& options, std::shared_ptr<Clock> clock)
+Node::Node(const config::ClusterOptions& options, std::shared_ptr<Clock> clock)
     : options_(options), clock_(std::move(clock)) {}
 
 Node::~Node() = default;
@@ -106,7 +106,7 @@ Status Node::prepare_runtime(const std::string& cni_config_folder, const std::st
   TRY_ASSIGN(containerd.cni_program_folder, cni_program_folder(options_.cni_bin_dir));
   containerd.cni_leases_folder = options_.cni_leases_folder();
   containerd.sandbox_image = options_.sandbox_image;
-  TRY_ASSIGN(containerd.registry_mirrors, cluster::parse_mirrors(options_.registry_mirrors));
+  TRY_ASSIGN(containerd.registry_mirrors, config::parse_mirrors(options_.registry_mirrors));
   containerd_.reset();  // its keeper would start again what is ended next; the process itself goes on
   TRY_ASSIGN(containerd_, Containerd::start(containerd));
   endpoint_ = containerd_->endpoint();
@@ -149,7 +149,7 @@ void Node::on_api_servers(std::function<void(std::vector<std::string> urls)> cha
   informers_->informer<EndpointSlice>().add_handler(
       [changed = std::move(changed)](const auto& /*before*/, const std::shared_ptr<const EndpointSlice>& after) {
         if (after && after->metadata.namespace_ == "default" && after->metadata.name == "kubernetes") {
-          changed(server_urls(*after));
+          changed(join::server_urls(*after));
         }
       });
 }
@@ -204,7 +204,7 @@ Status Node::wait_ready(Duration timeout, const std::stop_token& stop) {
   return Status::timeout(fmt::format("node {} did not become Ready: {}", options_.node_name, cause));
 }
 
-std::string node_step_name(const cluster::ClusterOptions& options) {
+std::string node_step_name(const config::ClusterOptions& options) {
   return fmt::format("node {} {}", options.node_name, options.network == "none" ? "started" : "Ready");
 }
 

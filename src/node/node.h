@@ -9,7 +9,6 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "base/result.h"
-#include "cluster/pki.h"
 #include "node/containerd.h"
 
 namespace trireme::client {
@@ -47,7 +46,7 @@ namespace trireme::policy {
 class Enforcer;
 }
 
-namespace trireme::cluster {
+namespace trireme::config {
 struct ClusterOptions;
 }
 
@@ -67,7 +66,7 @@ struct NodeIdentity {
 /// This machine as a node: its network, its containerd and its kubelet.
 class Node {
  public:
-  Node(const cluster::ClusterOptions& options, std::shared_ptr<Clock> clock);
+  Node(const config::ClusterOptions& options, std::shared_ptr<Clock> clock);
   ~Node();
 
   /// What needs no control plane: containerd, and what the kernel must do for pods. The network when the ranges of
@@ -92,7 +91,7 @@ class Node {
  private:
   Status start_dns();
 
-  const cluster::ClusterOptions& options_;
+  const config::ClusterOptions& options_;
   std::shared_ptr<Clock> clock_;
   std::unique_ptr<linux::NetlinkMonitor> route_keeper_;
   std::unique_ptr<Containerd> containerd_;  ///< Null with --container-runtime-endpoint.
@@ -110,10 +109,10 @@ class Node {
 };
 
 /// What the user reads about a node's start: "node NAME Ready", unless somebody else makes it Ready.
-std::string node_step_name(const cluster::ClusterOptions& options);
+std::string node_step_name(const config::ClusterOptions& options);
 
 /// The ranges of addresses that this machine's network was ever set up for, in this data folder: what `reset` undoes.
-std::vector<std::string> remembered_networks(const cluster::ClusterOptions& options);
+std::vector<std::string> remembered_networks(const config::ClusterOptions& options);
 
 /// Stops and removes every pod sandbox that the runtime has.
 Status remove_all_pods(const std::string& endpoint);

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "client/client.h"
 #include "client/informer_factory.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "linux/route.h"
 #include "overlay/files.h"
@@ -22,24 +22,24 @@ using overlay::NetworkConfig;
 constexpr std::string_view kNone = "none";
 
 /// The overlay's configuration stands beside what it writes: for whoever looks, and for `reset`.
-std::string config_file(const cluster::ClusterOptions& options) { return options.network_folder() + "/net-conf.json"; }
-std::string subnet_file(const cluster::ClusterOptions& options) { return options.network_folder() + "/subnet.env"; }
+std::string config_file(const config::ClusterOptions& options) { return options.network_folder() + "/net-conf.json"; }
+std::string subnet_file(const config::ClusterOptions& options) { return options.network_folder() + "/subnet.env"; }
 
-std::string cni_file(const cluster::ClusterOptions& options) {
+std::string cni_file(const config::ClusterOptions& options) {
   return options.network_folder() + "/conf/10-trireme.conflist";
 }
 
 /// Clusters in other than the default folder keep to rules of their own.
-std::string own_name(std::string_view usual, const cluster::ClusterOptions& options) {
+std::string own_name(std::string_view usual, const config::ClusterOptions& options) {
   std::string name(usual);
-  if (options.data_dir != cluster::ClusterOptions().data_dir)
-    name += "-" + cluster::bridge_name(options.network_folder());
+  if (options.data_dir != config::ClusterOptions().data_dir)
+    name += "-" + config::bridge_name(options.network_folder());
   return name;
 }
-std::string rules_table(const cluster::ClusterOptions& options) { return own_name(overlay::kMasqueradeTable, options); }
-std::string forward_chain(const cluster::ClusterOptions& options) { return own_name(overlay::kForwardChain, options); }
+std::string rules_table(const config::ClusterOptions& options) { return own_name(overlay::kMasqueradeTable, options); }
+std::string forward_chain(const config::ClusterOptions& options) { return own_name(overlay::kForwardChain, options); }
 
-Result<NetworkConfig> network_config(const cluster::ClusterOptions& options) {
+Result<NetworkConfig> network_config(const config::ClusterOptions& options) {
   if (options.network.starts_with('{')) return overlay::parse_network_config(options.network);
   if (options.network.ends_with(".json")) {
     TRY_ASSIGN(const std::string json, linux::read_file(options.network));
@@ -65,7 +65,7 @@ Result<NetworkConfig> network_config(const cluster::ClusterOptions& options) {
 }
 
 /// What an earlier start with an overlay has left would stand beside the other plugin's network.
-Status forget_overlay(const cluster::ClusterOptions& options) {
+Status forget_overlay(const config::ClusterOptions& options) {
   if (!linux::exists(config_file(options))) return {};
   TRY(remove_node_overlay(options));
   for (const std::string_view range : split_list(options.cluster_cidr)) {
@@ -79,7 +79,7 @@ Status forget_overlay(const cluster::ClusterOptions& options) {
 
 }  // namespace
 
-NodeNetworkOptions node_network_options(const cluster::ClusterOptions& options) {
+NodeNetworkOptions node_network_options(const config::ClusterOptions& options) {
   NodeNetworkOptions out;
   out.folder = options.network_folder();
   // Another network plugin knows itself what to do with the addresses of pods.
@@ -90,13 +90,13 @@ NodeNetworkOptions node_network_options(const cluster::ClusterOptions& options) 
   return out;
 }
 
-Result<std::string> network_fact(const cluster::ClusterOptions& options) {
+Result<std::string> network_fact(const config::ClusterOptions& options) {
   if (options.network == kNone) return options.network;
   TRY_ASSIGN(const NetworkConfig config, network_config(options));
   return overlay::network_config_json(config);
 }
 
-Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const cluster::ClusterOptions& options,
+Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const config::ClusterOptions& options,
                                                              std::shared_ptr<client::RawClient> client,
                                                              client::InformerFactory& informers,
                                                              std::shared_ptr<Clock> clock) {
@@ -119,8 +119,8 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const cluster::Clus
   overlay.forward_chain = forward_chain(options);
   overlay.subnet_file = subnet_file(options);
   overlay.cni_file = cni_file(options);
-  overlay.cni_bridge = cluster::bridge_name(options.network_folder());
-  overlay.sibling_bridge_prefix = cluster::kBridgePrefix;
+  overlay.cni_bridge = config::bridge_name(options.network_folder());
+  overlay.sibling_bridge_prefix = config::kBridgePrefix;
   overlay.cni_address_folder = options.cni_leases_folder();
   // A machine alone needs no tunnel, and two clusters on one machine would want the same one.
   overlay.device_always = false;
@@ -130,7 +130,7 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const cluster::Clus
   return overlay::Overlay::start(std::move(overlay), std::move(deps));
 }
 
-Status remove_node_overlay(const cluster::ClusterOptions& options) {
+Status remove_node_overlay(const config::ClusterOptions& options) {
   const auto json = linux::read_file(config_file(options));
   if (!json.ok()) return json.status().is(Reason::kNotFound) ? Status() : json.status();
   TRY_ASSIGN(const NetworkConfig config, overlay::parse_network_config(*json));

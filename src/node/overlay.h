@@ -15,26 +15,26 @@ namespace trireme::overlay {
 class Overlay;
 }
 
-namespace trireme::cluster {
+namespace trireme::config {
 struct ClusterOptions;
 }
 
 namespace trireme::node {
 
 /// What the machine must do for the pods and services of a cluster with these options.
-NodeNetworkOptions node_network_options(const cluster::ClusterOptions& options);
+NodeNetworkOptions node_network_options(const config::ClusterOptions& options);
 
 /// What machines that join are told of the network: "none", or a net-conf.json.
-Result<std::string> network_fact(const cluster::ClusterOptions& options);
+Result<std::string> network_fact(const config::ClusterOptions& options);
 
 /// The node's overlay: it writes the CNI configuration once the node has its range of pod addresses, and the ways to
 /// other nodes as they come. Null with --network=none.
-Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const cluster::ClusterOptions& options,
+Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const config::ClusterOptions& options,
                                                              std::shared_ptr<client::RawClient> client,
                                                              client::InformerFactory& informers,
                                                              std::shared_ptr<Clock> clock);
 
 /// Removes what the overlay of this data folder has put into the kernel; its files go with the folder.
-Status remove_node_overlay(const cluster::ClusterOptions& options);
+Status remove_node_overlay(const config::ClusterOptions& options);
 
 }  // namespace trireme::node

@@ -1,13 +1,13 @@
 #include "node/proxy.h"
 
 #include "client/informer_factory.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "proxy/config.h"
 #include "proxy/proxy.h"
 
 namespace trireme::node {
 
-Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const cluster::ClusterOptions& options,
+Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const config::ClusterOptions& options,
                                                        client::InformerFactory& informers,
                                                        const std::shared_ptr<Clock>& clock) {
   proxy::Configuration config;

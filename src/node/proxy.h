@@ -13,14 +13,14 @@ namespace trireme::proxy {
 class Proxy;
 }
 
-namespace trireme::cluster {
+namespace trireme::config {
 struct ClusterOptions;
 }
 
 namespace trireme::node {
 
 /// The service proxy of a node in its process.
-Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const cluster::ClusterOptions& options,
+Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const config::ClusterOptions& options,
                                                        client::InformerFactory& informers,
                                                        const std::shared_ptr<Clock>& clock);
 

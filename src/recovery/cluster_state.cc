@@ -6,10 +6,11 @@
 #include <vector>
 
 #include "base/log.h"
-#include "components/command_line.h"
+#include "config/folder_marker.h"
+#include "config/last_start.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
-#include "recovery/folder_marker.h"
+#include "process/command_line.h"
 #include "recovery/store_move.h"
 #include "store/sqlite_snapshot.h"
 
@@ -17,17 +18,17 @@ namespace trireme::recovery {
 namespace {
 
 /// The options with which the control plane was started last, as far as they are those of `trireme server`.
-Result<cluster::ClusterOptions> last_options(const cluster::ClusterOptions& data) {
-  cluster::ClusterOptions options;
-  const auto start = backup::read_last_start(data_folder(data).last_start_file());
+Result<config::ClusterOptions> last_options(const config::ClusterOptions& data) {
+  config::ClusterOptions options;
+  const auto start = config::read_last_start(data.last_start_file());
   if (start.ok() && start->command.size() > 2) {
-    FlagSet flags = cluster::cluster_flags("", options);
+    FlagSet flags = config::cluster_flags("", options);
     const std::vector<std::string> words(start->command.begin() + 2, start->command.end());
-    const auto parsed = components::parse_with_files(flags, words, options.config_files);
+    const auto parsed = process::parse_with_files(flags, words, options.config_files);
     if (!parsed.ok()) log::warning("Not all options of the last start are understood", {{"error", parsed.status()}});
   }
   options.data_dir = data.data_dir;
-  TRY(cluster::complete(options));
+  TRY(config::complete(options));
   return options;
 }
 
@@ -44,23 +45,18 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
 }
 
 /// The --etcd-prefix of the store that a restore would write to.
-std::string target_prefix(const cluster::ClusterOptions& data, const store::EtcdOptions& given) {
-  return backup::etcd_prefix_of(given.servers.empty() ? last_etcd(data_folder(data))
-                                                      : std::vector{"--etcd-prefix=" + given.prefix});
+std::string target_prefix(const config::ClusterOptions& data, const store::EtcdOptions& given) {
+  return config::etcd_prefix_of(given.servers.empty() ? last_etcd(data) : std::vector{"--etcd-prefix=" + given.prefix});
 }
 
 }  // namespace
 
-std::vector<std::string> last_etcd(const backup::DataFolder& folder) {
-  auto start = backup::read_last_start(folder.last_start_file());
+std::vector<std::string> last_etcd(const config::DataFolder& folder) {
+  auto start = config::read_last_start(folder.last_start_file());
   return start.ok() ? std::move(start->etcd) : std::vector<std::string>();
 }
 
-backup::DataFolder data_folder(const cluster::ClusterOptions& options) {
-  return {options.data_dir, options.database_file(), options.pki_folder()};
-}
-
-Status check_control_plane(const cluster::ClusterOptions& options) {
+Status check_control_plane(const config::ClusterOptions& options) {
   if (linux::exists(options.database_file())) return {};
   if (linux::exists(options.membership_file())) {
     return Status::not_found(fmt::format(
@@ -70,16 +66,16 @@ Status check_control_plane(const cluster::ClusterOptions& options) {
       fmt::format("there is no control plane's data in {}: --data-dir names its folder", options.data_dir));
 }
 
-Result<components::InstanceLock> lock_stopped(const cluster::ClusterOptions& data) {
+Result<process::InstanceLock> lock_stopped(const config::ClusterOptions& data) {
   TRY(linux::make_dirs(data.data_dir, 0700));
-  auto lock = components::InstanceLock::take(data.data_dir);
+  auto lock = process::InstanceLock::take(data.data_dir);
   if (!lock.ok()) return Status::unavailable(lock.status().message() + ": stop it first");
   TRY(settle_move(data).status());
   return lock;
 }
 
-Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data) {
-  TRY_ASSIGN(const cluster::ClusterOptions options, last_options(data));
+Result<EtcdState> start_own_etcd(const config::ClusterOptions& data) {
+  TRY_ASSIGN(const config::ClusterOptions options, last_options(data));
   const auto clock = real_clock();
   std::vector<std::string> addresses = options.node_addresses();
   addresses.push_back(options.advertise_address);
@@ -89,7 +85,7 @@ Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data) {
   member.folder = options.etcd_folder();
   member.name = options.node_name;
   member.address = options.advertise_address;
-  TRY_ASSIGN(member.quota, cluster::store_quota_bytes(options, member.quota));
+  TRY_ASSIGN(member.quota, config::store_quota_bytes(options, member.quota));
   const controlplane::EtcdFiles files = member.files;
   TRY_ASSIGN(auto started, controlplane::EtcdMember::start(std::move(member), clock));
   TRY_ASSIGN(EtcdState state,
@@ -99,31 +95,31 @@ Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data) {
   return state;
 }
 
-Result<EtcdState> state_in_etcd(const cluster::ClusterOptions& data, store::EtcdOptions given, bool stopped) {
+Result<EtcdState> state_in_etcd(const config::ClusterOptions& data, store::EtcdOptions given, bool stopped) {
   if (!given.servers.empty()) {
     return open_by_flags({fmt::format("--etcd-servers={}", fmt::join(given.servers, ",")),
                           "--etcd-cafile=" + given.ca_file, "--etcd-certfile=" + given.certificate_file,
                           "--etcd-keyfile=" + given.key_file, "--etcd-prefix=" + given.prefix});
   }
   if (stopped && controlplane::EtcdMember::exists(data.etcd_folder())) return start_own_etcd(data);
-  std::vector<std::string> flags = last_etcd(data_folder(data));
+  std::vector<std::string> flags = last_etcd(data);
   return flags.empty() ? EtcdState() : open_by_flags(std::move(flags));
 }
 
-Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOptions& data, store::Store* etcd) {
+Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::ClusterOptions& data, store::Store* etcd) {
   if (etcd != nullptr) return store::snapshot_of(*etcd);
   TRY(check_control_plane(data));
   return store::sqlite_snapshot(data.database_file());
 }
 
-Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
+Result<RestoredState> restore_state(const config::ClusterOptions& data, const std::string& file,
                                     store::EtcdOptions given, const KeyOptions& keys) {
   // A backup that can't be read or decrypted must not leave an empty data folder behind.
   TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
-  TRY(claim_data_folder(data.data_dir));
+  TRY(config::claim_data_folder(data.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(data));
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
-  const backup::DataFolder folder = data_folder(data);
+  const config::DataFolder& folder = data;
   const auto clock = real_clock();
   TRY_ASSIGN(backup::Restored restored,
              etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, folder, *clock, checked.filter)
@@ -131,11 +127,11 @@ Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const s
   return RestoredState{std::move(restored), std::move(checked), etcd.store != nullptr};
 }
 
-Status describe_restore(const cluster::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
+Status describe_restore(const config::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
                         const KeyOptions& keys) {
   TRY_ASSIGN(const CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY_ASSIGN(const backup::BackupSummary summary, backup::read_backup(file));
-  const bool in_etcd = !given.servers.empty() || !last_etcd(data_folder(data)).empty();
+  const bool in_etcd = !given.servers.empty() || !last_etcd(data).empty();
   fmt::print("Would restore {} objects as of {} into {}, and the certificates of {}\n",
              summary.entries - checked.dropped, summary.info.created.to_string(), in_etcd ? "etcd" : data.data_dir,
              file);
@@ -143,8 +139,8 @@ Status describe_restore(const cluster::ClusterOptions& data, const std::string& 
   return {};
 }
 
-Status check_embedded(const cluster::ClusterOptions& data) {
-  if (last_etcd(data_folder(data)).empty()) return check_control_plane(data);
+Status check_embedded(const config::ClusterOptions& data) {
+  if (last_etcd(data).empty()) return check_control_plane(data);
   return Status::bad_request(
       "the cluster's state is in etcd, which keeps no old versions for this: restore a backup into another --data-dir, "
       "and copy from there");

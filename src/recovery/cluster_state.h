@@ -6,9 +6,9 @@
 
 #include "backup/restore.h"
 #include "base/result.h"
-#include "cluster/cluster_options.h"
-#include "components/instance_lock.h"
+#include "config/cluster_options.h"
 #include "controlplane/etcd_member.h"
+#include "process/instance_lock.h"
 #include "recovery/state_keys.h"
 #include "store/etcd_store.h"
 #include "store/snapshot.h"
@@ -17,14 +17,12 @@
 /// work on the state itself.
 namespace trireme::recovery {
 
-backup::DataFolder data_folder(const cluster::ClusterOptions& options);
-
 /// NotFound, with the remedy, when the folder has no embedded store.
-Status check_control_plane(const cluster::ClusterOptions& options);
+Status check_control_plane(const config::ClusterOptions& options);
 
 /// Keeps a control plane or node from starting in the folder, and settles an interrupted move between the stores.
 /// ServiceUnavailable while one runs there.
-Result<components::InstanceLock> lock_stopped(const cluster::ClusterOptions& data);
+Result<process::InstanceLock> lock_stopped(const config::ClusterOptions& data);
 
 /// EtcdOptions of a command whose user has not named an etcd.
 inline store::EtcdOptions no_etcd() {
@@ -38,18 +36,18 @@ struct EtcdState {
   /// The cluster's own member on this machine, where the control plane that minds it does not run; else null.
   std::unique_ptr<controlplane::EtcdMember> member;
   std::shared_ptr<store::Store> store;  ///< Null where the state is in the embedded store.
-  std::vector<std::string> flags;       ///< As in backup::LastStart.
+  std::vector<std::string> flags;       ///< As in config::LastStart.
 };
 
 /// The etcd that `given` names, else the one that the control plane in `data` uses. `stopped`: the control plane does
 /// not run, and the caller holds its lock; then the cluster's own etcd is started for as long as the result lives.
-Result<EtcdState> state_in_etcd(const cluster::ClusterOptions& data, store::EtcdOptions given, bool stopped);
+Result<EtcdState> state_in_etcd(const config::ClusterOptions& data, store::EtcdOptions given, bool stopped);
 
 /// Starts the cluster's own etcd on this machine, a new one where there is none. The control plane must not run.
-Result<EtcdState> start_own_etcd(const cluster::ClusterOptions& data);
+Result<EtcdState> start_own_etcd(const config::ClusterOptions& data);
 
 /// All of the state: of `etcd`, which must outlive the snapshot, or of the embedded store when it is null.
-Result<std::unique_ptr<store::Snapshot>> state_snapshot(const cluster::ClusterOptions& data, store::Store* etcd);
+Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::ClusterOptions& data, store::Store* etcd);
 
 struct RestoredState {
   backup::Restored restored;
@@ -59,18 +57,18 @@ struct RestoredState {
 
 /// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run. Nothing changes
 /// unless the backup's encrypted objects can be decrypted.
-Result<RestoredState> restore_state(const cluster::ClusterOptions& data, const std::string& file,
+Result<RestoredState> restore_state(const config::ClusterOptions& data, const std::string& file,
                                     store::EtcdOptions given, const KeyOptions& keys);
 
 /// Checks what `restore_state` would check of the backup, changes nothing, and prints what a restore would do.
-Status describe_restore(const cluster::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
+Status describe_restore(const config::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
                         const KeyOptions& keys);
 
 /// The flags about etcd with which the control plane was started last; none when its store is a file.
-std::vector<std::string> last_etcd(const backup::DataFolder& folder);
+std::vector<std::string> last_etcd(const config::DataFolder& folder);
 
 /// For commands that read old versions, which only the embedded store keeps: fails, with the remedy, where there is
 /// none.
-Status check_embedded(const cluster::ClusterOptions& data);
+Status check_embedded(const config::ClusterOptions& data);
 
 }  // namespace trireme::recovery

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "backup/backup.h"
-#include "backup/object_versions.h"
+#include "backup/stored_object.h"
 #include "recovery/cluster_state.h"
 #include "store/sqlite_salvage.h"
 #include "store/sqlite_snapshot.h"
@@ -57,7 +57,7 @@ void print_salvage(const store::Salvage& salvage) {
 
 }  // namespace
 
-Status check_store(const cluster::ClusterOptions& options) {
+Status check_store(const config::ClusterOptions& options) {
   TRY(check_control_plane(options));
   const std::string& path = options.database_file();
   TRY_ASSIGN(const std::vector<std::string> damage, store::sqlite_damage(path, kMostLines));
@@ -80,15 +80,14 @@ Status check_store(const cluster::ClusterOptions& options) {
   return Status::internal(fmt::format(
       "{} is damaged. Restore a backup or a snapshot from {}, or save what can be read: `trireme store salvage FILE` "
       "writes a backup of it, and `trireme restore FILE` makes a new store",
-      path, data_folder(options).snapshot_folder()));
+      path, options.snapshot_folder()));
 }
 
-Status salvage_store(const cluster::ClusterOptions& options, const std::string& file) {
+Status salvage_store(const config::ClusterOptions& options, const std::string& file) {
   TRY(check_control_plane(options));
   TRY_ASSIGN(store::Salvage salvage, store::sqlite_salvage(options.database_file()));
   WholeObjects objects(*salvage.state, salvage.lost);
-  TRY_ASSIGN(const backup::BackupSummary summary,
-             backup::write_backup(file, objects, data_folder(options), *real_clock()));
+  TRY_ASSIGN(const backup::BackupSummary summary, backup::write_backup(file, objects, options, *real_clock()));
   fmt::print("Saved {} objects to {}\n", summary.entries, file);
   print_salvage(salvage);
   return {};

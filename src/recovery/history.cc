@@ -3,16 +3,14 @@
 #include <fmt/format.h>
 
 #include "api/time.h"
-#include "backup/object_versions.h"
-#include "backup/text_diff.h"
 #include "recovery/cluster_state.h"
 #include "recovery/object_arguments.h"
+#include "recovery/object_versions.h"
 #include "recovery/state_keys.h"
+#include "recovery/text_diff.h"
 
 namespace trireme::recovery {
 namespace {
-
-using backup::ObjectChange;
 
 constexpr int64_t kVersionsShown = 200;
 
@@ -33,15 +31,15 @@ std::string when(const ObjectChange& change) {
 }
 
 void print_diff(const ObjectChange& change) {
-  const std::string before = change.before.is_null() ? "" : backup::readable_yaml(change.before);
-  const std::string after = change.kind == ObjectChange::Kind::kDeleted ? "" : backup::readable_yaml(change.object);
-  const std::string diff = backup::text_diff(before, after);
+  const std::string before = change.before.is_null() ? "" : readable_yaml(change.before);
+  const std::string after = change.kind == ObjectChange::Kind::kDeleted ? "" : readable_yaml(change.object);
+  const std::string diff = text_diff(before, after);
   fmt::print("{}", diff.empty() ? "(only managedFields or nothing)\n" : diff);
 }
 
 }  // namespace
 
-Status print_history(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
+Status print_history(const config::ClusterOptions& data, const std::vector<std::string>& arguments,
                      const HistoryOptions& options) {
   TRY(check_embedded(data));
   const auto server = connect_as_administrator(data, options.kubeconfig);
@@ -53,7 +51,7 @@ Status print_history(const cluster::ClusterOptions& data, const std::vector<std:
         "nothing is known of {}{}: versions are kept for a day, and `trireme undelete` lists what was deleted",
         object.text(), object.ns.empty() ? "" : " in the namespace " + object.ns));
   }
-  TRY_ASSIGN(const std::vector<ObjectChange> changes, backup::object_changes(versions));
+  TRY_ASSIGN(const std::vector<ObjectChange> changes, object_changes(versions));
   bool found = false;
   if (options.revision == 0 && !options.diff) fmt::print("{:<12}{:<22}{:<9}{}\n", "REVISION", "TIME", "CHANGE", "BY");
   for (const ObjectChange& change : changes) {
@@ -64,7 +62,7 @@ Status print_history(const cluster::ClusterOptions& data, const std::vector<std:
                  change.by.empty() ? "" : " by " + change.by);
       print_diff(change);
     } else if (options.revision != 0) {
-      fmt::print("{}", backup::readable_yaml(change.object));
+      fmt::print("{}", readable_yaml(change.object));
     } else {
       fmt::print("{:<12}{:<22}{:<9}{}\n", change.revision, when(change), what(change), change.by);
     }

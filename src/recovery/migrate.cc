@@ -6,10 +6,11 @@
 #include <filesystem>
 #include <utility>
 
+#include "config/folder_marker.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "recovery/cluster_state.h"
-#include "recovery/folder_marker.h"
 #include "recovery/store_move.h"
 #include "store/sqlite_snapshot.h"
 
@@ -33,21 +34,21 @@ class FilteredImport final : public store::Import {
   const backup::EntryFilter filter_;
 };
 
-Result<store::Revision> copy_into(const EtcdState& etcd, const cluster::ClusterOptions& options) {
+Result<store::Revision> copy_into(const EtcdState& etcd, const config::ClusterOptions& options) {
   TRY_ASSIGN(const auto state, store::sqlite_snapshot(options.database_file()));
   TRY_ASSIGN(const store::Revision revision, store::copy_entries(*state, *store::import_into(*etcd.store)));
   TRY(commit_move(options, etcd.flags));
   return revision;
 }
 
-Status check_no_own_etcd(const cluster::ClusterOptions& options) {
-  if (!linux::exists(options.etcd_folder() + "/data") || last_etcd(data_folder(options)).empty()) return {};
+Status check_no_own_etcd(const config::ClusterOptions& options) {
+  if (!linux::exists(options.etcd_folder() + "/data") || last_etcd(options).empty()) return {};
   return {Reason::kAlreadyExists,
           fmt::format("the control plane ran on the etcd in {} last, so the store in {} is out of date",
                       options.etcd_folder(), options.store_folder())};
 }
 
-Result<store::Revision> move_into_own_etcd(const cluster::ClusterOptions& options) {
+Result<store::Revision> move_into_own_etcd(const config::ClusterOptions& options) {
   TRY(check_no_own_etcd(options));
   const std::string certificates = options.pki_folder() + "/etcd";
   const bool had_certificates = linux::exists(certificates);
@@ -65,7 +66,7 @@ Result<store::Revision> move_into_own_etcd(const cluster::ClusterOptions& option
 }
 
 /// Whether the etcd has the namespace kube-system of another cluster than the embedded store's.
-Result<bool> has_another_cluster(store::Store& etcd, const cluster::ClusterOptions& options) {
+Result<bool> has_another_cluster(store::Store& etcd, const config::ClusterOptions& options) {
   constexpr std::string_view kKey = "/registry/namespaces/kube-system";
   const auto theirs = etcd.get(kKey);
   if (theirs.status().is(Reason::kNotFound)) return false;
@@ -80,7 +81,7 @@ Result<bool> has_another_cluster(store::Store& etcd, const cluster::ClusterOptio
 }
 
 /// The etcd must be empty, or hold what an interrupted move of this cluster has written.
-Status check_target(const EtcdState& etcd, const cluster::ClusterOptions& options) {
+Status check_target(const EtcdState& etcd, const config::ClusterOptions& options) {
   const Status empty = store::check_empty(*etcd.store);
   if (empty.is(Reason::kAlreadyExists) && is_target_of_unfinished_move(options, etcd.flags)) {
     TRY_ASSIGN(const bool foreign, has_another_cluster(*etcd.store, options));
@@ -89,7 +90,7 @@ Status check_target(const EtcdState& etcd, const cluster::ClusterOptions& option
   return empty.with_context("the state can only move to an empty etcd");
 }
 
-Result<store::Revision> move_into_other_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given) {
+Result<store::Revision> move_into_other_etcd(const config::ClusterOptions& options, store::EtcdOptions given) {
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
   TRY(check_target(etcd, options));
   TRY(begin_move(options, etcd.flags));
@@ -100,30 +101,29 @@ Result<store::Revision> move_into_other_etcd(const cluster::ClusterOptions& opti
   return moved.status().with_context("the state has not moved");
 }
 
-Status check_in_file(const cluster::ClusterOptions& options) {
-  const std::vector<std::string> etcd = last_etcd(data_folder(options));
+Status check_in_file(const config::ClusterOptions& options) {
+  const std::vector<std::string> etcd = last_etcd(options);
   if (etcd.empty() || linux::exists(options.database_file())) return check_control_plane(options);
   return {Reason::kAlreadyExists, fmt::format("the state is in etcd already ({})", etcd.front())};
 }
 
-Status check_not_in_file(const cluster::ClusterOptions& options) {
+Status check_not_in_file(const config::ClusterOptions& options) {
   if (!linux::exists(options.database_file())) return {};
   return {Reason::kAlreadyExists,
           fmt::format("there is a store in {} already: move it away if it is not needed", options.store_folder())};
 }
 
 /// Checks that the etcd has a state, and that the keys for it are at hand where they are needed.
-Result<CheckedKeys> check_source(const EtcdState& etcd, const cluster::ClusterOptions& options,
-                                 const KeyOptions& keys) {
+Result<CheckedKeys> check_source(const EtcdState& etcd, const config::ClusterOptions& options, const KeyOptions& keys) {
   if (!etcd.store) return Status::bad_request("which etcd? --etcd-servers names it");
   const Status empty = store::check_empty(*etcd.store);
   if (empty.ok()) return Status::not_found("that etcd has no objects: check --etcd-servers and --etcd-prefix");
   if (!empty.is(Reason::kAlreadyExists)) return empty;
-  const std::string prefix = backup::etcd_prefix_of(etcd.flags);
+  const std::string prefix = config::etcd_prefix_of(etcd.flags);
   return prefix.empty() ? CheckedKeys() : check_etcd_keys(*etcd.store, prefix, options, keys);
 }
 
-Result<store::Revision> copy_out_of(store::Store& etcd, const cluster::ClusterOptions& options,
+Result<store::Revision> copy_out_of(store::Store& etcd, const config::ClusterOptions& options,
                                     backup::EntryFilter filter) {
   const std::string unfinished = unfinished_store_folder(options);
   TRY(linux::remove_tree(unfinished));
@@ -137,7 +137,7 @@ Result<store::Revision> copy_out_of(store::Store& etcd, const cluster::ClusterOp
   return revision;
 }
 
-Status describe_move_to_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given) {
+Status describe_move_to_etcd(const config::ClusterOptions& options, store::EtcdOptions given) {
   TRY(check_in_file(options));
   std::string target = fmt::format("the etcd at {}", fmt::join(given.servers, ","));
   if (given.servers.empty()) {
@@ -153,7 +153,7 @@ Status describe_move_to_etcd(const cluster::ClusterOptions& options, store::Etcd
   return {};
 }
 
-Status describe_move_to_file(const cluster::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys) {
+Status describe_move_to_file(const config::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys) {
   TRY(check_not_in_file(options));
   // The cluster's own etcd is not read, because starting it would change its files.
   if (!given.servers.empty() || !controlplane::EtcdMember::exists(options.etcd_folder())) {
@@ -167,9 +167,9 @@ Status describe_move_to_file(const cluster::ClusterOptions& options, store::Etcd
 
 }  // namespace
 
-Status migrate_to_etcd(const cluster::ClusterOptions& options, store::EtcdOptions given, bool dry_run) {
+Status migrate_to_etcd(const config::ClusterOptions& options, store::EtcdOptions given, bool dry_run) {
   if (dry_run) return describe_move_to_etcd(options, std::move(given));
-  if (!linux::exists(data_folder(options).last_start_file())) TRY(check_control_plane(options));
+  if (!linux::exists(options.last_start_file())) TRY(check_control_plane(options));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
   TRY(check_in_file(options));
   const std::string servers = fmt::format("{}", fmt::join(given.servers, ","));
@@ -185,10 +185,10 @@ Status migrate_to_etcd(const cluster::ClusterOptions& options, store::EtcdOption
   return {};
 }
 
-Status migrate_to_file(const cluster::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys,
+Status migrate_to_file(const config::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys,
                        bool dry_run) {
   if (dry_run) return describe_move_to_file(options, std::move(given), keys);
-  if (!given.servers.empty()) TRY(claim_data_folder(options.data_dir));
+  if (!given.servers.empty()) TRY(config::claim_data_folder(options.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
   TRY(check_not_in_file(options));
   TRY_ASSIGN(EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));

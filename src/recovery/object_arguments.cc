@@ -10,8 +10,8 @@
 #include "base/text.h"
 #include "client/discovery.h"
 #include "client/kubeconfig.h"
-#include "components/connect.h"
 #include "linux/file.h"
+#include "process/connect.h"
 
 namespace trireme::recovery {
 namespace {
@@ -95,11 +95,11 @@ Result<ObjectArgument> object_argument(const std::vector<std::string>& arguments
   return result;
 }
 
-Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const cluster::ClusterOptions& options,
+Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const config::ClusterOptions& options,
                                                                     const std::string& kubeconfig) {
   std::string file = kubeconfig;
   if (file.empty() && linux::exists(options.kubeconfig_file())) file = options.kubeconfig_file();
-  TRY_ASSIGN(client::ClientConfig config, components::given_client_config(file));
+  TRY_ASSIGN(client::ClientConfig config, process::given_client_config(file));
   TRY_ASSIGN(auto transport, client::connect(std::move(config)));
   return std::make_shared<client::RawClient>(std::move(transport), "trireme", /*protobuf=*/false);
 }

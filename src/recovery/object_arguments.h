@@ -9,7 +9,7 @@
 #include "api/value.h"
 #include "base/result.h"
 #include "client/client.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 
 /// Objects as arguments of commands that know the store: history and undelete.
 namespace trireme::recovery {
@@ -36,7 +36,7 @@ std::string object_text(const api::Value& object);
 std::string text_at(const api::Value& object, std::initializer_list<std::string_view> path);
 
 /// A client that speaks JSON, as the administrator of the control plane in `options.data_dir`, or as `kubeconfig` says.
-Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const cluster::ClusterOptions& options,
+Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const config::ClusterOptions& options,
                                                                     const std::string& kubeconfig);
 
 }  // namespace trireme::recovery

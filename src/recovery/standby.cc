@@ -11,10 +11,10 @@
 #include "api/value.h"
 #include "base/log.h"
 #include "base/thread_name.h"
-#include "cluster/pki.h"
 #include "join/control_plane.h"
 #include "join/discovery.h"
 #include "linux/file.h"
+#include "pki/pki.h"
 
 namespace trireme::recovery {
 namespace {
@@ -71,7 +71,7 @@ Status Standby::connect() {
   http.base_url = options_.server;
   http.tls.ca_pem = options_.authority_pem;
   if (linux::exists(copy_file(options_.folder))) {
-    TRY_ASSIGN(cluster::Pki pki, cluster::Pki::open(options_.folder + "/pki", *clock_));
+    TRY_ASSIGN(pki::Pki pki, pki::Pki::open(options_.folder + "/pki", *clock_));
     TRY_ASSIGN(const net::CertifiedKey pair, pki.ensure({.name = "standby",
                                                          .common_name = "system:trireme-standby:" + options_.node_name,
                                                          .organizations = {std::string(join::kServerTokenGroup)}}));
@@ -123,12 +123,12 @@ Status Standby::keep(const std::string& copy) {
     const std::string path = options_.folder + "/pki/" + name;
     if (linux::read_file(path).value_or("") != data) TRY(linux::replace_file(path, data));
   }
-  return backup::move_durably(unchecked, file);
+  return linux::move_durably(unchecked, file);
 }
 
-std::string standby_copy(const cluster::ClusterOptions& data) { return copy_file(data.standby_folder()); }
+std::string standby_copy(const config::ClusterOptions& data) { return copy_file(data.standby_folder()); }
 
-Result<WallTime> check_promotion(const cluster::ClusterOptions& data, const std::string& server, bool force) {
+Result<WallTime> check_promotion(const config::ClusterOptions& data, const std::string& server, bool force) {
   struct stat info = {};
   if (::stat(standby_copy(data).c_str(), &info) != 0) {
     return Status::not_found(
@@ -144,16 +144,16 @@ Result<WallTime> check_promotion(const cluster::ClusterOptions& data, const std:
   return WallTime(std::chrono::seconds(info.st_mtime));
 }
 
-Result<Promoted> promote(const cluster::ClusterOptions& data, const std::string& server,
-                         const join::ClusterFacts& facts, bool force, const KeyOptions& keys) {
+Result<Promoted> promote(const config::ClusterOptions& data, const std::string& server, const join::ClusterFacts& facts,
+                         bool force, const KeyOptions& keys) {
   TRY_ASSIGN(const WallTime current_until, check_promotion(data, server, force));
   const std::string file = standby_copy(data);
   TRY_ASSIGN(const auto lock, lock_stopped(data));
   TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, ""));
-  TRY_ASSIGN(backup::Restored restored, backup::restore(file, data_folder(data), *real_clock(), checked.filter));
+  TRY_ASSIGN(backup::Restored restored, backup::restore(file, data, *real_clock(), checked.filter));
   TRY(linux::replace_file(data.control_plane_file(), join::handover_json({.facts = facts}) + "\n"));
   // Until the membership is moved away, an interrupted promotion can be repeated.
-  TRY(backup::move_durably(data.membership_file(), data.standby_folder() + "/former-membership.json"));
+  TRY(linux::move_durably(data.membership_file(), data.standby_folder() + "/former-membership.json"));
   TRY(linux::remove_tree(data.standby_folder()));
   return Promoted{std::move(restored), std::move(checked), current_until};
 }

@@ -12,6 +12,7 @@
 #include "apiserver/encryption/providers.h"
 #include "backup/key_files.h"
 #include "base/descriptor.h"
+#include "config/last_start.h"
 #include "linux/file.h"
 #include "recovery/cluster_state.h"
 #include "store/encrypted_marker.h"
@@ -32,8 +33,8 @@ struct KeyCandidate {
 
 bool is_encrypted(const SharedBytes& value) { return value->starts_with(store::kEncryptedMarker); }
 
-std::string last_config(const cluster::ClusterOptions& data) {
-  return backup::KeyFiles(backup::read_last_start(data_folder(data).last_start_file()).value_or({})).config();
+std::string last_config(const config::ClusterOptions& data) {
+  return backup::KeyFiles(config::read_last_start(data.last_start_file()).value_or({})).config();
 }
 
 Result<Keyring> read_keyring(const KeyCandidate& candidate, const std::string& prefix) {
@@ -130,7 +131,7 @@ Result<CheckedKeys> choose_keys(const EntrySource& source, std::vector<KeyCandid
 /// Decrypts old versions with the keys of the last start, which it reads at first need.
 class PastKeys {
  public:
-  explicit PastKeys(const cluster::ClusterOptions& data) : config_(last_config(data)) {}
+  explicit PastKeys(const config::ClusterOptions& data) : config_(last_config(data)) {}
 
   /// False when no key decrypts the version.
   Result<bool> decrypt(store::PastVersion& version) {
@@ -159,7 +160,7 @@ void add_key_flags(FlagSet& flags, KeyOptions& options) {
   flags.add("drop-undecryptable", &options.drop_unreadable, "leave out the encrypted objects whose key is lost");
 }
 
-Result<CheckedKeys> check_backup_keys(const std::string& file, const cluster::ClusterOptions& data,
+Result<CheckedKeys> check_backup_keys(const std::string& file, const config::ClusterOptions& data,
                                       const KeyOptions& options, const std::string& target_prefix) {
   std::vector<KeyCandidate> copies;
   backup::BackupVisitor visitor;
@@ -185,7 +186,7 @@ Result<CheckedKeys> check_backup_keys(const std::string& file, const cluster::Cl
                      info.etcd_prefix != target_prefix);
 }
 
-Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const cluster::ClusterOptions& data,
+Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::ClusterOptions& data,
                                     const KeyOptions& options) {
   const EntrySource source = [&](const EntryVisitor& visit) -> Status {
     TRY_ASSIGN(const auto state, store::snapshot_of(etcd));
@@ -198,7 +199,7 @@ Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefi
   return choose_keys(source, {{last_config(data), {}}}, options, "", prefix, /*rebind=*/true);
 }
 
-Result<std::vector<store::PastVersion>> readable_versions(const cluster::ClusterOptions& data, std::string_view key,
+Result<std::vector<store::PastVersion>> readable_versions(const config::ClusterOptions& data, std::string_view key,
                                                           int64_t limit) {
   TRY_ASSIGN(std::vector<store::PastVersion> all, store::past_versions(data.database_file(), key, limit));
   PastKeys keys(data);
@@ -212,7 +213,7 @@ Result<std::vector<store::PastVersion>> readable_versions(const cluster::Cluster
       "{} is encrypted, and the control plane's --encryption-provider-config has no key that decrypts it", key));
 }
 
-Result<std::vector<std::string>> readable_deletions(const cluster::ClusterOptions& data,
+Result<std::vector<std::string>> readable_deletions(const config::ClusterOptions& data,
                                                     const std::function<void(const store::PastVersion&)>& visit) {
   PastKeys keys(data);
   std::vector<std::string> unreadable;

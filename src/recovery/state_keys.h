@@ -8,7 +8,7 @@
 #include "backup/restore.h"
 #include "base/flags.h"
 #include "base/result.h"
-#include "cluster/cluster_options.h"
+#include "config/cluster_options.h"
 #include "store/sqlite_past.h"
 
 /// The keys of encrypted objects, for the commands that work on the state itself. No backup holds them.
@@ -33,19 +33,19 @@ struct CheckedKeys {
 
 /// Finds the configuration that decrypts all of the backup at `file`, and changes nothing. BadRequest, with the remedy,
 /// when there is none. `target_prefix` is the --etcd-prefix of the store that the backup is for.
-Result<CheckedKeys> check_backup_keys(const std::string& file, const cluster::ClusterOptions& data,
+Result<CheckedKeys> check_backup_keys(const std::string& file, const config::ClusterOptions& data,
                                       const KeyOptions& options, const std::string& target_prefix);
 
 /// The same for the state in an etcd with `prefix` that moves into the embedded store.
-Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const cluster::ClusterOptions& data,
+Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::ClusterOptions& data,
                                     const KeyOptions& options);
 
 /// store::past_versions of the control plane in `data`, decrypted with the keys of its last start. Versions without a
 /// key are left out; BadRequest when that leaves none.
-Result<std::vector<store::PastVersion>> readable_versions(const cluster::ClusterOptions& data, std::string_view key,
+Result<std::vector<store::PastVersion>> readable_versions(const config::ClusterOptions& data, std::string_view key,
                                                           int64_t limit);
 /// The same for store::deleted_keys of all objects. Returns the keys of those that could not be decrypted.
-Result<std::vector<std::string>> readable_deletions(const cluster::ClusterOptions& data,
+Result<std::vector<std::string>> readable_deletions(const config::ClusterOptions& data,
                                                     const std::function<void(const store::PastVersion&)>& visit);
 
 }  // namespace trireme::recovery

@@ -2,8 +2,9 @@
 
 #include <utility>
 
-#include "backup/data_folder.h"
 #include "base/log.h"
+#include "config/data_folder.h"
+#include "config/last_start.h"
 #include "controlplane/etcd_member.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
@@ -13,24 +14,24 @@ namespace trireme::recovery {
 namespace {
 
 // Both files have the form of last-start.json, whose place the second one takes.
-std::string begun_file(const cluster::ClusterOptions& data) { return data.data_dir + "/move-begun.json"; }
-std::string committed_file(const cluster::ClusterOptions& data) { return data.data_dir + "/move-committed.json"; }
+std::string begun_file(const config::ClusterOptions& data) { return data.data_dir + "/move-begun.json"; }
+std::string committed_file(const config::ClusterOptions& data) { return data.data_dir + "/move-committed.json"; }
 
 /// Returns the new path, "DATA-DIR/NAME-20261225T181500Z".
-Result<std::string> set_aside(const cluster::ClusterOptions& data, const std::string& folder, std::string_view name) {
-  const std::string aside = backup::stamped_folder(data.data_dir, name, real_clock()->now());
-  TRY(backup::move_durably(folder, aside));
+Result<std::string> set_aside(const config::ClusterOptions& data, const std::string& folder, std::string_view name) {
+  const std::string aside = data.stamped_folder(name, real_clock()->now());
+  TRY(linux::move_durably(folder, aside));
   return aside;
 }
 
-Result<std::string> set_own_etcd_aside(const cluster::ClusterOptions& data, std::string_view name) {
+Result<std::string> set_own_etcd_aside(const config::ClusterOptions& data, std::string_view name) {
   if (!linux::exists(data.etcd_folder() + "/data")) return std::string();
   controlplane::EtcdMember::end_leftover(data.etcd_folder());
   return set_aside(data, data.etcd_folder(), name);
 }
 
 /// A server that has joined others would connect to their etcd again.
-Status forget_joined_etcd(const cluster::ClusterOptions& data) {
+Status forget_joined_etcd(const config::ClusterOptions& data) {
   if (!linux::exists(data.control_plane_file())) return {};
   TRY_ASSIGN(const std::string json, linux::read_file(data.control_plane_file()));
   TRY_ASSIGN(join::Handover settings, join::read_settings(json));
@@ -38,22 +39,22 @@ Status forget_joined_etcd(const cluster::ClusterOptions& data) {
   return linux::replace_file(data.control_plane_file(), join::handover_json(settings) + "\n");
 }
 
-Result<std::string> replace_etcd_by_file(const cluster::ClusterOptions& data) {
+Result<std::string> replace_etcd_by_file(const config::ClusterOptions& data) {
   if (linux::exists(unfinished_store_folder(data))) {
     TRY(linux::remove_tree(data.store_folder()));
-    TRY(backup::move_durably(unfinished_store_folder(data), data.store_folder()));
+    TRY(linux::move_durably(unfinished_store_folder(data), data.store_folder()));
   }
   TRY(forget_joined_etcd(data));
   return set_own_etcd_aside(data, "etcd-before-migration");
 }
 
 /// So that no control plane starts on the old store by mistake.
-Result<std::string> retire_file(const cluster::ClusterOptions& data) {
+Result<std::string> retire_file(const config::ClusterOptions& data) {
   return linux::exists(data.store_folder()) ? set_aside(data, data.store_folder(), "store-before-etcd") : std::string();
 }
 
-Status discard_uncommitted_etcd(const cluster::ClusterOptions& data) {
-  const auto start = backup::read_last_start(data_folder(data).last_start_file());
+Status discard_uncommitted_etcd(const config::ClusterOptions& data) {
+  const auto start = config::read_last_start(data.last_start_file());
   if (!linux::exists(data.database_file()) || !start.ok() || !start->etcd.empty()) return {};
   TRY_ASSIGN(const std::string aside, set_own_etcd_aside(data, "etcd-of-unfinished-move"));
   if (aside.empty()) return {};
@@ -63,24 +64,24 @@ Status discard_uncommitted_etcd(const cluster::ClusterOptions& data) {
 
 }  // namespace
 
-std::string unfinished_store_folder(const cluster::ClusterOptions& data) { return data.store_folder() + ".unfinished"; }
+std::string unfinished_store_folder(const config::ClusterOptions& data) { return data.store_folder() + ".unfinished"; }
 
-Status begin_move(const cluster::ClusterOptions& data, const std::vector<std::string>& etcd) {
-  return backup::write_last_start(begun_file(data), {.etcd = etcd});
+Status begin_move(const config::ClusterOptions& data, const std::vector<std::string>& etcd) {
+  return config::write_last_start(begun_file(data), {.etcd = etcd});
 }
 
-bool is_target_of_unfinished_move(const cluster::ClusterOptions& data, const std::vector<std::string>& etcd) {
-  return backup::read_last_start(begun_file(data)).value_or({}).etcd == etcd;
+bool is_target_of_unfinished_move(const config::ClusterOptions& data, const std::vector<std::string>& etcd) {
+  return config::read_last_start(begun_file(data)).value_or({}).etcd == etcd;
 }
 
-Status commit_move(const cluster::ClusterOptions& data, std::vector<std::string> etcd) {
-  backup::LastStart start = backup::read_last_start(data_folder(data).last_start_file()).value_or({});
+Status commit_move(const config::ClusterOptions& data, std::vector<std::string> etcd) {
+  config::LastStart start = config::read_last_start(data.last_start_file()).value_or({});
   start.etcd = std::move(etcd);
-  return backup::write_last_start(committed_file(data), start);
+  return config::write_last_start(committed_file(data), start);
 }
 
-Result<std::string> settle_move(const cluster::ClusterOptions& data) {
-  const auto committed = backup::read_last_start(committed_file(data));
+Result<std::string> settle_move(const config::ClusterOptions& data) {
+  const auto committed = config::read_last_start(committed_file(data));
   if (committed.status().is(Reason::kNotFound)) {
     TRY(discard_uncommitted_etcd(data));
     return std::string();
@@ -88,7 +89,7 @@ Result<std::string> settle_move(const cluster::ClusterOptions& data) {
   TRY(committed.status());
   TRY_ASSIGN(std::string old_store, committed->etcd.empty() ? replace_etcd_by_file(data) : retire_file(data));
   TRY(linux::remove_tree(begun_file(data)));
-  TRY(backup::move_durably(committed_file(data), data_folder(data).last_start_file()));
+  TRY(linux::move_durably(committed_file(data), data.last_start_file()));
   return old_store;
 }
 

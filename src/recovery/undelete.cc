@@ -9,11 +9,12 @@
 
 #include "api/time.h"
 #include "api/types/corev1.h"
-#include "backup/object_versions.h"
+#include "backup/stored_object.h"
 #include "base/text.h"
 #include "client/discovery.h"
 #include "recovery/cluster_state.h"
 #include "recovery/object_arguments.h"
+#include "recovery/object_versions.h"
 #include "recovery/state_keys.h"
 
 namespace trireme::recovery {
@@ -55,7 +56,7 @@ class Reviver {
       return {};
     }
     TRY_ASSIGN(const api::ResourceInfo* resource, resource_of(old));
-    Value object = backup::as_new_object(old, uids_);
+    Value object = as_new_object(old, uids_);
     const std::string ns = text_at(object, {"metadata", "namespace"});
     const bool is_claim = resource == &api::resource_of<api::corev1::PersistentVolumeClaim>();
     TRY_ASSIGN(const bool has_volume, is_claim ? reserve_retained_volume(old) : Result<bool>(false));
@@ -65,7 +66,7 @@ class Reviver {
       created = replace_blank_account(*resource, object, created.status());
     }
     if (created.status().is(Reason::kInvalid) && resource->kind == "Service") {
-      backup::forget_allocations(object);
+      forget_allocations(object);
       created = server_.create(*resource, ns, api::to_json(object));
       if (created.ok()) fmt::print("{} gets another address: its old one is taken\n", object_text(object));
     }
@@ -111,7 +112,7 @@ class Reviver {
     const std::string name = text_at(account, {"metadata", "name"});
     TRY_ASSIGN(const std::string json, server_.get(accounts, ns, name));
     TRY_ASSIGN(const Value present, api::parse_value(json));
-    if (!backup::returns_by_itself(present)) return refusal;
+    if (!returns_by_itself(present)) return refusal;
     return server_.patch(accounts, ns, name, client::PatchType::kMerge, api::to_json(account));
   }
 
@@ -149,7 +150,7 @@ bool has_owner_among(const Value& object, const std::set<std::string>& uids) {
 /// Objects that were deleted because `root` was, in an order in which they can be created.
 class Dependents {
  public:
-  Dependents(const cluster::ClusterOptions& data, const Root& root) : data_(data), root_(root) {
+  Dependents(const config::ClusterOptions& data, const Root& root) : data_(data), root_(root) {
     owners_.insert(text_at(root.object, {"metadata", "uid"}));
   }
 
@@ -161,7 +162,7 @@ class Dependents {
       TRY_ASSIGN(unreadable_, readable_deletions(data_, [&](const PastVersion& version) {
                    auto object = backup::stored_object(*version.value);
                    if (!object.ok() || version.ended < root_.deletion_began || !belongs(*object)) return;
-                   if (backup::returns_by_itself(*object)) return;
+                   if (returns_by_itself(*object)) return;
                    owners_.insert(text_at(*object, {"metadata", "uid"}));
                    found_.push_back(*std::move(object));
                  }));
@@ -186,8 +187,7 @@ class Dependents {
         fmt::format("/registry/serviceaccounts/{}/default", text_at(root_.object, {"metadata", "name"}));
     for (const PastVersion& version : readable_versions(data_, key, kVersionsRead).value_or({})) {
       auto account = backup::stored_object(*version.value);
-      if (!version.deleted || version.ended < root_.deletion_began || !account.ok() ||
-          backup::returns_by_itself(*account))
+      if (!version.deleted || version.ended < root_.deletion_began || !account.ok() || returns_by_itself(*account))
         continue;
       if (owners_.insert(text_at(*account, {"metadata", "uid"})).second) found_.push_back(*std::move(account));
     }
@@ -208,7 +208,7 @@ class Dependents {
     return has_owner_among(object, owners_);
   }
 
-  const cluster::ClusterOptions& data_;
+  const config::ClusterOptions& data_;
   const Root& root_;
   std::set<std::string> owners_;
   std::vector<Value> found_;
@@ -219,11 +219,11 @@ void print_unreadable(const std::vector<std::string>& keys) {
   for (const std::string& key : keys) fmt::print(stderr, "{} was deleted, and no key decrypts it\n", key);
 }
 
-Status list_deleted(const cluster::ClusterOptions& data, const std::string& ns) {
+Status list_deleted(const config::ClusterOptions& data, const std::string& ns) {
   std::vector<std::pair<store::Revision, std::string>> lines;
   TRY_ASSIGN(const auto unreadable, readable_deletions(data, [&](const PastVersion& version) {
                const auto object = backup::stored_object(*version.value);
-               if (!object.ok() || backup::returns_by_itself(*object)) return;
+               if (!object.ok() || returns_by_itself(*object)) return;
                const std::string own = text_at(*object, {"metadata", "namespace"});
                if (!ns.empty() && own != ns) return;
                lines.emplace_back(version.ended,
@@ -288,7 +288,7 @@ std::vector<Value> owners_first(std::vector<Value> objects) {
 Status revive_dependents(Reviver& reviver, const std::vector<Value>& dependents) {
   int failed = 0;
   for (const Value& each : owners_first(dependents)) {
-    if (backup::had_finished(each)) {
+    if (had_finished(each)) {
       fmt::print("{0} had finished and is left out; this runs it again: trireme undelete {0} -n {1}\n",
                  object_text(each), text_at(each, {"metadata", "namespace"}));
       continue;
@@ -308,7 +308,7 @@ Status revive_dependents(Reviver& reviver, const std::vector<Value>& dependents)
 
 }  // namespace
 
-Status undelete_object(const cluster::ClusterOptions& data, const std::vector<std::string>& arguments,
+Status undelete_object(const config::ClusterOptions& data, const std::vector<std::string>& arguments,
                        const UndeleteOptions& options) {
   TRY(check_embedded(data));
   if (arguments.empty()) return list_deleted(data, options.ns);

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/clock.h"
+#include "config/settings_file.h"
+
+namespace trireme::config {
+
+/// The layout of the folder in which a machine keeps all its state.
+struct DataFolder {
+  std::string data_dir = std::string(kDefaultDataDir);
+
+  /// Clusters in other folders keep the kubelet's files, logs and control groups apart from the machine's usual ones.
+  bool in_default_folder() const { return data_dir == kDefaultDataDir; }
+
+  // What the machine is.
+  /// How the control plane was started last (last_start.h).
+  std::string last_start_file() const { return data_dir + "/last-start.json"; }
+  /// The cluster that this machine has joined as a node.
+  std::string membership_file() const { return data_dir + "/membership.json"; }
+  /// What a server that has joined others shares with them.
+  std::string control_plane_file() const { return data_dir + "/control-plane.json"; }
+  std::string kubeconfig_file() const { return data_dir + "/admin.kubeconfig"; }
+  std::string pki_folder() const { return data_dir + "/pki"; }
+
+  // The cluster's state.
+  std::string store_folder() const { return data_dir + "/store"; }
+  std::string database_file() const { return store_folder() + "/state.db"; }
+  std::string etcd_folder() const { return data_dir + "/etcd"; }
+  /// Backups that the control plane makes by itself.
+  std::string snapshot_folder() const { return data_dir + "/snapshots"; }
+  /// A standby's copy of the state.
+  std::string standby_folder() const { return data_dir + "/standby"; }
+  /// Exists from the moment a restore moves the old state away until the new one is complete.
+  std::string restore_mark() const { return data_dir + "/restore-under-way"; }
+
+  // The node.
+  std::string containerd_folder() const { return data_dir + "/containerd"; }
+  std::string kubelet_folder() const { return data_dir + "/kubelet"; }
+  std::string static_pods_folder() const { return data_dir + "/static-pods"; }
+  /// Archives that the kubelet imports.
+  std::string images_folder() const { return data_dir + "/images"; }
+  /// The logs of pods, outside the default folder.
+  std::string logs_folder() const { return data_dir + "/logs"; }
+  /// The directories that claims of the class local-path get.
+  std::string local_path_folder() const { return data_dir + "/volumes"; }
+  std::string network_folder() const { return data_dir + "/cni"; }
+  std::string cni_leases_folder() const { return network_folder() + "/leases"; }
+  std::string dns_folder() const { return data_dir + "/dns"; }
+  std::string ingress_folder() const { return data_dir + "/ingress"; }
+
+  /// "DATA-DIR/NAME-20261225T181500Z", with a number behind it if that exists: for what a command sets aside.
+  std::string stamped_folder(std::string_view name, WallTime time) const;
+};
+
+/// "20261225T181500Z", for names of files and folders.
+std::string name_stamp(WallTime time);
+
+}  // namespace trireme::config

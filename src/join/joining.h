@@ -1,0 +1,44 @@
+#pragma once
+
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "config/cluster_options.h"
+#include "join/membership.h"
+#include "join/node_certificates.h"
+
+/// How a machine comes to belong to a cluster, before anything of a node runs on it.
+namespace trireme::join {
+
+/// What the server's join command says.
+struct Invitation {
+  std::string address;
+  std::string token;
+  std::vector<std::string> ca_hashes;
+};
+
+struct Joined {
+  Membership membership;
+  std::unique_ptr<NodeCertificates> certificates;
+};
+
+/// Finds the cluster and obtains the node's certificate and the cluster's facts. What later starts need is written at
+/// the end: a join that fails leaves nothing that they would take for a cluster's. `stop` ends the wait for somebody
+/// who approves the machine.
+Result<Joined> join_cluster(const Invitation& invitation, const config::ClusterOptions& node,
+                            const std::vector<std::string>& flags, std::shared_ptr<Clock> clock,
+                            std::stop_token stop = {});
+
+/// The cluster's facts, asked for as the node.
+Result<ClusterFacts> ask_facts(const NodeCertificates& certificates);
+
+/// That a join command means the cluster of the authority `ca_pem`, which the machine has joined before. Without hashes
+/// it names none.
+Status check_same_cluster(std::string_view ca_pem, const std::vector<std::string>& ca_hashes);
+
+}  // namespace trireme::join

@@ -1,0 +1,89 @@
+#include "join/server_follower.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/host_port.h"
+#include "base/ip_address.h"
+#include "base/thread_name.h"
+
+namespace trireme::join {
+namespace {
+
+constexpr Duration kAskAgain = std::chrono::seconds(5);
+constexpr Duration kLookForStandbys = std::chrono::minutes(5);
+
+bool is_loopback(const std::string& text) {
+  static const auto kNetwork = IpPrefix::parse("127.0.0.0/8");
+  const auto address = IpAddress::parse(text);
+  return text == "::1" || (address && kNetwork->contains(*address));
+}
+
+}  // namespace
+
+std::vector<std::string> known_servers(const std::string& joined_by, const ServerList& listed,
+                                       const std::vector<std::string>& live) {
+  const bool alone = listed.active.size() < 2 && live.size() < 2 && listed.standby.empty() && listed.former.empty();
+  if (alone) return {joined_by};
+  const std::vector<std::string> first = {joined_by};
+  std::vector<std::string> all;
+  for (const auto* servers : {&first, &listed.active, &live, &listed.standby}) {
+    for (const std::string& server : *servers) {
+      if (std::ranges::count(all, server) + std::ranges::count(listed.former, server) == 0) all.push_back(server);
+    }
+  }
+  return all.empty() ? first : all;
+}
+
+std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice) {
+  std::vector<std::string> urls;
+  if (slice.ports.empty() || !slice.ports.front().port) return urls;
+  const auto port = static_cast<uint16_t>(*slice.ports.front().port);
+  for (const auto& endpoint : slice.endpoints) {
+    for (const std::string& address : endpoint.addresses) {
+      if (!is_loopback(address)) urls.push_back("https://" + host_port(address, port));
+    }
+  }
+  return urls;
+}
+
+ServerFollower::ServerFollower(std::string joined_by, Ask ask, Use use, std::shared_ptr<Clock> clock)
+    : joined_by_(std::move(joined_by)), ask_(std::move(ask)), use_(std::move(use)), clock_(std::move(clock)) {
+  thread_ = named_thread("api-servers", [this](const std::stop_token& stop) { run(stop); });
+}
+
+void ServerFollower::endpoints_changed(std::vector<std::string> live) {
+  const std::lock_guard lock(mutex_);
+  live_ = std::move(live);
+  changed_.notify_all();
+}
+
+void ServerFollower::stop() {
+  thread_.request_stop();
+  if (thread_.joinable()) thread_.join();
+}
+
+void ServerFollower::run(const std::stop_token& stop) {
+  std::vector<std::string> used;
+  std::vector<std::string> live;
+  while (true) {
+    {
+      std::unique_lock lock(mutex_);
+      if (changed_.wait_for(lock, stop, kLookForStandbys, [this] { return live_.has_value(); })) {
+        live = *std::exchange(live_, std::nullopt);
+      }
+      if (stop.stop_requested()) return;
+    }
+    auto facts = ask_();
+    while (!facts.ok()) {
+      if (!clock_->sleep_for(kAskAgain, stop)) return;
+      facts = ask_();
+    }
+    std::vector<std::string> known = known_servers(joined_by_, facts->servers, live);
+    if (known == used) continue;
+    use_(known);
+    used = std::move(known);
+  }
+}
+
+}  // namespace trireme::join

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <condition_variable>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "api/types/discoveryv1.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "join/cluster_info.h"
+
+namespace trireme::join {
+
+/// The API servers that a machine should try which has joined by `joined_by`: that one first, then the active ones of
+/// the cluster's facts, those of the endpoints of default/kubernetes (`live`), and standbys; never a former one. A
+/// cluster that has always had one server is reached by the address that was given for joining alone.
+std::vector<std::string> known_servers(const std::string& joined_by, const ServerList& listed,
+                                       const std::vector<std::string>& live);
+
+/// "https://192.0.2.1:6443" of each endpoint, without those on loopback, which other machines cannot reach.
+std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice);
+
+/// Tells a joined machine when the cluster's API servers change: the endpoints of default/kubernetes say when, they and
+/// the cluster's facts say what. A standby has no endpoint, so the facts are also read every five minutes. Thread-safe.
+class ServerFollower {
+ public:
+  using Ask = std::function<Result<ClusterFacts>()>;
+  using Use = std::function<void(const std::vector<std::string>& servers)>;
+  /// `use` is called on the follower's thread, once for each new list.
+  ServerFollower(std::string joined_by, Ask ask, Use use, std::shared_ptr<Clock> clock);
+  ~ServerFollower() { stop(); }
+
+  /// Takes note and returns.
+  void endpoints_changed(std::vector<std::string> live);
+  void stop();
+
+ private:
+  void run(const std::stop_token& stop);
+
+  const std::string joined_by_;
+  const Ask ask_;
+  const Use use_;
+  const std::shared_ptr<Clock> clock_;
+  std::mutex mutex_;
+  std::condition_variable_any changed_;
+  std::optional<std::vector<std::string>> live_;  ///< New endpoints that the thread has not taken yet.
+  std::jthread thread_;
+};
+
+}  // namespace trireme::join

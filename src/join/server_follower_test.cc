@@ -1,0 +1,66 @@
+#include "join/server_follower.h"
+
+#include <gtest/gtest.h>
+
+#include <future>
+
+namespace trireme::join {
+namespace {
+
+using Strings = std::vector<std::string>;
+
+TEST(KnownServers, AreAllThatTheClusterNamesWhereItHasSeveral) {
+  const std::string a = "https://192.0.2.1:6443";
+  const std::string b = "https://192.0.2.2:6443";
+  const std::string c = "https://192.0.2.3:6443";
+  const std::string name = "https://server.example:6443";
+  EXPECT_EQ(known_servers(name, {.active = {}}, {}), (Strings{name}));
+  EXPECT_EQ(known_servers(name, {.active = {a}}, {a}), (Strings{name})) << "the same server by another name";
+  EXPECT_EQ(known_servers(b, {.active = {a, b}}, {a}), (Strings{b, a})) << "one that is down may come back";
+  EXPECT_EQ(known_servers(a, {.active = {a}}, {a, b}), (Strings{a, b}))
+      << "a new server's endpoint comes before its entry";
+  EXPECT_EQ(known_servers(name, {.active = {a, b}}, {b, c}), (Strings{name, a, b, c}));
+}
+
+TEST(KnownServers, IncludeAStandbyAndForgetTheServerThatItReplaces) {
+  const std::string a = "https://192.0.2.1:6443";
+  const std::string b = "https://192.0.2.2:6443";
+  const std::string name = "https://server.example:6443";
+  ServerList servers = {.active = {a}, .standby = {b}};
+  EXPECT_EQ(known_servers(a, servers, {a}), (Strings{a, b}));
+  servers.retire(a);
+  servers.activate(b);
+  EXPECT_EQ(known_servers(a, servers, {a}), (Strings{b})) << "the endpoints may lag behind";
+  EXPECT_EQ(known_servers(name, servers, {b}), (Strings{name, b})) << "the name may still lead to the old server";
+}
+
+TEST(ServerUrls, LeaveOutWhatOtherMachinesCannotReach) {
+  api::discoveryv1::EndpointSlice slice;
+  EXPECT_TRUE(server_urls(slice).empty());
+  slice.ports.emplace_back().port = 6443;
+  for (const char* address : {"127.0.0.1", "192.0.2.1", "::1", "2001:db8::1"}) {
+    slice.endpoints.emplace_back().addresses = {address};
+  }
+  EXPECT_EQ(server_urls(slice), (Strings{"https://192.0.2.1:6443", "https://[2001:db8::1]:6443"}));
+}
+
+TEST(ServerFollowerTest, UsesEachNewListOnce) {
+  const std::string a = "https://192.0.2.1:6443";
+  const std::string b = "https://192.0.2.2:6443";
+  std::promise<Strings> first;
+  std::promise<Strings> second;
+  int calls = 0;
+  ServerFollower follower(
+      a, [&]() -> Result<ClusterFacts> { return ClusterFacts(); },
+      [&](const Strings& servers) { (++calls == 1 ? first : second).set_value(servers); }, real_clock());
+  follower.endpoints_changed({a, b});
+  EXPECT_EQ(first.get_future().get(), (Strings{a, b}));
+  follower.endpoints_changed({b, a});  // says the same
+  follower.endpoints_changed({a});
+  EXPECT_EQ(second.get_future().get(), (Strings{a}));
+  follower.stop();
+  EXPECT_EQ(calls, 2);
+}
+
+}  // namespace
+}  // namespace trireme::join

@@ -1,0 +1,134 @@
+#include "pki/credentials.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/host_port.h"
+#include "base/ip_address.h"
+#include "client/kubeconfig.h"
+#include "linux/file.h"
+
+namespace trireme::pki {
+
+std::string server_address(const std::string& host, uint16_t port) { return "https://" + host_port(host, port); }
+
+Result<Pki::Identity> server_identity(const config::ClusterOptions& options) {
+  TRY_ASSIGN(std::string service_address, config::first_address(options.service_cidr));
+  Pki::Identity identity{
+      .name = "apiserver",
+      .common_name = "kube-apiserver",
+      .organizations = {},
+      .use = net::CertificateUse::kServer,
+      .dns_names = {"kubernetes", "kubernetes.default", "kubernetes.default.svc",
+                    "kubernetes.default.svc." + options.cluster_domain, "localhost", options.node_name},
+      .ip_addresses = {"127.0.0.1", "::1", service_address}};
+  const auto add = [&](const std::string& name) {
+    auto& names = IpAddress::parse(name) ? identity.ip_addresses : identity.dns_names;
+    if (std::ranges::find(names, name) == names.end()) names.push_back(name);
+  };
+  add(options.advertise_address);
+  for (const std::string& address : options.node_addresses()) add(address);
+  for (const std::string& name : options.extra_names) add(name);
+  return identity;
+}
+
+Pki::Identity kubelet_client_identity() {
+  return {.name = "apiserver-kubelet-client", .common_name = "kube-apiserver-kubelet-client"};
+}
+
+Pki::Identity kubelet_server_identity(const config::ClusterOptions& options) {
+  Pki::Identity identity{.name = "kubelet-server",
+                         .common_name = "system:node:" + options.node_name,
+                         .organizations = {"system:nodes"},
+                         .use = net::CertificateUse::kServer,
+                         .dns_names = {options.node_name, "localhost"},
+                         .ip_addresses = options.node_addresses()};
+  identity.ip_addresses.emplace_back("127.0.0.1");
+  return identity;
+}
+
+Pki::Identity admin_identity() {
+  return {.name = "admin", .common_name = "kubernetes-admin", .organizations = {"system:masters"}};
+}
+
+Status check_external_certificates(const config::ClusterOptions& options, Pki& pki) {
+  if (!pki.authority().key_pem.empty()) return {};
+  TRY_ASSIGN(Pki::Identity server, server_identity(options));
+  std::vector<Pki::Identity> needed = {std::move(server), kubelet_client_identity(), admin_identity()};
+  if (!options.no_node) needed.push_back(kubelet_server_identity(options));
+  std::vector<std::string> missing;
+  for (const Pki::Identity& identity : needed) {
+    const Status found = pki.ensure(identity).status();
+    if (!found.ok() && !found.is(Reason::kForbidden)) return found;
+    if (!found.ok()) missing.push_back(identity.name);
+  }
+  if (missing.empty()) return {};
+  return Status(Reason::kForbidden,
+                fmt::format("the key of the certificate authority is kept elsewhere: sign {0}/NAME.csr with that "
+                            "authority, store the certificates as {0}/NAME.crt, and start again; NAME is {1}",
+                            pki.folder(), fmt::join(missing, ", ")));
+}
+
+Status ensure_server_certificate(const config::ClusterOptions& options, Pki& pki) {
+  TRY_ASSIGN(const Pki::Identity identity, server_identity(options));
+  return pki.ensure(identity).status();
+}
+
+namespace {
+
+/// Only when it says something new: whoever uses the file reads it again when it has changed.
+Status replace_if_different(const std::string& file, const std::string& text) {
+  if (linux::read_file(file).value_or("") == text) return {};
+  return linux::replace_file(file, text);
+}
+
+}  // namespace
+
+Status write_client_kubeconfig(Pki& pki, const config::ClusterOptions& options, uint16_t port, const std::string& name,
+                               const std::string& common_name, std::vector<std::string> organizations) {
+  TRY_ASSIGN(net::CertifiedKey pair, pki.ensure({.name = name,
+                                                 .common_name = common_name,
+                                                 .organizations = std::move(organizations),
+                                                 .use = net::CertificateUse::kClient,
+                                                 .dns_names = {},
+                                                 .ip_addresses = {}}));
+  client::KubeconfigCluster cluster;
+  bool everywhere = options.bind_address == "0.0.0.0" || options.bind_address == "::";
+  cluster.server = server_address(everywhere ? "127.0.0.1" : options.bind_address, port);
+  cluster.ca_pem = pki.authority_pem();
+  client::KubeconfigUser user;
+  user.certificate_pem = pair.certificate_pem;
+  user.key_pem = pair.key_pem;
+  return replace_if_different(fmt::format("{}/{}.kubeconfig", options.data_dir, name),
+                              client::kubeconfig_text("trireme", common_name, cluster, user));
+}
+
+Status write_component_kubeconfigs(Pki& pki, const config::ClusterOptions& options, uint16_t port) {
+  const auto write = [&](const char* name, const std::string& user, std::vector<std::string> groups = {}) {
+    return write_client_kubeconfig(pki, options, port, name, user, std::move(groups));
+  };
+  TRY(write("admin", "kubernetes-admin", {"system:masters"}));
+  TRY(write("controller-manager", "system:kube-controller-manager"));
+  TRY(write("scheduler", "system:kube-scheduler"));
+  TRY(write("kubelet", "system:node:" + options.node_name, {"system:nodes"}));
+  return write("ingress", "system:trireme-ingress");
+}
+
+Status refresh_kubeconfig(const Pki& pki, const std::string& file, const std::string& name) {
+  TRY_ASSIGN(const net::CertifiedKey pair, pki.load(name));
+  TRY_ASSIGN(client::Kubeconfig config, client::load_kubeconfig({file}));
+  if (config.clusters.size() != 1 || config.users.size() != 1) {
+    return Status::bad_request(file + " is not as it was written: put the new certificate into it by hand");
+  }
+  auto& [cluster_name, cluster] = *config.clusters.begin();
+  auto& [user_name, user] = *config.users.begin();
+  cluster.ca_pem = pki.authority_pem();
+  user.certificate_pem = pair.certificate_pem;
+  user.key_pem = pair.key_pem;
+  return replace_if_different(file, client::kubeconfig_text(cluster_name, user_name, cluster, user));
+}
+
+}  // namespace trireme::pki

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/flags.h"
+#include "base/result.h"
+
+/// How the commands read their options and print what options there are.
+namespace trireme::process {
+
+/// Adds --config, which names files or folders of *.yaml files with options as `NAME: VALUE`.
+void add_config_flag(FlagSet& flags, std::vector<std::string>& files);
+
+/// Reads the files that --config names, then the command line, which counts for more. `files` is the variable of
+/// add_config_flag. Options of a file that only `skipped` has belong to another command, and are no error. Returns the
+/// words that are no flags.
+Result<std::vector<std::string>> parse_with_files(FlagSet& flags, const std::vector<std::string>& words,
+                                                  const std::vector<std::string>& files,
+                                                  const FlagSet* skipped = nullptr);
+
+/// With --help or -h among `words`: prints the options, and returns true. --help=yaml prints a configuration file with
+/// every option as a comment, --help=markdown a table.
+bool print_help_if_asked(const FlagSet& flags, const std::vector<std::string>& words);
+
+/// The values of the flags that have a place in /configz, as JSON below `root`.
+std::string configz(const FlagSet& flags, std::string_view root);
+
+}  // namespace trireme::process

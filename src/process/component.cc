@@ -1,0 +1,75 @@
+#include "process/component.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <thread>
+#include <utility>
+
+#include "base/log.h"
+#include "base/version.h"
+#include "linux/service_manager.h"
+#include "process/command_line.h"
+#include "process/stop_signals.h"
+
+namespace trireme::process {
+
+FlagSet common_flags(std::string usage, CommonOptions& options) {
+  FlagSet flags(std::move(usage));
+  flags.add("kubeconfig", &options.kubeconfig,
+            "how to reach the API server, and as whom (default: as kubectl does; in a pod as its service account)");
+  flags.add("v", &options.verbosity, "verbosity of the log; 2 and more show debugging lines");
+  flags.add_ignored("logtostderr");
+  return flags;
+}
+
+std::optional<int> parse(FlagSet& flags, const std::vector<std::string>& words, const CommonOptions& options,
+                         std::string_view component) {
+  if (print_help_if_asked(flags, words)) return 0;
+  if (!flags.has("version") && std::ranges::find(words, "--version") != words.end()) {
+    fmt::print("Kubernetes {}\n", kVersion);  // which kubeadm reads
+    return 0;
+  }
+  const auto arguments = flags.parse(words);
+  Status status = arguments.status();
+  if (status.ok() && !arguments->empty()) {
+    status = Status::bad_request("unexpected argument \"" + arguments->front() + "\"");
+  }
+  if (!status.ok()) return fail(component, status);
+  begin_log(flags, options.verbosity);
+  return std::nullopt;
+}
+
+void begin_log(const FlagSet& flags, int verbosity) {
+  if (verbosity >= 2) log::set_level(log::Level::kDebug);
+  for (const std::string& note : flags.notes()) log::info(note);
+}
+
+int fail(std::string_view component, const Status& status) {
+  fmt::print(stderr, "{}: {}\n", component, status.message());
+  return 1;
+}
+
+Status run_until_signal(const std::function<Status(std::stop_token)>& start) {
+  sigset_t signals = block_stop_signals();
+  std::stop_source stop;
+  Status status;
+  std::jthread starter([&] {
+    status = start(stop.get_token());
+    if (status.ok()) {
+      linux::notify_service_manager("READY=1");
+    } else {
+      ::kill(::getpid(), SIGTERM);
+    }
+  });
+  int signal = 0;
+  sigwait(&signals, &signal);
+  linux::notify_service_manager("STOPPING=1");
+  stop.request_stop();
+  starter.join();
+  return status;
+}
+
+}  // namespace trireme::process

@@ -1,0 +1,44 @@
+#include "process/connect.h"
+
+#include <utility>
+
+#include "client/client.h"
+#include "client/following_transport.h"
+#include "client/kubeconfig.h"
+#include "client/leader_guard.h"
+
+namespace trireme::process {
+
+Result<client::ClientConfig> given_client_config(const std::string& file) {
+  if (file.empty()) return client::default_client_config();
+  TRY_ASSIGN(const client::Kubeconfig kubeconfig, client::load_kubeconfig({file}));
+  if (kubeconfig.files.empty()) return Status::not_found("the kubeconfig " + file + " does not exist");
+  return client::client_config(kubeconfig);
+}
+
+namespace {
+
+Result<std::shared_ptr<net::Transport>> connect(const std::string& file, Duration timeout) {
+  return client::connect_following([file, timeout]() -> Result<client::ClientConfig> {
+    TRY_ASSIGN(client::ClientConfig config, given_client_config(file));
+    if (timeout > Duration::zero()) config.transport.timeout = timeout;
+    return config;
+  });
+}
+
+}  // namespace
+
+Result<std::shared_ptr<client::RawClient>> connect_by_kubeconfig(const std::string& file, const std::string& user_agent,
+                                                                 Duration timeout) {
+  TRY_ASSIGN(auto transport, connect(file, timeout));
+  return std::make_shared<client::RawClient>(std::move(transport), user_agent);
+}
+
+Result<std::shared_ptr<client::RawClient>> connect_as_leader(const std::string& file, const std::string& user_agent,
+                                                             std::shared_ptr<const client::LeaderGuard> guard) {
+  TRY_ASSIGN(auto transport, connect(file, Duration::zero()));
+  return std::make_shared<client::RawClient>(client::guarded_transport(std::move(transport), std::move(guard)),
+                                             user_agent);
+}
+
+}  // namespace trireme::process

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/clock.h"
+#include "base/result.h"
+
+namespace trireme::client {
+struct ClientConfig;
+class LeaderGuard;
+class RawClient;
+}  // namespace trireme::client
+
+namespace trireme::process {
+
+/// How to reach the API server as the flag --kubeconfig says: by `file`, or, when it is empty, as kubectl would.
+Result<client::ClientConfig> given_client_config(const std::string& file);
+/// A client that takes up renewed certificates: it reads the files again when they have changed. `timeout`, unless 0,
+/// is that of a request.
+Result<std::shared_ptr<client::RawClient>> connect_by_kubeconfig(const std::string& file, const std::string& user_agent,
+                                                                 Duration timeout = Duration::zero());
+/// The same for what only a leader may do: requests fail while `guard` says that this process does not lead.
+Result<std::shared_ptr<client::RawClient>> connect_as_leader(const std::string& file, const std::string& user_agent,
+                                                             std::shared_ptr<const client::LeaderGuard> guard);
+
+}  // namespace trireme::process

@@ -1,0 +1,43 @@
+#include "process/progress.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <cstdio>
+
+#include "linux/file.h"
+#include "linux/loader_pages.h"
+#include "linux/service_manager.h"
+#include "process/stop_signals.h"
+
+namespace trireme::process {
+
+Status step(std::string_view what, const std::function<Status()>& work) {
+  auto started = std::chrono::steady_clock::now();
+  Status status = work();
+  auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - started);
+  fmt::print("  {:<42}{:>7} ms{}\n", what, taken.count(), status.ok() ? "" : "  failed");
+  std::fflush(stdout);
+  return status;
+}
+
+Status run_command_until_signal(StopListener& signal, const std::string& ready_file,
+                                const std::function<Status()>& start, const std::function<void()>& stop) {
+  Status ready = start();
+  linux::release_loader_pages();
+  if (ready.ok() && !ready_file.empty()) ready = linux::write_file(ready_file, "", 0644);
+  if (!signal.token().stop_requested()) TRY(ready);
+  linux::notify_service_manager("READY=1");
+  signal.wait();
+  linux::notify_service_manager("STOPPING=1");
+  if (!ready_file.empty()) ::unlink(ready_file.c_str());
+  fmt::print("Stopping\n");
+  std::fflush(stdout);
+  return step("everything stopped", [&] {
+    stop();
+    return Status();
+  });
+}
+
+}  // namespace trireme::process

@@ -1,0 +1,185 @@
+#include "recovery/object_versions.h"
+
+#include <array>
+#include <cstdlib>
+#include <utility>
+
+#include "api/scheme.h"
+#include "api/time.h"
+#include "api/yaml.h"
+#include "backup/stored_object.h"
+
+namespace trireme::recovery {
+namespace {
+
+using api::Value;
+
+/// The members of `value` that are objects, null on the way when one is missing.
+Value* member(Value& value, std::initializer_list<std::string_view> path) {
+  Value* found = &value;
+  for (const std::string_view name : path) {
+    if (found == nullptr) return nullptr;
+    found = found->find(name);
+  }
+  return found != nullptr && found->is_object() ? found : nullptr;
+}
+
+void erase_members(Value* object, std::initializer_list<std::string_view> names) {
+  if (object == nullptr) return;
+  for (const std::string_view name : names) object->erase(name);
+}
+
+/// The manager whose entry is new in `after`; of several the newest.
+std::string manager_of_change(const Value& after, const Value& before) {
+  const Value* entries = after.at_path({"metadata", "managedFields"});
+  if (entries == nullptr || !entries->is_array()) return {};
+  const Value* known = before.at_path({"metadata", "managedFields"});
+  std::string manager;
+  std::string_view newest;
+  for (const Value& entry : entries->as_array()) {
+    if (known != nullptr && known->is_array() &&
+        std::ranges::find(known->as_array(), entry) != known->as_array().end()) {
+      continue;
+    }
+    const std::string_view time = entry.text_at({"time"});
+    if (!manager.empty() && time < newest) continue;
+    newest = time;
+    manager = entry.text_at({"manager"});
+    if (const std::string_view part = entry.text_at({"subresource"}); !part.empty()) {
+      manager.append(" (").append(part).append(")");
+    }
+  }
+  return manager;
+}
+
+/// Whether a version is the first of its object. Times are in whole seconds, and the store writes a moment later.
+bool is_first(const store::PastVersion& version, const Value& object) {
+  const auto created = api::Time::parse(object.text_at({"metadata", "creationTimestamp"}));
+  return created.ok() && version.written != 0 && std::abs(version.written - created->unix_seconds()) <= 1;
+}
+
+bool has_account_settings(const Value& account) {
+  return account.find("imagePullSecrets") != nullptr || account.find("automountServiceAccountToken") != nullptr ||
+         account.find("secrets") != nullptr || account.at_path({"metadata", "annotations"}) != nullptr ||
+         account.at_path({"metadata", "labels"}) != nullptr;
+}
+
+}  // namespace
+
+Result<std::vector<ObjectChange>> object_changes(const std::vector<store::PastVersion>& versions) {
+  std::vector<ObjectChange> changes;
+  const store::PastVersion* previous = nullptr;
+  for (const store::PastVersion& version : versions) {
+    TRY_ASSIGN(Value object, backup::stored_object(*version.value));
+    const bool follows = previous != nullptr && previous->ended == version.revision && !previous->deleted;
+    const bool created = !follows && ((previous != nullptr && previous->deleted) || is_first(version, object));
+    ObjectChange change{.kind = created ? ObjectChange::Kind::kCreated : ObjectChange::Kind::kChanged,
+                        .revision = version.revision,
+                        .time = version.written,
+                        .by = {},
+                        .object = object,
+                        .before = follows ? changes.back().object : Value()};
+    change.by = manager_of_change(object, change.before);
+    changes.push_back(std::move(change));
+    if (version.deleted) {
+      changes.push_back({ObjectChange::Kind::kDeleted, version.ended, version.ended_at, {}, object, object});
+    }
+    previous = &version;
+  }
+  return changes;
+}
+
+std::string readable_yaml(Value object) {
+  erase_members(member(object, {"metadata"}), {"managedFields", "resourceVersion"});
+  return api::to_yaml(object);
+}
+
+Value as_new_object(Value object, const std::map<std::string, std::string, std::less<>>& new_uids) {
+  object.erase("status");
+  Value* metadata = member(object, {"metadata"});
+  if (metadata == nullptr) return object;
+  erase_members(metadata, {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
+                           "deletionGracePeriodSeconds", "selfLink", "managedFields", "finalizers", "generateName"});
+  Value owners = Value::array();
+  if (const Value* old = metadata->find("ownerReferences"); old != nullptr && old->is_array()) {
+    for (Value owner : old->as_array()) {
+      const auto uid = new_uids.find(owner.text_at({"uid"}));
+      if (uid == new_uids.end()) continue;
+      owner["uid"] = uid->second;
+      owners.push_back(std::move(owner));
+    }
+  }
+  metadata->erase("ownerReferences");
+  if (!owners.as_array().empty()) (*metadata)["ownerReferences"] = std::move(owners);
+
+  const std::string_view kind = object.text_at({"kind"});
+  Value* annotations = member(object, {"metadata", "annotations"});
+  Value* spec = member(object, {"spec"});
+  if (kind == "Pod") erase_members(spec, {"nodeName"});
+  if (kind == "Namespace") object.erase("spec");
+  if (kind == "PersistentVolumeClaim") {
+    erase_members(spec, {"volumeName"});
+    erase_members(annotations, {"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller",
+                                "volume.kubernetes.io/selected-node"});
+  }
+  if (kind == "PersistentVolume") erase_members(member(object, {"spec", "claimRef"}), {"uid", "resourceVersion"});
+  if (kind == "Secret" && object.text_at({"type"}) == "kubernetes.io/service-account-token") {
+    erase_members(annotations, {"kubernetes.io/service-account.uid"});
+    object.erase("data");
+  }
+  const Value* manual = spec == nullptr ? nullptr : spec->find("manualSelector");
+  if (kind == "Job" && (manual == nullptr || !manual->is_bool() || !manual->as_bool())) {
+    erase_members(spec, {"selector"});
+    for (Value* labels :
+         {member(object, {"metadata", "labels"}), member(object, {"spec", "template", "metadata", "labels"})}) {
+      erase_members(
+          labels, {"controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name"});
+    }
+  }
+  return object;
+}
+
+void forget_allocations(Value& service) {
+  Value* spec = member(service, {"spec"});
+  if (spec == nullptr) return;
+  if (spec->text_at({"clusterIP"}) != "None") erase_members(spec, {"clusterIP", "clusterIPs"});
+  erase_members(spec, {"healthCheckNodePort"});
+  Value* ports = spec->find("ports");
+  if (ports == nullptr || !ports->is_array()) return;
+  for (Value& port : ports->as_array()) port.erase("nodePort");
+}
+
+bool had_finished(const Value& object) {
+  const std::string_view kind = object.text_at({"kind"});
+  if (kind == "Pod") {
+    // A pod that always restarts gets such a phase from its deletion.
+    const std::string_view phase = object.text_at({"status", "phase"});
+    return object.text_at({"spec", "restartPolicy"}) != "Always" && (phase == "Succeeded" || phase == "Failed");
+  }
+  const Value* conditions = object.at_path({"status", "conditions"});
+  if (kind != "Job" || object.text_at({"apiVersion"}) != "batch/v1" || conditions == nullptr) return false;
+  return conditions->is_array() && std::ranges::any_of(conditions->as_array(), [](const Value& condition) {
+           const std::string_view type = condition.text_at({"type"});
+           return (type == "Complete" || type == "Failed") && condition.text_at({"status"}) == "True";
+         });
+}
+
+bool returns_by_itself(const Value& object) {
+  const std::string_view kind = object.text_at({"kind"});
+  const std::string_view name = object.text_at({"metadata", "name"});
+  constexpr std::array<std::string_view, 5> kMade = {"Endpoints", "EndpointSlice", "Event", "Lease",
+                                                     "ControllerRevision"};
+  if (std::ranges::find(kMade, kind) != kMade.end()) return true;
+  if (kind == "ConfigMap" && name == "kube-root-ca.crt") return true;
+  if (kind == "ServiceAccount" && name == "default") return !has_account_settings(object);
+  const Value* owners = object.at_path({"metadata", "ownerReferences"});
+  if (owners == nullptr || !owners->is_array()) return false;
+  // Built-in controllers make their objects again; what an operator does is its own.
+  return std::ranges::any_of(owners->as_array(), [](const Value& owner) {
+    const Value* controller = owner.find("controller");
+    return controller != nullptr && controller->is_bool() && controller->as_bool() &&
+           api::find_kind(owner.text_at({"apiVersion"}), owner.text_at({"kind"})) != nullptr;
+  });
+}
+
+}  // namespace trireme::recovery

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/value.h"
+#include "base/result.h"
+#include "store/sqlite_past.h"
+
+/// Objects as they were before: what the store keeps of them, read as Kubernetes objects.
+namespace trireme::recovery {
+
+/// One thing that happened to an object.
+struct ObjectChange {
+  enum class Kind { kCreated, kChanged, kDeleted };
+  Kind kind;
+  store::Revision revision = 0;
+  int64_t time = 0;   ///< Unix seconds; 0 when it is not known.
+  std::string by;     ///< The field manager that made it; empty when the object does not tell.
+  api::Value object;  ///< After the change; when it was deleted, the last there was.
+  api::Value before;  ///< Null for creations, and where the version before is forgotten.
+};
+
+/// `versions` as past_versions returns them.
+Result<std::vector<ObjectChange>> object_changes(const std::vector<store::PastVersion>& versions);
+
+/// The object as YAML, without managedFields and resourceVersion: what people compare.
+std::string readable_yaml(api::Value object);
+
+/// A deleted object as one to be created: without all that belonged to the old one or that its controllers will write
+/// (uid, versions, times, status, finalizers, the node of a pod, the volume of a claim, the generated labels of a job).
+/// References to owners are kept when `new_uids` has the owner's new uid; the garbage collector would delete an object
+/// with others at once.
+api::Value as_new_object(api::Value object, const std::map<std::string, std::string, std::less<>>& new_uids);
+
+/// Forgets a service's addresses and ports that another one may have by now.
+void forget_allocations(api::Value& service);
+
+/// Whether the object is a Job or a pod that had ended, and would do its work a second time if it were created again.
+bool had_finished(const api::Value& object);
+
+/// Some controller makes this object again by itself, or it is of no use without what it told of: pods of a ReplicaSet,
+/// endpoints, events, the configmap kube-root-ca.crt.
+bool returns_by_itself(const api::Value& object);
+
+}  // namespace trireme::recovery
