@@ -148,6 +148,7 @@ def use_packages(debian, first, later, archives):
     installed = debian.install(first)
     check("the package installs, and tells how to go on", "systemctl enable --now trireme" in installed, installed)
     check("nothing has started by itself", not debian.services.running)
+    check("the data folder is root's alone", (debian.root / DATA).stat().st_mode & 0o777 == 0o700)
 
     debian.add_images(archives)
     with open(debian.root / "etc/trireme/config.yaml", "a") as settings:
@@ -213,10 +214,10 @@ def use_components(debian, package, components, archives):
     # Containers of machines that may not lower the score, as a test's may not, start only so.
     settings.write_text(original.replace('[plugins."io.containerd.grpc.v1.cri"]\n',
                                          '[plugins."io.containerd.grpc.v1.cri"]\nrestrict_oom_score_adj = true\n'))
-    debian.run("systemctl start containerd")
-    debian.run(f"systemctl enable --now {COMPONENTS}")
-    check("the components start", len(debian.services.running) == 1 + len(COMPONENTS.split()))
-    debian.run("/opt/kubernetes/bin/kubecfg -c /usr/share/doc/trireme/examples/redis.json create /pods")
+    debian.run("systemctl start apiserver controller-manager kubelet proxy")
+    check("the units of the 2014 guide start all components",
+          set(debian.services.running) == {f"{name}.service" for name in ["containerd", *COMPONENTS.split()]}, debian.services.running)
+    debian.run("kubecfg -c /usr/share/doc/trireme/examples/redis.json create /pods")
     debian.run("kubectl wait --for=condition=Ready pod/redis --timeout=60s")
     check("the redis pod answers", wait_until(lambda: redis(debian, "ping") == "PONG", 30))
     debian.run("rm -r /root/.kube/cache")

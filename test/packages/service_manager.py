@@ -1,5 +1,6 @@
 """What systemd does for the packages' units, in a test machine that has none: `systemctl`, as the packages' scripts and a
-person call it, starts what a unit's ExecStart names, with its environment, and ends it as its KillMode says."""
+person call it, starts what a unit's ExecStart names, with its environment and the services that it wants, and ends it as its
+KillMode says."""
 
 import os
 import pathlib
@@ -18,8 +19,9 @@ STOP_TIMEOUT = 60.0
 INVOCATION = "INVOCATION_ID"  # set by systemd for all processes of one start of a unit
 CREDENTIALS = struct.Struct("3i")  # pid, uid, gid
 
-# Called by others at the same time, too.
+# Called by others at the same time, too. A service that is being stopped asks by `show` whether the machine shuts down.
 SYSTEMCTL = """#!/bin/sh
+case "$*" in show*SystemState*) echo running && exit ;; esac
 exec 9>/run/systemctl/lock
 flock 9
 echo "$*" >/run/systemctl/request
@@ -30,6 +32,7 @@ exit "$code"
 
 class Unit:
     def __init__(self, path):
+        self.name = path.resolve().name  # An alias is a link.
         self.settings = {}
         for line in path.read_text().splitlines():
             name, equals, value = line.partition("=")
@@ -38,6 +41,10 @@ class Unit:
 
     def get(self, name, default=""):
         return self.settings.get(name, [default])[-1]
+
+    def wanted(self):
+        """The services of Wants=, without instances of systemd's own templates."""
+        return [name for value in self.settings.get("Wants", []) for name in value.split() if name.endswith(".service") and "@" not in name]
 
     def environment(self, root):
         lines = [word for value in self.settings.get("Environment", []) for word in shlex.split(value)]
@@ -121,6 +128,11 @@ class ServiceManager:
 
     def _start(self, name):
         unit = self.unit(name)
+        name = unit.name
+        if name in self.running:
+            return
+        for wanted in unit.wanted():
+            self._start(wanted)
         notices = self.root / "run/systemd/notify"
         notices.unlink(missing_ok=True)
         environment = unit.environment(self.root)

@@ -53,10 +53,9 @@ def main():
         folder = pathlib.Path(name)
         programs = folder / "bin"
         programs.mkdir()
-        os.symlink(program, programs / "trireme")
-        for links in PACKAGING.glob("debian/*.links"):
-            for line in links.read_text().splitlines():
-                os.symlink(program, programs / os.path.basename(line.split()[1]))
+        links = [line for file in PACKAGING.glob("debian/*.links") for line in file.read_text().splitlines()]
+        for link in {"trireme", *(os.path.basename(line.split()[1]) for line in links)}:
+            os.symlink(program, programs / link)
         for unit, text in units().items():
             problems += wrong_flags(unit, text, programs)
             text = re.sub(r"^ExecStart=\S*/", f"ExecStart={programs}/", text, flags=re.M)
