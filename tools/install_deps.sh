@@ -2,7 +2,7 @@
 # Installs the Debian packages that building, running and testing Trireme need. Asks apt only for what is missing, so
 # a second run takes no time. Services that a package would start on installation are kept from starting.
 #
-#   tools/install_deps.sh build|run|test|package|roots|sanitize ...     (several words: the union)
+#   tools/install_deps.sh build|run|test|package|roots|booted|sanitize ...     (several words: the union)
 #
 # After "build", the word "arm64" takes that architecture's libraries instead of this machine's, and a cross compiler.
 set -euo pipefail
@@ -20,6 +20,7 @@ RUN=(gcc libc6-dev tzdata runc containernetworking-plugins iproute2 nftables ipt
 # Builds instrumented code in a third of g++'s time.
 SANITIZE=(clang libclang-rt-dev)
 PACKAGE=(debhelper dpkg-dev)
+BOOTED=(qemu-system-x86 qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 TEST=(clang-format clang-tidy python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server mmdebstrap
   systemd e2fsprogs shellcheck mypy strace)
 
@@ -58,9 +59,10 @@ for group in "$@"; do
       ;;
     test) wanted+=("${TEST[@]}") ;;
     roots) wanted+=(mmdebstrap rsync) ;;
+    booted) wanted+=("${BOOTED[@]}") ;;
     package) wanted+=("${PACKAGE[@]}") ;;
     sanitize) wanted+=("${SANITIZE[@]}") ;;
-    *) echo "usage: $0 build|run|test|package|roots|sanitize ..." >&2; exit 2 ;;
+    *) echo "usage: $0 build|run|test|package|roots|booted|sanitize ..." >&2; exit 2 ;;
   esac
 done
 

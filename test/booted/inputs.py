@@ -1,0 +1,129 @@
+"""What the scenarios bring into the machine: packages, archives of images, and commands from the manual."""
+
+import dataclasses
+import gzip
+import hashlib
+import io
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import tarfile
+
+from cluster.processes import ROOT, Registry
+from machine import Failure
+
+RELEASES = {"bookworm": "12", "trixie": "13"}
+OLD_COMMIT = "8c3618ad1a490f194e9ec9b771b85763d35b1f9c"
+
+
+@dataclasses.dataclass
+class Packages:
+    trireme: pathlib.Path
+    components: pathlib.Path
+
+    @classmethod
+    def find(cls, folder, release):
+        """The newest packages that tools/package.sh has built for a release, or None."""
+        found = [sorted(folder.glob(f"{name}_*+deb{RELEASES[release]}_{arch}.deb"))
+                 for name, arch in (("trireme", "amd64"), ("trireme-components", "all"))]
+        return cls(*(files[-1] for files in found)) if all(found) else None
+
+    @classmethod
+    def build(cls, program, folder, release):
+        subprocess.run([ROOT / "tools/package.sh", "--program", program, "--output", folder], check=True, stdout=subprocess.DEVNULL)
+        return cls.find(folder, release)
+
+
+def needed_by(*packages):
+    """The names of Debian's packages that these files depend on or recommend; of alternatives the first."""
+    names = set()
+    for package in packages:
+        for field in ("Depends", "Recommends"):
+            value = subprocess.run(["dpkg-deb", "--field", package, field], check=True, capture_output=True, text=True).stdout
+            names.update(each.split()[0] for each in value.split(",") if each.strip())
+    return sorted(names - {"trireme"})
+
+
+def has_old_commit():
+    return subprocess.run(["git", "-C", ROOT, "cat-file", "-e", OLD_COMMIT], capture_output=True, check=False).returncode == 0
+
+
+def old_package(folder, release, program=None):
+    """The package of OLD_COMMIT, made by that commit's own script and kept in `folder`. Without `program` that is a whole build."""
+    if not Packages.find(folder, release):
+        clone = folder / "clone"
+        shutil.rmtree(clone, ignore_errors=True)
+        subprocess.run(["git", "clone", "--quiet", "--no-checkout", ROOT, clone], check=True)
+        subprocess.run(["git", "-C", clone, "checkout", "--quiet", "--detach", OLD_COMMIT], check=True)
+        source = ["--program", program] if program else ["--release", release]
+        subprocess.run([clone / "tools/package.sh", *source, "--output", folder], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["rm", "-rf", "--one-file-system", clone], check=True)
+    return Packages.find(folder, release).trireme
+
+
+def tar_of(files):
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        for name, content in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(content)
+            tar.addfile(entry, io.BytesIO(content))
+    return buffer.getvalue()
+
+
+def sha256(content):
+    return hashlib.sha256(content).hexdigest()
+
+
+@dataclasses.dataclass
+class Image:
+    config: bytes
+    layers: list[bytes]
+
+    def with_file(self, name, content):
+        """This image with one more layer."""
+        layer = tar_of({name: content})
+        config = json.loads(self.config)
+        config["rootfs"]["diff_ids"].append(f"sha256:{sha256(layer)}")
+        config.pop("history", None)
+        return Image(json.dumps(config).encode(), [*self.layers, layer])
+
+
+def read_images(images, folder):
+    """The images of tools/images/build.sh that the scenarios use, by their short names."""
+    sources = {"pause": "pause:3.10", "busybox": "library/busybox:latest", "redis": "dockerfile/redis:latest"}
+    result = {}
+    registry = Registry(images, folder / "registry", 0)
+    try:
+        for name, source in sources.items():
+            file = folder / f"{name}.tar"
+            subprocess.run(["skopeo", "copy", "--quiet", "--src-tls-verify=false", f"docker://127.0.0.1:{registry.port}/{source}",
+                            f"docker-archive:{file}"], check=True)
+            with tarfile.open(file) as tar:
+                manifest = json.load(tar.extractfile("manifest.json"))[0]
+                config, *layers = (tar.extractfile(part).read() for part in (manifest["Config"], *manifest["Layers"]))
+            result[name] = Image(config, layers)
+    finally:
+        registry.stop()
+    return result
+
+
+def archive_of(images):
+    """What `docker save | gzip` writes for a dictionary of full names and images."""
+    files, manifest = {}, []
+    for name, image in images.items():
+        config = f"{sha256(image.config)}.json"
+        layers = {f"{sha256(layer)}.tar": layer for layer in image.layers}
+        files |= {config: image.config, **layers}
+        manifest.append({"Config": config, "RepoTags": [name], "Layers": list(layers)})
+    return gzip.compress(tar_of({**files, "manifest.json": json.dumps(manifest).encode()}), 1)
+
+
+def commands_of(page, words):
+    """The lines of the first shell block in docs/PAGE that contains `words`."""
+    for block in re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.M | re.S):
+        if words in block:
+            return [line for line in block.splitlines() if line.strip() and not line.startswith("#")]
+    raise Failure(f'docs/{page} has no shell block with "{words}"')

@@ -1,0 +1,201 @@
+"""The scenarios, in the order in which they run. The first line of each docstring is shown by --help."""
+
+import time
+
+from bench import COMPONENTS, CURL, DATA, KEEPER
+from cluster.processes import ROOT
+from machine import ADDRESS
+from power_cuts import power_cuts
+
+UNREACHABLE = "ip route show type unreachable"
+
+
+def guide(bench):
+    """both packages: the steps of the 2014 guide end with an answer of the redis pod; purge"""
+    machine = bench.machine
+    bench.state = None
+    for package in (bench.packages.trireme, bench.packages.components):
+        machine.put(package)
+    machine.run("apt install ./trireme_*.deb ./trireme-components_*.deb")
+    sandbox = machine.run("containerd config default | grep sandbox_image").split('"')[1]
+    bench.add_images({sandbox: bench.images["pause"], "docker.io/dockerfile/redis:latest": bench.images["redis"]})
+    machine.run("mkdir -p kubernetes-coreos/pods")
+    machine.put(ROOT / "deploy/examples/redis.json", "kubernetes-coreos/pods/redis.json")
+    bench.say("both packages are installed")
+
+    for unit in ("etcd", "apiserver", "controller-manager", "kubelet", "proxy"):
+        machine.run(f"sudo systemctl start {unit}")
+    bench.wait("the guide's five units start all components", " && ".join(f"systemctl is-active {unit}" for unit in COMPONENTS))
+    # The guide's `-h http://127.0.0.1:8080` is left out, as docs/components.md says: there is no port without TLS.
+    machine.run("kubecfg -c kubernetes-coreos/pods/redis.json create /pods")
+    bench.wait("kubecfg lists the redis pod as Running", "kubecfg list /pods | tee /dev/stderr | grep -q '^redis .*Running'")
+    # The guide runs redis-cli in Docker, which the machine does not have.
+    bench.wait("redis answers at its host port",
+               f"exec 3<>/dev/tcp/{ADDRESS}/6379 && printf 'PING\\r\\n' >&3 && read -t 10 -u 3 answer && [[ $answer == +PONG* ]]")
+    timeout = machine.run("cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established")
+    bench.check("kube-proxy has set up connection tracking", timeout == "86400", timeout)
+    machine.run("/opt/kubernetes/bin/kubecfg delete /pods/redis")
+    bench.wait("kubecfg deletes the pod", "pods=$(kubecfg list /pods) && ! grep ^redis <<<$pods")
+    machine.run("trireme doctor")
+    bench.say("trireme doctor finds no problem")
+
+    machine.run("apt purge trireme trireme-components; systemctl stop etcd")
+    machine.run("sysctl net.ipv4.ip_forward=0")  # docs/components.md says that forwarding stays on.
+    bench.check_blank()
+
+
+def install(bench):
+    """the commands of docs/install.md give a cluster under systemd, cgroup v2 and AppArmor, with closed volumes"""
+    machine = bench.machine
+    bench.install(bench.packages.trireme)
+    system = machine.run("cat /proc/1/comm; stat -fc %T /sys/fs/cgroup; systemctl is-enabled trireme").split()
+    bench.check("systemd runs the enabled service under cgroup v2", system == ["systemd", "cgroup2fs", "enabled"], system)
+    limits = bench.keeper("limits").splitlines()
+    bench.check("a container has the AppArmor profile and its memory limit",
+                limits == ["cri-containerd.apparmor.d (enforce)", str(64 << 20)], limits)
+    answers = machine.run("kubectl logs keeper; kubectl exec keeper -- cat /data/notes").split()
+    bench.check("Debian's kubectl shows logs and runs a command", answers == ["serving", "installed"], answers)
+    notes = machine.run(f"stat -c %a {DATA}; ls {DATA}/volumes/*/notes").split()
+    bench.check("the data folder is root's alone", notes[0] == "700", notes)
+    # The volumes stay closed also where the data folder is the root of a disk, with the usual mode.
+    read = machine.run(f"chmod 755 {DATA}; setpriv --reuid 65534 --regid 65534 --clear-groups cat {notes[1]} || true; chmod 700 {DATA}")
+    bench.check("another user cannot read a volume", "Permission denied" in read, read)
+    machine.run("trireme doctor")
+    bench.say("trireme doctor finds no problem")
+
+
+def restart(bench):
+    """systemctl restart trireme restarts no container"""
+    bench.machine.run("systemctl restart trireme")
+    bench.check_same_containers()
+
+
+def names(bench):
+    """a pod resolves and reaches a service all through systemctl restart trireme"""
+    answers = bench.machine.run(f"""systemctl restart trireme &
+        while kill -0 $! 2>/dev/null; do {CURL} {KEEPER}/fetch?web || true; sleep 0.1; done
+        wait $!""").splitlines()
+    bench.check(f"all {len(answers)} requests by name were answered", set(answers) == {"hello"}, answers)
+    bench.connect()
+
+
+def networkd(bench):
+    """the routes come back after systemctl restart systemd-networkd"""
+    routes = bench.machine.run(UNREACHABLE)
+    bench.check("the ranges of pods and services have unreachable routes", len(routes.splitlines()) == 2, routes)
+    bench.machine.run("systemctl restart systemd-networkd; /lib/systemd/systemd-networkd-wait-online")
+    bench.wait("the unreachable routes are back", f"{UNREACHABLE}; [ $({UNREACHABLE} | wc -l) = 2 ]")
+    bench.wait_for_answers()
+
+
+def nftables(bench):
+    """the service and the host port come back after systemctl restart nftables, which flushes all rules"""
+    bench.machine.run("systemctl restart nftables")
+    bench.wait_for_answers()
+    now = bench.ready_containers()
+    bench.check("no container was restarted", now == bench.containers, now)
+
+
+def shutdown(bench):
+    """systemctl poweroff runs preStop, then sends SIGTERM, and does not hang; the pods return"""
+    bench.run_pod("deaf", "exec sleep 99999", grace=5)  # As process 1 without a handler it ignores SIGTERM.
+    bench.containers = bench.ready_containers()
+    earlier = len(bench.keeper("events").split())
+    bench.check_no_crash()
+    seconds = bench.machine.power_off()
+    waits = [line for line in bench.machine.console().splitlines() if "Waiting for process" in line]
+    bench.check(f"the machine is off after {seconds:.0f} s, and systemd had no process to wait for", seconds < 60 and not waits, waits)
+    bench.machine.boot()
+    bench.check_pods_return()
+    events = bench.keeper("events").split()[earlier:]
+    bench.check("the preStop hook ran before SIGTERM", events == ["preStop", "SIGTERM", "start"], events)
+    bench.delete_pod("deaf")
+
+
+def reboot(bench):
+    """the pods return after systemctl reboot"""
+    bench.machine.reboot()
+    bench.check_pods_return()
+
+
+def hostname(bench):
+    """after a reboot with another host name, the node keeps its name and its volumes"""
+    nodes = list(bench.api.items("/api/v1/nodes"))
+    bench.machine.run("echo renamed >/etc/hostname; echo 127.0.1.1 renamed >>/etc/hosts")
+    bench.machine.reboot()
+    bench.check("the host has its new name", bench.machine.run("uname -n") == "renamed")
+    bench.check_pods_return()
+    now = list(bench.api.items("/api/v1/nodes"))
+    bench.check("there is still one node", now == nodes, now)
+
+
+def clock(bench):
+    """with the clock set back at boot, the pods start once and answer"""
+    machine = bench.machine
+    starts = bench.keeper("events").split().count("start")
+    machine.power_off()
+    machine.boot(clock="2020-01-01")
+    # systemd advances the clock to the day on which it was built.
+    behind = time.time() - int(machine.run("date +%s"))
+    bench.check(f"the clock is {behind / 86400:.0f} days behind", behind > 86400)
+    bench.wait_for_answers()  # The API refuses the administrator, whose certificate is not valid yet.
+    machine.run("sleep 15")  # A kubelet that takes the old sandbox for the newer one replaces it several times in this period.
+    events = bench.keeper("events").split()
+    bench.check("the pod was started once", events.count("start") == starts + 1, events)
+    machine.run(f"date --set=@{time.time():.0f}")
+    bench.check_pods_return()
+
+
+def purge(bench):
+    """apt purge trireme ends the pods and leaves nothing"""
+    bench.state = None
+    bench.machine.run("apt purge trireme")
+    bench.check_blank()
+
+
+def upgrade(bench):
+    """an upgrade from the package of commit 8c3618a, and the rollback to it, restart no container"""
+    machine = bench.machine
+
+    def write(name):
+        bench.api.call("POST", "configmaps", f"metadata: {{name: {name}}}")
+        bench.note(name)
+
+    def running_build():
+        return machine.run("/proc/$(systemctl show --property=MainPID --value trireme)/exe version --build")
+
+    bench.install(bench.old_package)
+    old_build = running_build()
+    write("before")
+    machine.put(bench.packages.trireme, "trireme_NEWER.deb")
+    machine.run("apt install ./trireme_NEWER.deb")
+    bench.check("the upgrade has restarted the service with the new program", running_build() != old_build)
+    bench.check_same_containers()
+    bench.check("the objects are kept", bench.api.get("configmaps/before"))
+    write("after")
+
+    machine.run("systemctl stop trireme; trireme rollback")
+    machine.run(f"apt install --allow-downgrades ./{bench.old_package.name}; systemctl start trireme")
+    bench.check("after the rollback the old program runs", running_build() == old_build)
+    bench.check_same_containers()
+    maps = set(bench.api.items("configmaps"))
+    bench.check("the objects are those from before the upgrade", "before" in maps and "after" not in maps, maps)
+    bench.state = None  # No other scenario is about the old program.
+
+
+# What each needs: a machine that has just "booted" for the first time, a "blank" one, or the "cluster" that `install` makes.
+SCENARIOS = {
+    "guide": ("booted", guide),
+    "install": ("booted", install),
+    "restart": ("cluster", restart),
+    "names": ("cluster", names),
+    "networkd": ("cluster", networkd),
+    "nftables": ("cluster", nftables),
+    "shutdown": ("cluster", shutdown),
+    "reboot": ("cluster", reboot),
+    "hostname": ("cluster", hostname),
+    "clock": ("cluster", clock),  # The hardware clock stays behind until qemu restarts, so no reboot may follow.
+    "power-cuts": ("cluster", power_cuts),
+    "purge": ("cluster", purge),
+    "upgrade": ("blank", upgrade),
+}
