@@ -33,6 +33,11 @@ bool has_names(const net::CertificateInfo& info, const Pki::Identity& identity) 
   return contains_all(info.dns_names, identity.dns_names) && contains_all(info.ip_addresses, identity.ip_addresses);
 }
 
+WallTime valid_from(const net::CertifiedKey& authority) {
+  const auto info = net::parse_certificate(authority.certificate_pem);
+  return info.ok() ? info->not_before : WallTime();
+}
+
 net::CertificateSpec spec_of(const Pki::Identity& identity) {
   net::CertificateSpec spec;
   spec.common_name = identity.common_name;
@@ -52,6 +57,9 @@ Result<Pki> Pki::open(std::string folder, Clock& clock) {
   TRY(pki.create_authority("front-proxy-ca", "front-proxy-ca"));
   TRY(pki.create_account_key());
   TRY(pki.reload());
+  if (clock.now() < valid_from(pki.authority_)) {
+    log::warning("The clock is behind the cluster's CA, so no certificate is accepted until it is set (timedatectl)");
+  }
   for (const char* name : {"ca", "front-proxy-ca"}) {
     if (linux::exists(pki.path(name) + ".key")) continue;
     log::warning("The key of a certificate authority is kept elsewhere: its certificates cannot be renewed here",
@@ -147,9 +155,12 @@ const net::CertifiedKey& Pki::signer_of(const Identity& identity) const {
 /// Whether it proves the identity now, though perhaps not for long and not under every name.
 bool Pki::fits(const net::CertifiedKey& pair, const Identity& identity) const {
   const auto info = net::parse_certificate(pair.certificate_pem);
-  return info.ok() && has_subject(*info, identity) &&
-         net::verify_certificate(pair.certificate_pem, signer_of(identity).certificate_pem, identity.use, clock_->now())
-             .ok();
+  if (!info.ok() || !has_subject(*info, identity)) return false;
+  const net::CertifiedKey& signer = signer_of(identity);
+  // A certificate that is issued while the clock is behind would be no more valid, and may end before the clock is set.
+  const WallTime now = clock_->now();
+  const WallTime at = now < valid_from(signer) ? std::max(valid_from(signer), info->not_before) : now;
+  return net::verify_certificate(pair.certificate_pem, signer.certificate_pem, identity.use, at).ok();
 }
 
 bool Pki::still_good(const net::CertifiedKey& pair, const Identity& identity) const {

@@ -98,6 +98,13 @@ TEST_F(PkiTest, RenewsThirtyDaysBeforeTheEnd) {
   EXPECT_EQ(open().ensure(server({}))->certificate_pem, second->certificate_pem);
 }
 
+TEST_F(PkiTest, AClockBehindTheAuthorityReplacesNoCertificate) {
+  clock_.advance(kDay * 500);
+  const std::string first = open().ensure(server({}))->certificate_pem;
+  test::VirtualClock behind;
+  EXPECT_EQ(Pki::open(folder_ + "/pki", behind)->ensure(server({}))->certificate_pem, first);
+}
+
 TEST_F(PkiTest, ANewNameOrAddressMakesANewCertificate) {
   Pki pki = open();
   std::string first = pki.ensure(server({"10.0.0.1", "127.0.0.1"}))->certificate_pem;
