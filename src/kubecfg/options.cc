@@ -9,6 +9,7 @@
 #include <fstream>
 #include <iostream>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include "api/value.h"
@@ -114,6 +115,23 @@ Result<client::ClientConfig> explicit_host(const Options& options, std::string h
   return config;
 }
 
+/// The guide of 2014 names a port without TLS, which Trireme does not have. If nothing answers there, this returns the
+/// kubeconfig's connection, provided that its server is on this machine too.
+std::optional<client::ClientConfig> replacement_for_insecure_port(const client::ClientConfig& given) {
+  const std::string& url = given.transport.base_url;
+  if (url != "http://127.0.0.1:8080" && url != "http://localhost:8080") return std::nullopt;
+  auto local = client::load_kubeconfig(client::kubeconfig_paths());
+  auto config = local.ok() ? client::client_config(*local) : local.status();
+  if (!config.ok() || !config->transport.base_url.starts_with("https://127.0.0.1:")) return std::nullopt;
+  net::Request probe;
+  probe.target = "/version";
+  const auto transport = client::connect(given);
+  if (!transport.ok() || (*transport)->round_trip(probe, {}).ok()) return std::nullopt;
+  fmt::print(stderr, "Nothing answers at {}; using {} from the kubeconfig\n", url, config->transport.base_url);
+  config->ns = given.ns;
+  return std::move(*config);
+}
+
 }  // namespace
 
 Result<std::string> read_file(const std::string& path) {
@@ -165,6 +183,7 @@ Result<Connection> connect(const Options& options) {
   client::ClientConfig config;
   if (!host.empty()) {
     TRY_ASSIGN(config, explicit_host(options, host));
+    if (auto replacement = replacement_for_insecure_port(config)) config = std::move(*replacement);
   } else {
     TRY_ASSIGN(client::Kubeconfig kubeconfig, client::load_kubeconfig(client::kubeconfig_paths()));
     if (!kubeconfig.current_context.empty()) {

@@ -26,15 +26,14 @@ def guide(bench):
     for unit in ("etcd", "apiserver", "controller-manager", "kubelet", "proxy"):
         machine.run(f"sudo systemctl start {unit}")
     bench.wait("the guide's five units start all components", " && ".join(f"systemctl is-active {unit}" for unit in COMPONENTS))
-    # The guide's `-h http://127.0.0.1:8080` is left out, as docs/components.md says: there is no port without TLS.
-    machine.run("kubecfg -c kubernetes-coreos/pods/redis.json create /pods")
-    bench.wait("kubecfg lists the redis pod as Running", "kubecfg list /pods | tee /dev/stderr | grep -q '^redis .*Running'")
+    machine.run("kubecfg -h http://127.0.0.1:8080 -c kubernetes-coreos/pods/redis.json create /pods")
+    bench.wait("kubecfg lists the redis pod as Running", "kubecfg -h http://127.0.0.1:8080 list /pods | tee /dev/stderr | grep -q '^redis .*Running'")
     # The guide runs redis-cli in Docker, which the machine does not have.
     bench.wait("redis answers at its host port",
                f"exec 3<>/dev/tcp/{ADDRESS}/6379 && printf 'PING\\r\\n' >&3 && read -t 10 -u 3 answer && [[ $answer == +PONG* ]]")
     timeout = machine.run("cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established")
     bench.check("kube-proxy has set up connection tracking", timeout == "86400", timeout)
-    machine.run("/opt/kubernetes/bin/kubecfg delete /pods/redis")
+    machine.run("/opt/kubernetes/bin/kubecfg -h http://127.0.0.1:8080 delete /pods/redis")
     bench.wait("kubecfg deletes the pod", "pods=$(kubecfg list /pods) && ! grep ^redis <<<$pods")
     machine.run("trireme doctor")
     bench.say("trireme doctor finds no problem")
