@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "config/last_start.h"
+#include "node/dns.h"
 #include "recovery/cluster_state.h"
 
 namespace trireme::cmd {
@@ -22,6 +23,8 @@ Status roll_back(const config::ClusterOptions& options, const std::vector<std::s
   if (dry_run) return recovery::describe_restore(options, newest.path, recovery::no_etcd(), keys);
   TRY_ASSIGN(const recovery::RestoredState state,
              recovery::restore_state(options, newest.path, recovery::no_etcd(), keys));
+  // The older program may not know the DNS fallback, which would then answer pods with the newer state's names.
+  TRY(node::remove_node_dns(options.dns_folder()));
   const backup::Restored& restored = state.restored;
   fmt::print("Returned to the state of {}, before the upgrade to {} ({} objects)\n", newest.info.created.to_string(),
              newest.info.program, restored.summary.entries);
