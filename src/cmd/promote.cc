@@ -15,6 +15,10 @@ Status promote_standby(const config::ClusterOptions& data, const std::vector<std
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   const auto membership = join::read_membership(data.membership_file());
   if (membership.status().is(Reason::kNotFound)) {
+    if (linux::exists(data.database_file()) && linux::exists(data.standby_folder())) {
+      fmt::print("This machine has been promoted; an interrupted run left only the standby's copy to delete.\n");
+      return dry_run ? Status() : linux::remove_tree(data.standby_folder());
+    }
     const char* why = linux::exists(data.database_file()) ? ": it is a server's already" : "";
     return Status::not_found(fmt::format("{} is not the folder of a standby{}", data.data_dir, why));
   }

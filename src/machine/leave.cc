@@ -85,7 +85,7 @@ Status leave_control_plane(const config::ClusterOptions& options, bool dry_run) 
   fmt::print("  nodes use {} from now on\n", fmt::join(left, ", "));
   if (member) {
     TRY(member->staying.remove(member->id, *real_clock()));
-    fmt::print("  etcd goes on with {} members\n", member->others);
+    fmt::print("  etcd continues with {} members\n", member->others);
   }
   fmt::print("Now stop the server on this machine; `trireme reset` removes what it leaves behind.\n");
   return {};
