@@ -117,6 +117,9 @@ function(trireme_test target)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
+  if(TRIREME_SANITIZE)
+    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 30")  # Unoptimized, instrumented code computes up to sixty times slower.
+  endif()
   # ctest starts costly tests first. Tests that need root wait in real time, so they must not be the last to run.
   set(cost 0)
   if(NOT ARG_LABELS MATCHES "unit|integration")
