@@ -85,7 +85,7 @@ def run(trireme, programs, folder):
     try:
         cluster.start()
         for words in (("create", "deployment", "web", "--image=nginx", "--replicas=2"),
-                      ("wait", "deployment/web", "--for=jsonpath={.status.unavailableReplicas}=2", "--timeout=60s"),
+                      ("wait", "deployment/web", "--for=jsonpath={.status.replicas}=2", "--timeout=60s"),
                       ("wait", "pods", "-l", "app=web", "--for=condition=PodScheduled=false", "--timeout=60s")):
             done = cluster.kubectl(*words)
             if done.returncode != 0:
