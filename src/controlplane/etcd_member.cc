@@ -52,11 +52,7 @@ const EtcdPeer* find_peer(const std::vector<EtcdPeer>& peers, const std::string&
 
 /// The process id of the etcd that runs on `folder`, 0 when none does.
 pid_t running_member(const std::string& folder) {
-  const pid_t pid = linux::read_pid_file(folder + "/etcd.pid");
-  if (pid == 0) return 0;
-  // A process id may have been given to another program since.
-  const std::vector<std::string> words = linux::command_line_of(pid);
-  return std::ranges::find(words, "--data-dir=" + folder + "/data") == words.end() ? 0 : pid;
+  return linux::find_daemon(folder + "/etcd.pid", "etcd", "--data-dir=" + folder + "/data");
 }
 
 }  // namespace
@@ -192,7 +188,6 @@ Status EtcdMember::launch() {
   pid_ = child.pid();
   Status noted = linux::replace_file(options_.folder + "/etcd.pid", fmt::format("{}\n", pid_), 0644);
   if (!noted.ok()) {
-    // Nobody would find it, and the next one would run beside it.
     child.terminate(kStopGrace);
     pid_ = 0;
   }

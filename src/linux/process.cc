@@ -222,6 +222,23 @@ pid_t read_pid_file(const std::string& path) {
   return std::max(pid, 0);
 }
 
+pid_t find_daemon(const std::string& pid_file, std::string_view program, const std::string& argument) {
+  // A process id may have been given to another program since.
+  const pid_t recorded = read_pid_file(pid_file);
+  if (recorded != 0 && std::ranges::count(command_line_of(recorded), argument) > 0) return recorded;
+  std::error_code ignored;
+  for (const pid_t pid : all_processes()) {
+    const std::string folder = fmt::format("/proc/{}", pid);
+    if (read_file(folder + "/comm").value_or("") != fmt::format("{}\n", program)) continue;
+    if (std::ranges::count(command_line_of(pid), argument) > 0 &&
+        std::filesystem::read_symlink(folder + "/ns/pid", ignored) ==
+            std::filesystem::read_symlink("/proc/self/ns/pid", ignored)) {
+      return pid;
+    }
+  }
+  return 0;
+}
+
 std::optional<std::string> executable_of(pid_t pid) {
   std::error_code error;
   auto target = std::filesystem::read_symlink(fmt::format("/proc/{}/exe", pid), error);

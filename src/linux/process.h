@@ -53,6 +53,10 @@ int pidfd_open(pid_t pid);
 /// The process id in a file; 0 when there is none.
 pid_t read_pid_file(const std::string& path);
 
+/// The process that an earlier run has started with `argument`; 0 when there is none. If that run was killed before it
+/// wrote `pid_file`, the process is found by its name, `program`. Processes in containers do not count.
+pid_t find_daemon(const std::string& pid_file, std::string_view program, const std::string& argument);
+
 /// The program a process runs ("/usr/bin/containerd"), also when its file was replaced meanwhile; nothing when there is
 /// no such process.
 std::optional<std::string> executable_of(pid_t pid);

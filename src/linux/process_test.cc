@@ -13,6 +13,7 @@
 #include <sstream>
 
 #include "linux/process_keeper.h"
+#include "support/eventually.h"
 
 namespace trireme::linux {
 namespace {
@@ -135,6 +136,16 @@ TEST(Process, HasACommandLineAlsoWhileItStartsAnotherProgram) {
   child->terminate(seconds(1));
   std::filesystem::remove(program);
   std::filesystem::remove(program + ".log");
+}
+
+TEST(Process, FindsADaemonWithoutItsPidFile) {
+  const std::string duration = "1000." + std::to_string(::getpid());
+  EXPECT_EQ(find_daemon("/nonexistent", "sleep", duration), 0);
+  ChildProcess child = ChildProcess::spawn({.arguments = {"sleep", duration}}).value();
+  // The kernel renames the process a moment after the spawn has returned.
+  EXPECT_TRUE(test::Eventually()([&] { return find_daemon("/nonexistent", "sleep", duration) == child.pid(); }));
+  EXPECT_EQ(find_daemon("/nonexistent", "etcd", duration), 0);
+  child.terminate(seconds(1));
 }
 
 TEST(Process, ReadsPidFiles) {

@@ -209,14 +209,7 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
 }
 
 pid_t running_containerd(const std::string& folder) {
-  const pid_t pid = linux::read_pid_file(folder + "/containerd.pid");
-  if (pid == 0) return 0;
-  // A process id may have been given to another program since.
-  std::vector<std::string> words = linux::command_line_of(pid);
-  for (const std::string& word : words) {
-    if (word == folder + "/config.toml") return pid;
-  }
-  return 0;
+  return linux::find_daemon(folder + "/containerd.pid", "containerd", folder + "/config.toml");
 }
 
 Containerd::Containerd(const std::string& folder)
@@ -263,7 +256,6 @@ Status Containerd::launch() {
   (void)linux::write_existing(fmt::format("/proc/{}/oom_score_adj", pid_), kOomScoreAdjustment);
   Status noted = linux::replace_file(pid_file_, fmt::format("{}\n", pid_), 0644);
   if (!noted.ok()) {
-    // Nobody would find it, and the next one would run beside it.
     child.terminate(kStopGrace);
     pid_ = 0;
   }
