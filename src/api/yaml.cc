@@ -262,6 +262,18 @@ class ViewBuffer : public std::streambuf {
   }
 };
 
+/// LF, or a CR that no LF follows. The CR of UTF-16, which has a zero byte beside it, is left to the library.
+bool is_line_break(std::string_view text, size_t at) {
+  if (text[at] != '\r') return text[at] == '\n';
+  const bool is_wide = (at > 0 && text[at - 1] == '\0') || text.substr(at + 1).starts_with('\0');
+  return !is_wide && !text.substr(at + 1).starts_with('\n');
+}
+
+size_t line_end(std::string_view text, size_t from) {
+  while (from < text.size() && !is_line_break(text, from)) ++from;
+  return from;
+}
+
 bool looks_like_json(std::string_view text) {
   const size_t first = text.find_first_not_of(" \t\r\n");
   return first != std::string_view::npos && text[first] == '{';
@@ -330,12 +342,23 @@ Result<Value> parse_yaml(std::string_view yaml, std::vector<std::string>* repeat
   if (std::ranges::count_if(yaml, [](char c) { return c == '[' || c == '{' || c == ','; }) > kMaxFlowMarks) {
     return conversion_error(0, "the document has more than 200000 brackets and commas: send it as JSON");
   }
+  // The library does not take a lone CR for a line break, so a leading comment would hide the whole document.
+  std::string with_line_feeds;
+  for (size_t at = yaml.find('\r'); at != std::string_view::npos; at = yaml.find('\r', at + 1)) {
+    if (!is_line_break(yaml, at)) continue;
+    if (with_line_feeds.empty()) with_line_feeds = yaml;
+    with_line_feeds[at] = '\n';
+  }
   try {
-    ViewBuffer buffer(yaml);
+    ViewBuffer buffer(with_line_feeds.empty() ? yaml : with_line_feeds);
     std::istream stream(&buffer);
     YAML::Parser parser(stream);
     Builder builder(repeated);
     parser.HandleNextDocument(builder);
+    // split_yaml_documents does not see the separators of such a file.
+    if (Builder next(nullptr); yaml.find('\0') != std::string_view::npos && parser.HandleNextDocument(next)) {
+      return conversion_error(0, "several documents in UTF-16: save the file as UTF-8");
+    }
     return builder.take();
   } catch (const YamlError& error) {
     return conversion_error(error.line, error.message);
@@ -353,11 +376,12 @@ Result<std::string> yaml_to_json(std::string_view yaml, std::vector<std::string>
 }
 
 std::vector<std::string_view> split_yaml_documents(std::string_view yaml) {
+  if (yaml.starts_with("\xEF\xBB\xBF")) yaml.remove_prefix(3);
   std::vector<std::string_view> documents;
   auto keep = [&](std::string_view document) {
     bool blank = true;
     for (size_t at = 0; at < document.size() && blank;) {
-      size_t end = std::min(document.find('\n', at), document.size());
+      size_t end = line_end(document, at);
       size_t text = document.find_first_not_of(" \t\r", at);
       blank = text >= end || document[text] == '#';
       at = end + 1;
@@ -366,7 +390,7 @@ std::vector<std::string_view> split_yaml_documents(std::string_view yaml) {
   };
   size_t start = 0;
   for (size_t line = 0; line < yaml.size();) {
-    size_t end = std::min(yaml.find('\n', line), yaml.size());
+    size_t end = line_end(yaml, line);
     std::string_view text = yaml.substr(line, end - line);
     if (text.starts_with("---") && (text.size() == 3 || text[3] == ' ' || text[3] == '\t' || text[3] == '\r')) {
       keep(yaml.substr(start, line - start));

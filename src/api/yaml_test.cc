@@ -101,6 +101,22 @@ TEST(YamlTest, RepeatedKeysAreNotedOnRequest) {
   EXPECT_TRUE(repeated.empty());
 }
 
+TEST(YamlTest, ALoneCarriageReturnEndsALine) {
+  EXPECT_EQ(*yaml_to_json("# note\ra: 1\rb: 2\r\nc: 3"), R"({"a":1,"b":2,"c":3})");
+  EXPECT_EQ(split_yaml_documents("# note\ra: 1\r---\rb: 2\r").size(), 2U);
+}
+
+TEST(YamlTest, FilesFromWindowsAreReadWholeOrRefused) {
+  const auto utf16 = [](std::string_view text) {
+    std::string wide = "\xFF\xFE";
+    for (const char each : text) wide += {each, '\0'};
+    return wide;
+  };
+  EXPECT_EQ(*yaml_to_json(utf16("a: 1\r\nb: 2\r\n")), R"({"a":1,"b":2})");
+  EXPECT_FALSE(parse_yaml(utf16("a: 1\r\n---\r\nb: 2\r\n")).ok());
+  EXPECT_EQ(split_yaml_documents("\xEF\xBB\xBF# note\n---\na: 1\n").size(), 1U);
+}
+
 TEST(YamlTest, SurvivesBombs) {
   std::string laughs = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n";
   for (int i = 1; i < 10; ++i) {

@@ -119,9 +119,9 @@ TEST(Bearer, IsNotPassedOn) {
 
 TEST(TokenFile, MapsTokensToUsers) {
   auto file = TokenFileAuthenticator::parse(
-      "# tokens\n\n"
+      "\xEF\xBB\xBF# tokens\n\n"
       "t0ken,jane,u1,\"dev,ops\"\r\n"
-      " spaced , bob , u2 \n"
+      " spaced , bob , u2 \r"
       "\"with,comma\",carl,u3,single\n");
   ASSERT_TRUE(file.ok()) << file.status().to_string();
   auto jane = (*file)->authenticate(with_token("t0ken"));

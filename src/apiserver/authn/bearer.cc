@@ -86,11 +86,15 @@ void remove_credentials(net::Headers& headers) {
 
 Result<std::shared_ptr<TokenFileAuthenticator>> TokenFileAuthenticator::parse(std::string_view text) {
   auto authenticator = std::make_shared<TokenFileAuthenticator>();
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // Spreadsheets write a byte order mark.
+  if (text.find('\0') != std::string_view::npos) {
+    return Status::bad_request("the token file has zero bytes, as UTF-16 does: save it as UTF-8");
+  }
   int number = 0;
   while (!text.empty()) {
-    size_t end = std::min(text.find('\n'), text.size());
+    const size_t end = std::min(text.find_first_of("\r\n"), text.size());
     std::string_view line = trim(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    text.remove_prefix(std::min(end + (text.substr(end).starts_with("\r\n") ? 2 : 1), text.size()));
     ++number;
     if (line.empty() || line.front() == '#') continue;
     std::vector<std::string> fields = fields_of(line);
