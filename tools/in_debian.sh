@@ -22,6 +22,8 @@ if [ ! -d "$root" ]; then
   mv "$root.new" "$root"
 fi
 rsync --archive --no-owner --no-group --delete --exclude=/build ./ "$root/trireme/"
+# The API's type packages are the same for every release, so they need no second download.
+[ ! -d build/upstream ] || rsync --archive --mkpath build/upstream "$root/trireme/build/"
 cp --dereference /etc/resolv.conf /etc/hosts "$root/etc/"
 # The mounts end with the command, because they are in a namespace of its own.
 # shellcheck disable=SC2016  # for the inner shell
