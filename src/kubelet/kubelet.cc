@@ -36,7 +36,7 @@ constexpr std::chrono::seconds kStartRetry{1};
 constexpr std::chrono::milliseconds kQuickStartRetry{100};
 constexpr int kQuickStartAttempts = 20;  // A runtime that is started together with the kubelet needs a moment.
 
-PullSettings pull_settings(const KubeletOptions& options, CredentialProviders providers) {
+PullSettings pull_settings(const KubeletOptions& options, CredentialProviders providers, UnpackJournal* journal) {
   const char* const home = std::getenv("HOME");
   return {options.serialize_image_pulls ? 1 : options.max_parallel_image_pulls,
           {options.root_dir + "/config.json", std::string(home != nullptr ? home : "/root") + "/.docker/config.json"},
@@ -44,7 +44,8 @@ PullSettings pull_settings(const KubeletOptions& options, CredentialProviders pr
           options.registry_qps,
           options.registry_burst,
           {options.image_pull_credentials_verification_policy, options.preloaded_images_verification_allowlist,
-           options.root_dir + "/pulled-images"}};
+           options.root_dir + "/pulled-images"},
+          journal};
 }
 
 std::shared_ptr<cri::Runtime> measured_runtime(const std::string& endpoint, std::shared_ptr<KubeletMetrics> metrics) {
@@ -67,7 +68,7 @@ class KubeletImpl final : public Kubelet {
                                       : measured_runtime(options_.container_runtime_endpoint, metrics_)),
         factory_(raw_client_, clock_),
         images_(runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
-                pull_settings(options_, std::move(providers))) {
+                pull_settings(options_, std::move(providers), &unpack_journal_)) {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
@@ -211,6 +212,15 @@ class KubeletImpl final : public Kubelet {
     });
   }
 
+  Result<std::vector<std::string>> import_archive(const std::string& archive) {
+    Result<std::vector<std::string>> images = std::vector<std::string>();
+    unpack_journal_.protect([&] {
+      images = containerd_import(options_.container_runtime_endpoint)(archive);
+      return true;  // A failed import may have unpacked some of its images.
+    });
+    return images;
+  }
+
   /// Completes `node_` with what depends on the runtime. Nothing else reads those parts before this has succeeded.
   Status connect_runtime() {
     TRY_ASSIGN(RuntimeInfo runtime, check_runtime(*runtime_, options_.container_runtime_endpoint));
@@ -219,6 +229,7 @@ class KubeletImpl final : public Kubelet {
       if (!found.v2())
         return Status::bad_request("the machine has control groups v1: boot it with v2, or set failCgroupV1: false");
     }
+    TRY(unpack_journal_.recover());
     node_.runtime_name = runtime.version.runtime_name;
     node_.features = std::move(runtime.features);
     const auto allocatable = node_allocatable(machine_facts());
@@ -311,7 +322,10 @@ class KubeletImpl final : public Kubelet {
   NodeAgent node_agent_{options_, options_.node_name,         machine_, addresses_, client_, runtime_, clock_,
                         &events_, [this] { return report(); }};
   RuntimeObserver observer_{runtime_};
-  ImageFolder image_folder_{options_.images_dir, runtime_, containerd_import(options_.container_runtime_endpoint)};
+  UnpackJournal unpack_journal_{options_.root_dir + "/unpacking", machine_.boot_id, runtime_,
+                                [this] { return release_containerd_leases(options_.container_runtime_endpoint); }};
+  ImageFolder image_folder_{options_.images_dir, runtime_,
+                            [this](const std::string& archive) { return import_archive(archive); }};
   ImageManager images_;
   ObjectSource objects_{client_, clock_, [this](const std::string& uid) { manager_.volumes_changed(uid); },
                         static_cast<size_t>(options_.max_pod_references)};

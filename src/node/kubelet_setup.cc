@@ -22,8 +22,8 @@ namespace {
 using kubelet::KubeletOptions;
 
 /// What the kubelet and its plugins create below its root. Settings and seccomp profiles are the administrator's.
-constexpr const char* kKubeletEntries[] = {"pods",           "plugins",       "plugins_registry",
-                                           "device-plugins", "pod-resources", "pulled-images"};
+constexpr const char* kKubeletEntries[] = {"pods",          "plugins",       "plugins_registry", "device-plugins",
+                                           "pod-resources", "pulled-images", "unpacking"};
 
 std::string folders_file(const config::ClusterOptions& options) { return options.data_dir + "/kubelet-folders"; }
 

@@ -6,13 +6,19 @@ import random
 import threading
 import time
 
-from bench import DATA, container_of
+from bench import DATA, JOURNAL, container_of
 from inputs import archive_of, sha256
 from machine import Failure
 
 # The step of a round after which the power is cut, and the longest delay: about as long as the next step takes under emulation.
-MOMENTS = {"the archive was added": 6.0, "the pod was created": 15.0, "the pod became Ready": 3.0}
+MOMENTS = {"the archive was added": 6.0, "the layer was unpacked": 1.0, "the pod was created": 15.0, "the pod became Ready": 3.0}
 MOST_WRITES = 2000
+# Holds the service between containerd's import and its own sync.
+HOLD_AFTER_IMPORT = """pid=$(systemctl show --property=MainPID --value trireme)
+{add}
+timeout 60 sh -c 'until pgrep -x ctr; do :; done'
+kill -STOP $pid
+while pgrep -x --runstates R,S,D ctr; do sleep 0.2; done"""
 
 # The pod is Ready only if the new layer is whole and its first line is on the disk.
 MANIFESTS = """apiVersion: v1
@@ -66,7 +72,7 @@ class Writer(threading.Thread):
 
 
 def plan(seed, count):
-    """The moment and the delay of each cut. Any three cuts in a row from the first have all moments."""
+    """The moment and the delay of each cut. No moment comes again before all others have come."""
     dice = random.Random(seed)
     cuts = []
     while len(cuts) < count:
@@ -87,9 +93,10 @@ def run_round(bench, name, moment, delay, writes):
     writer = Writer(machine.api(), name)
     writer.start()
     # Only the archive is synced. A sync of the whole disk would hide what the program fails to sync.
-    machine.run(f"cat >{DATA}/images/.new; sync {DATA}/images/.new; mv {DATA}/images/.new {archive}; sync {DATA}/images",
+    add = f"cat >{DATA}/images/.new; sync {DATA}/images/.new; mv {DATA}/images/.new {archive}; sync {DATA}/images"
+    machine.run(HOLD_AFTER_IMPORT.format(add=add) if moment == "the layer was unpacked" else add,
                 data=archive_of({f"example.test/{name}:1": bench.images["busybox"].with_file("payload", payload)}))
-    if moment != "the archive was added":
+    if moment.startswith("the pod"):
         machine.wait(imported, 0.2)
         bench.api.create(manifests)
         pod = bench.api.get(f"pods/{name}")
@@ -115,6 +122,8 @@ def run_round(bench, name, moment, delay, writes):
     else:
         bench.wait("the archive is imported", imported)
         bench.api.create(manifests)
+    if moment == "the layer was unpacked":
+        bench.check("the unsynced image was removed", "Removing an image" in machine.run(JOURNAL))
     boots = f"{DATA}/volumes/*{name}*/boots"
     bench.wait(f"{name} runs from a whole image", f"grep -qxFf /proc/sys/kernel/random/boot_id {boots}")
     if first_boot:

@@ -15,7 +15,6 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "kubelet/images/sync_images.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
@@ -47,6 +46,12 @@ std::set<std::string> words_of(const std::string& text) {
   std::set<std::string> words;
   for (std::string word; stream >> word;) words.insert(std::move(word));
   return words;
+}
+
+Result<std::string> run_ctr(std::string_view endpoint, const char* command, std::vector<std::string> words) {
+  if (endpoint.starts_with("unix://")) endpoint.remove_prefix(std::string_view("unix://").size());
+  words.insert(words.begin(), {"ctr", "--address", std::string(endpoint), "--namespace", "k8s.io", command});
+  return linux::run_program(words);
 }
 
 }  // namespace
@@ -106,7 +111,6 @@ void ImageFolder::import_archive(const std::string& name) {
     return;
   }
   archive->images = std::move(*images);
-  sync_images(*runtime_);
   // containerd's CRI part learns of an import by an event.
   eventually([&] { return runtime_has(archive->images); });
   log::info("Images imported", {{"archive", path}, {"images", fmt::format("{}", fmt::join(archive->images, ", "))}});
@@ -153,13 +157,8 @@ void ImageFolder::write_record_locked() const {
 }
 
 ImageFolder::Import containerd_import(const std::string& endpoint) {
-  std::string socket = endpoint;
-  if (socket.starts_with("unix://")) socket.erase(0, std::string_view("unix://").size());
-  return [socket](const std::string& archive) -> Result<std::vector<std::string>> {
-    const auto ctr = [&](std::vector<std::string> words) {
-      words.insert(words.begin(), {"ctr", "--address", socket, "--namespace", "k8s.io", "images"});
-      return linux::run_program(words);
-    };
+  return [endpoint](const std::string& archive) -> Result<std::vector<std::string>> {
+    const auto ctr = [&](std::vector<std::string> words) { return run_ctr(endpoint, "images", std::move(words)); };
     std::string tar = archive;
     if (is_compressed(archive)) {
       tar = archive.substr(0, archive.rfind('/')) + std::string(kUnpacked);
@@ -181,6 +180,15 @@ ImageFolder::Import containerd_import(const std::string& endpoint) {
     if (images.empty()) return Status::bad_request("no image in it has a name; `docker save NAME` writes one");
     return images;
   };
+}
+
+Status release_containerd_leases(const std::string& endpoint) {
+  TRY_ASSIGN(const std::string leases,
+             run_ctr(endpoint, "leases", {"list", "--quiet", R"(labels."containerd.io/gc.expire")"}));
+  for (const std::string& lease : words_of(leases)) {
+    TRY(run_ctr(endpoint, "leases", {"delete", "--sync", "--", lease}).status());
+  }
+  return {};
 }
 
 }  // namespace trireme::kubelet

@@ -59,4 +59,7 @@ class ImageFolder {
 /// Imports into the containerd at `endpoint` ("unix:///run/containerd/containerd.sock"), by its own client `ctr`.
 ImageFolder::Import containerd_import(const std::string& endpoint);
 
+/// Deletes the leases by which that containerd keeps the layers of an unfinished pull or import for a day.
+Status release_containerd_leases(const std::string& endpoint);
+
 }  // namespace trireme::kubelet

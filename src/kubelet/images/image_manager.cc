@@ -6,7 +6,6 @@
 
 #include "base/log.h"
 #include "kubelet/images/credentials.h"
-#include "kubelet/images/sync_images.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -81,12 +80,19 @@ Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::A
   ++pulls_;
   lock.unlock();
   Result<std::string> result(Status::internal("no login was tried"));
-  if (logins.empty()) result = runtime_->pull_image(name.to_string(), nullptr, &sandbox, stop);
-  for (const cri::AuthConfig& login : logins) {
-    result = runtime_->pull_image(name.to_string(), &login, &sandbox, stop);
-    if (result.ok() || stop.stop_requested()) break;
+  const auto try_logins = [&] {
+    if (logins.empty()) result = runtime_->pull_image(name.to_string(), nullptr, &sandbox, stop);
+    for (const cri::AuthConfig& login : logins) {
+      result = runtime_->pull_image(name.to_string(), &login, &sandbox, stop);
+      if (result.ok() || stop.stop_requested()) break;
+    }
+    return result.ok();
+  };
+  if (settings_.journal != nullptr) {
+    settings_.journal->protect(try_logins);
+  } else {
+    try_logins();
   }
-  if (result.ok()) sync_images(*runtime_);
   lock.lock();
   --pulls_;
   pull_ended_.notify_all();

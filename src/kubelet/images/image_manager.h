@@ -19,6 +19,7 @@
 #include "kubelet/images/image_folder.h"
 #include "kubelet/images/image_name.h"
 #include "kubelet/images/pull_verification.h"
+#include "kubelet/images/unpack_journal.h"
 #include "kubelet/support/backoff.h"
 
 namespace trireme::kubelet {
@@ -51,6 +52,7 @@ struct PullSettings {
   int per_second = 0;  ///< Pulls that may begin; zero or less: any number.
   int burst = 1;
   PullVerification verification = {};
+  UnpackJournal* journal = nullptr;
 };
 
 /// Makes sure that images are on the node, by pull policy and with back-off (10 s doubling to 5 min). Thread-safe;
