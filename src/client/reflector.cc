@@ -165,6 +165,8 @@ Reflector::Next Reflector::after(const Status& status) {
     backoff_ = std::max(backoff_, kFirstBackoff);
     return Next::kNow;
   }
+  // A server that returns from a restore answers so. The delay that its outage has built up must not hold up the list.
+  if (expired(status) && listed_ && failures_ >= kReportedFailure) backoff_ = kFirstBackoff;
   if (expired(status) || status.is(Reason::kNotFound)) {
     listed_ = false;
   }

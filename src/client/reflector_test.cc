@@ -155,6 +155,22 @@ TEST_F(ReflectorTest, AnUnreachableServerIsTriedAgainWithoutListing) {
   EXPECT_TRUE(pods_.get("default", "b"));
 }
 
+TEST_F(ReflectorTest, ARestoredServerIsListedSoonAfterALongOutage) {
+  constexpr size_t kFailures = 7;
+  wire_->answer(list_of("5", {}));
+  for (size_t i = 0; i < kFailures; ++i) wire_->answer({503, {}, "down"});
+  wire_->answer({410, {}, R"({"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Expired","code":410})"});
+  wire_->answer(list_of("50", {pod_json("a", "45")}));
+  factory_.start();
+  for (size_t i = 0; i <= kFailures; ++i) {
+    ASSERT_TRUE(wire_->wait_for_requests(i + 2));
+    ASSERT_TRUE(clock_->wait_for_waiters(1));
+    clock_->advance(std::chrono::seconds(i < kFailures ? 60 : 2));
+  }
+  ASSERT_TRUE(wire_->wait_for_requests(kFailures + 4));
+  EXPECT_TRUE(pods_.get("default", "a"));
+}
+
 TEST_F(ReflectorTest, LateHandlersHearOfWhatIsThere) {
   wire_->answer(list_of("5", {pod_json("a", "3")}));
   factory_.start();
