@@ -12,6 +12,7 @@
 #include <mutex>
 #include <thread>
 #include <tuple>
+#include <utility>
 
 #include "api/endpoint_slices.h"
 #include "api/ingress_guards.h"
@@ -225,6 +226,9 @@ class IngressControllerImpl final : public IngressController {
       // What cannot be read just now is no reason to drop a certificate that was good.
       const auto before = secrets_.find(name);
       if (!secret.status().is(Reason::kNotFound) && before != secrets_.end()) return before->second;
+      if (secret.status().is(Reason::kServiceUnavailable) || secret.status().is(Reason::kTimeout)) {
+        unreachable_secret_ = secret.status().with_context(fmt::format("secret {}/{}", name.ns, name.name));
+      }
       out.problem = secret.status().is(Reason::kNotFound) ? "not found" : secret.status().message();
       return out;
     }
@@ -285,6 +289,9 @@ class IngressControllerImpl final : public IngressController {
 
   Status sync() {
     Inputs inputs = gather();
+    // The nginx of the last start has certificates that this process has yet to read.
+    const Status unreachable = std::exchange(unreachable_secret_, {});
+    if (!unreachable.ok() && applied_.empty() && nginx_->pid() != 0) return unreachable;
     const auto files = write_certificates(inputs.secrets);
     const auto text_of = [&](const Plan& plan) { return nginx_config(plan, settings(), files); };
     Plan plan = make_plan(inputs);
@@ -426,6 +433,7 @@ class IngressControllerImpl final : public IngressController {
   std::string applied_;  ///< That without the refused ones.
   std::map<ObjectName, std::string> refused_;
   std::map<ObjectName, TlsSecret> secrets_;
+  Status unreachable_secret_;  ///< Why `gather` could not ask for a secret.
   std::set<std::tuple<std::string, std::string, std::string>> told_;
   std::set<std::pair<std::string, int64_t>> synced_;
   std::atomic<int> reloads_ = 0;
