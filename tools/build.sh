@@ -8,6 +8,7 @@ preset=$1
 shift
 log=build/$preset.log
 mkdir -p build
+tools/fetch_api_packages.sh build/upstream
 # What is not tested need not be compiled: ./run asks for the programs only.
 if ! cmake --preset "$preset" >"$log" 2>&1; then
   tail -n 30 "$log" >&2

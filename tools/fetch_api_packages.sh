@@ -1,72 +1,46 @@
 #!/bin/sh
-# Makes Kubernetes' Go type packages available and prints the folder that holds them.
+# Downloads Kubernetes' Go type packages into FOLDER. The build takes the descriptions of `kubectl explain` from them.
 #
 #   fetch_api_packages.sh FOLDER
 #
-# Where Debian packages are installed that have all types of the API level (src/api/level.tsv), it prints their folder and
-# does nothing. Otherwise it downloads them into FOLDER, from the oldest suite of Debian that has them new enough: from the mirror that this machine's own apt
-# uses, with apt's signature checks, through a private apt configuration that leaves the machine's sources, lists and
-# package state alone. It may be interrupted and run again at any time.
+# It tries Debian's suites from the oldest on, and keeps the packages that describe the most fields of the API level. It uses
+# the mirror of this machine's own apt, with apt's signature checks, through a private apt configuration that leaves the machine's
+# sources, lists and package state alone. It may be interrupted and run again at any time.
+#
+# The build does not need the packages. If some descriptions cannot be had, the script says so and still succeeds.
 set -eu
 
-packages="golang-k8s-api-dev golang-k8s-apimachinery-dev golang-k8s-metrics-dev golang-github-kubernetes-cri-api-dev"
+packages="golang-k8s-api-dev golang-k8s-apimachinery-dev golang-k8s-metrics-dev"
 suites="trixie testing"
+keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 go_path=usr/share/gocode/src
-# One file of each package: what tells that it is there.
-probes="k8s.io/api/core/v1/types.go k8s.io/apimachinery/pkg/apis/meta/v1/types.go
-  k8s.io/metrics/pkg/apis/metrics/v1beta1/types.go k8s.io/cri-api/pkg/apis/runtime/v1/api.proto"
+tools=$(dirname "$0")
 
-fail() {
-  echo "fetch_api_packages: $*" >&2
-  exit 1
-}
-
-has_all() {
-  for probe in $probes; do
-    [ -f "$1/$probe" ] || return 1
-  done
-  python3 "$(dirname "$0")/apigen/apigen.py" --check "$1"
-}
-
-[ $# -eq 1 ] || fail "usage: fetch_api_packages.sh FOLDER"
-if has_all "/$go_path"; then
-  echo "/$go_path"
-  exit 0
+if [ $# -ne 1 ]; then
+  echo "usage: fetch_api_packages.sh FOLDER" >&2
+  exit 2
 fi
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)
-if has_all "$folder/$go_path"; then
-  echo "$folder/$go_path"
-  exit 0
-fi
-
-# Parallel builds wait for each other here; the lock ends with this process.
-exec 9>"$folder/.lock"
-flock 9
-if has_all "$folder/$go_path"; then
-  echo "$folder/$go_path"
-  exit 0
-fi
-
-command -v apt-get >/dev/null || fail "apt-get is missing: install the packages $packages of Debian's suites $suites by other means"
-# The mirror of the machine's own Debian archive: not its security, updates or third-party repositories.
-# shellcheck disable=SC2016  # apt's own placeholders
-mirror=$(apt-get indextargets --format '$(REPO_URI) $(ORIGIN) $(LABEL) $(COMPONENT)' |
-  awk '$2 == "Debian" && $3 == "Debian" && $4 == "main" { print $1; exit }')
-if [ -z "$mirror" ]; then
-  # shellcheck disable=SC2016
-  mirror=$(apt-get indextargets --format '$(REPO_URI) $(COMPONENT)' | awk '$2 == "main" { print $1; exit }')
-fi
-[ -n "$mirror" ] || fail "apt has no Debian mirror configured, or 'apt-get update' never ran"
-keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-[ -f "$keyring" ] || fail "$keyring is missing: install debian-archive-keyring"
-
 work="$folder/.work"
-rm -rf "$work"
-mkdir -p "$work/sources.d" "$work/lists/partial" "$work/cache/archives/partial" "$work/download" "$work/unpacked"
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
-: >"$work/status"
+
+undescribed() { # undescribed FOLDER : how many fields the packages in it, or else the installed ones, do not describe
+  python3 "$tools/apigen/apigen.py" --undescribed "$1/$go_path" "/$go_path" | wc -l
+}
+
+finish() { # finish REASON
+  [ "$missing" -eq 0 ] || echo "Note: kubectl explain will have no description of $missing fields, because $1." >&2
+  exit 0
+}
+
+# The mirror of the machine's own Debian archive: not its security, updates or third-party repositories.
+find_mirror() {
+  # shellcheck disable=SC2016  # apt's own placeholders
+  apt-get indextargets --format '$(REPO_URI) $(ORIGIN) $(LABEL) $(COMPONENT)' |
+    awk '$2 == "Debian" && $3 == "Debian" && $4 == "main" { print $1; found = 1; exit }
+         $NF == "main" && !other { other = $1 }
+         END { if (!found) print other }'
+}
 
 private_apt() {
   apt-get -q -o Dir::Etc::SourceList=/dev/null -o Dir::Etc::SourceParts="$work/sources.d" \
@@ -76,33 +50,47 @@ private_apt() {
 }
 
 fetch() { # fetch SUITE : unpacks its packages into $work/unpacked
-  echo "Fetching the Kubernetes type packages of Debian $1 through the machine's own mirror" >&2
+  echo "Fetching the descriptions of the Kubernetes API from Debian $1 through the machine's own mirror" >&2
+  rm -rf "$work"
+  mkdir -p "$work/sources.d" "$work/lists/partial" "$work/cache/archives/partial" "$work/download" "$work/unpacked"
+  : >"$work/status"
   echo "deb [signed-by=$keyring] $mirror $1 main" >"$work/sources.d/suite.list"
-  if ! private_apt update >"$work/log" 2>&1 || grep -q '^\(W\|Err\)' "$work/log"; then
-    cat "$work/log" >&2
-    fail "cannot read the package lists of Debian $1 from the configured mirror (is this machine offline?)"
-  fi
-  rm -rf "$work"/download/* "$work"/unpacked/*
+  private_apt update >"$folder/$1.log" 2>&1 && ! grep -q '^\(W\|Err\)' "$folder/$1.log" || return
   # shellcheck disable=SC2086  # the list is meant to be split
-  (cd "$work/download" && private_apt download $packages) >"$work/log" 2>&1 || {
-    cat "$work/log" >&2
-    fail "cannot download the type packages"
-  }
+  (cd "$work/download" && private_apt download $packages) >>"$folder/$1.log" 2>&1 || return
   for package in "$work"/download/*.deb; do
-    dpkg-deb -x "$package" "$work/unpacked"
+    dpkg-deb -x "$package" "$work/unpacked" || return
   done
 }
 
-found=""
+# Parallel builds wait for each other here; the lock ends with this process.
+exec 9>"$folder/.lock"
+flock 9
+missing=$(undescribed "$folder")
+# All suites are asked once for each release of the API.
+asked="$folder/asked-for-$(awk '$1 == "level" { print $3 }' "$tools/../src/api/level.tsv")"
+reason="Debian's Go packages do not have them"
+[ "$missing" -gt 0 ] && [ ! -e "$asked" ] || finish "$reason"
+command -v apt-get >/dev/null && [ -f "$keyring" ] || finish "apt-get or debian-archive-keyring is not installed"
+mirror=$(find_mirror)
+[ -n "$mirror" ] || finish "apt has no Debian mirror, or 'apt-get update' never ran"
+
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT TERM
+failed=""
 for suite in $suites; do
-  fetch "$suite"
-  if has_all "$work/unpacked/$go_path"; then
-    found=$suite
-    break
+  if ! fetch "$suite"; then
+    failed=$suite
+    continue
   fi
+  left=$(undescribed "$work/unpacked")
+  if [ "$left" -lt "$missing" ]; then
+    rm -rf "${folder:?}/usr"
+    mv "$work/unpacked/usr" "$folder/usr" # The rename makes the folder appear whole.
+    missing=$left
+  fi
+  [ "$missing" -gt 0 ] || exit 0
 done
-[ -n "$found" ] || fail "the packages of none of the suites $suites have all types of the API level"
-# The old folder, if any, is incomplete; the rename makes the new one appear whole.
-rm -rf "${folder:?}/usr"
-mv "$work/unpacked/usr" "$folder/usr"
-echo "$folder/$go_path"
+[ -z "$failed" ] || finish "the packages of Debian $failed could not be fetched (see $folder/$failed.log)"
+: >"$asked"
+finish "$reason"

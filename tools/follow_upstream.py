@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Starts upstream's kube-apiserver, writes the API level that it serves, and prints what differs from the committed one.
 
-    tools/follow_upstream.py [PROGRAMS] [--write [FILE]] [--go ROOT]
+    tools/follow_upstream.py [PROGRAMS] [--write --go ROOT]
 
 PROGRAMS is a folder with kube-apiserver (default: that of the differential tests).
+ROOT holds the Go type packages of the same release or a newer one.
 Without --write nothing is written, and the exit code is 1 when something differs. docs/api-level.md says how a release is followed.
 """
 
@@ -21,6 +22,7 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tools/apigen"), str(ROOT / "test/differential"), str(ROOT / "test/scripts")]
 
 import level  # noqa: E402
+import structs  # noqa: E402
 from cluster.processes import SKIPPED  # noqa: E402
 from differential import clusters, schema  # noqa: E402
 from model import Model  # noqa: E402
@@ -159,15 +161,14 @@ def admission_plugins(programs):
 
 
 def observe(server, programs, model, committed):
+    """`model`: the Go packages, which name the feature gates of fields. Without them the committed gates stay."""
     published = schema.Schemas(server)
-    types, fields = types_and_fields(published.named, model.feature_gates())
+    committed_gates = {name: level.split_facts(facts).get("gate") for name, facts in committed["field"].items()}
+    types, fields = types_and_fields(published.named, model.feature_gates() if model else committed_gates)
     # No server describes options, tables and the bodies of webhooks. They stay as they are committed.
-    for name, members in model.members().items():
-        if name in types or (committed and committed["type"].get(name) != "unpublished"):
-            continue
-        types[name] = "unpublished"
-        kept = {field: facts for field, facts in committed.get("field", {}).items() if field.rpartition(".")[0] == name}
-        fields |= kept if committed else {f"{name}.{member}": "" for member in members}
+    unpublished = {name for name, facts in committed["type"].items() if facts == "unpublished" and name not in types}
+    types |= {name: "unpublished" for name in committed["type"] if name in unpublished}
+    fields |= {name: facts for name, facts in committed["field"].items() if name.rpartition(".")[0] in unpublished}
     defaults, validation = defaults_and_validation(server, published.kinds)
     roles, bindings = roles_and_bindings(server)
     gates, metrics = gates_and_metrics(server)
@@ -188,25 +189,28 @@ def observe(server, programs, model, committed):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", nargs="?", type=pathlib.Path)
-    parser.add_argument("--write", nargs="?", const=level.TABLE, metavar="FILE", help="default: the committed table")
-    parser.add_argument("--go", metavar="ROOT", help="Go type packages that name the fields' feature gates (default: the build's)")
+    parser.add_argument("--write", action="store_true", help="rewrite level.tsv and structs.tsv")
+    parser.add_argument("--go", metavar="ROOT", help="Go type packages, for feature gates, protobuf numbers and constants")
     options = parser.parse_args()
+    if options.write and not options.go:
+        parser.error("--write needs --go")
     programs = options.programs.resolve() if options.programs else clusters.upstream_programs()[0]
     if programs is None or not (programs / "kube-apiserver").exists() or not shutil.which("etcd"):
         print("skipped: needs a folder with kube-apiserver (conda-forge: kubernetes-server), and etcd (Debian: etcd-server)")
         return SKIPPED
-    go_root = options.go or subprocess.run([ROOT / "tools/fetch_api_packages.sh", ROOT / "build/upstream"], check=True,
-                                           stdout=subprocess.PIPE, text=True).stdout.strip()
-    committed = level.read() if level.TABLE.exists() else {}
+    model = Model([options.go]) if options.go else None
+    committed = level.read()
     with tempfile.TemporaryDirectory() as folder:
         server = clusters.Upstream(pathlib.Path(folder) / "upstream", programs)
         with clusters.stopped_afterwards([server]):
             server.start(controllers=False)
-            observed = observe(server, programs, Model([go_root]), committed)
+            observed = observe(server, programs, model, committed)
     changes = level.changes(committed, observed)
     print("\n".join(changes) or "no difference")
     if options.write:
-        level.write(observed, options.write)
+        level.write(observed, level.TABLE)
+        level.write(model.structs_table(observed), structs.TABLE, structs.HEADER)
+        sys.stderr.writelines(f"left out: {reason}\n" for reason in model.unread)
     return 1 if changes and not options.write else 0
 
 

@@ -21,7 +21,6 @@ fuzz_one() {
 }
 
 tools/install_deps.sh build sanitize
-tools/fetch_api_packages.sh build/upstream >/dev/null
 tools/build.sh fuzz fuzzers
 mkdir -p build/fuzz/findings
 if [ $# -eq 0 ]; then

@@ -55,7 +55,6 @@ tools/install_deps.sh package >&2
 # In a clean Debian the program of the run before may be out of date.
 if [ -z "$program" ] && { [ ! -x "build/$preset/bin/trireme" ] || [ -n "${TRIREME_IN_DEBIAN:-}" ]; }; then
   tools/install_deps.sh build "${cross[@]}" >&2
-  tools/fetch_api_packages.sh build/upstream >&2
   tools/build.sh "$preset" trireme >&2
 fi
 program=${program:-build/$preset/bin/trireme}

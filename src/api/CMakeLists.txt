@@ -1,4 +1,4 @@
-# The generated types: tools/apigen reads the Go type packages and writes structs and tables into the build folder.
+# The generated types: tools/apigen reads level.tsv and structs.tsv, and writes structs and tables into the build folder.
 find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
 pkg_check_modules(RE2 REQUIRED IMPORTED_TARGET re2)
 find_package(simdjson REQUIRED)
@@ -6,27 +6,29 @@ find_package(yaml-cpp REQUIRED)
 find_package(date REQUIRED)
 
 set(apigen "${CMAKE_SOURCE_DIR}/tools/apigen/apigen.py")
-set(TRIREME_GO_SOURCES "" CACHE PATH "Root of the Go type packages; found or fetched when empty")
+# The Go packages add descriptions and test fixtures. tools/build.sh fetches them where it can.
+set(TRIREME_GO_SOURCES "" CACHE PATH "Root of Kubernetes' Go type packages; when empty, the fetched or installed ones")
 set(go_sources "${TRIREME_GO_SOURCES}")
-if(NOT go_sources)
-  execute_process(COMMAND "${CMAKE_SOURCE_DIR}/tools/fetch_api_packages.sh" "${CMAKE_SOURCE_DIR}/build/upstream"
-                  OUTPUT_VARIABLE go_sources OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-endif()
+foreach(candidate "${CMAKE_SOURCE_DIR}/build/upstream/usr/share/gocode/src" "/usr/share/gocode/src")
+  if(NOT go_sources AND EXISTS "${candidate}/k8s.io/api")
+    set(go_sources "${candidate}")
+  endif()
+endforeach()
 
 set(generated_dir "${CMAKE_BINARY_DIR}/gen/api/types")
 execute_process(COMMAND "${Python3_EXECUTABLE}" "${apigen}" --list-outputs
                 OUTPUT_VARIABLE generated OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND "${Python3_EXECUTABLE}" "${apigen}" --list-inputs "${go_sources}"
+execute_process(COMMAND "${Python3_EXECUTABLE}" "${apigen}" --list-inputs ${go_sources}
                 OUTPUT_VARIABLE generated_from OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
 string(REPLACE "\n" ";" generated "${generated}")
 string(REPLACE "\n" ";" generated_from "${generated_from}")
 list(TRANSFORM generated PREPEND "${generated_dir}/")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/tools/apigen/packages.py" level.tsv)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/tools/apigen/packages.py")
 
 add_custom_command(OUTPUT ${generated}
-                   COMMAND "${Python3_EXECUTABLE}" "${apigen}" --out "${generated_dir}" "${go_sources}"
+                   COMMAND "${Python3_EXECUTABLE}" "${apigen}" --out "${generated_dir}" ${go_sources}
                    DEPENDS ${generated_from}
-                   COMMENT "Generating the API types from ${go_sources}" VERBATIM)
+                   COMMENT "Generating the API types" VERBATIM)
 add_custom_target(trireme_api_generate DEPENDS ${generated})
 
 # What nearly every file includes, compiled once: a target of its own, since all modules from here on share it.

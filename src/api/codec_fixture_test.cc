@@ -17,7 +17,17 @@ namespace {
 namespace fs = std::filesystem;
 
 const fs::path kTestData = fs::path(TRIREME_GO_SOURCES) / "k8s.io/api/testdata";
-const std::string kLevelFolder = "v1." + std::to_string(Level::kNewest) + ".0";
+
+/// The newest release up to the API level whose fixtures the Go packages have; empty if there is none.
+std::string newest_folder() {
+  for (int minor = Level::kNewest; minor >= Level::kOldest; --minor) {
+    const std::string folder = "v1." + std::to_string(minor) + ".0";
+    if (fs::exists(kTestData / folder)) return folder;
+  }
+  return "";
+}
+
+const std::string kLevelFolder = newest_folder();
 
 std::string read_file(const fs::path& path) {
   std::ifstream stream(path, std::ios::binary);
@@ -76,7 +86,7 @@ std::vector<Fixture> fixtures(const std::string& folder) {
 /// A package has the fixtures of its last few releases only.
 class LevelFixtures : public testing::Test {
   void SetUp() override {
-    if (!fs::exists(kTestData / kLevelFolder)) GTEST_SKIP() << "the Go packages have no fixtures of " << kLevelFolder;
+    if (kLevelFolder.empty()) GTEST_SKIP() << "the Go packages are absent, or have no fixtures of a served release";
   }
 };
 
@@ -124,6 +134,7 @@ TEST_F(LevelFixtures, JsonAndProtobufHoldTheSameObject) {
 }
 
 TEST(CodecFixtures, EveryReleaseDecodes) {
+  if (!fs::exists(kTestData)) GTEST_SKIP() << "the Go packages are absent";
   for (const auto& release : fs::directory_iterator(kTestData)) {
     if (!release.is_directory()) continue;
     const std::string folder = release.path().filename().string();

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Generates the C++ API types of the API level (src/api/level.tsv) from Kubernetes' Go type packages.
+"""Generates the C++ API types from src/api/level.tsv and src/api/structs.tsv.
 
-    apigen.py --list-outputs | --list-inputs ROOT... | --check ROOT...
-    apigen.py --out DIR ROOT...
+    apigen.py --list-outputs | --list-inputs [ROOT...] | --undescribed [ROOT...]
+    apigen.py --out DIR [ROOT...]
 
-ROOT is a folder below which import paths lie (`ROOT/k8s.io/api/core/v1`); the first that has a package wins. Types
-that no upstream package has are under `types/` beside this tool, in the same form. Files whose text did not
-change keep their time stamp. See src/api/README.md for the mapping.
+The descriptions of types and fields come from Kubernetes' Go packages, if there are any. ROOT is a folder below which
+import paths lie (`ROOT/k8s.io/api/core/v1`); the first that has a package wins. Types that no upstream package has are under
+`types/` beside this tool, in the same form. Files whose text did not change keep their time stamp. See src/api/README.md for
+the mapping.
 """
 
 import argparse
@@ -18,6 +19,7 @@ sys.dont_write_bytecode = True
 import cpp_writer  # noqa: E402
 import level  # noqa: E402
 import packages as config  # noqa: E402
+import structs  # noqa: E402
 from go_parser import source_files  # noqa: E402
 from model import OWN_TYPES, Model  # noqa: E402
 
@@ -43,7 +45,7 @@ def inputs(roots):
             if (Path(root) / package.path).is_dir():
                 go_files += source_files(Path(root) / package.path)
                 break
-    return [*tool, level.TABLE, *go_files]
+    return [*tool, level.TABLE, structs.TABLE, *go_files]
 
 
 def _write_if_changed(path, text):
@@ -52,19 +54,18 @@ def _write_if_changed(path, text):
     path.write_text(text, encoding="utf-8")
 
 
-def served(roots, table):
-    """The types of the API level. Ends the program when the Go packages do not have all of them."""
+def load(table):
+    """Ends the program when the two tables disagree."""
     try:
-        model = Model(roots)
-        model.restrict(table)
-    except (FileNotFoundError, ValueError) as error:
+        return structs.Api(table)
+    except ValueError as error:
         sys.exit(f"apigen: {error}")
-    return model
 
 
 def generate(roots, directory):
     table = level.read()
-    model = served(roots, table)
+    model = load(table)
+    Model(roots).describe(model)
     directory.mkdir(parents=True, exist_ok=True)
     for package in config.PACKAGES:
         _write_if_changed(directory / f"{package.name}.h", cpp_writer.write_header(package, model))
@@ -78,7 +79,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--list-outputs", action="store_true", help="print the names of the files it writes")
     parser.add_argument("--list-inputs", action="store_true", help="print the paths of the files it reads")
-    parser.add_argument("--check", action="store_true", help="fail unless the Go sources have all that the API level needs")
+    parser.add_argument("--undescribed", action="store_true", help="print the fields that the Go sources do not describe")
     parser.add_argument("--out", type=Path, help="folder to write to")
     parser.add_argument("roots", nargs="*", help="folders of Go sources")
     arguments = parser.parse_args()
@@ -87,12 +88,12 @@ def main():
         print("\n".join(outputs()))
     elif arguments.list_inputs:
         print("\n".join(map(str, inputs(roots))))
-    elif arguments.check:
-        served(roots, level.read())
+    elif arguments.undescribed:
+        sys.stdout.writelines(f"{name}\n" for name in Model(roots).describe(load(level.read())))
     elif arguments.out:
         generate(roots, arguments.out)
     else:
-        parser.error("one of --list-outputs, --list-inputs, --check or --out is needed")
+        parser.error("one of --list-outputs, --list-inputs, --undescribed or --out is needed")
 
 
 if __name__ == "__main__":

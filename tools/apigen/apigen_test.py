@@ -9,10 +9,12 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
+import apigen  # noqa: E402
 import level  # noqa: E402
+import structs  # noqa: E402
 from go_parser import evaluate_constants, parse_package  # noqa: E402
-from model import Model, description, markers, snake_case  # noqa: E402
-from packages import PACKAGES  # noqa: E402
+from model import Model, description, markers  # noqa: E402
+from structs import snake_case  # noqa: E402
 
 GO_SOURCES = os.environ.get("TRIREME_GO_SOURCES")
 
@@ -157,32 +159,58 @@ class LevelTest(unittest.TestCase):
                          ["type: 1", "  + a.v1.B", "field: 2", "  ~ a.v1.A.x  int32  ->  int64", "  - a.v1.A.y  string"])
 
 
-@unittest.skipUnless(GO_SOURCES, "needs the Go packages in TRIREME_GO_SOURCES")
-class RestrictTest(unittest.TestCase):
-    def setUp(self):
-        self.model = Model([GO_SOURCES])
-        self.table = level.read()
+def field_of(api, struct, name):
+    found = next(each for each in api.structs() if each.level_name == struct)
+    return next((each for each in found.members() if each.json_name == name), None)
 
-    def field(self, struct, name):
-        found = next(each for package in PACKAGES for each in self.model.structs(package) if each.level_name == struct)
-        return next((each for each in found.members() if each.json_name == name), None)
 
-    def test_the_level_decides_over_newer_packages(self):
-        del self.table["field"]["core.v1.PodSpec.hostUsers"]
-        del self.table["field"]["core.v1.Volume.image"]  # of an inlined struct
-        self.table["field"]["core.v1.PodSpec.restartPolicy"] = "string enum=Always,Never"
-        self.table["field"]["core.v1.PodSpec.volumes"] = "[]core.v1.Volume list=atomic"
-        self.model.restrict(self.table)
-        self.assertIsNone(self.field("core.v1.PodSpec", "hostUsers"))
-        self.assertIsNone(self.field("core.v1.Volume", "image"))
-        self.assertIsNotNone(self.field("core.v1.Volume", "emptyDir"))
-        self.assertEqual(self.field("core.v1.PodSpec", "restartPolicy").ref.enum.values, ["Always", "Never"])
-        self.assertEqual(self.field("core.v1.PodSpec", "volumes").list_map_keys, [])
+class TablesTest(unittest.TestCase):
+    def test_a_field_joins_the_facts_of_both_tables(self):
+        volumes = field_of(structs.Api(level.read()), "core.v1.PodSpec", "volumes")
+        self.assertEqual((str(volumes.ref), volumes.proto_number, volumes.list_map_keys), ("[]corev1.Volume", 1, ["name"]))
 
-    def test_older_packages_are_refused(self):
-        self.table["field"]["core.v1.PodSpec.future"] = "string"
+    def test_tables_that_list_different_fields_are_refused(self):
+        table = level.read()
+        table["field"]["core.v1.PodSpec.future"] = "string"
         with self.assertRaisesRegex(ValueError, "core.v1.PodSpec.future"):
-            self.model.restrict(self.table)
+            structs.Api(table)
+        table = level.read()
+        del table["field"]["core.v1.PodSpec.hostUsers"]
+        with self.assertRaisesRegex(ValueError, "core.v1.PodSpec.hostUsers"):
+            structs.Api(table)
+
+    def test_packages_that_lack_a_field_or_are_absent_change_only_descriptions(self):
+        source = """package v1
+// A pod's wishes.
+type PodSpec struct {
+\t// The node.
+\tNodeName string `json:"nodeName"`
+\tHostUsers unknown.Type `json:"hostUsers"`
+}
+"""
+        with tempfile.TemporaryDirectory() as name:
+            root = Path(name)
+            (root / "k8s.io/api/core/v1").mkdir(parents=True)
+            (root / "k8s.io/api/core/v1/types.go").write_text(source, encoding="utf-8")
+            api = structs.Api(level.read())
+            undescribed = Model([root]).describe(api)
+            self.assertEqual(field_of(api, "core.v1.PodSpec", "nodeName").doc, "The node.")
+            self.assertNotIn("core.v1.PodSpec.nodeName", undescribed)
+            self.assertIn("core.v1.PodSpec.hostUsers", undescribed)
+            apigen.generate([root], root / "some")
+            apigen.generate([], root / "none")
+            self.assertIn("host_users;", (root / "none/corev1.h").read_text())
+            self.assertEqual((root / "some/corev1.h").read_text(), (root / "none/corev1.h").read_text())
+
+    @unittest.skipUnless(GO_SOURCES, "needs the Go packages in TRIREME_GO_SOURCES")
+    def test_the_go_packages_number_fields_as_the_table_does(self):
+        def numbers(table):
+            return {name: level.split_facts(facts).get("proto") for name, facts in table["member"].items()}
+
+        committed = numbers(level.read(structs.TABLE))
+        read = numbers(Model([GO_SOURCES]).structs_table(level.read()))
+        self.assertGreater(len(read), 1000)
+        self.assertEqual(read, {name: committed.get(name) for name in read})
 
 
 class AtomicStructsTest(unittest.TestCase):

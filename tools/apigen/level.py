@@ -23,9 +23,9 @@ def read(path=TABLE):
     return table
 
 
-def write(table, path):
+def write(table, path, header=_HEADER):
     lines = [f"{topic}\t{name}\t{facts}".rstrip("\t") + "\n" for topic, rows in table.items() for name, facts in rows.items()]
-    Path(path).write_text(_HEADER + "".join(lines), encoding="utf-8")
+    Path(path).write_text(header + "".join(lines), encoding="utf-8")
 
 
 def join_facts(first, **named):

@@ -1,22 +1,18 @@
-"""Turns parsed Go packages into what the C++ writer needs: structs with resolved fields, constants and kinds."""
+"""Reads structs, constants and descriptions from the Go packages.
 
+The build takes only descriptions from here. tools/follow_upstream.py takes the rest, and writes it to src/api/structs.tsv.
+"""
+
+import contextlib
 import json
 import re
-from dataclasses import dataclass, field
 from pathlib import Path
 
-import level
 import packages as config
 from go_parser import evaluate_constants, parse_package
+from structs import Enum, Field, Struct, TypeRef, published_names, snake_case, to_table
 
 OWN_TYPES = Path(__file__).resolve().parent / "types"
-_CPP_KEYWORDS = frozenset(
-    "alignas alignof and asm auto bool break case catch char class compl concept const continue co_await co_return "
-    "co_yield decltype default delete do double else enum explicit export extern false float for friend goto if "
-    "inline int long mutable namespace new noexcept not nullptr operator or private protected public register "
-    "requires return short signed sizeof static struct switch template this throw true try typedef typeid typename "
-    "union unsigned using virtual void volatile while xor".split()
-)
 _BUILTIN_KINDS = {
     "bool": "Bool",
     "int": "Int64",
@@ -27,15 +23,7 @@ _BUILTIN_KINDS = {
     "interface{}": "RawJson",
     "any": "RawJson",
 }
-_WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|[A-Z]+(?![a-z])|[A-Z]+(?=[A-Z][a-z])|[A-Z]?[a-z0-9]+|[A-Z]")
 _ENUM_SPACES = re.compile(r"\s+")
-
-
-def snake_case(name):
-    """`podIPs` -> `pod_ips`, `nonResourceURLs` -> `non_resource_urls`; keywords get a trailing underscore."""
-    words = _WORD.findall(re.sub(r"[^A-Za-z0-9]", " ", name))
-    snake = "_".join(word.lower() for word in words)
-    return snake + "_" if snake in _CPP_KEYWORDS else snake
 
 
 def description(comment):
@@ -68,152 +56,57 @@ def markers(comment):
     return found
 
 
-@dataclass
-class TypeRef:
-    """A resolved field type. `struct` is set for kind Struct, `enum` for string types marked +enum."""
-
-    kind: str
-    shape: str = "Plain"
-    struct: object = None
-    enum: object = None
-
-
-@dataclass
-class Enum:
-    docs: dict  # a line for each value
-
-    @property
-    def values(self):
-        return sorted(self.docs)
-
-    @property
-    def doc(self):
-        return "\n\nPossible enum values:\n" + "\n".join(sorted(self.docs.values()))
-
-
-@dataclass
-class Field:
-    cpp_name: str
-    json_name: str
-    proto_number: int
-    ref: TypeRef
-    omit_empty: bool
-    omit_zero: bool
-    required: bool
-    inline: bool
-    nested_type_meta: bool
-    empty_list: bool
-    patch_strategy: str
-    patch_merge_key: str
-    list_type: str
-    list_map_keys: list
-    map_type: str
-    default_json: str
-    doc: str
-    feature_gates: list
-
-
-@dataclass
-class Struct:
-    package: config.Package
-    name: str
-    doc: str
-    is_kind: bool
-    api_version: str
-    json_union: bool
-    fields: list = field(default_factory=list)
-
-    @property
-    def qualified(self):
-        return f"{self.package.name}::{self.name}"
-
-    @property
-    def level_name(self):
-        return level.type_name(f"{self.package.schema}.{self.name}")
-
-    def members(self):
-        """The fields as JSON has them: those of inlined structs in their place."""
-        return [each for own in self.fields for each in (own.ref.struct.members() if own.inline else [own])]
-
-
-def _apply_facts(target, facts):
-    target.required = "required" in facts
-    target.list_type = facts.get("list", "")
-    target.list_map_keys = facts["keys"].split(",") if "keys" in facts else []
-    target.map_type = facts.get("map", "")
-    target.patch_strategy = facts.get("patch", "")
-    target.patch_merge_key = facts.get("patch_key", "")
-    if "default" in facts or (target.default_json and json.loads(target.default_json)):  # The level omits zero values.
-        target.default_json = facts.get("default", "")
-    documented = target.ref.enum.docs if target.ref.enum else {}
-    values = facts["enum"].split(",") if "enum" in facts else []
-    target.ref.enum = Enum({value: documented.get(value, f" - `{json.dumps(value)}`") for value in values}) if values else None
-
-
 class Model:
-    """All packages, resolved. `structs(package)` and `constants(package)` are in declaration order."""
+    """The packages under `roots`, of any release. A package that is absent and a field that cannot be read are left out."""
 
     def __init__(self, roots):
-        self._go = {package.path: parse_package([*roots, OWN_TYPES], package.path) for package in config.PACKAGES}
+        self._go = {}
+        for package in config.PACKAGES:
+            with contextlib.suppress(FileNotFoundError, IndexError):
+                self._go[package.path] = parse_package([*roots, OWN_TYPES], package.path)
         evaluate_constants(self._go)
         self._structs = {}  # (import path, name) -> Struct
-        declared = [item for package in config.PACKAGES for item in self._declare(package)]
+        self.unread = []  # why each field is left out
+        declared = [item for package in config.PACKAGES if package.path in self._go for item in self._declare(package)]
         for struct, path, go_type in declared:
-            struct.fields = [self._field(struct, path, go_field) for go_field in self._own_fields(go_type)]
-
-    def structs(self, package):
-        return [struct for (path, _), struct in self._structs.items() if path == package.path]
-
-    def members(self):
-        """The JSON names of each struct's fields, by the struct's name in the API level. Without structs that are inlined."""
-        inlined = {each.ref.struct.level_name for struct in self._structs.values() for each in struct.fields if each.inline}
-        return {struct.level_name: [each.json_name for each in struct.members()] for struct in self._structs.values()
-                if struct.level_name not in inlined}
+            for go_field in self._own_fields(go_type):
+                try:
+                    struct.fields.append(self._field(path, go_field))
+                except (KeyError, ValueError) as error:
+                    self.unread.append(f"{struct.qualified}: {error}")
 
     def feature_gates(self):
         """By the field's name in the API level."""
         return {f"{struct.level_name}.{each.json_name}": each.feature_gates for struct in self._structs.values()
                 for each in struct.members()}
 
-    def restrict(self, table):
-        """Leaves exactly the types and fields of an API level, with its list semantics and enumerations, however much newer the
-        Go packages are. Raises ValueError when they lack something."""
-        # An inlined struct has no rows of its own: its fields are listed under the types that inline it.
-        names = {id(struct): [struct.level_name] if struct.level_name in table["type"] else [] for struct in self._structs.values()}
+    def structs_table(self, published):
+        """The lines of structs.tsv for the types and fields of the API level `published`, however much newer the packages are."""
+        names = published_names(list(self._structs.values()), published)
+        kept = []
+        for struct in (struct for struct in self._structs.values() if struct.qualified in names):
+            fields = [each for each in struct.fields
+                      if each.inline or struct.json_union or f"{names[struct.qualified]}.{each.name}" in published["field"]]
+            kept.append(Struct(struct.package, struct.name, struct.is_kind, fields=fields))
+        constants = {f"{package.name}.{const.name}": const.value for package in config.PACKAGES if package.path in self._go
+                     for const in self._go[package.path].consts.values() if const.value is not None and const.name[0].isupper()}
+        return to_table(kept, constants)
 
-        def inherit(struct, name):
-            for inlined in (each.ref.struct for each in struct.fields if each.inline):
-                names[id(inlined)].append(name)
-                inherit(inlined, name)
-
-        for struct in self._structs.values():
-            if struct.level_name in table["type"]:
-                inherit(struct, struct.level_name)
-        self._structs = {key: struct for key, struct in self._structs.items() if names[id(struct)]}
-        for struct in self._structs.values():
-            name = names[id(struct)][0]
-            struct.fields = [each for each in struct.fields if each.inline or struct.json_union or f"{name}.{each.json_name}" in table["field"]]
-            for each in struct.fields:
-                if facts := table["field"].get(f"{name}.{each.json_name}"):
-                    _apply_facts(each, level.split_facts(facts))
-        self._check_complete(table)
-
-    def _check_complete(self, table):
-        present = self.feature_gates().keys() | {struct.level_name for struct in self._structs.values()}
-        present |= {f"{struct.level_name}.{name}" for struct in self._structs.values() for name in ("kind", "apiVersion")}
-        by_hand = tuple(level.type_name(f"{package.schema}.{name}") + "." for package in config.PACKAGES for name in package.skip)
-        missing = [name for name in table["field"] if name not in present and not name.startswith(by_hand + config.NOT_GENERATED)]
-        if missing:
-            raise ValueError(f"the Go packages lack {len(missing)} fields of Kubernetes {table['level']['kubernetes']}, or "
-                             f"packages.py lacks their group: {', '.join(missing[:5])}")
-
-    def constants(self, package):
-        """(name, value) of every exported string or integer constant."""
-        return [
-            (const.name, const.value)
-            for const in self._go[package.path].consts.values()
-            if const.value is not None and const.name[0].isupper()
-        ]
+    def describe(self, api):
+        """Copies descriptions to the structs of `api`. Returns the names of the fields that the packages do not have."""
+        unknown = []
+        for target in api.structs():
+            source = self._structs.get((target.package.path, target.name))
+            target.doc = source.doc if source else ""
+            fields = {each.name: each for each in source.fields} if source else {}
+            for each in target.fields:
+                if each.name not in fields:
+                    unknown.append(f"{target.level_name}.{each.name}")
+                    continue
+                each.doc = fields[each.name].doc
+                if each.ref.enum and (documented := fields[each.name].ref.enum):
+                    each.ref.enum = Enum({value: documented.docs.get(value, "") for value in each.ref.enum.docs})
+        return unknown
 
     def _declare(self, package):
         """Yields (Struct, import path its field types are resolved in, GoType)."""
@@ -240,18 +133,7 @@ class Model:
         is_kind = (package.name, go_type.name) not in config.NOT_KINDS and any(
             f.name == "" and f.type.endswith("TypeMeta") for f in definition.fields
         )
-        api_version = ""
-        if is_kind:
-            in_core = package.name == "metav1" and go_type.name in config.META_V1_KINDS_OF_CORE
-            api_version = "v1" if in_core else package.api_version
-        return Struct(
-            package,
-            go_type.name,
-            description(go_type.comment),
-            is_kind,
-            api_version,
-            (package.name, go_type.name) in config.JSON_UNIONS,
-        )
+        return Struct(package, go_type.name, is_kind, description(go_type.comment))
 
     @staticmethod
     def _own_fields(go_type):
@@ -277,33 +159,19 @@ class Model:
         if nullable and (owner, definition.name) not in config.LIST_MESSAGES:
             raise ValueError(f"{path}: {go_type} is a message in protobuf: see LIST_MESSAGES")
 
-    def _field(self, struct, path, go_field):
+    def _field(self, path, go_field):
         self._check_list_message(path, go_field.type)
         json_name, *options = go_field.tag["json"].split(",")
-        ref = self._resolve(path, go_field.type)
         inline = "inline" in options
-        type_name = go_field.type.rsplit(".", 1)[-1].lstrip("*")
-        cpp_source = type_name if inline else json_name
-        cpp_source = cpp_source[0].lower() + cpp_source[1:] if inline else cpp_source
         marks = markers(go_field.comment)
         proto = re.match(r"\w+,(\d+),", go_field.tag.get("protobuf", "") + ",")
-        omit_empty = "omitempty" in options
         return Field(
-            cpp_name=snake_case(cpp_source),
-            json_name="" if inline else json_name,
+            name=snake_case(go_field.type.rsplit(".", 1)[-1].lstrip("*")) if inline else json_name,
+            ref=self._resolve(path, go_field.type),
             proto_number=int(proto[1]) if proto else 0,
-            ref=ref,
-            omit_empty=omit_empty,
+            omit_empty="omitempty" in options,
             omit_zero="omitzero" in options,
-            required=not inline and not omit_empty and "optional" not in marks,
             inline=inline,
-            nested_type_meta=(struct.package.name, struct.name, json_name) in config.NESTED_TYPE_META,
-            empty_list=json_name in config.EMPTY_LIST_FIELDS and struct.name.endswith("List"),
-            patch_strategy=go_field.tag.get("patchStrategy", ""),
-            patch_merge_key=go_field.tag.get("patchMergeKey", ""),
-            list_type=marks.get("listType", [""])[0],
-            list_map_keys=marks.get("listMapKey", []),
-            map_type=(marks.get("mapType") or marks.get("structType") or [""])[0],
             default_json=self._default(path, marks.get("default", [""])[0]),
             doc=description(go_field.comment),
             feature_gates=marks.get("featureGate", []),
@@ -345,7 +213,7 @@ class Model:
         if definition is None:
             raise KeyError(f"{path}: unknown type {go_type} ({owner})")
         ref = self._resolve(owner, definition.underlying)
-        if ref.kind == "String" and ref.shape == "Plain" and "enum" in markers(definition.comment):
+        if ref.kind == "String" and ref.shape == "Plain" and {"enum", "k8s:enum"} & markers(definition.comment).keys():
             ref.enum = self._enum(owner, definition)
         return ref
 
@@ -356,7 +224,5 @@ class Model:
             if const.type == type_name and isinstance(const.value, str):
                 text = _ENUM_SPACES.sub(" ", " ".join(const.comment)).strip()
                 text = text[len(const.name) :].strip() if text.startswith(const.name) else text
-                docs[const.value] = f" - `{json.dumps(const.value)}` {text}".rstrip()
-        if not docs:
-            raise ValueError(f"{path}: no values of enum {type_name}")
+                docs[const.value] = text
         return Enum(docs)
