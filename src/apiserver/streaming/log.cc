@@ -98,7 +98,10 @@ void Streaming::log(const Context& context) {
     char separator = '?';
     for (std::string_view name : kForwarded) {
       if (!context->query.has(name)) continue;
-      request.target += fmt::format("{}{}={}", separator, name, net::percent_encode(context->query.get(name)));
+      // A kubelet of an earlier release reads only "true" as true.
+      const bool is_flag = name == "follow" || name == "previous" || name == "timestamps";
+      const std::string value = is_flag ? fmt::format("{}", context->query.flag(name)) : context->query.get(name);
+      request.target += fmt::format("{}{}={}", separator, name, net::percent_encode(value));
       separator = '&';
     }
     return {};

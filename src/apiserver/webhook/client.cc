@@ -68,7 +68,8 @@ Result<std::shared_ptr<net::Transport>> Client::connect(const Target& target, Du
     TRY_ASSIGN(options.base_url, locate(target));
     options.tls.server_name = fmt::format("{}.{}.svc", target.service, target.ns);
   } else {
-    options.base_url = split_url(target.url).first;
+    TRY_ASSIGN(const net::Url url, net::Url::parse(target.url));
+    options.base_url = url.origin();
     options.use_proxy = true;
   }
   Key key(options.base_url, options.tls.server_name, target.ca_bundle, identity.certificate_pem, target.insecure,
@@ -91,7 +92,7 @@ Result<std::shared_ptr<net::Transport>> Client::connect(const Target& target, Du
 const client::KubeconfigUser& Client::user_for(const Target& target) const {
   static const client::KubeconfigUser kAnonymous;
   if (users_.empty()) return kAnonymous;
-  std::string host = split_url(target.shown()).first.substr(std::string_view("https://").size());
+  std::string host = net::Url::parse(target.shown()).value_or({}).authority;
   if (host.ends_with(":443")) host.resize(host.size() - 4);
   for (const std::string& whole : {host + ":443", host}) {
     if (users_.contains(whole)) return users_.at(whole);
@@ -116,7 +117,7 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
     }
     ++calls;
   }
-  const auto response = send_following_redirects(target, url + query, review, timeout);
+  const auto response = send(target, url + query, review, timeout);
   {
     const std::lock_guard lock(mutex_);
     if (--under_way_[url] == 0) under_way_.erase(url);
@@ -125,58 +126,41 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
   return response.ok() ? object_of(*response) : failed(response.status());
 }
 
-/// Only 307 and 308 keep the method and the body. Another host gets the credentials that are configured for that host.
-Result<net::Response> Client::send_following_redirects(Target target, std::string url, const api::Value& review,
-                                                       std::chrono::seconds timeout) {
+/// Another host that a redirect leads to gets the credentials that are configured for that host.
+Result<net::Response> Client::send(const Target& target, const std::string& url, const api::Value& review,
+                                   std::chrono::seconds timeout) {
+  TRY_ASSIGN(const net::Url first, net::Url::parse(url));
   const Clock& clock = *caches_->options().clock;
   const Duration deadline = clock.monotonic() + timeout;
-  for (int redirects = 0; redirects <= kMaxRedirects; ++redirects) {
-    const client::KubeconfigUser& user = user_for(target);
-    TRY_ASSIGN(const auto transport, connect(target, timeout, {user.certificate_pem, user.key_pem}));
-    const auto [base, path] = split_url(url);
-    net::Request request{.target = path};
+  const auto round_trip = [&](const net::Url& to, net::Request request) -> Result<net::Response> {
+    if (clock.monotonic() >= deadline) return Status::timeout("the redirects took too long");
+    Target hop = target;
+    if (!to.has_origin_of(first)) hop.url = to.to_string();
+    const client::KubeconfigUser& user = user_for(hop);
+    TRY_ASSIGN(const auto transport, connect(hop, timeout, {user.certificate_pem, user.key_pem}));
     if (!user.username.empty())
       request.headers.set("Authorization", "Basic " + base64_encode(user.username + ":" + user.password));
     if (!user.token.empty()) request.headers.set("Authorization", "Bearer " + user.token);
-    TRY_ASSIGN(net::Response response, send_json(*transport, std::move(request), review));
-    if ((response.status != 307 && response.status != 308) || !response.headers.has("Location")) return response;
-    if (clock.monotonic() >= deadline) return Status::timeout("the redirects took too long");
-    url = resolve_location(url, response.headers.get("Location"));
-    if (!url.starts_with("https://")) return Status::unavailable("the redirect does not lead to an https URL");
-    if (const std::string next = split_url(url).first; next != base && next + ":443" != base) target.url = url;
-  }
-  return Status::unavailable(fmt::format("stopped after {} redirects", kMaxRedirects));
+    const Waiting waiting;
+    return transport->round_trip(request);
+  };
+  return net::follow_redirects(first.cleaned(), json_request({}, review), round_trip);
 }
 
-std::string resolve_location(std::string_view url, std::string_view location) {
-  location = location.substr(0, location.find('#'));
-  if (location.substr(0, location.find('/')).ends_with(':')) return std::string(location);
-  if (location.starts_with("//")) return "https:" + std::string(location);
-  const auto [base, target] = split_url(url);
-  const std::string path = target.substr(0, target.find('?'));
-  if (location.starts_with('/')) return base + std::string(location);
-  return base + (location.starts_with('?') ? path : path.substr(0, path.rfind('/') + 1)) + std::string(location);
-}
-
-std::pair<std::string, std::string> split_url(std::string_view url) {
-  const size_t slash = url.find('/', url.find("//") + 2);
-  return {std::string(url.substr(0, slash)), std::string(slash == std::string_view::npos ? "/" : url.substr(slash))};
-}
-
-Result<net::Response> send_json(net::Transport& transport, net::Request request, const api::Value& body) {
-  request.method = "POST";
+net::Request json_request(net::Headers headers, const api::Value& body) {
+  net::Request request{.method = "POST", .headers = std::move(headers)};
   request.headers.set("Content-Type", "application/json");
   request.headers.set("Accept", "application/json, */*");
   request.headers.set("User-Agent", "kube-apiserver-admission");
   request.body = api::to_json(body);
-  const Waiting waiting;
-  return transport.round_trip(request);
+  return request;
 }
 
 Status check_success(const net::Response& response) {
   if (response.status >= 200 && response.status <= 206) return {};
-  return Status::internal(fmt::format("an error on the server ({}) has prevented the request from succeeding",
-                                      api::go_quote(response.body.substr(0, kMaxQuotedAnswer))));
+  return Status::internal(fmt::format("an error on the server ({}) has prevented the request from succeeding{}",
+                                      api::go_quote(response.body.substr(0, kMaxQuotedAnswer)),
+                                      response.body.empty() ? fmt::format(" (HTTP {})", response.status) : ""));
 }
 
 Result<api::Value> object_of(const net::Response& response) {

@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "client/kubeconfig.h"
 #include "net/transport.h"
+#include "net/web_client.h"
 #include "net/x509.h"
 
 /// Calls from the API server to servers that extend it.
@@ -71,8 +72,8 @@ class Client {
   /// Base URL, server name, authorities, client certificate, insecure, timeout.
   using Key = std::tuple<std::string, std::string, std::string, std::string, bool, Duration>;
 
-  Result<net::Response> send_following_redirects(Target target, std::string url, const api::Value& review,
-                                                 std::chrono::seconds timeout);
+  Result<net::Response> send(const Target& target, const std::string& url, const api::Value& review,
+                             std::chrono::seconds timeout);
   const client::KubeconfigUser& user_for(const Target& target) const;
 
   const std::shared_ptr<Caches> caches_;
@@ -82,16 +83,8 @@ class Client {
   std::map<std::string, int> under_way_;  ///< Calls, by the target's URL.
 };
 
-/// "https://host/path" as "https://host" and "/path". The path is at least "/".
-std::pair<std::string, std::string> split_url(std::string_view url);
-
-/// As many as Go's client follows.
-inline constexpr int kMaxRedirects = 10;
-/// The URL that the Location header of an answer from `url` names.
-std::string resolve_location(std::string_view url, std::string_view location);
-
-/// Posts JSON and returns any answer. `request` has the target and any credentials.
-Result<net::Response> send_json(net::Transport& transport, net::Request request, const api::Value& body);
+/// A POST of JSON with these headers, such as credentials.
+net::Request json_request(net::Headers headers, const api::Value& body);
 /// Fails, in upstream's words, for an answer whose status is no success.
 Status check_success(const net::Response& response);
 /// The JSON object of a successful answer.

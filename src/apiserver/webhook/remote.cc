@@ -14,12 +14,11 @@ Result<Remote> Remote::from_kubeconfig(const std::string& file, Duration timeout
     if (!config.token_file.empty())
       return Status::bad_request("tokenFile is not supported: use token or a certificate");
     Remote remote;
-    const auto [base, path] = split_url(config.transport.base_url);
-    remote.request_ = {.target = path, .headers = std::move(config.headers)};
-    config.transport.base_url = base;
+    TRY_ASSIGN(const net::Url url, net::Url::parse(config.transport.base_url));
+    remote.url_ = url.cleaned();
+    remote.headers_ = std::move(config.headers);
     config.transport.timeout = timeout;
-    config.transport.use_proxy = true;
-    TRY_ASSIGN(remote.transport_, net::http_transport(std::move(config.transport)));
+    TRY_ASSIGN(remote.client_, net::WebClient::create(url, std::move(config.transport)));
     return remote;
   };
   auto remote = open();
@@ -33,10 +32,10 @@ Result<net::Response> Remote::call(const api::Value& body, Clock* clock) const {
   Result<net::Response> response = Status::unavailable("too many earlier calls have not been answered");
   const bool has_room = ++*under_way_ <= kMaxCallsUnderWay;
   for (int attempt = 1; has_room; ++attempt, pause += pause / 2) {
-    response = send_json(*transport_, request_, body);
+    const Waiting waiting;
+    response = client_.send(url_, json_request(headers_, body));
     const bool transient = response.ok() && (response->status == 429 || response->status >= 500);
     if (!transient || clock == nullptr || attempt == kAttempts) break;
-    const Waiting waiting;
     clock->sleep_for(pause, {});
   }
   --*under_way_;

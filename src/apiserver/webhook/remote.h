@@ -10,7 +10,7 @@
 #include "api/value.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "net/transport.h"
+#include "net/web_client.h"
 
 namespace trireme::apiserver::webhook {
 
@@ -29,8 +29,9 @@ class Remote {
   Result<net::Response> call(const api::Value& body, Clock* clock) const;
 
   std::shared_ptr<std::atomic<int>> under_way_ = std::make_shared<std::atomic<int>>(0);
-  std::shared_ptr<net::Transport> transport_;
-  net::Request request_;  ///< Target and headers.
+  net::WebClient client_;
+  net::Url url_;
+  net::Headers headers_;
 };
 
 /// Answers of a webhook by the digests of their questions, each for its time. Thread-safe.
