@@ -279,7 +279,9 @@ std::vector<pid_t> Cgroups::processes(std::string_view path) const {
   std::vector<pid_t> result;
   if (auto text = read_file(file("memory", path, "cgroup.procs")); text.ok()) {
     std::istringstream lines(*text);
-    for (pid_t pid = 0; lines >> pid;) result.push_back(pid);
+    for (pid_t pid = 0; lines >> pid;) {
+      if (pid > 0) result.push_back(pid);  // Version 2 shows a process of another pid namespace as 0.
+    }
   }
   for (const std::string& child : children(path)) {
     std::vector<pid_t> below = processes(fmt::format("{}/{}", path, child));
