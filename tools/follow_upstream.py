@@ -198,6 +198,10 @@ def main():
     if programs is None or not (programs / "kube-apiserver").exists() or not shutil.which("etcd"):
         print("skipped: needs a folder with kube-apiserver (conda-forge: kubernetes-server), and etcd (Debian: etcd-server)")
         return SKIPPED
+    newest = re.search(r'"v(1\.\d+)', (ROOT / "src/base/version.h").read_text())
+    if not options.programs and newest and clusters.release_of(programs) != newest[1]:
+        print(f"skipped: needs the kube-apiserver of {newest[1]}; name its folder in TRIREME_UPSTREAM_DIR")
+        return SKIPPED
     model = Model([options.go]) if options.go else None
     committed = level.read()
     with tempfile.TemporaryDirectory() as folder:

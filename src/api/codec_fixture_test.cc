@@ -18,16 +18,14 @@ namespace fs = std::filesystem;
 
 const fs::path kTestData = fs::path(TRIREME_GO_SOURCES) / "k8s.io/api/testdata";
 
-/// The newest release up to the API level whose fixtures the Go packages have; empty if there is none.
-std::string newest_folder() {
-  for (int minor = Level::kNewest; minor >= Level::kOldest; --minor) {
-    const std::string folder = "v1." + std::to_string(minor) + ".0";
-    if (fs::exists(kTestData / folder)) return folder;
-  }
-  return "";
+/// The folder with the fixtures of the API level; empty if there is none. A release calls its own "HEAD".
+std::string level_folder() {
+  const auto folder_of = [](int minor) { return "v1." + std::to_string(minor) + ".0"; };
+  if (fs::exists(kTestData / folder_of(Level::kNewest))) return folder_of(Level::kNewest);
+  return fs::exists(kTestData / folder_of(Level::kNewest - 1)) ? "HEAD" : "";
 }
 
-const std::string kLevelFolder = newest_folder();
+const std::string kLevelFolder = level_folder();
 
 std::string read_file(const fs::path& path) {
   std::ifstream stream(path, std::ios::binary);
@@ -78,7 +76,8 @@ std::vector<Fixture> fixtures(const std::string& folder) {
     const Result<UnwrappedProto> envelope = unwrap_proto(bytes);
     if (!envelope.ok()) continue;
     const TypeInfo* type = find_type(envelope->api_version, envelope->kind);
-    if (type != nullptr) found.push_back({entry.path().stem().string(), type});
+    // ListOptions, which is never a body, has the field of an alpha feature that the API level leaves out.
+    if (type != nullptr && envelope->kind != "ListOptions") found.push_back({entry.path().stem().string(), type});
   }
   return found;
 }
@@ -86,7 +85,7 @@ std::vector<Fixture> fixtures(const std::string& folder) {
 /// A package has the fixtures of its last few releases only.
 class LevelFixtures : public testing::Test {
   void SetUp() override {
-    if (kLevelFolder.empty()) GTEST_SKIP() << "the Go packages are absent, or have no fixtures of a served release";
+    if (kLevelFolder.empty()) GTEST_SKIP() << "the Go packages are absent, or have no fixtures of the API level";
   }
 };
 

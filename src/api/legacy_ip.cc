@@ -61,6 +61,11 @@ std::string non_canonical(std::string_view what, std::string_view text, const st
                      go_quote(canonical));
 }
 
+std::vector<std::string> canonical_form_problems(std::string_view text, const std::string& canonical) {
+  if (text == canonical) return {};
+  return {fmt::format("must be in canonical form ({})", go_quote(canonical))};
+}
+
 }  // namespace
 
 std::optional<IpAddress> parse_legacy_ip(std::string_view text) {
@@ -97,23 +102,30 @@ std::vector<std::string> cidr_warnings(std::string_view text) {
   return warnings;
 }
 
-std::vector<std::string> strict_ip_problems(std::string_view text) {
-  const auto address = parse_legacy_ip(text);
-  if (!address) return {"must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"};
+std::vector<std::string> ambiguous_ip_problems(std::string_view text) {
+  if (!parse_legacy_ip(text)) return {"must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"};
   if (!IpAddress::parse(text)) return {"must not have leading 0s"};
   if (is_mapped_text(text)) return {"must not be an IPv4-mapped IPv6 address"};
-  if (address->to_string() == text) return {};
-  return {fmt::format("must be in canonical form ({})", go_quote(address->to_string()))};
+  return {};
 }
 
-std::vector<std::string> strict_cidr_problems(std::string_view text) {
+std::vector<std::string> ambiguous_cidr_problems(std::string_view text) {
   const auto prefix = parse_legacy_cidr(text);
   if (!prefix) return {"must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"};
   if (has_leading_zeros(text)) return {"must not have leading 0s in IP or prefix length"};
   if (is_mapped_text(text)) return {"must not have an IPv4-mapped IPv6 address"};
   if (prefix->masked() != *prefix) return {"must not have bits set beyond the prefix length"};
-  if (prefix->to_string() == text) return {};
-  return {fmt::format("must be in canonical form ({})", go_quote(prefix->to_string()))};
+  return {};
+}
+
+std::vector<std::string> strict_ip_problems(std::string_view text) {
+  if (auto problems = ambiguous_ip_problems(text); !problems.empty()) return problems;
+  return canonical_form_problems(text, parse_legacy_ip(text)->to_string());
+}
+
+std::vector<std::string> strict_cidr_problems(std::string_view text) {
+  if (auto problems = ambiguous_cidr_problems(text); !problems.empty()) return problems;
+  return canonical_form_problems(text, parse_legacy_cidr(text)->to_string());
 }
 
 }  // namespace trireme::api

@@ -19,6 +19,10 @@ std::optional<IpPrefix> parse_legacy_cidr(std::string_view text);
 std::vector<std::string> ip_warnings(std::string_view text);
 std::vector<std::string> cidr_warnings(std::string_view text);
 
+/// Errors for forms that programs read in different ways. From 1.36 on the older fields refuse these.
+std::vector<std::string> ambiguous_ip_problems(std::string_view text);
+std::vector<std::string> ambiguous_cidr_problems(std::string_view text);
+
 /// Errors for the fields of newer kinds, which accept the standard form only.
 std::vector<std::string> strict_ip_problems(std::string_view text);
 std::vector<std::string> strict_cidr_problems(std::string_view text);

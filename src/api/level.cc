@@ -20,6 +20,8 @@ struct Addition {
 
 constexpr Addition kAdditions[] = {
     {"", "pods", "resize", Feature::kInPlaceResize},
+    {"admissionregistration.k8s.io", "mutatingadmissionpolicies", "", Feature::kMutatingAdmissionPolicy},
+    {"admissionregistration.k8s.io", "mutatingadmissionpolicybindings", "", Feature::kMutatingAdmissionPolicy},
     {"networking.k8s.io", "ipaddresses", "", Feature::kServiceCidrs},
     {"networking.k8s.io", "servicecidrs", "", Feature::kServiceCidrs},
     {"resource.k8s.io", "", "", Feature::kDynamicResourceAllocation},
@@ -48,8 +50,8 @@ Result<Level> Level::parse(std::string_view version, const std::vector<std::stri
   for (const std::string& gate : gates) {
     if (!without_component(gate).starts_with(kImageVolumeGate)) continue;
     const std::string_view value = without_component(gate).substr(kImageVolumeGate.size());
-    level.image_volumes = same_ignoring_case(value, "true");
-    if (!level.image_volumes && !same_ignoring_case(value, "false"))
+    level.image_volume_gate = same_ignoring_case(value, "true");
+    if (!*level.image_volume_gate && !same_ignoring_case(value, "false"))
       return Status::bad_request(fmt::format("flag --feature-gates: \"{}\" must end with =true or =false", gate));
   }
   return level;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <bitset>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,16 +39,52 @@ enum class Feature {
   kSpreadSelectorMerge = 34,
   kStatefulSetTemplates = 34,
   kVolumeAttributesClass = 34,
+
+  kAutoscalerTolerance = 35,
+  kClearedNomination = 35,
+  kContainerRestartRules = 35,
+  kCreateVerbForStreams = 35,
+  kCsiTokensInSecrets = 35,
+  kEnvFiles = 35,
+  kHostnameOverride = 35,
+  kImageVolumes = 35,
+  kMutableVolumeLimit = 35,
+  kPodTopologyLabels = 35,
+  kPreferCloseDeprecation = 35,
+  kQuotaWarnings = 35,
+  kRewordedErrors = 35,  ///< Some messages and causes differ, while the same objects are valid.
+  kTerminatingReplicas = 35,
+  kUnnamedTaints = 35,  ///< The scheduler's messages do not show a node's taints to the owners of pods.
+
+  kConstrainedImpersonation = 36,
+  kDefinitionObservedGeneration = 36,
+  /// Shared capacity, partitions, taints, binding conditions and extended resources of devices.
+  kDeviceExtensions = 36,
+  kExternalIpsDeprecation = 36,
+  kGranularClaimStatus = 36,
+  kInitContainerResize = 36,
+  kMutableSuspendedJobs = 36,
+  kMutatingAdmissionPolicy = 36,
+  kNodeDeclaredFeatures = 36,
+  kNumberFormats = 36,  ///< Custom resources' numbers must fit their format, such as int32.
+  kPodLevelResize = 36,
+  kRelaxedServiceNames = 36,
+  kResizeValidator = 36,
+  kResourceHealth = 36,
+  kRestartAllContainers = 36,
+  kServiceCidrStatusWiping = 36,
+  kStatusPages = 36,
+  kStrictAddresses = 36,
 };
 
 /// The Kubernetes release whose behaviour an API server has: that of level.tsv, or an older one (--emulated-version).
 struct Level {
   static constexpr int kOldest = 32;
-  static constexpr int kNewest = 34;
+  static constexpr int kNewest = 36;
 
   int minor = kNewest;
-  bool image_volumes = false;          ///< The feature gate ImageVolume.
-  std::bitset<128> switched_off = {};  ///< By the index in `api::resources()`: --runtime-config.
+  std::optional<bool> image_volume_gate = {};  ///< The feature gate ImageVolume, if it is given.
+  std::bitset<128> switched_off = {};          ///< By the index in `api::resources()`: --runtime-config.
 
   /// `version` is "1.33", upstream's "kube=1.33", or empty for the newest. `gates` are the items of --feature-gates,
   /// such as "ImageVolume=true". BadRequest names the flag and the values that are possible.
@@ -60,6 +97,7 @@ struct Level {
   Status apply_runtime_config(const std::vector<std::string>& items);
 
   bool has(Feature feature) const { return minor >= static_cast<int>(feature); }
+  bool has_image_volumes() const { return image_volume_gate.value_or(has(Feature::kImageVolumes)); }
   bool serves(const ResourceInfo& resource, std::string_view subresource = {}) const;
   /// Copies of the `api::resources()` that are served, without the subresources that are not.
   std::vector<ResourceInfo> served_resources() const;

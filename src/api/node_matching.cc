@@ -41,13 +41,7 @@ bool satisfies(const NodeSelectorRequirement& requirement, const std::string* va
 
 }  // namespace
 
-bool tolerates(const Toleration& toleration, const Taint& taint) {
-  if (!toleration.effect.empty() && toleration.effect != taint.effect) return false;
-  if (!toleration.key.empty() && toleration.key != taint.key) return false;
-  if (toleration.operator_ == corev1::kTolerationOpExists) return true;
-  const bool equal = toleration.operator_.empty() || toleration.operator_ == corev1::kTolerationOpEqual;
-  return equal && toleration.value == taint.value;
-}
+bool tolerates(const Toleration& toleration, const Taint& taint) { return tolerates_taint(toleration, taint); }
 
 bool tolerates(const std::vector<Toleration>& tolerations, const Taint& taint) {
   return std::ranges::any_of(tolerations, [&](const Toleration& each) { return tolerates(each, taint); });

@@ -123,7 +123,15 @@ corev1::ResourceRequirements reserved_for(const corev1::Pod& pod, const Containe
 
 ResourceList reserved_requests(const corev1::Pod& pod) {
   const auto requests = [&](const Container& container) { return reserved_for(pod, container).requests; };
-  return requests_of_pod(pod.spec, total_of(pod.spec, requests), /*with_overhead=*/true);
+  ResourceList total = requests_of_pod(pod.spec, total_of(pod.spec, requests), /*with_overhead=*/false);
+  if (pod.spec.resources && pod.status.resources) {
+    // A pod that shrinks keeps its room until the node has applied the change.
+    for (const auto& [name, wanted] : pod.spec.resources->requests) {
+      total.insert_or_assign(name, std::max(wanted, pod.status.resources->requests.get(name)));
+    }
+  }
+  add_resources(total, pod.spec.overhead);
+  return total;
 }
 
 ResourceList reserved_limits(const corev1::Pod& pod) {

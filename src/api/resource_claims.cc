@@ -2,7 +2,22 @@
 
 #include <algorithm>
 
+#include "api/node_matching.h"
+
 namespace trireme::api {
+
+std::vector<corev1::PodResourceClaim> claim_entries(const corev1::Pod& pod) {
+  std::vector<corev1::PodResourceClaim> entries = pod.spec.resource_claims;
+  if (const auto& extended = pod.status.extended_resource_claim_status)
+    entries.emplace_back().resource_claim_name = extended->resource_claim_name;
+  return entries;
+}
+
+bool is_provided_by_claim(const corev1::Pod& pod, std::string_view resource) {
+  const auto& extended = pod.status.extended_resource_claim_status;
+  return extended && std::ranges::count(extended->request_mappings, resource,
+                                        &corev1::ContainerExtendedResourceRequest::resource_name) > 0;
+}
 
 std::optional<std::string> resource_claim_name(const corev1::Pod& pod, const corev1::PodResourceClaim& entry) {
   if (entry.resource_claim_name) return *entry.resource_claim_name;
@@ -13,8 +28,18 @@ std::optional<std::string> resource_claim_name(const corev1::Pod& pod, const cor
 }
 
 bool uses_resource_claim(const corev1::Pod& pod, std::string_view name) {
-  return std::ranges::any_of(pod.spec.resource_claims,
+  return std::ranges::any_of(claim_entries(pod),
                              [&](const auto& entry) { return resource_claim_name(pod, entry) == name; });
+}
+
+metav1::OwnerReference claim_owner(const corev1::Pod& pod) {
+  metav1::OwnerReference owner;
+  owner.api_version = "v1";
+  owner.kind = "Pod";
+  owner.name = pod.metadata.name;
+  owner.uid = pod.metadata.uid;
+  owner.controller = true;
+  return owner;
 }
 
 bool is_generated_for(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {
@@ -34,6 +59,12 @@ void reserve_for(resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {
   consumer.resource = "pods";
   consumer.name = pod.metadata.name;
   consumer.uid = pod.metadata.uid;
+}
+
+const resourcev1::DeviceToleration* toleration_of(const std::vector<resourcev1::DeviceToleration>& tolerations,
+                                                  const resourcev1::DeviceTaint& taint) {
+  const auto found = std::ranges::find_if(tolerations, [&](const auto& each) { return tolerates_taint(each, taint); });
+  return found == tolerations.end() ? nullptr : &*found;
 }
 
 }  // namespace trireme::api

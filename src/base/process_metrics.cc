@@ -7,6 +7,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/text.h"
+#include "base/version.h"
+
 namespace trireme::metrics {
 
 void print_process(std::string& out, WallTime started) {
@@ -33,6 +36,11 @@ void print_process(std::string& out, WallTime started) {
   // Dashboards show a component's concurrency by this name.
   out += "# HELP go_goroutines Threads of this process, which is not written in Go.\n";
   gauge("go_goroutines", "gauge", entries_of("/proc/self/task"));
+  const std::string_view minor = split(kVersion, '.')[1];
+  fmt::format_to(
+      sink,
+      "# TYPE kubernetes_build_info gauge\nkubernetes_build_info{{git_version=\"{}\",major=\"1\",minor=\"{}\"}} 1\n",
+      kVersion, minor);
   gauge("process_start_time_seconds", "gauge", std::chrono::duration<double>(started.time_since_epoch()).count());
 }
 

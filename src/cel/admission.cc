@@ -1,5 +1,7 @@
 #include "cel/admission.h"
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 
 namespace trireme::cel {
@@ -58,6 +60,27 @@ std::vector<Status> declare_policy_variables(const std::vector<api::admissionreg
     if (!trimmed(variable.expression).empty()) (*fields)[variable.name] = type.ok() ? plain(*type) : Type();
   }
   return problems;
+}
+
+void declare_patch_types(Declarations& declarations) {
+  declarations.emplace_back("Object", Type{"type", {{"Object"}}});
+  declarations.emplace_back(
+      "JSONPatch", Type{"type", {Type::parse("JSONPatch{op: string, path: string, from: string, value: dyn}")}});
+}
+
+Status check_object_names(const Expression& expression, const std::string& expected) {
+  if (expression.kind != Expression::Kind::kList && expression.kind != Expression::Kind::kMap) return {};
+  const bool is_object = !expression.name.empty();
+  if (is_object && expression.name != expected) {
+    return Status::bad_request(
+        fmt::format(R"(unexpected type name "{}", expected "{}", which matches field name path from root Object type)",
+                    expression.name, expected));
+  }
+  for (size_t i = is_object ? 1 : 0; i < expression.parts.size(); i += is_object ? 2 : 1) {
+    TRY(check_object_names(expression.parts[i],
+                           is_object ? expected + "." + *expression.parts[i - 1].literal.as<std::string>() : expected));
+  }
+  return {};
 }
 
 }  // namespace trireme::cel

@@ -23,4 +23,11 @@ Declarations admission_variables(const AdmissionTypes& types);
 std::vector<Status> declare_policy_variables(const std::vector<api::admissionregistrationv1::Variable>& variables,
                                              Declarations& declarations);
 
+/// Adds the types that a mutation builds: `Object` and `JSONPatch`.
+void declare_patch_types(Declarations& declarations);
+
+/// BadRequest if an object in the literal `expression` is not named after its place, as `Object.spec` is for the field
+/// `spec` of an `Object`. Objects that a call or a macro returns are not checked.
+Status check_object_names(const Expression& expression, const std::string& expected = "Object");
+
 }  // namespace trireme::cel

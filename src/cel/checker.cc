@@ -72,7 +72,9 @@ class Checker {
     if (node.kind == Kind::kIndex) typed.type = call(typed, node.optional ? "_[?_]" : "_[_]");
     if (node.kind == Kind::kCall) typed.type = call(typed, node.name);
     if (node.kind == Kind::kList) typed.type = {"list", {joined(typed, 0, 1)}};
-    if (node.kind == Kind::kMap) typed.type = {"map", {joined(typed, 0, 2), joined(typed, 1, 2)}};
+    if (node.kind == Kind::kMap) {
+      typed.type = node.name.empty() ? Type{"map", {joined(typed, 0, 2), joined(typed, 1, 2)}} : object(typed);
+    }
     typed.type = unifier_.resolve(typed.type);
     return typed;
   }
@@ -86,6 +88,29 @@ class Checker {
     return is_type_name(node.name) ? Type{"type", {{node.name}}} : report_undeclared(node);
   }
 
+  /// `Name{field: value}`. A variable of type `type(Name)` declares the type. If the type lists no fields it may
+  /// have any, and it declares the types `Name.a.b` of nested objects, too.
+  Type object(const Typed& typed) {
+    const Expression& node = *typed.expression;
+    const std::string root = node.name.substr(0, node.name.find('.'));
+    const auto declared = std::ranges::find(variables_, root, &Declarations::value_type::first);
+    if (declared == variables_.end() || !declared->second.is("type")) return report_undeclared(node);
+    const Type type = declared->second.parameters[0];
+    if (!type.fields) return {.name = node.name, .any_fields = true};
+    if (node.name != root) return report_undeclared(node);
+    for (size_t i = 0; i < typed.parts.size(); i += 2) {
+      const std::string& name = *node.parts[i].literal.as<std::string>();
+      const auto field = type.fields->find(name);
+      if (field == type.fields->end()) {
+        report(node.parts[i], fmt::format("undefined field '{}'", name));
+      } else if (!unifier_.unify(field->second, entry_type(typed, i + 1))) {
+        report(node.parts[i], fmt::format("expected type of field '{}' is '{}' but provided type is '{}'", name,
+                                          field->second.to_string(), entry_type(typed, i + 1).to_string()));
+      }
+    }
+    return type;
+  }
+
   Type select(const Expression& node, const Type& operand) {
     const bool chained = operand.is("optional_type");
     const Type& target = chained ? operand.parameters[0] : operand;
@@ -96,7 +121,7 @@ class Checker {
           found != target.fields->end() ? found->second : report(node, fmt::format("undefined field '{}'", node.name));
     } else if (target.is("map")) {
       field = target.parameters[1];
-    } else if (!unifier_.unify(Type(), target) || !is_dynamic(target)) {
+    } else if (!target.any_fields && (!unifier_.unify(Type(), target) || !is_dynamic(target))) {
       report(node, fmt::format("type '{}' does not support field selection", target.to_string()));
     }
     return chained || node.optional ? optional_of(std::move(field)) : field;
@@ -209,6 +234,10 @@ class Checker {
     if (name == "optMap") return optional_of(last);
     if (name == "optFlatMap")
       return resolve_overload(typed, "_?_:_", false, {{"bool"}, last, optional_of(unifier_.new_variable())});
+    if (name == "sortBy") {
+      resolve_overload(typed, "sort", /*method=*/true, {{"list", {last}}});
+      return {"list", {first_variable}};
+    }
     if (name == "filter") return if_chosen({"list", {first_variable}});
     if (name == "all" || name == "exists") require_bool(typed.parts[1]);
     if (name == "exists_one" || name == "existsOne") if_chosen({"int"});
@@ -230,7 +259,7 @@ class Checker {
     for (Typed& part : typed.parts) finish(part, validate, mixed_allowed);
     if (!validate) return;
     if (node.kind == Kind::kList && !mixed_allowed) require_one_type(typed, 0, 1);
-    if (node.kind == Kind::kMap && !mixed_allowed) {
+    if (node.kind == Kind::kMap && node.name.empty() && !mixed_allowed) {
       require_one_type(typed, 0, 2);
       require_one_type(typed, 1, 2);
     }

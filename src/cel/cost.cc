@@ -190,6 +190,8 @@ class Estimator {
       return {.cost = total({1, scaled(saturating_multiply(first, second), name == "sets.equivalent" ? 2 : 1)})};
     if (is_among(name, {"isSorted", "sum", "min", "max", "indexOf", "lastIndexOf"}))
       return of_search(typed.parts[0].type, parts[0]);
+    if (is_among(name, {"lists.range", "slice", "flatten", "reverse", "distinct", "sort"}))
+      return of_list_function(typed, taken, first);
     if (name == "join") {
       const uint64_t content =
           typed.parts[0].type.parameters.empty() ? 0 : saturating_multiply(first, element_size(parts[0]));
@@ -204,6 +206,25 @@ class Estimator {
     }
     if (name == "string" && taken.is("bytes")) return {traversal(first), first};
     return taken.is("string") ? of_string_function(typed, parts) : Estimate{.cost = 1};
+  }
+
+  /// Upstream gives the result of `sort` and `distinct` the size of their comparisons, too.
+  static Estimate of_list_function(const Typed& typed, const Type& list, uint64_t size) {
+    const std::string& name = typed.expression->name;
+    const auto literal = [&](size_t index, uint64_t otherwise) {
+      const Expression& argument = *typed.parts[index].expression;
+      const auto* number = argument.kind == Kind::kLiteral ? argument.literal.as<int64_t>() : nullptr;
+      return number != nullptr ? static_cast<uint64_t>(std::max<int64_t>(*number, 0)) : otherwise;
+    };
+    double factor = 1;
+    if (name == "lists.range") size = literal(0, kUnbounded);
+    if (name == "slice") size = literal(2, size) - std::min(literal(1, 0), literal(2, size));
+    if (name == "flatten" && typed.parts.size() > 1) factor = static_cast<double>(literal(1, kUnbounded));
+    if (name == "sort" || name == "distinct") {
+      size = saturating_multiply(size, size);
+      factor = is_among(list.parameters.front().name, {"string", "bytes"}) ? 2.1 : 2;
+    }
+    return {total({scaled(size, factor), 1, kListLiteralCost}), size};
   }
 
   uint64_t element_size(const Estimate& list) const {

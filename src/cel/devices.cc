@@ -64,6 +64,7 @@ Type device_type() {
   };
   return Type::object("kubernetes.DRADevice",
                       {{"driver", sized(text, dra::kDriverNameMaxLength)},
+                       {"allowMultipleAllocations", Type::parse("bool")},
                        {"attributes", by_domain_and_name(sized({.is_any = true}, dra::kDeviceAttributeMaxValueLength))},
                        {"capacity", by_domain_and_name(Type::parse("kubernetes.Quantity"))}});
 }
@@ -95,9 +96,11 @@ Result<bool> DeviceSelector::matches(std::string_view driver, const api::resourc
   const auto capacity = std::make_shared<Domains>();
   for (const auto& [name, attribute] : device.attributes) attributes->add(driver, name, attribute_value(attribute));
   for (const auto& [name, amount] : device.capacity) capacity->add(driver, name, amount.value);
-  const Value whole = Value::map({{std::string("driver"), std::string(driver)},
-                                  {std::string("attributes"), LazyMapPointer(attributes)},
-                                  {std::string("capacity"), LazyMapPointer(capacity)}});
+  const Value whole =
+      Value::map({{std::string("driver"), std::string(driver)},
+                  {std::string("allowMultipleAllocations"), device.allow_multiple_allocations.value_or(false)},
+                  {std::string("attributes"), LazyMapPointer(attributes)},
+                  {std::string("capacity"), LazyMapPointer(capacity)}});
   Budget budget(api::resourcev1::kCELSelectorExpressionMaxCost);
   TRY_ASSIGN(const Value result, evaluate(*expression_, {{"device", whole}}, budget));
   if (const bool* matched = result.as<bool>()) return *matched;

@@ -6,6 +6,7 @@
 
 #include "cel/format.h"
 #include "cel/functions.h"
+#include "cel/lists.h"
 #include "cel/signatures.h"
 
 namespace trireme::cel {
@@ -289,7 +290,7 @@ class Evaluator {
     return {};
   }
 
-  /// filter, map, transformList, transformMap and transformMapEntry.
+  /// filter, map, sortBy, transformList, transformMap and transformMapEntry.
   Outcome transformed(const Expression& node, const Value& range) {
     const bool filters = node.name == "filter";
     const bool maps = node.name.starts_with("transformMap");
@@ -315,6 +316,11 @@ class Evaluator {
       }
       return true;
     }));
+    if (node.name == "sortBy") {
+      const std::vector<Value> arguments = {range, Value::list(std::move(list))};
+      TRY(spend(cost_of_call("sort", {arguments.back()})));
+      return lists::sort(arguments);
+    }
     return maps ? Value::map(std::move(map)) : Value::list(std::move(list));
   }
 

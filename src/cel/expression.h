@@ -20,7 +20,7 @@ struct Expression {
     kIndex,   ///< parts[0][parts[1]]
     kCall,    ///< name(parts...) or, with `method`, parts[0].name(parts[1]...)
     kList,
-    kMap,    ///< Keys and values in turn.
+    kMap,    ///< Keys and values in turn. With a `name`, an object of that type: name{field: value}.
     kMacro,  ///< parts[0].name(variables, parts[1]...): all, exists, exists_one, map, filter, …
   };
   Kind kind = Kind::kLiteral;

@@ -17,7 +17,9 @@
 #include "base/text.h"
 #include "cel/calendar.h"
 #include "cel/conversions.h"
+#include "cel/evaluate.h"
 #include "cel/format.h"
+#include "cel/lists.h"
 
 namespace trireme::cel {
 namespace {
@@ -728,6 +730,12 @@ constexpr Entry kFunctions[] = {
     {"min", 1, 1, [](const Arguments& a) { return extreme(a, -1); }},
     {"max", 1, 1, [](const Arguments& a) { return extreme(a, 1); }},
     {"isSorted", 1, 1, is_sorted},
+    {"lists.range", 1, 1, lists::range},
+    {"slice", 3, 3, lists::slice},
+    {"flatten", 1, 2, lists::flatten},
+    {"reverse", 1, 1, lists::reverse},
+    {"distinct", 1, 1, lists::distinct},
+    {"sort", 1, 1, lists::sort},
     {"sets.contains", 2, 2, set_contains},
     {"sets.intersects", 2, 2, set_intersects},
     {"sets.equivalent", 2, 2,
@@ -837,6 +845,14 @@ constexpr Entry kFunctions[] = {
        const auto* x = a[0].as<IpPrefix>();
        return x == nullptr ? Outcome(no_overload()) : Outcome(int64_t{x->length});
      }},
+    {"jsonpatch.escapeKey", 1, 1,
+     [](const Arguments& a) {
+       return with_texts<1>(a, [](const std::string& key) -> Outcome {
+         std::string escaped;
+         for (const char c : key) escaped += c == '~' ? "~0" : c == '/' ? "~1" : std::string(1, c);
+         return escaped;
+       });
+     }},
     {"format.named", 1, 1,
      [](const Arguments& a) {
        return with_texts<1>(a, [](const std::string& name) -> Outcome {
@@ -906,7 +922,11 @@ uint64_t cost_of_call(std::string_view function, const std::vector<Value>& argum
   if (arguments.empty() || function.starts_with("optional.of") ||
       is_one_of({"size", "type", "dyn", "orValue", "first", "last"}))
     return 1;
+  if (const auto* count = arguments[0].as<int64_t>(); count != nullptr && function == "lists.range")
+    return 1 + static_cast<uint64_t>(std::max<int64_t>(*count, 0));
+  if (function == "flatten") return lists::nested_size(arguments[0], kMaxExpressionCost);
   const uint64_t first = weight_of(arguments[0]);
+  if (is_one_of({"sort", "distinct"}) && arguments[0].is_list()) return 1 + first * arguments[0].size();
   const uint64_t second = arguments.size() > 1 ? weight_of(arguments[1]) : 0;
   if (is_one_of({"_==_", "_!=_", "startsWith", "endsWith"})) return 1 + std::min(first, second);
   if (function == "@in" && arguments[1].is_map()) return 1;

@@ -289,6 +289,8 @@ class Parser {
         TRY(expect("]"));
         index.parts = both(std::move(target), std::move(key));
         target = std::move(index);
+      } else if (std::string type = peek() == '{' ? dotted_name(target) : ""; !type.empty()) {
+        TRY_ASSIGN(target, map(position, std::move(type)));
       } else {
         return target;
       }
@@ -360,6 +362,7 @@ class Parser {
         {"filter", 2, 1},
         {"map", 2, 1},
         {"map", 3, 1},
+        {"sortBy", 2, 1},
         {"optMap", 2, 1},
         {"optFlatMap", 2, 1},
         {"all", 3, 2},
@@ -444,14 +447,28 @@ class Parser {
     return out;
   }
 
-  Result<Expression> map(size_t position) {
+  /// The name of a field before its colon, as a string literal.
+  Result<Expression> field_name() {
+    skip_space();
+    Expression out;
+    out.position = at_;
+    std::string field = quoted_name();
+    if (field.empty()) field = name();
+    if (field.empty()) return unexpected();
+    out.literal = unescaped(field);
+    return out;
+  }
+
+  /// A map literal or, with a `type`, an object.
+  Result<Expression> map(size_t position, std::string type = {}) {
     ++at_;
     Expression out;
     out.kind = Expression::Kind::kMap;
+    out.name = std::move(type);
     out.position = position;
     while (!take("}")) {
       out.optional_parts.push_back(take("?"));
-      TRY_ASSIGN(Expression key, ternary());
+      TRY_ASSIGN(Expression key, out.name.empty() ? ternary() : field_name());
       TRY(expect(":"));
       TRY_ASSIGN(Expression value, ternary());
       out.parts.push_back(std::move(key));

@@ -64,6 +64,12 @@ isSorted | .(list($)) bool | int uint double bool duration timestamp string byte
 min max | .(list($)) $ | int uint double bool duration timestamp string bytes
 sum | .(list($)) $ | int uint double duration
 indexOf lastIndexOf | .(list(A), A) int
+lists.range | (int) list(int)
+slice | .(list(A), int, int) list(A)
+flatten | .(list(list(A))) list(A)
+flatten | .(list(dyn), int) list(dyn)
+reverse distinct | .(list(A)) list(A)
+sort | .(list($)) list($) | int uint double bool duration timestamp string bytes
 sets.contains sets.equivalent sets.intersects | (list(A), list(A)) bool
 optional.of optional.ofNonZeroValue | (A) optional_type(A)
 optional.none | () optional_type(A)
@@ -98,6 +104,7 @@ containsCIDR | .(net.CIDR, $) bool | string net.CIDR
 ip | .(net.CIDR) net.IP
 masked | .(net.CIDR) net.CIDR
 prefixLength | .(net.CIDR) int
+jsonpatch.escapeKey | (string) string
 format.named | (string) optional_type(kubernetes.NamedFormat)
 format.dns1123Label format.dns1123Subdomain format.dns1035Label format.qualifiedName | () kubernetes.NamedFormat
 format.dns1123LabelPrefix format.dns1123SubdomainPrefix format.dns1035LabelPrefix | () kubernetes.NamedFormat

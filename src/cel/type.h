@@ -24,6 +24,7 @@ struct Type {
   uint64_t max_size = 0;                 ///< Elements or bytes.
   uint64_t min_json_size = 2;            ///< Bytes.
   bool is_any = false;                   ///< A dyn that is shown as "any" and cannot be the range of a macro.
+  bool any_fields = false;               ///< An object type without `fields`, whose every field is a dyn.
 
   /// Of text in the program: "int", "map(string, list(A))", "user{name: string, uid: int}".
   static Type parse(std::string_view text);

@@ -313,8 +313,11 @@ Result<api::Value> to_json_value(const Value& value) {
   if (value.as<Null>() != nullptr) return api::Value();
   if (const auto* x = value.as<bool>()) return api::Value(*x);
   if (const auto* x = value.as<int64_t>()) return api::Value(*x);
+  if (const auto* x = value.as<uint64_t>(); x != nullptr && *x <= INT64_MAX)
+    return api::Value(static_cast<int64_t>(*x));
   if (const auto* x = value.as<double>()) return api::Value(*x);
   if (const auto* x = value.as<std::string>()) return api::Value(*x);
+  if (const auto* x = value.as<Bytes>()) return api::Value(base64_encode(x->data));
   if (const auto* x = value.as<Json>()) return *x->value;
   if (value.is_list()) {
     api::Value out = api::Value::array();

@@ -11,6 +11,7 @@
 
 #include "api/yaml.h"
 #include "kubecfg/table.h"
+#include "net/web_client.h"
 
 namespace trireme::kubecfg {
 namespace {
@@ -74,13 +75,7 @@ Result<std::string> read_config(const Options& options) {
   if (name.empty()) return usage("the object is missing: give its file with -c");
   if (name == "-") return std::string(std::istreambuf_iterator<char>(std::cin), {});
   if (name.starts_with("http://") || name.starts_with("https://")) {
-    size_t slash = name.find('/', name.find("://") + 3);
-    net::HttpTransportOptions transport_options;
-    transport_options.base_url = name.substr(0, slash);
-    TRY_ASSIGN(auto transport, net::http_transport(std::move(transport_options)));
-    net::Request request;
-    request.target = slash == std::string::npos ? "/" : name.substr(slash);
-    TRY_ASSIGN(net::Response response, transport->round_trip(request));
+    TRY_ASSIGN(net::Response response, net::fetch(name, {}));
     if (response.status != 200) return Status::not_found(fmt::format("{} answered {}", name, response.status));
     return response.body;
   }

@@ -156,8 +156,8 @@ TEST(Documents, VersionOpenApiAndMetrics) {
   TestApiServer server;
   Answer version = server.get("/version");
   EXPECT_EQ(version.at({"major"}), "1");
-  EXPECT_EQ(version.at({"minor"}), "34");
-  EXPECT_THAT(version.at({"gitVersion"}), HasSubstr("v1.34."));
+  EXPECT_EQ(version.at({"minor"}), "36");
+  EXPECT_THAT(version.at({"gitVersion"}), HasSubstr("v1.36."));
   Answer v2 = server.get("/openapi/v2");
   EXPECT_EQ(v2.status, 200);
   EXPECT_EQ(v2.at({"swagger"}), "2.0");

@@ -58,7 +58,7 @@ def member_type(ref):
         boxed = ref.kind == "Struct" or element == "std::string"
         return f"Box<{element}>" if boxed else f"std::optional<{element}>"
     if ref.shape == "Slice":
-        return f"std::vector<{element}>"
+        return "std::vector<ListedBool>" if element == "bool" else f"std::vector<{element}>"
     if ref.shape == "Map":
         return f"Map<{element}>"
     return f"Map<std::vector<{element}>>"
@@ -98,6 +98,8 @@ def write_header(package, model):
     structs = model.structs(package)
     out = [_HEADER.format(path=package.path)]
     out += [f'#include "api/types/{other.name}.h"' for other in _used_packages(package, structs)]
+    if any(member_type(field.ref) == "std::vector<ListedBool>" for struct in structs for field in struct.fields):
+        out.append('#include "api/listed_bool.h"')
     out.append(f"\nnamespace trireme::api::{package.name} {{\n")
     struct_names = {struct.name for struct in structs}
     for name, value in model.constants(package):

@@ -112,12 +112,14 @@ void default_match_resources(admissionregistrationv1::MatchResources& match) {
   }
 }
 
-void default_admission_policy(admissionregistrationv1::ValidatingAdmissionPolicy& policy) {
+template <typename Policy>
+void default_admission_policy(Policy& policy) {
   set(policy.spec.failure_policy, "Fail");
   if (policy.spec.match_constraints) default_match_resources(*policy.spec.match_constraints);
 }
 
-void default_admission_binding(admissionregistrationv1::ValidatingAdmissionPolicyBinding& binding) {
+template <typename Binding>
+void default_admission_binding(Binding& binding) {
   if (binding.spec.match_resources) default_match_resources(*binding.spec.match_resources);
 }
 
@@ -171,6 +173,7 @@ template <typename Request>
 void default_device_request(Request& request) {
   set(request.allocation_mode, resourcev1::kDeviceAllocationModeExactCount);
   if (request.allocation_mode == resourcev1::kDeviceAllocationModeExactCount && request.count == 0) request.count = 1;
+  for (auto& toleration : request.tolerations) set(toleration.operator_, resourcev1::kDeviceTolerationOpEqual);
 }
 
 void default_device_requests(resourcev1::ResourceClaimSpec& spec) {
@@ -200,8 +203,10 @@ std::span<const Defaulter> others() {
       defaulter<schedulingv1::PriorityClass, default_priority_class>(),
       defaulter<ValidatingWebhookConfiguration, default_validating_webhooks>(),
       defaulter<MutatingWebhookConfiguration, default_mutating_webhooks>(),
-      defaulter<ValidatingAdmissionPolicy, default_admission_policy>(),
-      defaulter<ValidatingAdmissionPolicyBinding, default_admission_binding>(),
+      defaulter<ValidatingAdmissionPolicy, default_admission_policy<ValidatingAdmissionPolicy>>(),
+      defaulter<ValidatingAdmissionPolicyBinding, default_admission_binding<ValidatingAdmissionPolicyBinding>>(),
+      defaulter<MutatingAdmissionPolicy, default_admission_policy<MutatingAdmissionPolicy>>(),
+      defaulter<MutatingAdmissionPolicyBinding, default_admission_binding<MutatingAdmissionPolicyBinding>>(),
       defaulter<flowcontrolv1::FlowSchema, default_flow_schema>(),
       defaulter<flowcontrolv1::PriorityLevelConfiguration, default_priority_level>(),
       defaulter<apiextensionsv1::CustomResourceDefinition, default_definition>(),

@@ -23,7 +23,7 @@ struct CustomSchema {
 };
 using CustomSchemas = std::span<const CustomSchema>;
 
-/// `GET /openapi/v2`. `server_version` is that of /version, "v1.34.0". `remote` has the objects "paths" and
+/// `GET /openapi/v2`. `server_version` is that of /version, "v1.36.3". `remote` has the objects "paths" and
 /// "definitions" of other servers, or is null; they cannot replace this server's own.
 std::string openapi_v2_json(std::string_view server_version, CustomSchemas custom = {}, Level level = {},
                             const Value& remote = {});

@@ -18,6 +18,8 @@ using Pointer = std::vector<std::string>;
 constexpr size_t kMaxMeasuredValues = 10'000'000;
 
 /// Upstream's 422 says only that there was an error; the cause tells which.
+constexpr std::string_view kFailedTest = "testing value ";
+
 Status does_not_apply(const std::string& why) {
   StatusDetails details;
   details.causes.push_back({"", why, "patch"});
@@ -175,7 +177,7 @@ class JsonPatch {
         actual != nullptr ? *actual == expected
                           : expected.is_null() && lacks(follow(document_, pointer, pointer.size() - 1), pointer.back());
     if (equal) return {};
-    return does_not_apply(fmt::format("testing value {} failed", path_));
+    return does_not_apply(fmt::format("{}{} failed", kFailedTest, path_));
   }
 
   Status move(const Pointer& source, const Pointer& target, std::string_view from) {
@@ -211,6 +213,11 @@ class JsonPatch {
 };
 
 }  // namespace
+
+bool is_failed_test(const Status& status) {
+  return status.is(Reason::kInvalid) && !status.details().causes.empty() &&
+         status.details().causes[0].message.starts_with(kFailedTest);
+}
 
 Result<Value> apply_json_patch(Value document, const Value& patch) {
   if (!patch.is_array()) return Status::bad_request("a JSON patch must be an array of operations");

@@ -17,6 +17,8 @@ inline constexpr size_t kMaxJsonPatchCopyBytes = 3 * 1024 * 1024;
 /// RFC 6902, with negative array indices from the end. BadRequest when `patch` is no JSON patch,
 /// RequestEntityTooLarge above the limit, Invalid (its cause says why) when an operation does not apply.
 Result<Value> apply_json_patch(Value document, const Value& patch);
+/// Whether `apply_json_patch` has failed because a `test` operation found another value.
+bool is_failed_test(const Status& status);
 
 /// RFC 7386, but for null members of objects in lists, which are dropped as upstream does.
 Value apply_merge_patch(Value document, const Value& patch);

@@ -13,6 +13,10 @@
 namespace trireme::api::structural {
 namespace {
 
+bool is_narrow(const apiextensionsv1::JSONSchemaProps& props) {
+  return (props.type == "integer" && props.format == "int32") || (props.type == "number" && props.format == "float");
+}
+
 using apiextensionsv1::JSONSchemaProps;
 using apiextensionsv1::JSONSchemaPropsOrBool;
 
@@ -113,9 +117,9 @@ std::string_view go_error(re2::RE2::ErrorCode code) {
 
 bool has_rules_of_its_own(const JSONSchemaProps& props) {
   return std::ranges::find(kTypeNames, props.type) == std::end(kTypeNames) || is_known_format(props.format) ||
-         props.x_kubernetes_list_type || !props.required.empty() || !props.enum_.empty() || props.minimum ||
-         props.maximum || props.multiple_of || props.min_length || props.max_length || props.min_items ||
-         props.max_items || props.min_properties || props.max_properties || !props.pattern.empty() ||
+         is_narrow(props) || props.x_kubernetes_list_type || !props.required.empty() || !props.enum_.empty() ||
+         props.minimum || props.maximum || props.multiple_of || props.min_length || props.max_length ||
+         props.min_items || props.max_items || props.min_properties || props.max_properties || !props.pattern.empty() ||
          !props.all_of.empty() || !props.any_of.empty() || !props.one_of.empty() || props.not_;
 }
 
@@ -123,6 +127,7 @@ Result<std::shared_ptr<const Rules>> compile_rules(const JSONSchemaProps& props)
   auto rules = std::make_unique<Rules>();
   if (std::ranges::find(kTypeNames, props.type) == std::end(kTypeNames)) rules->no_type = props.type;
   if (is_known_format(props.format)) rules->format = props.format;
+  rules->narrow = is_narrow(props);
   if (props.x_kubernetes_list_type) rules->list_type = *props.x_kubernetes_list_type;
   rules->list_map_keys = props.x_kubernetes_list_map_keys;
   rules->required = props.required;

@@ -26,6 +26,7 @@ struct Schema;
 /// What values must meet besides their type. Most levels of a schema have nothing of it.
 struct Rules {
   std::string format;     ///< One that is checked, or empty.
+  bool narrow = false;    ///< An integer of the format int32, or a number of the format float.
   std::string list_type;  ///< "atomic", "set", "map"
   std::string no_type;    ///< A name that no type has, so that no value fits: of schemas that are still to be refused.
   std::vector<std::string> list_map_keys;

@@ -234,7 +234,8 @@ TEST(Validate, AFormatIsATypeOfItsOwn) {
   EXPECT_THAT(faults("5", R"({"type":"string","format":"date"})"),
               testing::ElementsAre(R"(spec: Invalid value: "int64": spec in body must be of type date: "int64")"));
   EXPECT_THAT(faults(R"("2020-01-01")", R"({"type":"object","format":"date"})"), testing::IsEmpty());
-  EXPECT_THAT(faults("8589934592", R"({"type":"integer","format":"int32"})"), testing::IsEmpty());
+  EXPECT_THAT(faults("8589934592", R"({"type":"integer","format":"int32"})"),
+              testing::ElementsAre(testing::HasSubstr("must be of type integer with format int32")));
 }
 
 TEST(Validate, OfFailingAlternativesTheClosestExplains) {

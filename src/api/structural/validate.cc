@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 
 #include "api/go_number.h"
 
@@ -59,7 +60,7 @@ class Validator {
   /// `old` is the same part before an update, or null.
   void check(const Value& value, const Schema& schema, const std::string& name, const Value* old) {
     if (old == nullptr) return check_level(value, schema, name, nullptr);
-    ErrorList found;
+    ErrorList found(errors_.level());
     Validator level(root_, found);
     level.check_level(value, schema, name, old);
     matches_ += level.matches_;
@@ -74,6 +75,7 @@ class Validator {
       check_combinations(value, rules, name, old);
       if (value.is_string()) check_string(value.as_string(), rules, name);
       if (value.is_number()) check_number(value, rules, name);
+      if (value.is_number() && rules.narrow) check_range(value, schema, name);
       if (value.is_array()) check_array(value.as_array(), schema, rules, name, old);
       matches_ += 3;
     }
@@ -144,6 +146,18 @@ class Validator {
     if (!has_format(rules.format, text)) type_error(name, rules.format, text);
   }
 
+  void check_range(const Value& value, const Schema& schema, const std::string& name) {
+    if (!errors_.level().has(Feature::kNumberFormats)) return;
+    const bool whole = schema.type == ValueType::kInteger;
+    const double number = value.as_double();
+    const bool fits =
+        whole ? number >= std::numeric_limits<int32_t>::min() && number <= std::numeric_limits<int32_t>::max()
+              : std::abs(number) <= std::numeric_limits<float>::max();
+    if (!fits)
+      refuse(fmt::format("Checked value must be of type {} in {}",
+                         whole ? "integer with format int32" : "number with format float", name));
+  }
+
   /// Integers are compared with the whole part of a bound.
   void check_number(const Value& value, const Rules& rules, const std::string& name) {
     matches_ += 2;
@@ -193,7 +207,7 @@ class Validator {
     matches_ += 2;
     if (schema.items) {
       for (size_t i = 0; i < array.size(); ++i) {
-        check(array[i], *schema.items, fmt::format("{}[{}]", name, i), old_element(rules, array[i], i, old));
+        check(array[i], *schema.items, fmt::format("{}[{}]", name, i), old_element(rules, array[i], old));
       }
     }
     const auto size = static_cast<int64_t>(array.size());
@@ -205,11 +219,10 @@ class Validator {
     }
   }
 
-  /// What an element was before: in a map the one with the same keys, in a plain list the one at the same place.
-  static const Value* old_element(const Rules& rules, const Value& element, size_t index, const Value* old) {
+  /// What an element was before. Only the elements of a map list have an identity: their keys.
+  static const Value* old_element(const Rules& rules, const Value& element, const Value* old) {
     if (old == nullptr || !old->is_array()) return nullptr;
     const Value::Array& before = old->as_array();
-    if (rules.list_type.empty()) return index < before.size() ? &before[index] : nullptr;
     if (rules.list_type != "map") return nullptr;
     const auto same = std::ranges::find_if(before, [&](const Value& each) {
       return std::ranges::all_of(rules.list_map_keys, [&](const std::string& key) {
@@ -274,8 +287,9 @@ class Validator {
     matches_ += outcome.matches;
   }
   /// Upstream gives these errors no field.
+  void refuse(std::string_view message) { errors_.invalid(root_.str().empty() ? Path("<nil>") : root_, "", message); }
   void refuse(const std::string& name, std::string_view detail) {
-    errors_.invalid(root_.str().empty() ? Path("<nil>") : root_, "", fmt::format("{} must {}", go_quote(name), detail));
+    refuse(fmt::format("{} must {}", go_quote(name), detail));
   }
 
   void check_combinations(const Value& value, const Rules& rules, const std::string& name, const Value* old) {
@@ -330,7 +344,7 @@ class Validator {
 }  // namespace
 
 void validate(const Value& value, const Schema& schema, const Subject& subject, ErrorList& errors) {
-  ErrorList found;
+  ErrorList found(errors.level());
   Validator(subject.root, found).check(value, schema, subject.name, subject.old);
   ErrorList distinct;  // Alternatives can report the same error several times.
   distinct.append_new(std::move(found));

@@ -347,8 +347,9 @@ void check_validation(const admission::Validation& validation, const Path& at, E
   }
 }
 
-/// `conditions`: whether those of the match are checked, too.
-void check_policy(const admission::ValidatingAdmissionPolicy& object, bool conditions, ErrorList& errors) {
+/// What validating and mutating policies share. `conditions`: whether those of the match are checked, too.
+template <typename Policy>
+void check_policy_frame(const Policy& object, bool conditions, ErrorList& errors) {
   const Path at("spec");
   const auto& spec = object.spec;
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors, ShortFinalizers::kAny);
@@ -366,6 +367,12 @@ void check_policy(const admission::ValidatingAdmissionPolicy& object, bool condi
   }
   if (conditions) check_conditions(spec.match_conditions, at.child("matchConditions"), errors);
   check_variables(spec.variables, at.child("variables"), errors);
+}
+
+void check_policy(const admission::ValidatingAdmissionPolicy& object, bool conditions, ErrorList& errors) {
+  const Path at("spec");
+  const auto& spec = object.spec;
+  check_policy_frame(object, conditions, errors);
   if (spec.validations.empty() && spec.audit_annotations.empty()) {
     constexpr std::string_view kEither = "validations or auditAnnotations must contain at least one item";
     errors.required(at.child("validations"), kEither);
@@ -377,12 +384,53 @@ void check_policy(const admission::ValidatingAdmissionPolicy& object, bool condi
   check_audit_annotations(object.metadata.name, spec.audit_annotations, at.child("auditAnnotations"), errors);
 }
 
-void policy_create(const admission::ValidatingAdmissionPolicy& object, ErrorList& errors) {
+/// A deletion has no object to change.
+void check_mutated_operations(const Box<admission::MatchResources>& match, const Path& at, ErrorList& errors) {
+  if (!match) return;
+  for (const auto& rule : match->resource_rules) {
+    for (const std::string& operation : rule.rule_with_operations.operations) {
+      check_listed(operation, {"*", "CONNECT", "CREATE", "UPDATE"}, at.child("resourceRules", "operations"), errors);
+    }
+  }
+}
+
+void check_mutation(const admission::Mutation& mutation, const Path& at, ErrorList& errors) {
+  const size_t earlier = errors.size();
+  errors.check_enum(at.child("patchType"), mutation.patch_type, {"ApplyConfiguration", "JSONPatch"});
+  if (errors.size() > earlier) return;
+  const auto check_member = [&](const auto& patch, std::string_view field, std::string_view type) {
+    if (type != mutation.patch_type) {
+      if (patch)
+        errors.invalid(at.child(field), fmt::format("{{{}}}", field),
+                       "must not be specified when patchType is " + mutation.patch_type);
+    } else if (!patch) {
+      errors.required(at.child(field), "must be specified when patchType is " + mutation.patch_type);
+    } else if (trimmed(patch->expression).empty()) {
+      errors.required(at.child(field, "expression"));
+    }
+  };
+  check_member(mutation.json_patch, "jsonPatch", admission::kPatchTypeJSONPatch);
+  check_member(mutation.apply_configuration, "applyConfiguration", admission::kPatchTypeApplyConfiguration);
+}
+
+void check_policy(const admission::MutatingAdmissionPolicy& object, bool conditions, ErrorList& errors) {
+  const Path at("spec");
+  const auto& spec = object.spec;
+  check_policy_frame(object, conditions, errors);
+  check_mutated_operations(spec.match_constraints, at.child("matchConstraints"), errors);
+  if (spec.mutations.empty()) errors.required(at.child("mutations"), "mutations must contain at least one item");
+  for (size_t i = 0; i < spec.mutations.size(); ++i)
+    check_mutation(spec.mutations[i], at.child("mutations").index(i), errors);
+  errors.check_enum(at.child("reinvocationPolicy"), spec.reinvocation_policy, {"IfNeeded", "Never"});
+}
+
+template <typename Policy>
+void policy_create(const Policy& object, ErrorList& errors) {
   check_policy(object, true, errors);
 }
 
-void policy_update(const admission::ValidatingAdmissionPolicy& updated, const admission::ValidatingAdmissionPolicy& old,
-                   ErrorList& errors) {
+template <typename Policy>
+void policy_update(const Policy& updated, const Policy& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors, ShortFinalizers::kAny);
   check_policy(updated, !same_items(updated.spec.match_conditions, old.spec.match_conditions), errors);
 }
@@ -402,7 +450,8 @@ void policy_status(const admission::ValidatingAdmissionPolicy& updated, const ad
   check_condition_list(updated.status.conditions, at.child("conditions"), errors);
 }
 
-void policy_binding_create(const admission::ValidatingAdmissionPolicyBinding& object, ErrorList& errors) {
+template <typename Binding>
+void check_binding_frame(const Binding& object, ErrorList& errors) {
   const Path at("spec");
   const auto& spec = object.spec;
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors, ShortFinalizers::kAny);
@@ -413,7 +462,17 @@ void policy_binding_create(const admission::ValidatingAdmissionPolicyBinding& ob
   }
   if (spec.param_ref) check_param_ref(*spec.param_ref, at.child("paramRef"), errors);
   if (spec.match_resources) check_match_resources(*spec.match_resources, at.child("matchResources"), errors);
-  const Path actions = at.child("validationActions");
+}
+
+void policy_binding_create(const admission::MutatingAdmissionPolicyBinding& object, ErrorList& errors) {
+  check_binding_frame(object, errors);
+  check_mutated_operations(object.spec.match_resources, Path("spec.matchResources"), errors);
+}
+
+void policy_binding_create(const admission::ValidatingAdmissionPolicyBinding& object, ErrorList& errors) {
+  const auto& spec = object.spec;
+  check_binding_frame(object, errors);
+  const Path actions("spec.validationActions");
   std::set<std::string_view> seen;
   for (size_t i = 0; i < spec.validation_actions.size(); ++i) {
     const std::string& action = spec.validation_actions[i];
@@ -428,8 +487,8 @@ void policy_binding_create(const admission::ValidatingAdmissionPolicyBinding& ob
   if (seen.empty()) errors.required(actions, "at least one validation action is required");
 }
 
-void policy_binding_update(const admission::ValidatingAdmissionPolicyBinding& updated,
-                           const admission::ValidatingAdmissionPolicyBinding& old, ErrorList& errors) {
+template <typename Binding>
+void policy_binding_update(const Binding& updated, const Binding& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors, ShortFinalizers::kAny);
   policy_binding_create(updated, errors);
 }
@@ -446,6 +505,8 @@ std::span<const KindRules> registration_rules() {
                  webhooks_update<MutatingWebhookConfiguration>>(),
       kind_rules<admission::ValidatingAdmissionPolicy, policy_create, policy_update, policy_status>(),
       kind_rules<admission::ValidatingAdmissionPolicyBinding, policy_binding_create, policy_binding_update>(),
+      kind_rules<admission::MutatingAdmissionPolicy, policy_create, policy_update>(),
+      kind_rules<admission::MutatingAdmissionPolicyBinding, policy_binding_create, policy_binding_update>(),
   };
   return kRules;
 }

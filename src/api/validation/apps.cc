@@ -103,6 +103,7 @@ void replica_set_status(const appsv1::ReplicaSet& updated, const appsv1::Replica
   check_object_meta_update(updated.metadata, old.metadata, kMeta, errors);
   check_counters(counters, errors);
   check_not_negative(status.observed_generation, kStatus.child("observedGeneration"), errors);
+  check_optional(status.terminating_replicas, kStatus.child("terminatingReplicas"), errors);
   check_replica_counts(status, counters, "readyReplicas", errors);
 }
 
@@ -160,6 +161,7 @@ void deployment_status(const appsv1::Deployment& updated, const appsv1::Deployme
   check_object_meta_update(updated.metadata, old.metadata, kMeta, errors);
   check_not_negative(status.observed_generation, kStatus.child("observedGeneration"), errors);
   check_counters(counters, errors);
+  check_optional(status.terminating_replicas, kStatus.child("terminatingReplicas"), errors);
   check_optional(status.collision_count, kStatus.child("collisionCount"), errors);
   check_replica_counts(status, counters, "readyReplicas", errors);
   check_collisions(status.collision_count, old.status.collision_count, errors);

@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "api/codec.h"
+#include "api/conditions.h"
 #include "api/cron.h"
 #include "api/selectors.h"
 #include "api/time_zone.h"
@@ -289,12 +290,27 @@ void check_same(const Box<T>& updated, const Box<T>& old, const Path& at, ErrorL
   if (!same) errors.invalid(at, shown_json(updated), kImmutable);
 }
 
-/// The template stays, except for where a suspended job that never ran shall run (KEP-2926).
+/// Whether a suspended job has no pods that its template describes.
+bool has_mutable_template(const batchv1::Job& job, Level level) {
+  if (!job.spec.suspend.value_or(false)) return false;
+  if (!level.has(Feature::kMutableSuspendedJobs)) return !job.status.start_time;
+  const auto* suspended = find_condition(job.status.conditions, batchv1::kJobSuspended);
+  return job.status.active == 0 &&
+         (!job.status.start_time || (suspended != nullptr && suspended->status == corev1::kConditionTrue));
+}
+
+void copy_resources(const std::vector<corev1::Container>& from, std::vector<corev1::Container>& to) {
+  if (from.size() != to.size()) return;
+  for (size_t i = 0; i < from.size(); ++i) {
+    if (from[i].name == to[i].name) to[i].resources = from[i].resources;
+  }
+}
+
+/// The template is immutable, except for the placement (KEP-2926) and the resources (KEP-5440) of a suspended job.
 void check_job_template_update(const batchv1::Job& updated, const batchv1::Job& old, const Path& at,
                                ErrorList& errors) {
   corev1::PodTemplateSpec before = old.spec.template_;
-  const bool suspended = old.spec.suspend.value_or(false);
-  if (suspended && !old.status.start_time) {
+  if (has_mutable_template(old, errors.level())) {
     const auto& now = updated.spec.template_;
     before.metadata.labels = now.metadata.labels;
     before.metadata.annotations = now.metadata.annotations;
@@ -306,6 +322,11 @@ void check_job_template_update(const batchv1::Job& updated, const batchv1::Job& 
       affinity.ensure().node_affinity = now.spec.affinity->node_affinity;
     } else if (affinity && !affinity->pod_affinity && !affinity->pod_anti_affinity) {
       affinity.reset();
+    }
+    if (errors.level().has(Feature::kMutableSuspendedJobs)) {
+      copy_resources(now.spec.containers, before.spec.containers);
+      copy_resources(now.spec.init_containers, before.spec.init_containers);
+      return check_same(now.spec, before.spec, at.child("template", "spec"), errors);
     }
   }
   check_same(updated.spec.template_, before, at.child("template"), errors);

@@ -1,3 +1,5 @@
+#include "api/containers.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -50,6 +52,15 @@ void check_key_ref(std::string_view name, std::string_view key, const Path& at, 
   }
 }
 
+void check_file_key_ref(const corev1::FileKeySelector& ref, const Path& at, ErrorList& errors) {
+  const auto check = [&](const std::string& value, std::string_view field, const auto& rule) {
+    value.empty() ? errors.required(at.child(field)) : rule(value, at.child(field), errors);
+  };
+  check(ref.key, "key", check_env_name);
+  check(ref.volume_name, "volumeName", check_dns_label);
+  check(ref.path, "path", check_no_backsteps);
+}
+
 void check_env_source(const corev1::EnvVar& variable, const Path& at, ErrorList& errors) {
   const auto& from = *variable.value_from;
   int sources = 0;
@@ -71,8 +82,15 @@ void check_env_source(const corev1::EnvVar& variable, const Path& at, ErrorList&
     check_key_ref(from.secret_key_ref->local_object_reference.name, from.secret_key_ref->key, at.child("secretKeyRef"),
                   errors);
   }
+  if (from.file_key_ref) {
+    ++sources;
+    check_file_key_ref(*from.file_key_ref, at.child("fileKeyRef"), errors);
+  }
   if (sources == 0) {
-    errors.invalid(at, "", "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`");
+    const char* last =
+        errors.level().has(Feature::kEnvFiles) ? ", `secretKeyRef` or `fileKeyRef`" : " or `secretKeyRef`";
+    errors.invalid(at, "",
+                   fmt::format("must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`{}", last));
   } else if (!variable.value.empty()) {
     errors.invalid(at, "", "may not be specified when `value` is not empty");
   } else if (sources > 1) {
@@ -331,8 +349,64 @@ void check_resize_policies(const std::vector<corev1::ContainerResizePolicy>& pol
     errors.check_enum(at, policy.resource_name, {"cpu", "memory"});
     errors.check_enum(at, policy.restart_policy, {"NotRequired", "RestartContainer"});
     if (restart_policy == "Never" && policy.restart_policy != "NotRequired") {
-      errors.invalid(at, policy.restart_policy, "must be 'NotRequired' when `restartPolicy` is 'Never'");
+      errors.invalid(at, policy.restart_policy,
+                     fmt::format("must be 'NotRequired' when {}`restartPolicy` is 'Never'",
+                                 errors.level().has(Feature::kRewordedErrors) ? "pod " : ""));
     }
+  }
+}
+
+void check_restart_rules(const corev1::Container& container, const Path& at, ErrorList& errors) {
+  constexpr size_t kMaxRules = 20;
+  constexpr size_t kMaxExitCodes = 255;
+  static constexpr std::string_view kActions[] = {"Restart", "RestartAllContainers"};
+  const auto& rules = container.restart_policy_rules;
+  if (container.restart_policy) {
+    check_listed(*container.restart_policy, {"Always", "Never", "OnFailure"}, at.child("restartPolicy"), errors);
+  } else if (!rules.empty()) {
+    errors.required(at.child("restartPolicy"), "must specify restartPolicy when restart rules are used");
+  }
+  if (rules.size() > kMaxRules) errors.too_many(at.child("restartPolicyRules"), rules.size(), kMaxRules);
+  const size_t known = errors.level().has(Feature::kRestartAllContainers) ? 2 : 1;
+  const auto actions = Supported(std::span<const std::string_view>(kActions, known));
+  for (size_t i = 0; i < rules.size(); ++i) {
+    const Path path = at.child("restartPolicyRules").index(i);
+    check_listed(rules[i].action, actions, path.child("action"), errors);
+    const auto& codes = rules[i].exit_codes;
+    if (!codes) {
+      errors.required(path.child("exitCodes"), "must be specified");
+      continue;
+    }
+    check_listed(codes->operator_, {"In", "NotIn"}, path.child("exitCodes", "operator"), errors);
+    if (codes->values.size() > kMaxExitCodes)
+      errors.too_many(path.child("exitCodes", "values"), codes->values.size(), kMaxExitCodes);
+  }
+}
+
+void check_init_restart_policy(const corev1::Container& container, const Path& at, ErrorList& errors) {
+  const bool sidecar = is_sidecar(container);
+  if (!errors.level().has(Feature::kContainerRestartRules)) {
+    if (container.restart_policy && !sidecar)
+      errors.not_supported(at.child("restartPolicy"), *container.restart_policy, {"Always"});
+  } else if (!container.restart_policy) {
+    if (!container.restart_policy_rules.empty())
+      errors.required(at.child("restartPolicy"), "must specify restartPolicy when restart rules are used");
+  } else if (!sidecar || errors.level().has(Feature::kRestartAllContainers)) {
+    check_restart_rules(container, at, errors);
+  } else if (!container.restart_policy_rules.empty()) {
+    errors.forbidden(at.child("restartPolicyRules"),
+                     "restartPolicyRules are not allowed for init containers with restart policy Always");
+  }
+}
+
+/// An init container that runs to completion is not restarted for a resize.
+void check_init_resize_policies(const corev1::Container& container, const Path& at, ErrorList& errors) {
+  if (!errors.level().has(Feature::kInitContainerResize)) return;
+  for (size_t i = 0; i < container.resize_policy.size(); ++i) {
+    const std::string& policy = container.resize_policy[i].restart_policy;
+    if (policy != corev1::kRestartContainer) continue;
+    errors.invalid(at.child("resizePolicy").index(i).child("restartPolicy"), policy,
+                   "must not be set to 'RestartContainer' for non-sidecar initContainers");
   }
 }
 
@@ -421,6 +495,7 @@ void check_ephemeral(const corev1::PodSpec& spec, const PodScope& scope, const P
         {"resources", !resources.limits.empty() || !resources.requests.empty() || !resources.claims.empty()},
         {"resizePolicy", !common.resize_policy.empty()},
         {"restartPolicy", common.restart_policy.has_value()},
+        {"restartPolicyRules", !common.restart_policy_rules.empty()},
         {"livenessProbe", common.liveness_probe.has_value()},
         {"readinessProbe", common.readiness_probe.has_value()},
         {"startupProbe", common.startup_probe.has_value()},
@@ -525,7 +600,9 @@ void check_containers(const corev1::PodSpec& spec, const PodScope& scope, const 
     check_common(container, scope, path, errors);
     if (!names.insert(container.name).second) errors.duplicate(path.child("name"), container.name);
     check_probes_and_hooks(container, scope, path, errors);
-    if (container.restart_policy) {
+    if (errors.level().has(Feature::kContainerRestartRules)) {
+      check_restart_rules(container, path, errors);
+    } else if (container.restart_policy) {
       errors.forbidden(path.child("restartPolicy"), "may not be set for non-init containers");
     }
   }
@@ -538,10 +615,7 @@ void check_containers(const corev1::PodSpec& spec, const PodScope& scope, const 
     const auto& container = spec.init_containers[i];
     const Path path = init.index(i);
     check_common(container, scope, path, errors);
-    const bool sidecar = container.restart_policy && *container.restart_policy == "Always";
-    if (container.restart_policy && !sidecar) {
-      errors.not_supported(path.child("restartPolicy"), *container.restart_policy, {"Always"});
-    }
+    check_init_restart_policy(container, path, errors);
     if (names.count(container.name) > 0) {
       errors.duplicate(path.child("name"), container.name);
     } else if (!container.name.empty()) {
@@ -550,13 +624,14 @@ void check_containers(const corev1::PodSpec& spec, const PodScope& scope, const 
     // Init containers run one by one, so each is checked alone.
     std::set<std::string> own_ports;
     check_host_port_conflicts(container.ports, own_ports, path.child("ports"), errors);
-    if (sidecar) {
+    if (is_sidecar(container)) {
       check_probes_and_hooks(container, scope, path, errors);
     } else {
       if (container.lifecycle) errors.forbidden(path.child("lifecycle"), kNoInit);
       if (container.liveness_probe) errors.forbidden(path.child("livenessProbe"), kNoInit);
       if (container.readiness_probe) errors.forbidden(path.child("readinessProbe"), kNoInit);
       if (container.startup_probe) errors.forbidden(path.child("startupProbe"), kNoInit);
+      check_init_resize_policies(container, path, errors);
     }
   }
   check_ephemeral(spec, scope, at.child("ephemeralContainers"), errors);

@@ -56,7 +56,7 @@ void ErrorList::not_supported(const Path& at, const BadValue& value, Supported s
 }
 
 void ErrorList::duplicate(const Path& at, const BadValue& value, std::string_view detail) {
-  add("FieldValueDuplicate", at, "Duplicate value: " + value.text(), detail);
+  add("FieldValueDuplicate", at, value.shown() ? "Duplicate value: " + value.text() : "Duplicate value", detail);
 }
 
 void ErrorList::not_found(const Path& at, const BadValue& value, std::string_view detail) {

@@ -275,6 +275,8 @@ void check_limited(const flowcontrolv1::LimitedPriorityLevelConfiguration& limit
     if (queuing) {
       errors.forbidden(response.child("queuing"), "must be nil if limited.limitResponse.type is not Limited");
     }
+  } else if (limited.limit_response.type.empty() && errors.level().has(Feature::kRewordedErrors)) {
+    errors.required(response.child("type"));
   } else {
     errors.not_supported(response.child("type"), limited.limit_response.type, {"Queue", "Reject"});
   }
@@ -302,6 +304,8 @@ void priority_level_create(const PriorityLevelConfiguration& object, ErrorList& 
     if (spec.exempt) errors.forbidden(at.child("exempt"), "must be nil if the type is Limited");
     if (!spec.limited) return errors.required(at.child("limited"), "must not be empty when type is Limited");
     check_limited(*spec.limited, at.child("limited"), errors);
+  } else if (spec.type.empty() && errors.level().has(Feature::kRewordedErrors)) {
+    errors.required(at.child("type"));
   } else {
     errors.not_supported(at.child("type"), spec.type, {"Exempt", "Limited"});
   }

@@ -134,6 +134,10 @@ void check_name(NameRule rule, std::string_view name, const Path& at, ErrorList&
   errors.invalid_each(at, name, name_problems(rule, name));
 }
 
+NameRule service_name_rule(Level level) {
+  return level.has(Feature::kRelaxedServiceNames) ? NameRule::kLabel : NameRule::kLabel1035;
+}
+
 void check_dns_label(std::string_view value, const Path& at, ErrorList& errors) {
   errors.invalid_each(at, value, api::check_dns1123_label(value));
 }
@@ -177,13 +181,15 @@ void check_port(const IntOrString& port, const Path& at, ErrorList& errors) {
 }
 
 bool check_ip(std::string_view ip, const Path& at, ErrorList& errors) {
-  const NameErrors problems = api::check_ip(ip);
+  const NameErrors problems =
+      errors.level().has(Feature::kStrictAddresses) ? ambiguous_ip_problems(ip) : api::check_ip(ip);
   errors.invalid_each(at, ip, problems);
   return problems.empty();
 }
 
 void check_cidr(std::string_view cidr, const Path& at, ErrorList& errors) {
-  errors.invalid_each(at, cidr, api::check_cidr(cidr));
+  const bool strict = errors.level().has(Feature::kStrictAddresses);
+  errors.invalid_each(at, cidr, strict ? ambiguous_cidr_problems(cidr) : api::check_cidr(cidr));
 }
 
 void check_non_special_ip(std::string_view text, const Path& at, ErrorList& errors) {

@@ -14,10 +14,12 @@ namespace trireme::api::validation {
 enum class NameRule {
   kSubdomain,    ///< RFC 1123 subdomain: most kinds
   kLabel,        ///< RFC 1123 label: namespaces
-  kLabel1035,    ///< RFC 1035 label: services
+  kLabel1035,    ///< RFC 1035 label, which begins with a letter
   kPathSegment,  ///< Anything that fits one URL path segment: RBAC, CSRs' signers, webhooks
   kIpAddress,    ///< An address in its canonical form: IPAddress
 };
+
+NameRule service_name_rule(Level level);
 
 /// What is wrong with `name`, empty when nothing is. `prefix` allows a trailing dash (generateName).
 std::vector<std::string> name_problems(NameRule rule, std::string_view name, bool prefix = false);

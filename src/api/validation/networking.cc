@@ -156,7 +156,7 @@ void check_backend(const networkingv1::IngressBackend& backend, const Path& at, 
   if (backend.service->name.empty()) {
     errors.required(service.child("name"));
   } else {
-    check_name(NameRule::kLabel1035, backend.service->name, service.child("name"), errors);
+    check_name(service_name_rule(errors.level()), backend.service->name, service.child("name"), errors);
   }
   const auto& port = backend.service->port;
   if (!port.name.empty() && port.number != 0) {
@@ -344,7 +344,9 @@ void check_endpoint(const discoveryv1::Endpoint& endpoint, std::string_view type
     const std::string& address = endpoint.addresses[i];
     const Path path = addresses.index(i);
     if (type == "IPv4" || type == "IPv6") {
-      const auto problems = type == "IPv6" ? strict_ip_problems(address) : api::check_ip(address);
+      const auto problems = type == "IPv6"                                  ? strict_ip_problems(address)
+                            : errors.level().has(Feature::kStrictAddresses) ? ambiguous_ip_problems(address)
+                                                                            : api::check_ip(address);
       errors.invalid_each(path, address, problems);
       if (!problems.empty()) continue;
       errors.invalid_each(addresses, address, type == "IPv4" ? check_ipv4(address) : check_ipv6(address));

@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "api/names.h"
 #include "api/types/coordinationv1.h"
 #include "api/types/nodev1.h"
 #include "api/types/schedulingv1.h"
@@ -16,6 +17,7 @@
 #include "api/validation/resources.h"
 #include "api/validation/rules.h"
 #include "api/validation/shown_json.h"
+#include "base/text.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -52,6 +54,36 @@ void check_node_resources(const corev1::Node& node, ErrorList& errors) {
   }
 }
 
+/// "UpperCamelCase", optionally followed by parts such as "/subFeature".
+bool is_feature_name(std::string_view name) {
+  const auto is_upper = [](char c) { return c >= 'A' && c <= 'Z'; };
+  const auto is_letter = [&](char c) { return is_upper(c) || (c >= 'a' && c <= 'z'); };
+  const auto is_part = [&](std::string_view part) {
+    return !part.empty() && is_letter(part[0]) &&
+           std::ranges::all_of(part, [&](char c) { return is_letter(c) || is_digit(c); });
+  };
+  return !name.empty() && is_upper(name[0]) && std::ranges::all_of(split(name, '/'), is_part);
+}
+
+void check_declared_features(const std::vector<std::string>& features, ErrorList& errors) {
+  for (size_t i = 0; i < features.size(); ++i) {
+    const Path at = Path("status.declaredFeatures").index(i);
+    const std::string& name = features[i];
+    if (i > 0 && name == features[i - 1]) errors.duplicate(at, name);
+    if (i > 0 && name < features[i - 1]) errors.invalid(at, name, "list must be sorted alphabetically");
+    if (name.size() > kDns1123SubdomainMaxLength) {
+      errors.invalid(at, name,
+                     fmt::format("invalid feature name {}: must be no more than 253 characters", go_quote(name)));
+    } else if (!is_feature_name(name)) {
+      errors.invalid(at, name,
+                     fmt::format("invalid feature name {}: must start with an UpperCamelCase segment, with subsequent "
+                                 "segments separated by '/' (e.g., MyFeature or MyFeature/mySubFeature), and contain "
+                                 "only alphanumeric characters and slashes",
+                                 go_quote(name)));
+    }
+  }
+}
+
 void check_pod_ranges(const std::vector<std::string>& cidrs, ErrorList& errors) {
   const Path path("spec.podCIDRs");
   for (size_t i = 0; i < cidrs.size(); ++i) check_cidr(cidrs[i], path.index(i), errors);
@@ -68,6 +100,7 @@ void node_create(const corev1::Node& node, ErrorList& errors) {
   check_node_resources(node, errors);
   if (const auto& swap = node.status.node_info.swap; swap && swap->capacity.value_or(1) <= 0)
     errors.invalid(meta.child("nodeSwapStatus", "capacity"), *swap->capacity, "must be greater than zero");
+  check_declared_features(node.status.declared_features, errors);
   check_pod_ranges(node.spec.pod_cidrs, errors);
 }
 
@@ -75,6 +108,7 @@ void node_status(const corev1::Node& updated, const corev1::Node& old, ErrorList
   const Path meta("metadata");
   check_object_meta_update(updated.metadata, old.metadata, meta, errors);
   check_node_resources(updated, errors);
+  check_declared_features(updated.status.declared_features, errors);
   check_pod_ranges(updated.spec.pod_cidrs, errors);
   std::set<std::pair<std::string_view, std::string_view>> addresses;
   for (size_t i = 0; i < updated.status.addresses.size(); ++i) {
@@ -126,13 +160,18 @@ void lease_update(const coordinationv1::Lease& updated, const coordinationv1::Le
 
 void runtime_class_create(const nodev1::RuntimeClass& object, ErrorList& errors) {
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors, ShortFinalizers::kAny);
-  check_dns_label(object.handler, Path("handler"), errors);
+  if (object.handler.empty() && errors.level().has(Feature::kRewordedErrors)) {
+    errors.required(Path("handler"));
+  } else {
+    check_dns_label(object.handler, Path("handler"), errors);
+  }
   if (object.overhead) check_requirements(object.overhead->pod_fixed, {}, Path("overhead"), errors);
   if (object.scheduling) {
     check_labels(object.scheduling->node_selector, Path("scheduling.nodeSelector"), errors);
     const auto& tolerations = object.scheduling->tolerations;
     const Path at("scheduling.tolerations");
-    check_tolerations(tolerations, at.child("tolerations"), errors);  // twice, as upstream writes it
+    // Earlier releases name the list twice.
+    check_tolerations(tolerations, errors.level().has(Feature::kRewordedErrors) ? at : at.child("tolerations"), errors);
     std::set<std::tuple<std::string_view, std::string_view, std::string_view, std::string_view>> seen;
     for (size_t i = 0; i < tolerations.size(); ++i) {
       const auto& each = tolerations[i];

@@ -168,6 +168,34 @@ void check_host_network_ports(const corev1::PodSpec& spec, bool is_pod, const Pa
   }
 }
 
+void check_hostname_override(const corev1::PodSpec& spec, const Path& at, ErrorList& errors) {
+  constexpr size_t kLongest = 64;  // HOST_NAME_MAX
+  if (!spec.hostname_override) return;
+  if (spec.set_hostname_as_fqdn.value_or(false))
+    errors.forbidden(at, "may not be specified when setHostnameAsFQDN is true");
+  if (spec.host_network) errors.forbidden(at, "may not be specified when hostNetwork is true");
+  if (spec.hostname_override->size() > kLongest) errors.too_long(at, kLongest);
+  check_dns_subdomain(*spec.hostname_override, at, errors);
+}
+
+/// Variables may come from files of emptyDir volumes only.
+void check_env_file_volumes(const corev1::PodSpec& spec, const Path& at, ErrorList& errors) {
+  visit_containers(spec, at, [&](const auto& container, const Path& path) {
+    for (size_t i = 0; i < container.env.size(); ++i) {
+      const auto& from = container.env[i].value_from;
+      if (!from || !from->file_key_ref) continue;
+      const std::string& name = from->file_key_ref->volume_name;
+      const Path place = path.child("env").index(i).child("valueFrom", "fileKeyRef", "volumeName");
+      const auto volume = std::ranges::find(spec.volumes, name, &corev1::Volume::name);
+      if (volume == spec.volumes.end()) {
+        errors.not_found(place, name);
+      } else if (!volume->volume_source.empty_dir) {
+        errors.invalid(place, name, "referenced volume must be of type emptyDir");
+      }
+    }
+  });
+}
+
 void check_meta_and_spec(const corev1::Pod& pod, ErrorList& errors) {
   const Path meta("metadata");
   const Path spec("spec");
@@ -319,92 +347,6 @@ void check_gated_update(corev1::PodSpec& munged, const corev1::PodSpec& old, con
   }
 }
 
-void check_transitions(const std::vector<corev1::ContainerStatus>& updated,
-                       const std::vector<corev1::ContainerStatus>& old, std::string_view restart_policy,
-                       const std::vector<corev1::Container>* init_containers, const Path& at, ErrorList& errors) {
-  if (restart_policy == "Always") return;
-  for (size_t i = 0; i < old.size(); ++i) {
-    if (!old[i].state.terminated) continue;
-    if (old[i].state.terminated->exit_code != 0 && restart_policy == "OnFailure") continue;
-    if (init_containers) {
-      const bool sidecar = std::any_of(init_containers->begin(), init_containers->end(), [&](const auto& container) {
-        return container.name == old[i].name && container.restart_policy.value_or("") == "Always";
-      });
-      if (sidecar) continue;
-    }
-    for (const auto& now : updated) {
-      if (now.name == old[i].name && !now.state.terminated) {
-        errors.forbidden(at.index(i).child("state"), "may not be transitioned to non-terminated state");
-      }
-    }
-  }
-}
-
-/// The addresses of a status. Upstream looks for repetitions before the families in one list, and after in the other.
-template <typename Address>
-void check_addresses(const std::vector<Address>& addresses, const Path& at, ErrorList& errors) {
-  for (size_t i = 0; i < addresses.size(); ++i) check_ip(addresses[i].ip, at.index(i), errors);
-  if (addresses.size() < 2) return;
-  const auto broken =
-      std::ranges::find_if(addresses, [](const Address& address) { return !api::check_ip(address.ip).empty(); });
-  if (broken != addresses.end()) {
-    errors.internal(at, fmt::format("failed to check for dual stack with error:invalid IP[{}]: {}",
-                                    broken - addresses.begin(), broken->ip));
-  }
-  const auto v6 = std::ranges::count_if(addresses, [](const Address& address) { return is_ipv6(address.ip); });
-  if (addresses.size() > 2 || v6 != 1 || broken != addresses.end()) {
-    errors.invalid(at, shown_json(addresses), "may specify no more than one IP for each IP family");
-  }
-}
-
-void check_observed(int64_t generation, const Path& at, ErrorList& errors) {
-  if (generation < 0) errors.invalid(at.child("observedGeneration"), generation, "must be a non-negative integer");
-}
-
-void check_claim_statuses(const corev1::Pod& pod, const Path& at, ErrorList& errors) {
-  std::set<std::string_view> names;
-  const auto& statuses = pod.status.resource_claim_statuses;
-  for (size_t i = 0; i < statuses.size(); ++i) {
-    const Path path = at.index(i).child("name");
-    const std::string& name = statuses[i].name;
-    if (!std::ranges::count(pod.spec.resource_claims, name, &corev1::PodResourceClaim::name)) {
-      errors.invalid(path, name, "must match the name of an entry in `spec.resourceClaims`");
-    }
-    if (!names.insert(name).second) errors.duplicate(path, name);
-    if (statuses[i].resource_claim_name) {
-      check_name(NameRule::kSubdomain, *statuses[i].resource_claim_name, path, errors);
-    }
-  }
-}
-
-/// The user of a container's first process, as the kubelet reports it.
-void check_status_user(const corev1::ContainerStatus& status, bool windows, const Path& at, ErrorList& errors) {
-  if (!status.user || !status.user->linux) return;
-  if (windows) return errors.forbidden(at.child("linux"), "cannot be set for a windows pod");
-  const auto& user = *status.user->linux;
-  auto check_id = [&](int64_t id, const Path& path) {
-    if (id < 0 || id > kMaxInt32) errors.invalid(path, id, "must be between 0 and 2147483647, inclusive");
-  };
-  check_id(user.uid, at.child("linux", "uid"));
-  check_id(user.gid, at.child("linux", "gid"));
-  for (size_t i = 0; i < user.supplemental_groups.size(); ++i) {
-    check_id(user.supplemental_groups[i], at.child("linux", "supplementalGroups").index(i));
-  }
-}
-
-/// What kubelets report of containers, beside their states.
-void check_container_reports(const corev1::Pod& pod, const Path& at, ErrorList& errors) {
-  const std::pair<const std::vector<corev1::ContainerStatus>&, Path> lists[] = {
-      {pod.status.container_statuses, at.child("containerStatuses")},
-      {pod.status.init_container_statuses, at.child("initContainerStatuses")},
-      {pod.status.ephemeral_container_statuses, at.child("ephemeralContainerStatuses")}};
-  for (const auto& [statuses, path] : lists) {
-    for (size_t i = 0; i < statuses.size(); ++i)
-      check_status_user(statuses[i], pod.spec.os && pod.spec.os->name == corev1::kWindows, path.index(i).child("user"),
-                        errors);
-  }
-}
-
 }  // namespace
 
 void check_pod_spec(const corev1::PodSpec& spec, const metav1::ObjectMeta* pod_meta, const Path& at,
@@ -449,6 +391,7 @@ void check_pod_spec(const corev1::PodSpec& spec, const metav1::ObjectMeta* pod_m
   }
   check_spread_constraints(spec.topology_spread_constraints, at.child("topologySpreadConstraints"), errors);
   check_pod_os(spec, at, errors);
+  check_hostname_override(spec, at.child("hostnameOverride"), errors);
   auto subdomain = [&](std::string_view value, std::string_view field) {
     if (!value.empty()) check_name(NameRule::kSubdomain, value, at.child(field), errors);
   };
@@ -477,6 +420,7 @@ void check_pod_spec(const corev1::PodSpec& spec, const metav1::ObjectMeta* pod_m
     errors.check_enum(at.child("preemptionPolicy"), *spec.preemption_policy, {"PreemptLowerPriority", "Never"});
   }
   if (!spec.overhead.empty()) check_requirements(spec.overhead, {}, at.child("overhead"), errors);
+  check_env_file_volumes(spec, at, errors);
 }
 
 void check_pod_template(const corev1::PodTemplateSpec& pod_template, const Path& at, ErrorList& errors) {
@@ -544,43 +488,9 @@ void check_pod_update(const corev1::Pod& updated, const corev1::Pod& old, ErrorL
 
 void check_pod_status_update(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors) {
   const Path meta("metadata");
-  const Path status("status");
   check_object_meta_update(updated.metadata, old.metadata, meta, errors);
   check_annotation_updates(updated, old, meta.child("annotations"), errors);
-  for (size_t i = 0; i < updated.status.conditions.size(); ++i) {
-    const std::string& type = updated.status.conditions[i].type;
-    const Path path = status.child("conditions").index(i);
-    check_observed(updated.status.conditions[i].observed_generation, path, errors);
-    if (type == "PodScheduled" || type == "Ready" || type == "Initialized") continue;
-    check_qualified_name(type, path.child("Type"), errors);
-  }
-  check_observed(updated.status.observed_generation, status, errors);
-  if (updated.spec.node_name != old.spec.node_name) {
-    errors.forbidden(status.child("nodeName"), "may not be changed directly");
-  }
-  const std::string& nominated = updated.status.nominated_node_name;
-  if (nominated != old.status.nominated_node_name && !nominated.empty()) {
-    check_name(NameRule::kSubdomain, nominated, status.child("nominatedNodeName"), errors);
-  }
-  // Earlier releases stored a class that they had computed before admission plugins set resources: a kubelet's report
-  // puts it right.
-  if (!old.status.qos_class.empty() && updated.status.qos_class != qos_class(old.spec)) {
-    check_immutable(updated.status.qos_class, old.status.qos_class, status.child("qosClass"), errors);
-  }
-  check_transitions(updated.status.container_statuses, old.status.container_statuses, old.spec.restart_policy, nullptr,
-                    status.child("containerStatuses"), errors);
-  check_transitions(updated.status.init_container_statuses, old.status.init_container_statuses, old.spec.restart_policy,
-                    &old.spec.init_containers, status.child("initContainerStatuses"), errors);
-  check_transitions(updated.status.ephemeral_container_statuses, old.status.ephemeral_container_statuses, "Never",
-                    nullptr, status.child("ephemeralContainerStatuses"), errors);
-  check_claim_statuses(updated, status.child("resourceClaimStatuses"), errors);
-  check_addresses(updated.status.pod_ips, status.child("podIPs"), errors);
-  if (!updated.status.host_ips.empty() && updated.status.host_ip != updated.status.host_ips[0].ip) {
-    errors.invalid(status.child("hostIPs").index(0).child("ip"), updated.status.host_ips[0].ip,
-                   "must be equal to `hostIP`");
-  }
-  check_addresses(updated.status.host_ips, status.child("hostIPs"), errors);
-  check_container_reports(updated, status, errors);
+  check_pod_status(updated, old, errors);
 }
 
 void check_ephemeral_containers_update(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors) {
@@ -612,7 +522,8 @@ void check_pod_resize(const corev1::Pod& updated, const corev1::Pod& old, ErrorL
   const auto refuse = [&](std::string_view pods) {
     errors.forbidden(Path("[]"), fmt::format("{} cannot be resized", pods));
   };
-  if (has_pod_level_resources(old.spec) || has_pod_level_resources(updated.spec)) {
+  if (!errors.level().has(Feature::kPodLevelResize) &&
+      (has_pod_level_resources(old.spec) || has_pod_level_resources(updated.spec))) {
     return refuse("pods with pod-level resources");
   }
   if (old.metadata.annotations.contains(corev1::kMirrorPodAnnotationKey)) return refuse("static pods");

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/containers.h"
 #include "api/pod_resources.h"
@@ -44,23 +45,59 @@ void check_same_order(const std::vector<Container>& updated, const std::vector<C
   }
 }
 
-void check_nothing_removed(const Container& updated, const Container& old, const Path& at, ErrorList& errors) {
+using corev1::ResourceRequirements;
+
+/// `owner` is "resource" for a container, and "pod-level resource" for the pod.
+void check_nothing_removed(const ResourceRequirements& updated, const ResourceRequirements& old, std::string_view owner,
+                           const Path& at, ErrorList& errors) {
   const auto check = [&](const ResourceList& now, const ResourceList& before, std::string_view what) {
     if (std::ranges::all_of(before, [&](const auto& each) { return now.contains(each.first); })) return;
-    errors.forbidden(at.child("resources", what), fmt::format("resource {} cannot be removed", what));
+    errors.forbidden(at.child("resources", what), fmt::format("{} {} cannot be removed", owner, what));
   };
-  check(updated.resources.requests, old.resources.requests, "requests");
-  check(updated.resources.limits, old.resources.limits, "limits");
+  check(updated.requests, old.requests, "requests");
+  check(updated.limits, old.limits, "limits");
 }
 
-bool differs_beyond_compute(Container updated, Container old) {
-  for (Container* each : {&updated, &old}) {
+bool differs_beyond_compute(ResourceRequirements updated, ResourceRequirements old) {
+  for (ResourceRequirements* each : {&updated, &old}) {
     for (const std::string_view name : {corev1::kResourceCPU, corev1::kResourceMemory}) {
-      each->resources.limits.erase(name);
-      each->resources.requests.erase(name);
+      each->limits.erase(name);
+      each->requests.erase(name);
     }
   }
   return !semantic_equal(updated, old);
+}
+
+bool differs_beyond_compute(Container updated, const Container& old) {
+  if (differs_beyond_compute(std::exchange(updated.resources, old.resources), old.resources)) return true;
+  return !semantic_equal(updated, old);
+}
+
+void check_resized_pod_level(const corev1::PodSpec& updated, const corev1::PodSpec& old, const Path& at,
+                             ErrorList& errors) {
+  if (!has_pod_level_resources(updated) && !has_pod_level_resources(old)) return;
+  if (!updated.resources) return errors.forbidden(at.child("resources"), "pod-level resources cannot be removed");
+  const ResourceRequirements before = old.resources.value_or(ResourceRequirements());
+  check_nothing_removed(*updated.resources, before, "pod-level resource", at, errors);
+  if (differs_beyond_compute(*updated.resources, before))
+    errors.forbidden(at, "only cpu and memory resources are mutable at pod-level");
+}
+
+void check_resized_init_container(const Container& updated, const Container& old, size_t index, ErrorList& errors) {
+  const Path at = Path("spec.initContainers").index(index);
+  const bool changed = !semantic_equal(updated, old);
+  if (!is_sidecar(old) && !errors.level().has(Feature::kInitContainerResize)) {
+    if (changed) errors.forbidden(Path("spec"), "resources for non-sidecar init containers are immutable");
+    return;
+  }
+  check_nothing_removed(updated.resources, old.resources, "resource", at, errors);
+  if (differs_beyond_compute(updated, old))
+    errors.forbidden(at, "only cpu and memory resources for init or sidecar containers are mutable");
+  if (is_sidecar(old) || !changed) return;
+  for (const auto& policy : updated.resize_policy) {
+    if (policy.restart_policy != corev1::kRestartContainer) continue;
+    errors.forbidden(at, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
+  }
 }
 
 }  // namespace
@@ -90,25 +127,17 @@ void check_resized_containers(const corev1::Pod& updated, const corev1::Pod& old
     errors.invalid(spec, updated.status.qos_class, "Pod QOS Class may not change as a result of resizing");
   }
   if (!node_can_resize(old)) errors.forbidden(spec, "Pod running on node without support for resize");
+  check_resized_pod_level(updated.spec, old.spec, spec, errors);
   const size_t earlier = errors.size();
   check_same_order(updated.spec.containers, old.spec.containers, "containers", errors);
   check_same_order(updated.spec.init_containers, old.spec.init_containers, "initContainers", errors);
   if (errors.size() > earlier) return;
   for (size_t i = 0; i < old.spec.init_containers.size(); ++i) {
-    const Container& now = updated.spec.init_containers[i];
-    const Container& was = old.spec.init_containers[i];
-    if (!is_sidecar(was)) {
-      if (!semantic_equal(now, was)) errors.forbidden(spec, "resources for non-sidecar init containers are immutable");
-      continue;
-    }
-    check_nothing_removed(now, was, spec.child("initContainers").index(i), errors);
-    if (differs_beyond_compute(now, was)) {
-      errors.forbidden(spec, "only cpu and memory resources for sidecar containers are mutable");
-    }
+    check_resized_init_container(updated.spec.init_containers[i], old.spec.init_containers[i], i, errors);
   }
   for (size_t i = 0; i < old.spec.containers.size(); ++i) {
-    check_nothing_removed(updated.spec.containers[i], old.spec.containers[i], spec.child("containers").index(i),
-                          errors);
+    check_nothing_removed(updated.spec.containers[i].resources, old.spec.containers[i].resources, "resource",
+                          spec.child("containers").index(i), errors);
     if (differs_beyond_compute(updated.spec.containers[i], old.spec.containers[i])) {
       errors.forbidden(spec, "only cpu and memory resources are mutable");
     }

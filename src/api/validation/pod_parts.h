@@ -63,8 +63,11 @@ void check_resource_field_ref(const corev1::ResourceFieldSelector& ref, bool vol
 // pod_level.cc
 /// `spec.resources`, by itself and against the containers' resources.
 void check_pod_resources(const corev1::PodSpec& spec, const Path& at, ErrorList& errors);
-/// What a resize may change of the containers.
+/// What a resize may change of the pod and its containers.
 void check_resized_containers(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors);
+
+// pod_status.cc
+void check_pod_status(const corev1::Pod& updated, const corev1::Pod& old, ErrorList& errors);
 
 // scheduling.cc
 void check_affinity(const corev1::Affinity& affinity, const Path& at, ErrorList& errors);

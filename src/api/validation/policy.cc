@@ -219,6 +219,7 @@ void check_scaling(const Box<autoscalingv2::HPAScalingRules>& rules, const Path&
   if (rules->select_policy) {
     check_listed(*rules->select_policy, {"Disabled", "Max", "Min"}, at.child("selectPolicy"), errors);
   }
+  if (rules->tolerance) check_not_negative(*rules->tolerance, at.child("tolerance"), errors);
   if (rules->policies.empty()) errors.required(at.child("policies"), "must specify at least one Policy");
   for (size_t i = 0; i < rules->policies.size(); ++i) {
     const auto& policy = rules->policies[i];
@@ -241,7 +242,13 @@ void autoscaler_spec(const autoscalingv2::HorizontalPodAutoscalerSpec& spec, Err
   if (spec.min_replicas && *spec.min_replicas < 1) {
     errors.invalid(at.child("minReplicas"), *spec.min_replicas, "must be greater than or equal to 1");
   }
-  if (spec.max_replicas < 1) errors.invalid(at.child("maxReplicas"), spec.max_replicas, "must be greater than 0");
+  if (spec.max_replicas == 0 && errors.level().has(Feature::kRewordedErrors)) {
+    errors.required(at.child("maxReplicas"), "must be set and greater than 0");
+  } else if (spec.max_replicas < 1) {
+    errors.invalid(
+        at.child("maxReplicas"), spec.max_replicas,
+        errors.level().has(Feature::kRewordedErrors) ? "must be greater than or equal to 1" : "must be greater than 0");
+  }
   if (spec.min_replicas && spec.max_replicas < *spec.min_replicas) {
     errors.invalid(at.child("maxReplicas"), spec.max_replicas, "must be greater than or equal to `minReplicas`");
   }

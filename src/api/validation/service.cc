@@ -201,7 +201,7 @@ void check_service(const corev1::Service& service, const corev1::Service* old, E
   const Path meta("metadata");
   const Path at("spec");
   const auto& spec = service.spec;
-  if (old == nullptr) check_object_meta(service.metadata, true, NameRule::kLabel1035, meta, errors);
+  if (old == nullptr) check_object_meta(service.metadata, true, service_name_rule(errors.level()), meta, errors);
   const auto hints = service.metadata.annotations.find(kTopologyHints);
   const auto mode = service.metadata.annotations.find(kTopologyMode);
   const auto none = service.metadata.annotations.end();

@@ -361,15 +361,13 @@ void storage_class_create(const storagev1::StorageClass& object, ErrorList& erro
 void storage_class_update(const storagev1::StorageClass& updated, const storagev1::StorageClass& old,
                           ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
-  if (!(updated.parameters == old.parameters)) {
-    errors.forbidden(Path("parameters"), "updates to parameters are forbidden.");
-  }
-  if (updated.provisioner != old.provisioner) {
-    errors.forbidden(Path("provisioner"), "updates to provisioner are forbidden.");
-  }
-  if (updated.reclaim_policy != old.reclaim_policy) {
-    errors.forbidden(Path("reclaimPolicy"), "updates to reclaimPolicy are forbidden.");
-  }
+  const auto refuse_change = [&](const char* name, const BadValue& value) {
+    if (errors.level().has(Feature::kRewordedErrors)) return errors.invalid(Path(name), value, "field is immutable");
+    errors.forbidden(Path(name), fmt::format("updates to {} are forbidden.", name));
+  };
+  if (!(updated.parameters == old.parameters)) refuse_change("parameters", shown_json(updated.parameters));
+  if (updated.provisioner != old.provisioner) refuse_change("provisioner", updated.provisioner);
+  if (updated.reclaim_policy != old.reclaim_policy) refuse_change("reclaimPolicy", updated.reclaim_policy.value_or(""));
   check_immutable(updated.volume_binding_mode, old.volume_binding_mode, Path("volumeBindingMode"), errors,
                   BadValue(updated.volume_binding_mode.value_or("")));
   storage_class_create(updated, errors);
@@ -406,6 +404,14 @@ void driver_spec(const storagev1::CSIDriverSpec& spec, ErrorList& errors) {
     check_listed(mode, {"Persistent", "Ephemeral"}, at.child("volumeLifecycleModes"), errors);
   }
   if (!spec.se_linux_mount) errors.required(at.child("seLinuxMount"));
+  if (const auto& period = spec.node_allocatable_update_period_seconds; period && *period < 10) {
+    errors.invalid(at.child("nodeAllocatableUpdatePeriodSeconds"), *period,
+                   "must be greater than or equal to 10 seconds");
+  }
+  if (spec.service_account_token_in_secrets && spec.token_requests.empty()) {
+    errors.invalid(at.child("serviceAccountTokenInSecrets"), spec.service_account_token_in_secrets,
+                   "serviceAccountTokenInSecrets is set but no tokenRequests are specified");
+  }
 }
 
 void driver_create(const storagev1::CSIDriver& object, ErrorList& errors) {
@@ -449,8 +455,9 @@ void csi_node_create(const storagev1::CSINode& object, ErrorList& errors) {
 void csi_node_update(const storagev1::CSINode& updated, const storagev1::CSINode& old, ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
   csi_node_create(updated, errors);
-  for (const auto& before : old.spec.drivers) {
+  for (storagev1::CSINodeDriver before : old.spec.drivers) {
     for (const auto& now : updated.spec.drivers) {
+      if (errors.level().has(Feature::kMutableVolumeLimit)) before.allocatable = now.allocatable;
       if (now.name == before.name && !semantic_equal(now, before)) {
         errors.invalid(Path("spec.drivers"), shown_json(now), kImmutable);
       }
@@ -462,7 +469,7 @@ void check_attachment(const storagev1::VolumeAttachment& object, ErrorList& erro
   check_object_meta(object.metadata, false, NameRule::kSubdomain, Path("metadata"), errors);
   const auto& spec = object.spec;
   const Path at("spec");
-  if (spec.attacher.empty()) errors.required(at.child("attacher"));
+  if (spec.attacher.empty() && !errors.level().has(Feature::kRewordedErrors)) errors.required(at.child("attacher"));
   const auto& source = spec.source;
   if (!source.inline_volume_spec && !source.persistent_volume_name) {
     errors.required(at.child("source"), "must specify exactly one of inlineVolumeSpec and persistentVolumeName");
@@ -482,7 +489,7 @@ void check_attachment(const storagev1::VolumeAttachment& object, ErrorList& erro
 
 void attachment_create(const storagev1::VolumeAttachment& object, ErrorList& errors) {
   check_attachment(object, errors);
-  // Not on updates: an attachment of an earlier version may have other names.
+  // Before 1.35 not on updates.
   check_csi_driver_name(object.spec.attacher, Path("spec.attacher"), errors);
   if (const auto& volume = object.spec.source.persistent_volume_name) {
     check_name(NameRule::kSubdomain, *volume, Path("spec.source.persistentVolumeName"), errors);
@@ -494,16 +501,20 @@ void check_attachment_status(const storagev1::VolumeAttachmentStatus& status, Er
   size_t bytes = 0;
   for (const auto& [key, value] : status.attachment_metadata) bytes += key.size() + value.size();
   if (bytes > kMaxParameterBytes) errors.too_long(Path("status.attachmentMetadata"), kMaxParameterBytes);
-  if (status.attach_error && status.attach_error->message.size() > kMaxMessage)
-    errors.too_long(Path("status.attachError.message"), kMaxMessage);
-  if (status.detach_error && status.detach_error->message.size() > kMaxMessage)
-    errors.too_long(Path("status.detachError.message"), kMaxMessage);
+  const auto check_error = [&](const Box<storagev1::VolumeError>& error, const Path& at) {
+    if (!error) return;
+    if (error->message.size() > kMaxMessage) errors.too_long(at.child("message"), kMaxMessage);
+    if (error->error_code.value_or(0) < 0)
+      errors.invalid(at.child("errorCode"), *error->error_code, "must be between 0 and 2147483647, inclusive");
+  };
+  check_error(status.attach_error, Path("status.attachError"));
+  check_error(status.detach_error, Path("status.detachError"));
 }
 
 void attachment_update(const storagev1::VolumeAttachment& updated, const storagev1::VolumeAttachment& old,
                        ErrorList& errors) {
   check_object_meta_update(updated.metadata, old.metadata, Path("metadata"), errors);
-  check_attachment(updated, errors);
+  errors.level().has(Feature::kRewordedErrors) ? attachment_create(updated, errors) : check_attachment(updated, errors);
   check_attachment_status(updated.status, errors);
   if (!semantic_equal(updated.spec, old.spec)) {
     errors.invalid(Path("spec"), shown_json(updated.spec), kImmutable);

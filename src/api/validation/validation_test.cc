@@ -522,7 +522,7 @@ TEST(ValidationTest, ASuspendedJobMayLoseItsNodeAffinityOnly) {
   EXPECT_THAT(update<batchv1::Job>(job(""), with(node)), IsEmpty());
   EXPECT_THAT(update<batchv1::Job>(with(node), job("")), IsEmpty());
   EXPECT_THAT(update<batchv1::Job>(with(pods), with(node + "," + pods)), IsEmpty());
-  const auto refused = ElementsAre(StartsWith("spec.template: Invalid value: "));
+  const auto refused = ElementsAre(StartsWith("spec.template.spec: Invalid value: "));
   EXPECT_THAT(update<batchv1::Job>(job(""), with(pods)), refused);
   EXPECT_THAT(update<batchv1::Job>(job(""), with(node + "," + pods)), refused);
 }

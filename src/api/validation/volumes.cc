@@ -569,6 +569,7 @@ void check_template_metadata(const metav1::ObjectMeta& metadata, const Path& at,
 
 void check_csi_driver_name(std::string_view name, const Path& at, ErrorList& errors) {
   if (name.empty()) errors.required(at);
+  if (name.empty() && errors.level().has(Feature::kRewordedErrors)) return;
   if (name.size() > 63) errors.too_long(at, 63);
   errors.invalid_each(at, name, name_problems(NameRule::kSubdomain, lower(name)));
 }

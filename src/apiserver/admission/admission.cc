@@ -1,6 +1,7 @@
 #include "apiserver/admission/admission.h"
 
 #include "api/status_convert.h"
+#include "api/validation/equal.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -10,6 +11,22 @@ bool is_asked(const Plugin& plugin, const Attributes& attributes) {
 }
 
 }  // namespace
+
+void Reinvocation::begin(Mutators& mutators, const api::Object* object) const {
+  if (!running || mutators.invoked.empty() || object == nullptr) return;
+  if (!api::validation::semantic_equal(object->type(), object->data(), mutators.output.data()))
+    mutators.outdated.merge(mutators.invoked);
+}
+
+void Reinvocation::record(Mutators& mutators, std::string key, bool changed, bool wants_reinvocation) {
+  wanted |= changed;
+  if (changed) mutators.outdated.merge(mutators.invoked);
+  if (wants_reinvocation) mutators.invoked.insert(std::move(key));
+}
+
+void Reinvocation::end(Mutators& mutators, const api::Object* object) const {
+  if (!running && !mutators.invoked.empty() && object != nullptr) mutators.output = object->clone();
+}
 
 Status Chain::admit(Attributes& attributes) const {
   for (const auto& plugin : plugins_) {

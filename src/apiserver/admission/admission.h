@@ -31,14 +31,27 @@ struct View {
   std::function<Status(const api::Object& shown, api::Object& stored)> apply;
 };
 
-/// The mutating plugins run a second time when a webhook has changed the object.
+/// The mutating plugins run a second time when a webhook or a policy has changed the object.
 struct Reinvocation {
+  /// The webhooks or the policies of one request, each known by a key.
+  struct Mutators {
+    std::set<std::string> invoked;   ///< Those that ask to be called again and have seen the object as it is.
+    std::set<std::string> outdated;  ///< Those that have seen an earlier state.
+    api::Object output;              ///< What the first run of their plugin left.
+  };
+
   bool wanted = false;
   bool running = false;
-  using Webhooks = std::set<std::pair<std::string, std::string>>;  ///< By configuration and name.
-  Webhooks invoked;    ///< Webhooks that ask to be called again and have seen the object as it is.
-  Webhooks outdated;   ///< Those that have seen an earlier state.
-  api::Object output;  ///< Of the first run.
+  Mutators webhooks;
+  Mutators policies;
+
+  /// A plugin calls `begin` and `end` around its run, and `record` after each mutator for which `is_due` was true.
+  void begin(Mutators& mutators, const api::Object* object) const;
+  bool is_due(const Mutators& mutators, const std::string& key) const {
+    return !running || mutators.outdated.contains(key);
+  }
+  void record(Mutators& mutators, std::string key, bool changed, bool wants_reinvocation);
+  void end(Mutators& mutators, const api::Object* object) const;
 };
 
 /// One write under way.
@@ -51,6 +64,7 @@ struct Attributes {
   bool named_in_url = true;  ///< False for a POST: the name comes from the body, and authorizers have not seen it.
   const authn::UserInfo* user = nullptr;
   bool dry_run = false;
+  bool patch = false;  ///< Whether the verb of an update is "patch".
   /// The object to be written, or a subresource's body; null for deletes. `admit` sees it as the client sent it, with
   /// defaults; `validate` as it will be stored.
   api::Object* object = nullptr;

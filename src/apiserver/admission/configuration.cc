@@ -43,20 +43,25 @@ constexpr Known kKnown[] = {
     {"EventRateLimit", Support::kSwitched},
     {"ExtendedResourceToleration", Support::kSwitched},
     {"ImagePolicyWebhook", Support::kSwitched},
+    {"JobValidation", Support::kSwitched},  // For pod groups, which are not served.
     {"LimitPodHardAntiAffinityTopology", Support::kSwitched},
     {"LimitRanger", Support::kSwitched},
-    {"MutatingAdmissionPolicy", Support::kSwitched},  // Its resources are not served.
+    {"MutatingAdmissionPolicy", Support::kSwitched},
     {"MutatingAdmissionWebhook", Support::kSwitched},
     {"NamespaceAutoProvision", Support::kSwitched},
     {"NamespaceExists", Support::kAlways},
     {"NamespaceLifecycle", Support::kAlways},
+    {"NodeDeclaredFeatureValidator", Support::kSwitched},
     {"NodeRestriction", Support::kSwitched},
     {"OwnerReferencesPermissionEnforcement", Support::kSwitched},
     {"PersistentVolumeClaimResize", Support::kSwitched},
+    {"PodGroupProtection", Support::kSwitched},      // Its resource is not served.
+    {"PodGroupWorkloadExists", Support::kSwitched},  // Likewise.
     {"PodNodeSelector", Support::kSwitched},
+    {"PodResizeValidator", Support::kSwitched},
     {"PodSecurity", Support::kSwitched},
     {"PodTolerationRestriction", Support::kSwitched},
-    {"PodTopologyLabels", Support::kSwitched},  // Does nothing, as upstream's while its feature gate is off.
+    {"PodTopologyLabels", Support::kSwitched},
     {"Priority", Support::kSwitched},
     {"ResourceQuota", Support::kSwitched},
     {"RuntimeClass", Support::kSwitched},

@@ -69,7 +69,8 @@ std::shared_ptr<Plugin> no_privileged_plugin();
 /// PodSecurity: holds pods to the Pod Security Standards that their namespace's labels name, and warns of workloads
 /// whose pods would be refused, and of running pods when a namespace becomes stricter.
 /// Source: https://kubernetes.io/docs/concepts/security/pod-security-admission/
-std::shared_ptr<Plugin> pod_security_plugin(std::shared_ptr<Caches> caches, pod_security::Settings settings = {});
+std::shared_ptr<Plugin> pod_security_plugin(std::shared_ptr<Caches> caches, pod_security::Settings settings = {},
+                                            api::Level level = {});
 
 /// LimitRanger: fills in the requests and limits that a namespace's LimitRanges give to containers that name none, and
 /// refuses pods and claims outside their bounds.
@@ -97,6 +98,22 @@ WebhookPlugins webhook_plugins(const std::shared_ptr<Caches>& caches,
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/validating-admission-policy/
 std::shared_ptr<Plugin> validating_policy_plugin(std::shared_ptr<Caches> caches,
                                                  std::shared_ptr<authz::Authorizer> authorizer);
+
+/// MutatingAdmissionPolicy: expressions in CEL that change objects.
+/// Source: https://kubernetes.io/docs/reference/access-authn-authz/mutating-admission-policy/
+std::shared_ptr<Plugin> mutating_policy_plugin(std::shared_ptr<Caches> caches,
+                                               std::shared_ptr<authz::Authorizer> authorizer);
+
+/// PodTopologyLabels: a pod gets the zone and region labels of its node when it is bound.
+std::shared_ptr<Plugin> pod_topology_labels_plugin(std::shared_ptr<Caches> caches);
+/// NodeDeclaredFeatureValidator: refuses an update of a pod that its node would not carry out.
+std::shared_ptr<Plugin> declared_features_plugin(std::shared_ptr<Caches> caches);
+/// PodResizeValidator: refuses a resize that can never fit the pod's node.
+std::shared_ptr<Plugin> resize_validator_plugin(std::shared_ptr<Caches> caches);
+
+/// Allocating or reserving a resource claim needs the right to `resourceclaims/binding`, and reporting on a driver's
+/// devices the right to `resourceclaims/driver`. Upstream checks this in the resource's storage; it cannot be disabled.
+std::shared_ptr<Plugin> claim_status_plugin(std::shared_ptr<authz::Authorizer> authorizer);
 
 /// The plugins that run only when --enable-admission-plugins names them, in upstream's order.
 std::vector<std::shared_ptr<Plugin>> optional_plugins(const std::shared_ptr<Caches>& caches,

@@ -170,6 +170,7 @@ void RemoteGroups::check(const ServicePointer& service, Checked& last, const std
   }
   const Condition* stored = api::find_condition(service->status.conditions, apiregistration::kAvailable);
   if (stored != nullptr && stored->reason == last.condition.reason) return;
+  if (stored != nullptr && stored->status == "True") outages_.add({name, last.condition.reason});
   last.condition.last_transition_time = api::Time(dependencies_.clock->now());
   if (const Status written = dependencies_.write_condition(name, last.condition);
       !written.ok() && !written.is(Reason::kNotFound)) {

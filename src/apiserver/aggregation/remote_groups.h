@@ -10,6 +10,7 @@
 #include "api/types/apiregistrationv1.h"
 #include "apiserver/watch/derived.h"
 #include "apiserver/webhook/client.h"
+#include "base/metrics.h"
 
 /// API groups that other servers answer.
 /// https://kubernetes.io/docs/concepts/extend-kubernetes/api-extension/apiserver-aggregation/
@@ -54,6 +55,7 @@ class RemoteGroups {
   /// A transport that shows the front proxy's certificate. A `timeout` of zero is none.
   Result<std::shared_ptr<net::Transport>> connect(const api::apiregistrationv1::APIService& service, Duration timeout);
   void stop();
+  void print_metrics(std::string& out) const { outages_.print(out); }
 
  private:
   struct Checked {
@@ -70,6 +72,8 @@ class RemoteGroups {
   const Dependencies dependencies_;
   webhook::Client client_;
   Derived<std::vector<ServicePointer>> services_;
+  trireme::metrics::Counters outages_{
+      "aggregator_unavailable_apiservice_total", "Times that an APIService became unavailable.", {"name", "reason"}};
   std::mutex mutex_;
   std::shared_ptr<const std::map<std::string, Description>> descriptions_;
   bool running_ = false;

@@ -102,6 +102,9 @@ Result<std::shared_ptr<Record>> Auditor::begin(const net::Request& request, cons
                                      {"sourceIPs", source_addresses(request)},
                                      {"requestReceivedTimestamp", api::MicroTime(clock_->now()).to_string()}};
   if (attributes.user.impersonator) event["impersonatedUser"] = user_value(attributes.user);
+  if (const std::string_view constraint = attributes.user.impersonation_constraint; !constraint.empty()) {
+    event["authenticationMetadata"]["impersonationConstraint"] = std::string(constraint);
+  }
   const auto record = std::make_shared<Record>(shared_from_this(), *rule, std::move(event));
   const auto add = [&](const char* member, api::Value value) {
     record->event_[member] = clipped(std::move(value), record->max_field_bytes_);

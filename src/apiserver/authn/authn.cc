@@ -11,6 +11,13 @@ bool UserInfo::in_group(std::string_view group) const {
   return std::find(groups.begin(), groups.end(), group) != groups.end();
 }
 
+std::string_view associated_node(const UserInfo& user) {
+  const auto names = user.extra.find("authentication.kubernetes.io/node-name");
+  if (!user.name.starts_with("system:serviceaccount:") || names == user.extra.end() || names->second.size() != 1)
+    return {};
+  return names->second[0];
+}
+
 void add_authenticated_group(UserInfo& user) {
   if (user.name == kAnonymous || user.in_group(kUnauthenticatedGroup) || user.in_group(kAuthenticatedGroup)) return;
   user.groups.emplace_back(kAuthenticatedGroup);

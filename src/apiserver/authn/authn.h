@@ -27,12 +27,17 @@ struct UserInfo {
   std::map<std::string, std::vector<std::string>> extra;
   /// The authenticated user that acts under this name; null without impersonation.
   std::shared_ptr<const UserInfo> impersonator = nullptr;
+  /// The verb that allowed a constrained impersonation, such as "impersonate:user-info"; otherwise empty. A literal.
+  std::string_view impersonation_constraint = {};
 
   bool in_group(std::string_view group) const;
 };
 
 /// Adds `system:authenticated`, unless the user's name or groups say that the user is anonymous.
 void add_authenticated_group(UserInfo& user);
+
+/// The node of the pod whose service account token the user has shown; empty for all other users.
+std::string_view associated_node(const UserInfo& user);
 
 /// One way to authenticate. Thread-safe; called for every request, so it must be quick.
 class Authenticator {

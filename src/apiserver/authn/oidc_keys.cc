@@ -2,10 +2,15 @@
 
 #include <fmt/format.h>
 
-#include "apiserver/webhook/client.h"
+#include <map>
+
+#include "api/value.h"
 #include "apiserver/webhook/waiting.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "base/thread_name.h"
+#include "net/digest.h"
+#include "net/web_client.h"
 
 namespace trireme::apiserver::authn {
 namespace {
@@ -16,26 +21,56 @@ constexpr Duration kFetchPause = std::chrono::seconds(10);
 /// Each request that waits for a fetch holds a thread.
 constexpr int kMaxWaitingForKeys = 256;
 
-Result<api::Value> fetch_document(std::string url, const std::string& ca_pem, const std::stop_token& stop) {
-  for (int redirects = 0; redirects <= webhook::kMaxRedirects; ++redirects) {
-    if (!url.starts_with("https://")) return Status::bad_request(fmt::format("\"{}\" is no https URL", url));
-    const auto [base, path] = webhook::split_url(url);
-    TRY_ASSIGN(const auto transport, net::http_transport({.base_url = base,
-                                                          .tls = {.ca_pem = ca_pem},
-                                                          .timeout = kFetchPause,
-                                                          .max_response_bytes = size_t{1} << 20,
-                                                          .use_proxy = true}));
-    TRY_ASSIGN(const net::Response response, transport->round_trip({.target = path}, stop));
-    if (response.status == 200) return api::parse_value(response.body);
-    if (response.status / 100 != 3 || !response.headers.has("Location")) {
-      return Status::unavailable(fmt::format("{} answered {}", url, response.status));
-    }
-    url = webhook::resolve_location(url, response.headers.get("Location"));
-  }
-  return Status::unavailable(fmt::format("stopped after {} redirects", webhook::kMaxRedirects));
+Result<api::Value> fetch_document(const std::string& url, const std::string& ca_pem, const std::stop_token& stop) {
+  if (!url.starts_with("https://")) return Status::bad_request(fmt::format("\"{}\" is no https URL", url));
+  TRY_ASSIGN(const net::Response response,
+             net::fetch(url, {.tls = {.ca_pem = ca_pem}, .timeout = kFetchPause, .max_response_bytes = size_t{1} << 20},
+                        stop));
+  if (response.status != 200) return Status::unavailable(fmt::format("{} answered {}", url, response.status));
+  return api::parse_value(response.body);
+}
+
+/// The metrics' samples, by issuer.
+struct KeyFetches {
+  std::mutex mutex;
+  std::map<std::pair<std::string, bool>, WallTime> last;  ///< By issuer and success.
+  std::map<std::string, std::string> hashes;
+};
+KeyFetches& key_fetches() {
+  static KeyFetches fetches;
+  return fetches;
+}
+
+void record_fetch(const std::string& issuer, const Result<ProviderKeys>& keys, WallTime now) {
+  KeyFetches& fetches = key_fetches();
+  const std::lock_guard lock(fetches.mutex);
+  const std::string issuer_hash = "sha256:" + net::sha256_hex(issuer);
+  fetches.last[{issuer_hash, keys.ok()}] = now;
+  if (!keys.ok()) return;
+  std::string all;
+  for (const auto& [id, pem] : *keys) all += id + pem;
+  fetches.hashes[issuer_hash] = "sha256:" + net::sha256_hex(all);
 }
 
 }  // namespace
+
+void print_key_fetch_metrics(std::string& out) {
+  KeyFetches& fetches = key_fetches();
+  const std::lock_guard lock(fetches.mutex);
+  if (fetches.last.empty()) return;
+  const std::string prefix = "apiserver_authentication_jwt_authenticator_jwks_fetch_last_";
+  metrics::print_head(out, prefix + "timestamp_seconds", "gauge", "When a provider's keys were last fetched.");
+  for (const auto& [key, time] : fetches.last) {
+    out +=
+        fmt::format("{}timestamp_seconds{} {}\n", prefix,
+                    metrics::label_text({"jwt_issuer_hash", "result"}, {key.first, key.second ? "success" : "failure"}),
+                    std::chrono::duration<double>(time.time_since_epoch()).count());
+  }
+  metrics::print_head(out, prefix + "key_set_info", "gauge", "A hash of a provider's keys.");
+  for (const auto& [issuer, hash] : fetches.hashes)
+    out +=
+        fmt::format("{}key_set_info{} 1\n", prefix, metrics::label_text({"hash", "jwt_issuer_hash"}, {hash, issuer}));
+}
 
 Result<ProviderKeys> fetch_provider_keys(const OidcIssuer& issuer, const std::stop_token& stop) {
   const std::string well_known =
@@ -81,6 +116,7 @@ void ProviderKeyCache::start_fetch_if_older(Duration age) {
   fetching_ = true;
   fetcher_ = named_thread("oidc-keys", [this](const std::stop_token& stop) {
     auto fetched = fetch_(stop);
+    record_fetch(issuer_, fetched, clock_->now());
     if (!fetched.ok()) {
       log::warning("Cannot fetch the keys of an OIDC provider", {{"issuer", issuer_}, {"error", fetched.status()}});
     }

@@ -19,6 +19,9 @@ using ProviderKeys = std::vector<net::VerificationKey>;
 /// Reads a provider's discovery document and then its key set. Follows redirects between https URLs.
 Result<ProviderKeys> fetch_provider_keys(const OidcIssuer& issuer, const std::stop_token& stop);
 
+/// When the keys of each provider were last fetched, and a hash of them.
+void print_key_fetch_metrics(std::string& out);
+
 /// The signing keys of one identity provider. They are fetched on a thread of their own, one fetch at a time, and stay
 /// in use while the provider is down. Thread-safe.
 class ProviderKeyCache {

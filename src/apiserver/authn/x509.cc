@@ -60,6 +60,7 @@ void X509Authenticator::observe(const std::string& address, const UserInfo& user
   const auto shown = observation_.certificates->of(address);
   if (!shown) return;
   const Duration left = shown->not_after - observation_.clock->now();
+  observation_.certificates->lifetimes().observe({}, left);
   if (left < std::min<Duration>(kWarnOfEnd, (shown->not_after - shown->not_before) / kLastPart)) {
     Notices::add(fmt::format(
         "the client certificate of {} ends at {}: copy the renewed admin.kubeconfig from the server, or ask "

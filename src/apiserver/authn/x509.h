@@ -10,6 +10,7 @@
 #include "apiserver/authn/authn.h"
 #include "apiserver/authn/credential_uses.h"
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "net/x509.h"
 
 namespace trireme::apiserver::authn {
@@ -30,11 +31,18 @@ class ClientCertificates {
   /// The common name of the authority that signs now.
   void set_signer(std::string common_name);
   std::string signer() const;
+  /// Of the certificate of each request: the time until it ends.
+  metrics::Histograms& lifetimes() { return lifetimes_; }
 
  private:
   mutable std::mutex mutex_;
   std::string signer_;
   std::unordered_map<std::string, Shown> shown_;
+  metrics::Histograms lifetimes_{
+      "apiserver_client_certificate_expiration_seconds",
+      "Remaining lifetime of the certificate that authenticated a request.",
+      {},
+      {0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800, 2592000, 7776000, 15552000, 31104000}};
 };
 
 /// Users by client certificate: the common name is the user, the organizations are its groups. The connection has

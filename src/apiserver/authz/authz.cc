@@ -75,6 +75,11 @@ std::string forbidden_message(const Attributes& attributes) {
   return message + " in the namespace " + api::go_quote(attributes.namespace_);
 }
 
+Status require(Authorizer& authorizer, const Attributes& attributes) {
+  const Decision decision = authorizer.authorize(attributes);
+  return decision.allowed() ? Status() : forbidden(attributes, decision.reason);
+}
+
 Status forbidden(const Attributes& attributes, std::string_view reason) {
   std::string message = forbidden_message(attributes);
   if (!reason.empty()) message.append(": ").append(reason);

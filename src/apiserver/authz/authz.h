@@ -75,5 +75,7 @@ std::shared_ptr<Authorizer> always_allow();
 std::string forbidden_message(const Attributes& attributes);
 /// The whole 403 Status.
 Status forbidden(const Attributes& attributes, std::string_view reason);
+/// OK if the authorizer allows the request, and otherwise that Status.
+Status require(Authorizer& authorizer, const Attributes& attributes);
 
 }  // namespace trireme::apiserver::authz

@@ -58,13 +58,15 @@ PolicyRule rule_of(std::string_view line) {
 
 /// The lines of a table of roles that apply at `level`, without their marks.
 std::vector<std::string_view> lines_at(std::string_view table, api::Level level) {
-  constexpr std::string_view kMark = " @1.";
   std::vector<std::string_view> lines;
   bool role_applies = true;
   for (const std::string_view line : split(table, '\n')) {
-    const size_t mark = line.find(kMark);
-    const bool applies =
-        mark == std::string_view::npos || std::stoi(std::string(line.substr(mark + kMark.size()))) <= level.minor;
+    const size_t mark = line.find(" @");
+    bool applies = true;
+    if (mark != std::string_view::npos) {
+      const bool reached = std::stoi(std::string(line.substr(line.rfind('.') + 1))) <= level.minor;
+      applies = line[mark + 2] == '<' ? !reached : reached;
+    }
     if (!line.starts_with(' ')) role_applies = applies;
     if (!line.empty() && role_applies && applies) lines.push_back(line.substr(0, mark));
   }
@@ -174,9 +176,9 @@ std::vector<ClusterRoleBinding> bootstrap_cluster_role_bindings(api::Level level
   return bindings;
 }
 
-std::vector<Role> bootstrap_roles() {
+std::vector<Role> bootstrap_roles(api::Level level) {
   std::vector<Role> roles;
-  read_roles(kRoles, roles);
+  read_roles(kRoles, roles, level);
   return roles;
 }
 

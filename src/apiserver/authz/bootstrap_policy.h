@@ -17,7 +17,7 @@ namespace trireme::apiserver::authz {
 /// Source: https://kubernetes.io/docs/reference/access-authn-authz/rbac/#default-roles-and-role-bindings
 std::vector<api::rbacv1::ClusterRole> bootstrap_cluster_roles(api::Level level = {});
 std::vector<api::rbacv1::ClusterRoleBinding> bootstrap_cluster_role_bindings(api::Level level = {});
-std::vector<api::rbacv1::Role> bootstrap_roles();
+std::vector<api::rbacv1::Role> bootstrap_roles(api::Level level = {});
 std::vector<api::rbacv1::RoleBinding> bootstrap_role_bindings();
 /// The rules of the role system:node, whose binding has no subjects: the node authorizer grants them, most of them for
 /// a node's own objects only.

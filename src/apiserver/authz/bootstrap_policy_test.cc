@@ -53,7 +53,7 @@ TEST(BootstrapPolicy, GivesEveryControllerOfUpstreamItsRole) {
     EXPECT_EQ(binding.subjects[0].namespace_, "kube-system");
     EXPECT_EQ("system:controller:" + binding.subjects[0].name, binding.role_ref.name);
   }
-  EXPECT_EQ(bound, 37U);
+  EXPECT_EQ(bound, 38U);
 }
 
 class ReconcileTest : public testing::Test {

@@ -145,7 +145,7 @@ Status reconcile_bootstrap_policy(ApiServer& server, std::stop_token stop, bool 
     }
   };
   add(bootstrap_cluster_roles(server.level()));
-  add(bootstrap_roles());
+  add(bootstrap_roles(server.level()));
   auto bindings = bootstrap_cluster_role_bindings(server.level());
   if (!nodes_run_network) std::erase_if(bindings, [](const auto& each) { return each.metadata.name == kNodeNetwork; });
   add(std::move(bindings));

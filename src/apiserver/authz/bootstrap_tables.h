@@ -8,7 +8,8 @@ namespace trireme::apiserver::authz {
 
 /// A role's name, and below it a line for each rule: `VERBS | API GROUPS | RESOURCES [| NAMES]` or `VERBS | PATHS`.
 /// The core group, whose name is empty, is written "core". Every `system:controller:NAME` is bound to the service
-/// account kube-system/NAME. A role or rule that ends with `@1.34` exists from that release on.
+/// account kube-system/NAME. A role or rule that ends with `@1.34` exists from that release on, and one
+/// that ends with `@<1.36` in the releases before that one.
 inline constexpr std::string_view kClusterRoles = R"(
 cluster-admin
   * | * | *
@@ -21,8 +22,10 @@ system:aggregate-to-edit
   impersonate | core | serviceaccounts
   create delete deletecollection patch update | core | pods pods/attach pods/exec pods/portforward pods/proxy
   create | core | pods/eviction
-  create delete deletecollection patch update | core | configmaps events persistentvolumeclaims replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy
+  create delete deletecollection patch update | core | configmaps events persistentvolumeclaims replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy @<1.35
+  create delete deletecollection patch update | core | configmaps persistentvolumeclaims replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy @1.35
   create | core | serviceaccounts/token
+  create delete deletecollection patch update | core events.k8s.io | events @1.35
   create delete deletecollection patch update | apps | daemonsets deployments deployments/rollback deployments/scale replicasets replicasets/scale statefulsets statefulsets/scale
   create delete deletecollection patch update | autoscaling | horizontalpodautoscalers
   create delete deletecollection patch update | batch | cronjobs jobs
@@ -33,8 +36,10 @@ system:aggregate-to-edit
   create delete deletecollection patch update | resource.k8s.io | resourceclaims resourceclaimtemplates @1.34
 system:aggregate-to-view
   get list watch | core | configmaps endpoints persistentvolumeclaims persistentvolumeclaims/status pods replicationcontrollers replicationcontrollers/scale serviceaccounts services services/status
-  get list watch | core | bindings events limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas resourcequotas/status
+  get list watch | core | bindings events limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas resourcequotas/status @<1.35
+  get list watch | core | bindings limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas resourcequotas/status @1.35
   get list watch | core | namespaces
+  get list watch | core events.k8s.io | events @1.35
   get list watch | discovery.k8s.io | endpointslices
   get list watch | apps | controllerrevisions daemonsets daemonsets/status deployments deployments/scale deployments/status replicasets replicasets/scale replicasets/status statefulsets statefulsets/scale statefulsets/status
   get list watch | autoscaling | horizontalpodautoscalers horizontalpodautoscalers/status
@@ -102,6 +107,13 @@ system:controller:deployment-controller
   create delete get list patch update watch | apps extensions | replicasets
   get list update watch | core | pods
   create patch update | core events.k8s.io | events
+system:controller:device-taint-eviction-controller @1.36
+  delete get list watch | core | pods
+  patch update | core | pods/status
+  get list watch | resource.k8s.io | resourceclaims
+  get list watch | resource.k8s.io | resourceslices
+  get list watch | resource.k8s.io | deviceclasses
+  create patch update | core events.k8s.io | events
 system:controller:disruption-controller
   get list watch | apps extensions | deployments
   get list watch | apps extensions | replicasets
@@ -138,7 +150,7 @@ system:controller:expand-controller
   patch update | core | persistentvolumeclaims/status
   get list watch | core | persistentvolumeclaims
   create patch update | core events.k8s.io | events
-  get | core | services
+  get | core | services @<1.36
 system:controller:generic-garbage-collector
   delete get list patch update watch | * | *
   create patch update | core events.k8s.io | events
@@ -180,7 +192,7 @@ system:controller:persistent-volume-binder
   list watch | core | nodes
   create patch update | core events.k8s.io | events
   watch | core | events
-  get | core | services
+  get | core | services @<1.36
 system:controller:pod-garbage-collector
   delete list watch | core | pods
   get list watch | core | nodes
@@ -190,6 +202,7 @@ system:controller:pv-protection-controller
   create patch update | core events.k8s.io | events
 system:controller:pvc-protection-controller
   get list update watch | core | persistentvolumeclaims
+  update | core | persistentvolumeclaims/status @1.36
   get list watch | core | pods
   create patch update | core events.k8s.io | events
 system:controller:replicaset-controller
@@ -211,6 +224,7 @@ system:controller:resource-claim-controller @1.34
   patch update | resource.k8s.io | resourceclaims resourceclaims/status
   patch update | core | pods/status
   create patch update | core events.k8s.io | events
+  patch update | resource.k8s.io | resourceclaims/binding @1.36
 system:controller:resourcequota-controller
   list watch | * | *
   update | core | resourcequotas/status
@@ -250,9 +264,10 @@ system:controller:statefulset-controller
   create delete get patch update | core | pods
   create delete get list patch update watch | apps | controllerrevisions
   create get list watch | core | persistentvolumeclaims
-  create patch update | core events.k8s.io | events
+  create patch update | core events.k8s.io | events @<1.35
   delete update | core | persistentvolumeclaims
   update | core | pods/finalizers
+  create patch update | core events.k8s.io | events @1.35
 system:controller:ttl-after-finished-controller
   delete get list watch | batch | jobs
   create patch update | core events.k8s.io | events
@@ -315,13 +330,16 @@ system:kube-scheduler
   get list patch update watch | resource.k8s.io | resourceclaims/status @1.34
   update | core | pods/finalizers @1.34
   get list watch | resource.k8s.io | resourceslices @1.34
+  create delete | resource.k8s.io | resourceclaims @1.36
+  patch update | resource.k8s.io | resourceclaims/binding @1.36
 system:kubelet-api-admin
   get list watch | core | nodes
   proxy | core | nodes
   * | core | nodes/log nodes/metrics nodes/proxy nodes/stats
   * | core | nodes/configz nodes/healthz nodes/pods @1.33
 system:monitoring
-  get | /healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*
+  get | /healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/* @<1.36
+  get | /flagz /healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/* /statusz @1.36
   get | core | nodes/metrics @1.33
 system:node
   create | authentication.k8s.io | tokenreviews
@@ -330,7 +348,8 @@ system:node
   create get list watch | core | nodes
   patch update | core | nodes/status
   patch update | core | nodes
-  create patch update | core | events
+  create patch update | core | events @<1.35
+  create patch update | core events.k8s.io | events @1.35
   get list watch | core | pods
   create delete | core | pods
   patch update | core | pods/status
@@ -386,13 +405,13 @@ kube-public/system:controller:bootstrap-signer
 kube-system/extension-apiserver-authentication-reader
   get list watch | core | configmaps | extension-apiserver-authentication
 kube-system/system::leader-locking-kube-controller-manager
-  watch | core | configmaps
-  get update | core | configmaps | kube-controller-manager
+  watch | core | configmaps @<1.35
+  get update | core | configmaps | kube-controller-manager @<1.35
   create get list update watch | coordination.k8s.io | leases
   create get list update watch | coordination.k8s.io | leasecandidates
 kube-system/system::leader-locking-kube-scheduler
-  watch | core | configmaps
-  get update | core | configmaps | kube-scheduler
+  watch | core | configmaps @<1.35
+  get update | core | configmaps | kube-scheduler @<1.35
   create get list update watch | coordination.k8s.io | leases
   create get list update watch | coordination.k8s.io | leasecandidates
 kube-system/system:controller:bootstrap-signer
@@ -433,8 +452,9 @@ kube-system/system:controller:token-cleaner | system:controller:token-cleaner | 
 
 /// What Trireme adds, in the same words.
 ///
-/// The controllers of a cluster run as one user (docs/adr/0002-controllers-run-as-one-user.md), which needs the sum of
-/// their rights. The ingress gets secrets by their name only, because to list them would be to read all.
+/// The controller manager's own user needs the sum of all controllers' rights where they do not act as their service
+/// accounts (docs/adr/0002-controllers-share-informers.md). The ingress gets secrets by their name only, because to
+/// list them would be to read all.
 inline constexpr std::string_view kOwnClusterRoles = R"(
 system:aggregated-metrics-reader
   get list watch | metrics.k8s.io | nodes pods

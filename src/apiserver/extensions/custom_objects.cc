@@ -133,8 +133,8 @@ void check_by_schema(const CustomVersion& version, const api::Value& object, con
 
 /// Everything but the metadata. `old` is null for creates.
 api::validation::ErrorList check_content(const CustomVersion& version, const api::Value& object, const api::Value* old,
-                                         bool status_only) {
-  api::validation::ErrorList errors;
+                                         bool status_only, api::Level level) {
+  api::validation::ErrorList errors(level);
   if (version.schema) check_by_schema(version, object, old, status_only, errors);
   check_scale(version, object, old, status_only, errors);
   if (!version.schema) return errors;
@@ -209,9 +209,9 @@ void prepare_for_status_update(api::Object& updated, const api::Object& old) {
 }
 
 std::vector<StatusCause> validate(const CustomVersion& version, const api::Object& object, const api::Object* old,
-                                  std::string_view subresource) {
+                                  std::string_view subresource, api::Level level) {
   namespace validation = api::validation;
-  validation::ErrorList errors;
+  validation::ErrorList errors(level);
   const validation::Path at("metadata");
   if (old == nullptr) {
     validation::check_object_meta(object.metadata(), version.resource->namespaced, validation::NameRule::kSubdomain, at,
@@ -221,10 +221,10 @@ std::vector<StatusCause> validate(const CustomVersion& version, const api::Objec
   }
   // Most objects have no faults, and then the old object does not matter.
   const api::Value now = whole(object);
-  validation::ErrorList faults = check_content(version, now, nullptr, subresource == kStatus);
+  validation::ErrorList faults = check_content(version, now, nullptr, subresource == kStatus, level);
   if (!faults.empty() && old != nullptr) {
     const api::Value before = whole(*old);
-    faults = check_content(version, now, &before, subresource == kStatus);
+    faults = check_content(version, now, &before, subresource == kStatus, level);
   }
   errors.append(std::move(faults));
   if (!version.rules) return errors.take();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/custom_resource.h"
+#include "api/level.h"
 #include "api/types/autoscalingv1.h"
 #include "apiserver/extensions/definitions.h"
 #include "base/clock.h"
@@ -29,7 +30,7 @@ void prepare_for_status_update(api::Object& updated, const api::Object& old);
 
 /// Metadata and schema. `old` is null for creates. With the subresource "status" only the status is looked at.
 std::vector<StatusCause> validate(const CustomVersion& version, const api::Object& object, const api::Object* old,
-                                  std::string_view subresource);
+                                  std::string_view subresource, api::Level level);
 
 /// Fails when an object has no replicas to show: a scale can then be written, and not be read.
 Status check_has_replicas(const CustomVersion& version, const api::Object& object);

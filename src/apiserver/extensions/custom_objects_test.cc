@@ -37,7 +37,7 @@ class CustomObjects : public ::testing::Test {
   }
   std::vector<std::string> problems(const api::Object& updated, const api::Object* old) const {
     std::vector<std::string> fields;
-    for (const StatusCause& cause : validate(version_, updated, old, "")) fields.push_back(cause.field);
+    for (const StatusCause& cause : validate(version_, updated, old, "", {})) fields.push_back(cause.field);
     return fields;
   }
 

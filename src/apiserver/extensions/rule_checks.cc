@@ -184,7 +184,8 @@ void check_rules(const api::Object& object, const api::Object* old, api::validat
                                                    return api::validation::semantic_equal(*stored, schema);
                                                  });
   };
-  api::validation::ErrorList of_rules;  // Apart from the others, because only these stop the check of defaults.
+  api::validation::ErrorList of_rules(
+      errors.level());  // Apart from the others, because only these stop the check of defaults.
   for (const auto& [schema, place] : api::validation::schemas_of(definition->spec)) {
     if (!has_rules(*schema) || is_stored(*schema)) continue;
     // Like upstream, the server compiles rules only for structural schemas.

@@ -45,6 +45,13 @@ const Value* counterpart(const Value* list, const Value& element, const Schema& 
 /// As upstream names the object itself.
 Path shown(const Path& place) { return place.str().empty() ? Path("<nil>") : place; }
 
+/// What the error of a rule that does not hold shows of the value.
+api::validation::BadValue refused_value(const std::string& type, const Value& value, api::Level level) {
+  if (!level.has(api::Feature::kRewordedErrors)) return type;
+  if (type == "object" || type == "array") return api::validation::BadValue::not_shown();
+  return api::validation::BadValue::raw(api::to_json(value));
+}
+
 }  // namespace
 
 struct Rules::Run {
@@ -188,14 +195,15 @@ void Rules::check_rules(const Level& level, const Value& value, const Value* old
     for (const std::string_view step : split_list(rule.given.field_path, '.')) place = place.child(std::string(step));
     place = shown(place);
     const std::string reason = rule.given.reason ? *rule.given.reason : "FieldValueInvalid";
+    const api::validation::BadValue refused = refused_value(level.type, value, run.errors.level());
     if (reason == "FieldValueForbidden") {
       run.errors.forbidden(place, message);
     } else if (reason == "FieldValueRequired") {
       run.errors.required(place, message);
     } else if (reason == "FieldValueDuplicate") {
-      run.errors.duplicate(place, level.type);
+      run.errors.duplicate(place, refused);
     } else {
-      run.errors.invalid(place, level.type, message);
+      run.errors.invalid(place, refused, message);
     }
   }
 }

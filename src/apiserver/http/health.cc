@@ -39,6 +39,7 @@ constexpr Known kKnown[] = {
     {"poststarthook/start-kubernetes-service-cidr-controller"},
     {"poststarthook/start-kube-aggregator-informers", true},
     {"poststarthook/apiservice-status-local-available-controller"},
+    {"poststarthook/apiservice-status-remote-available-controller", true},
     {"poststarthook/apiservice-registration-controller"},
     {"poststarthook/apiservice-discovery-controller", true},
     {"poststarthook/kube-apiserver-autoregistration"},

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "api/scheme.h"
+#include "base/metrics.h"
 #include "base/process_metrics.h"
 
 namespace trireme::apiserver {
@@ -68,22 +69,35 @@ std::string Metrics::text() const {
         fmt::format_to(sink, "apiserver_request_total{{code=\"{}\",{}}} {}\n", code, labels(key), count);
       }
     }
-    out +=
-        "# HELP apiserver_request_duration_seconds Time until the answer (or its head, for streams) was sent.\n"
-        "# TYPE apiserver_request_duration_seconds histogram\n";
+    trireme::metrics::print_head(out, "apiserver_request_terminations_total", "counter",
+                                 "Requests that the server refused because of its load.");
     for (const auto& [key, series] : series_) {
-      std::string text = labels(key);
-      uint64_t total = 0;
-      for (size_t i = 0; i < kBounds.size(); ++i) {
-        total += series.durations.counts[i];
-        fmt::format_to(sink, "apiserver_request_duration_seconds_bucket{{{},le=\"{}\"}} {}\n", text, kBounds[i], total);
+      const auto refused = series.by_code.find(429);
+      if (refused == series.by_code.end() || key.subresource == "eviction") continue;
+      fmt::format_to(sink, "apiserver_request_terminations_total{{code=\"429\",{}}} {}\n", labels(key),
+                     refused->second);
+    }
+    // Alerting rules use the second name. Unlike upstream's, it includes the time that webhooks and queues take.
+    for (const std::string_view name :
+         {"apiserver_request_duration_seconds", "apiserver_request_sli_duration_seconds"}) {
+      trireme::metrics::print_head(out, name, "histogram",
+                                   "Time until the answer (or its head, for streams) was sent.");
+      for (const auto& [key, series] : series_) {
+        const std::string text = labels(key);
+        uint64_t total = 0;
+        for (size_t i = 0; i < kBounds.size(); ++i) {
+          total += series.durations.counts[i];
+          fmt::format_to(sink, "{}_bucket{{{},le=\"{}\"}} {}\n", name, text, kBounds[i], total);
+        }
+        total += series.durations.counts.back();
+        fmt::format_to(sink, "{0}_bucket{{{1},le=\"+Inf\"}} {2}\n{0}_sum{{{1}}} {3}\n{0}_count{{{1}}} {2}\n", name,
+                       text, total, series.durations.sum);
       }
-      total += series.durations.counts.back();
-      fmt::format_to(sink, "apiserver_request_duration_seconds_bucket{{{},le=\"+Inf\"}} {}\n", text, total);
-      fmt::format_to(sink, "apiserver_request_duration_seconds_sum{{{}}} {}\n", text, series.durations.sum);
-      fmt::format_to(sink, "apiserver_request_duration_seconds_count{{{}}} {}\n", text, total);
     }
   }
+  trireme::metrics::print_head(out, "apiserver_current_inflight_requests", "gauge", "Requests being executed.");
+  fmt::format_to(sink, "{0}{{request_kind=\"mutating\"}} {1}\n{0}{{request_kind=\"readOnly\"}} {2}\n",
+                 "apiserver_current_inflight_requests", mutating_.load(), reading_.load());
   fmt::format_to(sink,
                  "# HELP apiserver_longrunning_requests Watches being served.\n"
                  "# TYPE apiserver_longrunning_requests gauge\napiserver_longrunning_requests{{verb=\"WATCH\"}} {}\n",

@@ -22,6 +22,18 @@ class Metrics {
 
   /// `custom`: the resource is one of a custom kind; of others only the built-in ones are counted by name.
   void finished(const RequestInfo& info, bool custom, int code, Duration took);
+  /// Counts a request as being executed for as long as it lives.
+  class InFlight {
+   public:
+    InFlight(Metrics& metrics, bool mutating) : count_(mutating ? metrics.mutating_ : metrics.reading_) { ++count_; }
+    ~InFlight() { --count_; }
+    InFlight(const InFlight&) = delete;
+    InFlight& operator=(const InFlight&) = delete;
+
+   private:
+    std::atomic<int64_t>& count_;
+  };
+  WallTime started() const { return started_; }
   void watch_started() { ++watches_; }
   void watch_ended() { --watches_; }
   /// Registered before serving.
@@ -33,7 +45,7 @@ class Metrics {
     std::string verb, group, version, resource, subresource, scope;
     auto operator<=>(const Key&) const = default;
   };
-  static constexpr std::array<double, 10> kBounds = {0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5, 5, 30};
+  static constexpr std::array<double, 11> kBounds = {0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.8, 1, 1.5, 5, 30};
   struct Durations {
     std::array<uint64_t, kBounds.size() + 1> counts{};
     double sum = 0;
@@ -48,6 +60,8 @@ class Metrics {
   mutable std::mutex mutex_;
   std::map<Key, Series> series_;
   std::atomic<int64_t> watches_ = 0;
+  std::atomic<int64_t> mutating_ = 0;
+  std::atomic<int64_t> reading_ = 0;
   std::vector<std::function<void(std::string& out)>> collectors_;
 };
 

@@ -12,6 +12,7 @@
 #include "api/yaml.h"
 #include "apiserver/legacy/convert.h"
 #include "apiserver/legacy/translating_exchange.h"
+#include "net/query.h"
 
 namespace trireme::apiserver::legacy {
 namespace {
@@ -112,13 +113,12 @@ class Handler final : public PathHandler {
     if (path.size() < 2) return unknown_path();
     if (path[1] == "v1beta2") target.version = Version::kV1Beta2;
     path.erase(path.begin(), path.begin() + 2);
-    for (const auto& [name, value] : net::parse_query(request.query())) {
-      if (name == "namespace" && !value.empty()) target.ns = value;
-      if (name == "labels") target.labels = value;
-      if (name == "fields") target.fields = value;
-      if (name == "resourceVersion") target.resource_version = value;
-      if (name == "watch") target.watch = value != "false" && value != "0";
-    }
+    const net::Query query(request.query());
+    if (!query.get("namespace").empty()) target.ns = query.get("namespace");
+    target.labels = query.get("labels");
+    target.fields = query.get("fields");
+    target.resource_version = query.get("resourceVersion");
+    target.watch = query.flag("watch");
     if (!path.empty() && path[0] == "watch") {
       target.watch = true;
       path.erase(path.begin());

@@ -85,6 +85,7 @@ bool summarize_init(const corev1::Pod& pod, const std::set<std::string_view>& si
 
 void summarize_containers(const corev1::Pod& pod, PodSummary& summary) {
   bool running = false;
+  std::string failure;
   const auto& statuses = pod.status.container_statuses;
   for (auto status = statuses.rbegin(); status != statuses.rend(); ++status) {
     note_restart(*status, summary.restarts, summary.last_restart);
@@ -93,13 +94,17 @@ void summarize_containers(const corev1::Pod& pod, PodSummary& summary) {
       summary.reason = state.waiting->reason;
     } else if (state.terminated) {
       summary.reason = terminated_reason(*state.terminated);
+      if (state.terminated->exit_code != 0) failure = summary.reason;
     } else if (status->ready && state.running) {
       running = true;
       ++summary.ready;
     }
   }
-  if (summary.reason == "Completed" && running) {
-    summary.reason = has_condition(pod.status, corev1::kPodReady) ? "Running" : "NotReady";
+  if (summary.reason != "Completed") return;
+  if (running && has_condition(pod.status, corev1::kPodReady)) {
+    summary.reason = "Running";
+  } else if (running || !failure.empty()) {
+    summary.reason = failure.empty() ? "NotReady" : failure;
   }
 }
 
@@ -300,7 +305,7 @@ void print_node(const corev1::Node& node, Row& row) {
       .text(node_address(node, corev1::kNodeInternalIP))
       .text(node_address(node, corev1::kNodeExternalIP))
       .text(known(info.os_image))
-      .text(known(info.kernel_version))
+      .text(std::string(known(info.kernel_version)) + (info.architecture.empty() ? "" : " (" + info.architecture + ")"))
       .text(known(info.container_runtime_version));
 }
 
@@ -332,11 +337,10 @@ void print_config_map(const corev1::ConfigMap& object, Row& row) {
       .age(object.metadata);
 }
 
-constexpr Column kServiceAccountColumns[] = {
-    {"Name"}, {"Secrets", "string", 0, "The number of secrets that pods of this account may use."}, {"Age"}};
+constexpr Column kServiceAccountColumns[] = {{"Name"}, {"Age"}};
 
 void print_service_account(const corev1::ServiceAccount& object, Row& row) {
-  row.text(object.metadata.name).number(static_cast<int64_t>(object.secrets.size())).age(object.metadata);
+  row.text(object.metadata.name).age(object.metadata);
 }
 
 // Events

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "api/ingress_class.h"
 #include "api/pod_resources.h"
 #include "api/status_convert.h"
 #include "api/types/admissionregistrationv1.h"
@@ -74,7 +75,10 @@ void print_ingress_class(const networkingv1::IngressClass& object, Row& row) {
     if (reference->api_group) parameters += "." + *reference->api_group;
     parameters += "/" + reference->name;
   }
-  row.text(object.metadata.name).text(object.spec.controller).text(parameters).age(object.metadata);
+  row.text(object.metadata.name + (is_default_class(object) ? " (default)" : ""))
+      .text(object.spec.controller)
+      .text(parameters)
+      .age(object.metadata);
 }
 
 constexpr Column kNetworkPolicyColumns[] = {
@@ -300,21 +304,34 @@ constexpr Column kPolicyColumns[] = {
     {"ParamKind", "string", 0, "ParamKind specifies the kind of resources used to parameterize this policy"},
     {"Age"}};
 
-void print_policy(const admission::ValidatingAdmissionPolicy& object, Row& row) {
+constexpr Column kMutatingPolicyColumns[] = {
+    {"Name"},
+    {"Mutations", "integer", 0, "Mutation indicates the number of mutations rules defined in this configuration"},
+    kPolicyColumns[2],
+    {"Age"}};
+
+template <typename Policy, auto Rules>
+void print_policy(const Policy& object, Row& row) {
   const auto& kind = object.spec.param_kind;
   row.text(object.metadata.name)
-      .number(static_cast<int64_t>(object.spec.validations.size()))
+      .number(static_cast<int64_t>((object.spec.*Rules).size()))
       .text(kind ? kind->api_version + "/" + kind->kind : "<unset>")
       .age(object.metadata);
 }
 
+constexpr auto print_validating_policy =
+    print_policy<admission::ValidatingAdmissionPolicy, &admission::ValidatingAdmissionPolicySpec::validations>;
+constexpr auto print_mutating_policy =
+    print_policy<admission::MutatingAdmissionPolicy, &admission::MutatingAdmissionPolicySpec::mutations>;
+
 constexpr Column kPolicyBindingColumns[] = {
     {"Name"},
     {"PolicyName", "string", 0, "PolicyName indicates the policy definition which the policy binding binded to"},
-    {"ParamRef", "string", 0, "ParamRef indicates the param resource which sets the configration param"},
+    {"ParamRef", "string", 0, "ParamRef indicates the param resource which sets the configuration param"},
     {"Age"}};
 
-void print_policy_binding(const admission::ValidatingAdmissionPolicyBinding& object, Row& row) {
+template <typename Binding>
+void print_policy_binding(const Binding& object, Row& row) {
   std::string parameters = "<unset>";
   if (const auto& reference = object.spec.param_ref; reference) {
     if (!reference->name.empty()) {
@@ -491,7 +508,9 @@ std::span<const Printer> other_printers() {
       printer<storagev1::CSIDriver, print_csi_driver>(kCsiDriverColumns),
       printer<admission::ValidatingWebhookConfiguration, print_webhooks>(kWebhookColumns),
       printer<admission::MutatingWebhookConfiguration, print_webhooks>(kWebhookColumns),
-      printer<admission::ValidatingAdmissionPolicy, print_policy>(kPolicyColumns),
+      printer<admission::ValidatingAdmissionPolicy, print_validating_policy>(kPolicyColumns),
+      printer<admission::MutatingAdmissionPolicy, print_mutating_policy>(kMutatingPolicyColumns),
+      printer<admission::MutatingAdmissionPolicyBinding, print_policy_binding>(kPolicyBindingColumns),
       printer<admission::ValidatingAdmissionPolicyBinding, print_policy_binding>(kPolicyBindingColumns),
       printer<flowcontrolv1::FlowSchema, print_flow_schema>(kFlowSchemaColumns),
       printer<flowcontrolv1::PriorityLevelConfiguration, print_priority_level>(kPriorityLevelColumns),

@@ -132,7 +132,8 @@ Status ApiServices::refresh() {
         service->spec.service)
       continue;
     // A newer server on the same store may serve built-in groups that this one does not know.
-    if (service->metadata.labels.get(kManaged) != kCustom && !caches_->options().sole_writer) continue;
+    const bool is_metrics = service->spec.group == "metrics.k8s.io";
+    if (service->metadata.labels.get(kManaged) != kCustom && !is_metrics && !caches_->options().sole_writer) continue;
     const WriteRequest request{.resource = resource, .name = service->metadata.name, .user = authn::server_itself()};
     const Status removed = writer_.remove(request, {}).status();
     if (!removed.ok() && !removed.is(Reason::kNotFound)) return removed;

@@ -67,5 +67,18 @@ TEST_F(ApiServicesTest, OfAMissingServiceAreUnavailableAndListedAsStale) {
             std::string::npos);
 }
 
+TEST_F(ApiServicesTest, OutagesAreCounted) {
+  const std::string spec = R"("group":"other.example.com","version":"v1","groupPriorityMinimum":9,"versionPriority":9)";
+  ASSERT_EQ(server_.post(kServices, R"({"metadata":{"name":"v1.other.example.com"},"spec":{)" + spec + "}}").status,
+            201);
+  server_.patch(std::string(kServices) + "/v1.other.example.com",
+                R"({"spec":{"service":{"name":"s","namespace":"default"}}})");
+  EXPECT_TRUE(test::Eventually{.limit = std::chrono::seconds(10)}([&] {
+    return server_.get("/metrics")
+               .body.find(R"(unavailable_apiservice_total{name="v1.other.example.com",reason="ServiceNotFound"} 1)") !=
+           std::string::npos;
+  }));
+}
+
 }  // namespace
 }  // namespace trireme::apiserver::extensions

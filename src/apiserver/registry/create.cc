@@ -91,6 +91,7 @@ admission::Attributes Writer::attributes_of(const WriteRequest& request, admissi
   attributes.named_in_url = !request.name.empty();
   attributes.user = &request.user;
   attributes.dry_run = request.dry_run;
+  attributes.patch = request.patch;
   attributes.warnings = request.warnings;
   attributes.annotations = request.annotations;
   attributes.options = request.options;
@@ -119,7 +120,7 @@ Status Writer::admit_connection(const WriteRequest& request, api::Object options
 Status Writer::validate(const WriteRequest& request, const api::Object& object, const api::Object* old) {
   api::validation::ErrorList errors(level_);
   if (request.custom) {
-    errors.append(extensions::validate(*request.custom, object, old, request.subresource));
+    errors.append(extensions::validate(*request.custom, object, old, request.subresource, level_));
   } else if (old == nullptr) {
     errors.append(api::validation::validate_create(object, request.resource.type, level_));
   } else if (request.subresource.empty()) {
@@ -222,7 +223,7 @@ Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission
   TRY(validate(request, object, nullptr));
   TRY(claim.refusal());
   if (request.warnings != nullptr) {
-    request.warnings->add_all(strategy::warnings_on_create(object));
+    request.warnings->add_all(strategy::warnings_on_create(object, level_));
   }
   strategy::complete_created(object);
   TRY(admission_.validate(attributes));

@@ -48,8 +48,7 @@ const ResetFields kResetFields[] = {
     {"Pod", "resize", {}},
     {"Pod", "status", {{"f:spec"}, {"f:metadata", "f:deletionTimestamp"}, {"f:metadata", "f:ownerReferences"}}},
     {"PriorityLevelConfiguration", "status", {{"f:metadata"}, {"f:spec"}}},
-    {"ServiceCIDR", "", {}},
-    {"ServiceCIDR", "status", {}},
+    {"ServiceCIDR", "status", {{"f:metadata"}, {"f:spec"}}},
     {"ValidatingAdmissionPolicy", "status", {{"f:metadata"}, {"f:spec"}}},
     {"VolumeAttachment", "status", {{"f:metadata"}, {"f:spec"}}},
 };

@@ -181,7 +181,7 @@ Result<Writer::Updated> Registry::apply(RequestContext& context, WriteRequest re
   std::vector<std::string> repeated;
   const auto configuration = read_configuration(context, body, repeated);
   TRY(configuration.status());
-  const bool force = context.query.get("force") == "true";
+  const bool force = context.query.flag("force");
   const api::TypeInfo& type = *request.resource.type;
   return writer_->update(request, [&](const CachedObject* stored) -> Result<api::Object> {
     if (stored == nullptr) TRY(may_create(*options_.authorizer, context));
@@ -213,7 +213,7 @@ Result<api::Object> Registry::apply_scale(RequestContext& context, const WriteRe
   if (replicas != nullptr && request.custom) request.custom->scale->spec_replicas.set(configuration, *replicas);
   if (replicas != nullptr && !request.custom) configuration["spec"]["replicas"] = *replicas;
   TRY_ASSIGN(api::managed::Applied applied,
-             apply_configuration(request, &stored, configuration, context.query.get("force") == "true", clock_->now()));
+             apply_configuration(request, &stored, configuration, context.query.flag("force"), clock_->now()));
   api::Object changed = stored.object().clone();
   if (replicas != nullptr) TRY(write_scale(*scale.as<Scale>(), changed, request.custom.get()));
   changed.metadata().managed_fields = std::move(applied.entries);

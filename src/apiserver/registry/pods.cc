@@ -157,6 +157,10 @@ void Registry::bind(const Context& context) {
                  }
                  pod.spec.node_name = binding.target.name;
                  for (const auto& [key, value] : binding.metadata.annotations) pod.metadata.annotations[key] = value;
+                 if (options_.level.has(api::Feature::kPodTopologyLabels)) {
+                   for (const auto& [key, value] : binding.metadata.labels) pod.metadata.labels[key] = value;
+                 }
+                 if (options_.level.has(api::Feature::kClearedNomination)) pod.status.nominated_node_name.clear();
                  set_scheduled(pod, *clock_);
                  return {};
                })

@@ -169,6 +169,7 @@ Result<ResourceCache::Snapshot> Reader::read_store(const api::ResourceInfo& reso
 Result<ResourceCache::Snapshot> Reader::snapshot_for(const api::ResourceInfo& resource, ResourceCache& cache,
                                                      const ListRequest& request, const Selection& selection) {
   if (const auto exact = request.exact()) {
+    if (caches_->is_compacted(*exact)) return api::expired("the revision has been compacted");
     TRY(cache.not_older_than(*exact).status());
     if (auto known = cache.at(*exact)) return *known;
     return read_store(resource, selection, *exact);

@@ -251,7 +251,8 @@ Result<WriteRequest> Registry::write_request(const Context& context, const api::
                       .custom = context->custom,
                       .manager = field_manager(*context),
                       .options = [&query = context->query] { return write_options(query); },
-                      .annotations = &context->annotations};
+                      .annotations = &context->annotations,
+                      .patch = verb == "patch"};
 }
 
 void Registry::create(const Context& context, const api::ResourceInfo& resource) {

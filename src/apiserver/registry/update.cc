@@ -209,7 +209,7 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   TRY(claim.refusal());
   if (request.warnings != nullptr) {
     request.warnings->add_all(request.subresource == "status" ? strategy::warnings_on_status(object)
-                                                              : strategy::warnings_on_update(object, before));
+                                                              : strategy::warnings_on_update(object, before, level_));
   }
   TRY(admission_.validate(attributes));
 

@@ -41,6 +41,7 @@ struct WriteRequest {
   std::function<api::Value()> options = nullptr;
   std::map<std::string, std::string>* annotations = nullptr;
   const admission::View* view = nullptr;
+  bool patch = false;
 };
 
 /// What must hold for the stored object; empty members hold always.

@@ -5,12 +5,15 @@
 #include <algorithm>
 
 #include "api/status_convert.h"
+#include "api/status_pages.h"
 #include "api/types/networkingv1.h"
 #include "api/value.h"
 #include "apiserver/audit/auditor.h"
 #include "apiserver/authn/notices.h"
 #include "apiserver/http/capture.h"
 #include "apiserver/http/version.h"
+#include "apiserver/server/impersonation.h"
+#include "apiserver/server/object_metrics.h"
 #include "apiserver/watch/watcher.h"
 #include "base/duration.h"
 #include "base/host_port.h"
@@ -22,12 +25,6 @@ namespace trireme::apiserver {
 namespace {
 
 constexpr std::string_view kNotFound = "the server could not find the requested resource";
-
-/// Which header names what may be impersonated, and as which resource it is authorized.
-constexpr std::string_view kImpersonateUser = "Impersonate-User";
-constexpr std::string_view kImpersonateGroup = "Impersonate-Group";
-constexpr std::string_view kImpersonateUid = "Impersonate-Uid";
-constexpr std::string_view kImpersonateExtra = "impersonate-extra-";
 
 /// Programs whose users read the answers themselves get them indented.
 bool is_read_by_people(std::string_view user_agent) {
@@ -43,6 +40,13 @@ bool lists_pods(const authz::Attributes& attributes) {
   return attributes.is_resource && attributes.group.empty() && attributes.resource == "pods" &&
          attributes.subresource.empty() && attributes.name.empty() && attributes.field_selector.empty() &&
          (attributes.verb == "list" || attributes.verb == "watch");
+}
+
+/// Whether a request opens a stream into a pod by another verb than `create`, as a WebSocket's GET does.
+bool opens_stream_without_create(const authz::Attributes& attributes) {
+  const std::string& stream = attributes.subresource;
+  return attributes.verb != "create" && attributes.group.empty() && attributes.resource == "pods" &&
+         (stream == "exec" || stream == "attach" || stream == "portforward");
 }
 
 /// The server keeps its own time, but what is no duration is refused.
@@ -70,6 +74,8 @@ Server::Server(Options options)
   registry_ = std::make_unique<Registry>(options_, metrics_);
   forwarder_ = std::make_unique<aggregation::Forwarder>(options_, registry_->remote_groups());
   metrics_->add_collector([this](std::string& out) { options_.admission.print_metrics(out); });
+  metrics_->add_collector([this](std::string& out) { print_object_metrics(out, *options_.caches); });
+  metrics_->add_collector([this](std::string& out) { registry_->remote_groups().print_metrics(out); });
   if (options_.seats > 0) {
     fairness_ = std::make_unique<fairness::Dispatcher>(options_.caches, options_.seats,
                                                        [this](const auto& context) { route(context); });
@@ -201,74 +207,14 @@ Status Server::authenticate(RequestContext& context) {
 
 Status Server::identify(RequestContext& context) {
   TRY(authenticate(context));
-  TRY_ASSIGN(std::optional<authn::UserInfo> other, impersonated(context));
-  if (!other) return {};
-  other->impersonator = std::make_shared<const authn::UserInfo>(std::move(context.user));
-  context.user = std::move(*other);
+  TRY_ASSIGN(const std::optional<authn::UserInfo> wanted, requested_identity(context.request().headers));
+  if (!wanted) return {};
+  const bool constrained = options_.level.has(api::Feature::kConstrainedImpersonation);
+  TRY_ASSIGN(authn::UserInfo other,
+             impersonate(*options_.authorizer, attributes_of(context.info, context.user), *wanted, constrained));
+  other.impersonator = std::make_shared<const authn::UserInfo>(std::move(context.user));
+  context.user = std::move(other);
   return {};
-}
-
-Result<std::optional<authn::UserInfo>> Server::impersonated(const RequestContext& context) {
-  const net::Headers& headers = context.request().headers;
-  std::string_view name = headers.get(kImpersonateUser);
-  authn::UserInfo target;
-  target.name = name;
-  std::vector<authz::Attributes> needed;
-  auto need = [&](std::string group, std::string resource, std::string subresource, std::string_view ns,
-                  std::string_view what) {
-    authz::Attributes attributes;
-    attributes.verb = "impersonate";
-    attributes.group = std::move(group);
-    attributes.version = "v1";
-    attributes.resource = std::move(resource);
-    attributes.subresource = std::move(subresource);
-    attributes.namespace_ = ns;
-    attributes.name = what;
-    attributes.is_resource = true;
-    needed.push_back(std::move(attributes));
-  };
-  bool others = headers.has(kImpersonateGroup) || headers.has(kImpersonateUid);
-  for (std::string_view group : headers.all(kImpersonateGroup)) {
-    target.groups.emplace_back(group);
-    need("", "groups", "", "", group);
-  }
-  if (std::string_view uid = headers.get(kImpersonateUid); !uid.empty()) {
-    target.uid = uid;
-    need("authentication.k8s.io", "uids", "", "", uid);
-  }
-  for (const auto& [header, value] : headers) {
-    std::string key = lowered(header);
-    if (!key.starts_with(kImpersonateExtra)) continue;
-    others = true;
-    TRY_ASSIGN(std::string extra, net::percent_decode(key.substr(kImpersonateExtra.size())));
-    target.extra[extra].push_back(value);
-    need("authentication.k8s.io", "userextras", extra, "", value);
-  }
-  if (name.empty()) {
-    if (!others) return std::optional<authn::UserInfo>();
-    return Status::bad_request("requested groups, uid or extra without impersonating a user");
-  }
-  constexpr std::string_view kServiceAccount = "system:serviceaccount:";
-  size_t colon = name.find(':', kServiceAccount.size());
-  if (name.starts_with(kServiceAccount) && colon != std::string_view::npos) {
-    std::string_view ns = name.substr(kServiceAccount.size(), colon - kServiceAccount.size());
-    need("", "serviceaccounts", "", ns, name.substr(colon + 1));
-    if (target.groups.empty()) {
-      target.groups = {"system:serviceaccounts", "system:serviceaccounts:" + std::string(ns)};
-    }
-  } else {
-    need("", "users", "", "", name);
-  }
-  for (authz::Attributes& each : needed) {
-    authz::Attributes attributes = std::move(each);
-    attributes.user = context.user;
-    TRY(authorize(attributes));
-  }
-  authn::add_authenticated_group(target);
-  if (name == authn::kAnonymous && !target.in_group(authn::kUnauthenticatedGroup)) {
-    target.groups.emplace_back(authn::kUnauthenticatedGroup);
-  }
-  return std::optional(std::move(target));
 }
 
 bool Server::begin_audit(RequestContext& context) const {
@@ -299,6 +245,13 @@ Status Server::authorize_request(RequestContext& context, const PathEntry* entry
     context.slim_pods = slim.allowed();
     if (context.slim_pods) decision = std::move(slim);
   }
+  if (decision.allowed() && options_.level.has(api::Feature::kCreateVerbForStreams) &&
+      opens_stream_without_create(attributes)) {
+    authz::Attributes create = attributes;
+    create.verb = "create";
+    decision = options_.authorizer->authorize(create);
+    if (!decision.allowed()) attributes = std::move(create);
+  }
   if (options_.auditor) {
     context.annotations["authorization.k8s.io/decision"] = decision.allowed() ? "allow" : "forbid";
     context.annotations["authorization.k8s.io/reason"] = decision.reason;
@@ -313,12 +266,6 @@ void Server::refuse(RequestContext& context, const Status& status) {
     context.accepted.media = accepted->media;
   }
   context.fail(status);
-}
-
-Status Server::authorize(const authz::Attributes& attributes) {
-  authz::Decision decision = options_.authorizer->authorize(attributes);
-  if (decision.allowed()) return {};
-  return authz::forbidden(attributes, decision.reason);
 }
 
 const Server::PathEntry* Server::find_path(std::string_view path) const {
@@ -348,6 +295,7 @@ void Server::route(const std::shared_ptr<RequestContext>& context) {
   const Result<BodyGate::Pass> pass =
       decoded || entry != nullptr ? body_gate_.enter(context->request()) : BodyGate::Pass();
   if (!pass.ok()) return refuse(*context, pass.status());
+  const Metrics::InFlight counted(*metrics_, context->request().method != "GET");
   if (entry != nullptr) {
     const auto exchange = context->audit
                               ? audit::recorded_exchange(context->exchange(), context->audit, context->annotations)
@@ -401,6 +349,16 @@ void Server::serve_path(RequestContext& context) {
     return context.respond(200, "text/plain; version=0.0.4; charset=utf-8", health_.metrics());
   }
   if (health_.serve(context)) return;
+  const bool has_status_pages = options_.level.has(api::Feature::kStatusPages);
+  if (has_status_pages && api::is_status_page(path)) {
+    api::StatusPage page = api::status_page(path, context.request().headers.get("Accept"),
+                                            {"kube-apiserver",
+                                             metrics_->started(),
+                                             options_.clock->now(),
+                                             {"/healthz", "/livez", "/metrics", "/readyz", "/version"},
+                                             options_.level});
+    return context.respond(page.code, page.content_type, std::move(page.body));
+  }
   auto published = this->published();
   if (!published.ok()) return context.fail(published.status());
   const Discovery& discovery = (*published)->discovery();
@@ -411,6 +369,7 @@ void Server::serve_path(RequestContext& context) {
     for (const auto& [prefix, entry] : paths_) all.push_back(prefix);
     for (std::string_view each : {"/metrics", "/metrics/slis", "/openapi/v2", "/openapi/v3", "/version"})
       all.emplace_back(each);
+    if (has_status_pages) all.insert(all.end(), {"/flagz", "/statusz"});
     std::sort(all.begin(), all.end());
     api::metav1::RootPaths document;
     document.paths = std::move(all);

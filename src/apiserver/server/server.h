@@ -57,9 +57,6 @@ class Server : public ApiServer {
   Status authenticate(RequestContext& context);
   /// Sets the context's user: the authenticated one, or the one whom that user may impersonate.
   Status identify(RequestContext& context);
-  /// The user that the request asks to act as, if any.
-  Result<std::optional<authn::UserInfo>> impersonated(const RequestContext& context);
-  Status authorize(const authz::Attributes& attributes);
   /// False if the request has been answered, because it cannot be recorded.
   bool begin_audit(RequestContext& context) const;
   /// Authorizes the request itself, and notes the decision for the audit log. `entry` is null for the server's own

@@ -5,6 +5,7 @@
 #include <type_traits>
 
 #include "api/containers.h"
+#include "api/types/apiextensionsv1.h"
 #include "api/types/appsv1.h"
 #include "api/types/autoscalingv2.h"
 #include "api/types/batchv1.h"
@@ -107,6 +108,31 @@ constexpr auto kObservedGeneration = [](auto& status, const auto& visit) {
   for (auto& condition : status.conditions) visit(condition.observed_generation);
 };
 constexpr auto kExtendedClaims = [](auto& status, const auto& visit) { visit(status.extended_resource_claim_status); };
+constexpr auto kSchedulingGroup = [](auto& spec, const auto& visit) { visit(spec.scheduling_group); };
+constexpr auto kPodLevelStatus = [](auto& status, const auto& visit) {
+  visit(status.resources);
+  visit(status.allocated_resources);
+};
+constexpr auto kNodeAllocatableClaims = [](auto& status, const auto& visit) {
+  visit(status.node_allocatable_resource_claim_statuses);
+};
+
+template <typename PodStatus, typename Visit>
+void each_container_status(PodStatus& status, const Visit& visit) {
+  for (auto* list :
+       {&status.container_statuses, &status.init_container_statuses, &status.ephemeral_container_statuses}) {
+    for (auto& container : *list) visit(container);
+  }
+}
+
+constexpr auto kResourceHealth = [](auto& status, const auto& visit) {
+  each_container_status(status, [&](auto& container) { visit(container.allocated_resources_status); });
+};
+constexpr auto kImageVolumeDigests = [](auto& status, const auto& visit) {
+  each_container_status(status, [&](auto& container) {
+    for (auto& mount : container.volume_mounts) visit(mount.volume_status);
+  });
+};
 
 /// A lifecycle that had nothing but a stop signal is removed with it.
 void drop_stop_signals(corev1::PodSpec& spec, const corev1::PodSpec* old) {
@@ -159,21 +185,24 @@ void drop_pod_fields(corev1::PodSpec& spec, const corev1::PodSpec* old, Level le
   if (!level.has(Feature::kProcMountType)) reset_proc_mount(spec, old);
   drop(spec, old, kTrustBundles);
   drop(spec, old, kPodCertificates);
-  drop(spec, old, kHostnameOverride);
-  drop(spec, old, kRestartRules);
-  if (level.has(Feature::kDroppedRestartPolicy)) drop(spec, old, kOwnRestartPolicy);
-  drop(spec, old, kEnvFiles);
+  drop(spec, old, kSchedulingGroup);
+  if (!level.has(Feature::kHostnameOverride)) drop(spec, old, kHostnameOverride);
+  if (!level.has(Feature::kContainerRestartRules)) {
+    drop(spec, old, kRestartRules);
+    if (level.has(Feature::kDroppedRestartPolicy)) drop(spec, old, kOwnRestartPolicy);
+  }
+  if (!level.has(Feature::kEnvFiles)) drop(spec, old, kEnvFiles);
   drop_stop_signals(spec, old);
-  if (!level.image_volumes) drop_image_volumes(spec, old);
+  if (!level.has_image_volumes()) drop_image_volumes(spec, old);
 }
 
 void drop_pod_status_fields(corev1::PodStatus& status, const corev1::PodStatus* old, Level level) {
   if (!level.has(Feature::kPodObservedGeneration)) drop(status, old, kObservedGeneration);
-  drop(status, old, kExtendedClaims);
-  for (auto* list :
-       {&status.container_statuses, &status.init_container_statuses, &status.ephemeral_container_statuses}) {
-    for (corev1::ContainerStatus& container : *list) container.allocated_resources_status.clear();
-  }
+  if (!level.has(Feature::kDeviceExtensions)) drop(status, old, kExtendedClaims);
+  if (!level.has(Feature::kPodLevelResize)) drop(status, old, kPodLevelStatus);
+  if (!level.has(Feature::kResourceHealth)) drop(status, old, kResourceHealth);
+  drop(status, old, kImageVolumeDigests);
+  drop(status, old, kNodeAllocatableClaims);
 }
 
 // Volumes
@@ -249,6 +278,17 @@ constexpr auto kNewerDevices = [](auto& spec, const auto& visit) {
     for (auto& [name, capacity] : device.capacity) visit(capacity.request_policy);
   }
 };
+constexpr auto kAlphaDevices = [](auto& spec, const auto& visit) {
+  for (auto& device : spec.devices) {
+    visit(device.node_allocatable_resource_mappings);
+    for (auto& [name, attribute] : device.attributes) {
+      visit(attribute.bools);
+      visit(attribute.ints);
+      visit(attribute.strings);
+      visit(attribute.versions);
+    }
+  }
+};
 constexpr auto kExtendedResource = [](auto& spec, const auto& visit) { visit(spec.extended_resource_name); };
 
 // Others
@@ -266,6 +306,9 @@ constexpr auto kTolerance = [](auto& spec, const auto& visit) {
 constexpr auto kAllocatablePeriod = [](auto& spec, const auto& visit) {
   visit(spec.node_allocatable_update_period_seconds);
 };
+constexpr auto kTokensInSecrets = [](auto& spec, const auto& visit) { visit(spec.service_account_token_in_secrets); };
+constexpr auto kRequiredDriver = [](auto& spec, const auto& visit) { visit(spec.prevent_pod_scheduling_if_missing); };
+constexpr auto kDeclaredFeatures = [](auto& status, const auto& visit) { visit(status.declared_features); };
 constexpr auto kErrorCodes = [](auto& status, const auto& visit) {
   if (status.attach_error) visit(status.attach_error->error_code);
   if (status.detach_error) visit(status.detach_error->error_code);
@@ -341,17 +384,31 @@ void drop_disabled_fields(Object& object, const Object* old, Level level) {
   }
   if (!level.has(Feature::kPreferSameNode)) with<discoveryv1::EndpointSlice>(object, old, kWhole, drop_one(kNodeHints));
   with<discoveryv1::EndpointSlice>(object, old, kWhole, drop_topology);
-  with<resourcev1::ResourceClaim>(object, old, kSpec, drop_one(kNewerRequests));
-  with<resourcev1::ResourceClaim>(object, old, kStatus, drop_one(kNewerResults));
-  with<resourcev1::ResourceClaimTemplate>(
-      object, old, [](auto& each) -> auto& { return each.spec.spec; }, drop_one(kNewerRequests));
-  with<resourcev1::ResourceSlice>(object, old, kSpec, drop_one(kNewerDevices));
-  with<resourcev1::DeviceClass>(object, old, kSpec, drop_one(kExtendedResource));
-  with<appsv1::Deployment>(object, old, kStatus, drop_one(kTerminatingReplicas));
-  with<appsv1::ReplicaSet>(object, old, kStatus, drop_one(kTerminatingReplicas));
-  with<autoscalingv2::HorizontalPodAutoscaler>(object, old, kSpec, drop_one(kTolerance));
-  with<storagev1::CSIDriver>(object, old, kSpec, drop_one(kAllocatablePeriod));
-  with<storagev1::VolumeAttachment>(object, old, kStatus, drop_one(kErrorCodes));
+  if (!level.has(Feature::kDeviceExtensions)) {
+    with<resourcev1::ResourceClaim>(object, old, kSpec, drop_one(kNewerRequests));
+    with<resourcev1::ResourceClaim>(object, old, kStatus, drop_one(kNewerResults));
+    with<resourcev1::ResourceClaimTemplate>(
+        object, old, [](auto& each) -> auto& { return each.spec.spec; }, drop_one(kNewerRequests));
+    with<resourcev1::ResourceSlice>(object, old, kSpec, drop_one(kNewerDevices));
+    with<resourcev1::DeviceClass>(object, old, kSpec, drop_one(kExtendedResource));
+  }
+  with<resourcev1::ResourceSlice>(object, old, kSpec, drop_one(kAlphaDevices));
+  if (!level.has(Feature::kTerminatingReplicas)) {
+    with<appsv1::Deployment>(object, old, kStatus, drop_one(kTerminatingReplicas));
+    with<appsv1::ReplicaSet>(object, old, kStatus, drop_one(kTerminatingReplicas));
+  }
+  if (!level.has(Feature::kAutoscalerTolerance))
+    with<autoscalingv2::HorizontalPodAutoscaler>(object, old, kSpec, drop_one(kTolerance));
+  if (!level.has(Feature::kMutableVolumeLimit)) {
+    with<storagev1::CSIDriver>(object, old, kSpec, drop_one(kAllocatablePeriod));
+    with<storagev1::VolumeAttachment>(object, old, kStatus, drop_one(kErrorCodes));
+  }
+  if (!level.has(Feature::kCsiTokensInSecrets))
+    with<storagev1::CSIDriver>(object, old, kSpec, drop_one(kTokensInSecrets));
+  with<storagev1::CSIDriver>(object, old, kSpec, drop_one(kRequiredDriver));
+  if (!level.has(Feature::kNodeDeclaredFeatures)) with<corev1::Node>(object, old, kStatus, drop_one(kDeclaredFeatures));
+  if (!level.has(Feature::kDefinitionObservedGeneration))
+    with<apiextensionsv1::CustomResourceDefinition>(object, old, kStatus, drop_one(kObservedGeneration));
   with<coordinationv1::Lease>(object, old, kSpec, drop_one(kCoordinatedElection));
   with<appsv1::StatefulSet>(object, old, kSpec, drop_one(kMaxUnavailable));
   with<corev1::Node>(object, old, kWhole, drop_one(kDynamicConfig));

@@ -112,11 +112,25 @@ void update_claim_status(resourcev1::ResourceClaim& claim, const resourcev1::Res
   std::erase_if(claim.status.devices, [&](const resourcev1::AllocatedDeviceStatus& device) {
     const auto has_device = [&](const Box<resourcev1::AllocationResult>& allocation) {
       return allocation && std::ranges::any_of(allocation->devices.results, [&](const auto& result) {
-               return result.driver == device.driver && result.pool == device.pool && result.device == device.device;
+               return result.driver == device.driver && result.pool == device.pool && result.device == device.device &&
+                      result.share_id == device.share_id;
              });
     };
     return has_device(old.status.allocation) && !has_device(claim.status.allocation);
   });
+}
+
+/// A taint counts from the time at which it was added.
+void stamp_taints(resourcev1::ResourceSlice& slice, WallTime now) {
+  for (resourcev1::Device& device : slice.spec.devices) {
+    for (resourcev1::DeviceTaint& taint : device.taints) {
+      if (!taint.time_added) taint.time_added = Time(now);
+    }
+  }
+}
+
+void update_slice(resourcev1::ResourceSlice& slice, const resourcev1::ResourceSlice&, WallTime now) {
+  stamp_taints(slice, now);
 }
 
 // Workloads
@@ -276,6 +290,7 @@ std::span<const KindHooks> kind_hooks() {
   static const KindHooks kHooks[] = {
       hooks<corev1::Pod, nullptr, nullptr, prepare_pod_status>(),
       hooks<resourcev1::ResourceClaim, nullptr, nullptr, update_claim_status>(),
+      hooks<resourcev1::ResourceSlice, stamp_taints, update_slice>(),
       hooks<corev1::Namespace, create_namespace, update_namespace>(),
       hooks<corev1::LimitRange, create_limit_range>(),
       hooks<corev1::Service, create_service, update_service>(),

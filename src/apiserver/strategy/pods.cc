@@ -109,13 +109,14 @@ void prepare_ephemeral_containers(Pod& updated, const Pod& old) {
   updated = std::move(merged);
 }
 
-void prepare_resize(Pod& updated, const Pod& old) {
+void prepare_resize(Pod& updated, const Pod& old, api::Level level) {
   if (updated.spec.containers.size() != old.spec.containers.size() ||
       updated.spec.init_containers.size() != old.spec.init_containers.size())
     return;  // Validation refuses the pod as it was sent.
   Pod merged = stored_for(updated, old);
   take_resources(merged.spec.containers, updated.spec.containers);
   take_resources(merged.spec.init_containers, updated.spec.init_containers);
+  if (level.has(api::Feature::kPodLevelResize)) merged.spec.resources = updated.spec.resources;
   updated = std::move(merged);
 }
 

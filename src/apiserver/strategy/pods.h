@@ -17,6 +17,6 @@ void prepare_pod_status(api::corev1::Pod& updated, const api::corev1::Pod& old, 
 /// These two leave the stored pod with only the subresource's part of the request: its ephemeral containers, or its
 /// containers' resources and resize policies (KEP-1287).
 void prepare_ephemeral_containers(api::corev1::Pod& updated, const api::corev1::Pod& old);
-void prepare_resize(api::corev1::Pod& updated, const api::corev1::Pod& old);
+void prepare_resize(api::corev1::Pod& updated, const api::corev1::Pod& old, api::Level level);
 
 }  // namespace trireme::apiserver::strategy

@@ -104,6 +104,14 @@ constexpr Traits kTraits[] = {
      .kind = "ValidatingAdmissionPolicyBinding",
      .generation = true,
      .unconditional_update = false},
+    {.api_version = "admissionregistration.k8s.io/v1",
+     .kind = "MutatingAdmissionPolicy",
+     .generation = true,
+     .unconditional_update = false},
+    {.api_version = "admissionregistration.k8s.io/v1",
+     .kind = "MutatingAdmissionPolicyBinding",
+     .generation = true,
+     .unconditional_update = false},
     {.api_version = "apiextensions.k8s.io/v1",
      .kind = "CustomResourceDefinition",
      .generation = true,
@@ -229,7 +237,8 @@ void prepare_for_create(Object& object, WallTime now, api::Level level) {
   meta.self_link.clear();
   meta.resource_version.clear();
   if (plan.traits.generation) meta.generation = 1;
-  if (plan.status != nullptr && !plan.traits.keeps_status) clear(object, *plan.status);
+  const bool wiped = object.type().kind == "ServiceCIDR" && level.has(api::Feature::kServiceCidrStatusWiping);
+  if (plan.status != nullptr && (!plan.traits.keeps_status || wiped)) clear(object, *plan.status);
   drop_disabled_fields(object, nullptr, level);
   if (auto* pod = object.as<api::corev1::Pod>()) prepare_new_pod(*pod, now, level);
   if (plan.hooks != nullptr && plan.hooks->create != nullptr) plan.hooks->create(object.data(), now);
@@ -267,7 +276,7 @@ void prepare_for_subresource_update(Object& updated, const Object& old, std::str
   if (pod != nullptr && (subresource == "ephemeralcontainers" || subresource == "resize")) {
     const auto& before = *old.as<api::corev1::Pod>();
     keep_system_metadata(updated, old);
-    subresource == "resize" ? prepare_resize(*pod, before) : prepare_ephemeral_containers(*pod, before);
+    subresource == "resize" ? prepare_resize(*pod, before, level) : prepare_ephemeral_containers(*pod, before);
     drop_disabled_fields(updated, &old, level);
     count_generation(*pod, before, level);
   } else if (ns != nullptr && subresource == "finalize") {

@@ -53,8 +53,8 @@ std::string field_value(const api::Object& object, std::string_view field);
 /// Texts for Warning headers: deprecated or ineffective parts of an accepted object. The first ones concern what
 /// `prepare_for_create` puts right, and are said of refused objects, too.
 WarningList warnings_before_create(const api::Object& object);
-WarningList warnings_on_create(const api::Object& object);
-WarningList warnings_on_update(const api::Object& updated, const api::Object& old);
+WarningList warnings_on_create(const api::Object& object, api::Level level = {});
+WarningList warnings_on_update(const api::Object& updated, const api::Object& old, api::Level level = {});
 WarningList warnings_on_status(const api::Object& updated);
 
 }  // namespace trireme::apiserver::strategy

@@ -51,7 +51,7 @@ void warn_job(const batchv1::JobSpec& spec, const Path& at, WarningList& out) {
   warn_template(spec.template_, at.child("template"), out);
 }
 
-void warn_service(const corev1::Service& service, WarningList& out) {
+void warn_service(const corev1::Service& service, Level level, WarningList& out) {
   const corev1::ServiceSpec& spec = service.spec;
   if (service.metadata.annotations.contains("service.kubernetes.io/topology-aware-hints")) {
     out.add(
@@ -65,12 +65,47 @@ void warn_service(const corev1::Service& service, WarningList& out) {
       out.add("spec.SessionAffinity is ignored for headless services");
   }
   const bool external_name = spec.type == corev1::kServiceTypeExternalName;
+  if (level.has(Feature::kExternalIpsDeprecation) && !spec.external_ips.empty() && !external_name &&
+      spec.cluster_ip != corev1::kClusterIPNone) {
+    out.add("spec.externalIPs is deprecated and may no longer be implemented in some clusters");
+  }
   if (external_name && !spec.external_ips.empty()) {
     out.add("spec.externalIPs is ignored when spec.type is \"ExternalName\"");
   }
   if (!external_name && !spec.external_name.empty()) {
     out.add("spec.externalName is ignored when spec.type is not \"ExternalName\"");
   }
+  if (level.has(Feature::kPreferCloseDeprecation) &&
+      spec.traffic_distribution == corev1::kServiceTrafficDistributionPreferClose) {
+    out.add(R"(spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone")");
+  }
+}
+
+void warn_quota(const Object& object, Level level, WarningList& out) {
+  const auto* quota = object.as<corev1::ResourceQuota>();
+  if (quota == nullptr || !level.has(Feature::kQuotaWarnings)) return;
+  const auto& hard = quota->spec.hard;
+  for (const std::string_view name : {"cpu", "memory", "storage", "ephemeral-storage"}) {
+    auto request = hard.find(fmt::format("requests.{}", name));
+    if (request == hard.end() && (name == "cpu" || name == "memory")) request = hard.find(name);
+    const auto limit = hard.find(fmt::format("limits.{}", name));
+    if (request == hard.end() || limit == hard.end() || request->second <= limit->second) continue;
+    out.add(fmt::format("ResourceQuota {} ({}) should be less than {} ({})", request->first,
+                        request->second.to_string(), limit->first, limit->second.to_string()));
+  }
+}
+
+void warn_csi_driver(const Object& object, const Object* old, Level level, WarningList& out) {
+  const auto* driver = object.as<storagev1::CSIDriver>();
+  if (driver == nullptr || !level.has(Feature::kCsiTokensInSecrets)) return;
+  const auto& requests = driver->spec.token_requests;
+  if (requests.empty() || driver->spec.service_account_token_in_secrets) return;
+  const auto same = [](const auto& a, const auto& b) { return validation::semantic_equal(a, b); };
+  if (old != nullptr && std::ranges::equal(requests, old->as<storagev1::CSIDriver>()->spec.token_requests, same))
+    return;
+  out.add(
+      "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible "
+      "logging of tokens in volume attributes");
 }
 
 void warn_secret(const corev1::Secret& secret, WarningList& out) {
@@ -169,7 +204,6 @@ void warn_runtime_class(const nodev1::RuntimeClass& runtime_class, WarningList& 
   }
 }
 
-/// What a definition asks for that this server does not do yet.
 /// What the object's name becomes a part of that a host name is made of; empty when nothing.
 std::string_view use_of_name(const Object& object) {
   if (object.as<corev1::Pod>() != nullptr) return "the Pod's hostname";
@@ -190,7 +224,7 @@ void warn_name(const Object& object, WarningList& out) {
                    fmt::join(problems, " ")));
 }
 
-void warn_contents(const Object& object, WarningList& out) {
+void warn_contents(const Object& object, Level level, WarningList& out) {
   warn_addresses(object, out);
   const Path at("spec.template");
   if (const auto* pod = object.as<corev1::Pod>()) {
@@ -212,7 +246,7 @@ void warn_contents(const Object& object, WarningList& out) {
   } else if (const auto* cron_job = object.as<batchv1::CronJob>()) {
     warn_job(cron_job->spec.job_template.spec, Path("spec.jobTemplate.spec"), out);
   } else if (const auto* service = object.as<corev1::Service>()) {
-    warn_service(*service, out);
+    warn_service(*service, level, out);
   } else if (const auto* secret = object.as<corev1::Secret>()) {
     warn_secret(*secret, out);
   } else if (const auto* node = object.as<corev1::Node>()) {
@@ -287,33 +321,41 @@ bool is_silent_update(const Object& updated, const Object& old) {
   return has_template && updated.metadata().generation == old.metadata().generation;
 }
 
-void collect_unknown_formats(const apiextensionsv1::JSONSchemaProps& schema, std::set<std::string>& formats) {
-  if (schema.type == "string" && !schema.format.empty() && !structural::is_known_format(schema.format))
-    formats.insert(schema.format);
-  for (const auto& [name, property] : schema.properties) collect_unknown_formats(property, formats);
-  for (const auto* list : {&schema.all_of, &schema.any_of, &schema.one_of}) {
-    for (const auto& branch : *list) collect_unknown_formats(branch, formats);
-  }
-  if (schema.items && schema.items->schema) collect_unknown_formats(*schema.items->schema, formats);
-  if (schema.additional_properties && schema.additional_properties->schema)
-    collect_unknown_formats(*schema.additional_properties->schema, formats);
+bool has_unknown_format(const apiextensionsv1::JSONSchemaProps& schema, api::Level level) {
+  const std::string& format = schema.format;
+  if (format.empty() || (schema.type != "string" && !level.has(api::Feature::kNumberFormats))) return false;
+  if (schema.type == "integer") return format != "int32" && format != "int64";
+  if (schema.type == "number") return format != "float" && format != "double";
+  return (schema.type != "string" && !schema.type.empty()) || !structural::is_known_format(format);
 }
 
-std::set<std::string> unknown_formats(const Object* object) {
+void collect_unknown_formats(const apiextensionsv1::JSONSchemaProps& schema, api::Level level,
+                             std::set<std::string>& formats) {
+  if (has_unknown_format(schema, level)) formats.insert(schema.format);
+  for (const auto& [name, property] : schema.properties) collect_unknown_formats(property, level, formats);
+  for (const auto* list : {&schema.all_of, &schema.any_of, &schema.one_of}) {
+    for (const auto& branch : *list) collect_unknown_formats(branch, level, formats);
+  }
+  if (schema.items && schema.items->schema) collect_unknown_formats(*schema.items->schema, level, formats);
+  if (schema.additional_properties && schema.additional_properties->schema)
+    collect_unknown_formats(*schema.additional_properties->schema, level, formats);
+}
+
+std::set<std::string> unknown_formats(const Object* object, api::Level level) {
   std::set<std::string> formats;
   const auto* definition = object != nullptr ? object->as<apiextensionsv1::CustomResourceDefinition>() : nullptr;
   if (definition == nullptr) return formats;
   for (const auto& version : definition->spec.versions) {
     if (version.schema && version.schema->open_apiv_3_schema)
-      collect_unknown_formats(*version.schema->open_apiv_3_schema, formats);
+      collect_unknown_formats(*version.schema->open_apiv_3_schema, level, formats);
   }
   return formats;
 }
 
-/// Formats of strings that are new in a definition, and that nothing will check.
-void warn_formats(const Object& object, const Object* old, WarningList& out) {
-  const std::set<std::string> before = unknown_formats(old);
-  for (const std::string& format : unknown_formats(&object)) {
+/// Formats that are new in a definition, and that nothing will check.
+void warn_formats(const Object& object, const Object* old, api::Level level, WarningList& out) {
+  const std::set<std::string> before = unknown_formats(old, level);
+  for (const std::string& format : unknown_formats(&object, level)) {
     if (!before.contains(format)) out.add("unrecognized format " + go_quote(format));
   }
 }
@@ -325,12 +367,14 @@ WarningList warnings_before_create(const Object& object) {
   return pod != nullptr ? app_armor_warnings(pod->metadata, pod->spec) : WarningList();
 }
 
-WarningList warnings_on_create(const Object& object) {
+WarningList warnings_on_create(const Object& object, Level level) {
   WarningList out;
   warn_finalizers(object, nullptr, out);
   warn_name(object, out);
-  warn_formats(object, nullptr, out);
-  warn_contents(object, out);
+  warn_formats(object, nullptr, level, out);
+  warn_contents(object, level, out);
+  warn_quota(object, level, out);
+  warn_csi_driver(object, nullptr, level, out);
   warn_stateful_set(object, "", out);
   warn_service_account(object, nullptr, out);
   if (const auto* slice = object.as<api::discoveryv1::EndpointSlice>();
@@ -339,11 +383,12 @@ WarningList warnings_on_create(const Object& object) {
   return out;
 }
 
-WarningList warnings_on_update(const Object& updated, const Object& old) {
+WarningList warnings_on_update(const Object& updated, const Object& old, Level level) {
   WarningList out;
   warn_finalizers(updated, &old, out);
-  warn_formats(updated, &old, out);
-  if (!is_silent_update(updated, old)) warn_contents(updated, out);
+  warn_formats(updated, &old, level, out);
+  if (!is_silent_update(updated, old)) warn_contents(updated, level, out);
+  warn_csi_driver(updated, &old, level, out);
   if (const auto* cron_job = updated.as<batchv1::CronJob>();
       cron_job != nullptr && cron_job->spec.schedule.find("TZ") != std::string::npos) {
     out.add(

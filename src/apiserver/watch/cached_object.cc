@@ -161,7 +161,8 @@ std::string encode_stored(api::Object& object) {
 namespace {
 
 /// Versions in which upstream's servers still store kinds that have reached v1, with the same messages.
-constexpr std::array<std::string_view, 3> kSameAsV1 = {"networking.k8s.io/v1beta1", "resource.k8s.io/v1beta2",
+constexpr std::array<std::string_view, 4> kSameAsV1 = {"admissionregistration.k8s.io/v1beta1",
+                                                       "networking.k8s.io/v1beta1", "resource.k8s.io/v1beta2",
                                                        "storage.k8s.io/v1beta1"};
 
 /// The version that a custom object was written in, which need not be the storage version of today.

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "api/codec.h"
+#include "api/types/admissionregistrationv1.h"
 #include "api/types/apiextensionsv1.h"
 #include "api/types/corev1.h"
 
@@ -56,6 +57,12 @@ TEST(DecodeStoredTest, FillsInWhatUpstreamLeavesOut) {
   const auto object = decode_stored(api::resource_of<api::corev1::PersistentVolumeClaim>(), api::encode_proto(claim));
   ASSERT_TRUE(object.ok()) << object.status().to_string();
   EXPECT_EQ(object->as<api::corev1::PersistentVolumeClaim>()->status.phase, "Pending");
+}
+
+TEST(DecodeStoredTest, ReadsTheBetaVersionInWhichUpstreamStoresAKind) {
+  using Policy = api::admissionregistrationv1::MutatingAdmissionPolicy;
+  const std::string stored = api::wrap_proto("admissionregistration.k8s.io/v1beta1", "MutatingAdmissionPolicy", "");
+  EXPECT_EQ(decode_stored(api::resource_of<Policy>(), stored).status().to_string(), "OK");
 }
 
 }  // namespace

@@ -153,15 +153,22 @@ void Caches::forget(const api::ResourceInfo& resource) {
   slot->cache.reset();
 }
 
-std::vector<std::shared_ptr<Watcher>> Caches::watchers() {
+std::vector<std::shared_ptr<ResourceCache>> Caches::loaded() {
   std::unique_lock lock(mutex_);
   const auto slots = slots_;
   lock.unlock();
-  std::vector<std::shared_ptr<Watcher>> all;
+  std::vector<std::shared_ptr<ResourceCache>> all;
   for (const auto& [prefix, slot] : slots) {
     const std::scoped_lock slot_lock(slot->mutex);
-    if (!slot->cache) continue;
-    for (auto& watcher : slot->cache->watchers()) all.push_back(std::move(watcher));
+    if (slot->cache) all.push_back(slot->cache);
+  }
+  return all;
+}
+
+std::vector<std::shared_ptr<Watcher>> Caches::watchers() {
+  std::vector<std::shared_ptr<Watcher>> all;
+  for (const auto& cache : loaded()) {
+    for (auto& watcher : cache->watchers()) all.push_back(std::move(watcher));
   }
   return all;
 }

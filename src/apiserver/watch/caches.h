@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -88,8 +89,14 @@ class Caches {
 
   /// The watches of all resources.
   std::vector<std::shared_ptr<Watcher>> watchers();
+  std::vector<std::shared_ptr<ResourceCache>> loaded();
   /// Ends every watch and stops following the store. Called before the store goes away.
   void stop();
+
+  /// The store has forgotten the states before `revision`. Lists of those states then expire, also where a cache could
+  /// still answer them, so that a client meets the same limit with every kind.
+  void note_compaction(store::Revision revision) { compacted_ = revision; }
+  bool is_compacted(store::Revision revision) const { return revision < compacted_; }
 
   const CachesOptions& options() const { return options_; }
 
@@ -106,6 +113,7 @@ class Caches {
   std::map<std::string, std::shared_ptr<Slot>, std::less<>> slots_;  ///< By key prefix.
   std::unordered_map<const api::ResourceInfo*, std::shared_ptr<Slot>> known_;
   bool stopped_ = false;
+  std::atomic<store::Revision> compacted_ = 0;
 };
 
 /// "/registry/pods/" for pods: where upstream keeps a resource, with a slash at the end.

@@ -132,6 +132,10 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   void stop();
   std::vector<std::shared_ptr<Watcher>> watchers() const;
   size_t watcher_count() const;
+  size_t size() const {
+    const std::scoped_lock lock(mutex_);
+    return tree_.size();
+  }
 
  private:
   class Sink;

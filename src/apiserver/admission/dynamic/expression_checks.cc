@@ -25,6 +25,7 @@ class Faults {
     add_webhooks(object.as<registration::MutatingWebhookConfiguration>());
     add_webhooks(object.as<registration::ValidatingWebhookConfiguration>());
     if (const auto* policy = object.as<registration::ValidatingAdmissionPolicy>()) add_policy(policy->spec);
+    if (const auto* policy = object.as<registration::MutatingAdmissionPolicy>()) add_policy(policy->spec);
   }
 
   std::vector<Fault> all;
@@ -39,7 +40,7 @@ class Faults {
              bool nullable = false) {
     const auto type = cel::check_text(text, variables);
     if (!type.ok()) return add(std::move(path), text, type.status());
-    if (type->is(wanted) || (nullable && type->is("null"))) return;
+    if (type->to_string() == wanted || (nullable && type->is("null"))) return;
     all.push_back({std::move(path), text,
                    fmt::format("must evaluate to {} but got {}",
                                nullable ? fmt::format("one of [{} null_type]", wanted) : std::string(wanted),
@@ -63,13 +64,35 @@ class Faults {
     }
   }
 
-  void add_policy(const registration::ValidatingAdmissionPolicySpec& spec) {
+  /// Checks the conditions and variables of a policy, and returns what its other expressions may use.
+  template <typename Spec>
+  cel::Declarations add_frame(const Spec& spec) {
     const cel::AdmissionTypes types{.params = spec.param_kind ? std::optional(cel::Type()) : std::nullopt};
     cel::Declarations variables = cel::admission_variables(types);
     add_conditions(spec.match_conditions, "spec", variables);
     const std::vector<Status> composed = cel::declare_policy_variables(spec.variables, variables);
     for (size_t i = 0; i < composed.size(); ++i)
       add(fmt::format("spec.variables[{}].expression", i), spec.variables[i].expression, composed[i]);
+    return variables;
+  }
+
+  void add_policy(const registration::MutatingAdmissionPolicySpec& spec) {
+    cel::Declarations variables = add_frame(spec);
+    cel::declare_patch_types(variables);
+    for (size_t i = 0; i < spec.mutations.size(); ++i) {
+      const registration::Mutation& mutation = spec.mutations[i];
+      if (mutation.json_patch && mutation.patch_type == registration::kPatchTypeJSONPatch) {
+        check(fmt::format("spec.mutations[{}].jsonPatch.expression", i), trimmed(mutation.json_patch->expression),
+              variables, "list(JSONPatch)");
+      } else if (mutation.apply_configuration && mutation.patch_type == registration::kPatchTypeApplyConfiguration) {
+        check(fmt::format("spec.mutations[{}].applyConfiguration.expression", i),
+              trimmed(mutation.apply_configuration->expression), variables, "Object");
+      }
+    }
+  }
+
+  void add_policy(const registration::ValidatingAdmissionPolicySpec& spec) {
+    const cel::Declarations variables = add_frame(spec);
     cel::Declarations of_messages = variables;
     std::erase_if(of_messages, [](const auto& each) { return each.first == "authorizer"; });
     for (size_t i = 0; i < spec.validations.size(); ++i) {

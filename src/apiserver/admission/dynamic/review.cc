@@ -5,6 +5,7 @@
 #include "api/conversion.h"
 #include "api/defaults/defaults.h"
 #include "api/types/admissionv1.h"
+#include "api/validation/equal.h"
 #include "apiserver/admission/dynamic/matcher.h"
 #include "apiserver/authn/user_info.h"
 #include "apiserver/extensions/conversion.h"
@@ -81,7 +82,13 @@ Result<const Review*> Reviews::in(const api::ResourceInfo& version) {
   return &(made_[&version] = std::move(review));
 }
 
-Status Reviews::replace_object(const api::ResourceInfo& version, const api::Value& object) {
+Result<bool> Reviews::replace_object(const api::ResourceInfo& version, const api::Value& object) {
+  const api::Object before = attributes_.object->clone();
+  TRY(store(version, object));
+  return !api::validation::semantic_equal(before.type(), before.data(), attributes_.object->data());
+}
+
+Status Reviews::store(const api::ResourceInfo& version, const api::Value& object) {
   api::Object& current = *attributes_.object;
   api::Object changed;
   if (attributes_.view != nullptr) {

@@ -23,10 +23,11 @@ class Reviews {
   Result<const Review*> in(const api::ResourceInfo& version);
 
   /// Makes `object`, which is a changed `Review::object` of that version, the request's object. Unknown fields are
-  /// dropped and defaults are set.
-  Status replace_object(const api::ResourceInfo& version, const api::Value& object);
+  /// dropped and defaults are set. Returns whether the object differs now.
+  Result<bool> replace_object(const api::ResourceInfo& version, const api::Value& object);
 
  private:
+  Status store(const api::ResourceInfo& version, const api::Value& object);
   Result<api::Object> show(const api::Object& object, const api::ResourceInfo& version) const;
   Result<api::Object> convert(const api::Object& object, const api::TypeInfo& type) const;
 

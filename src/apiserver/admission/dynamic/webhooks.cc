@@ -6,7 +6,6 @@
 #include "api/patch/patch.h"
 #include "api/status_convert.h"
 #include "api/types/admissionv1.h"
-#include "api/validation/equal.h"
 #include "apiserver/admission/dynamic/expressions.h"
 #include "apiserver/admission/dynamic/webhook_metrics.h"
 #include "apiserver/admission/plugins.h"
@@ -204,31 +203,25 @@ class MutatingWebhooks final : public WebhookPlugin<registration::MutatingWebhoo
     if (is_exempt(attributes)) return {};
     TRY_ASSIGN(const auto hooks, hooks_.get());
     Reinvocation& again = attributes.reinvocation;
-    if (again.running && !is_same(again.output, *attributes.object)) again.outdated.merge(again.invoked);
+    again.begin(again.webhooks, attributes.object);
     Reviews reviews(attributes);
     for (const Hook& hook : *hooks) {
-      if (again.running && !again.outdated.contains({hook.configuration, hook.name})) continue;
+      std::string key = hook.configuration + "/" + hook.name;
+      if (!again.is_due(again.webhooks, key)) continue;
       TRY_ASSIGN(const Call call, prepare(hook, attributes, reviews));
       if (call.hook == nullptr) continue;
       const auto response = send(call, attributes.operation);
       TRY(judge(hook, response, attributes));
-      if (response.ok() && !response->patch.empty()) {
-        const auto changed = patch(call, response->patch, attributes, reviews);
-        if (!changed.ok()) return api::internal_error(changed.status().message());
-        again.wanted |= *changed;
-        if (*changed) again.outdated.merge(again.invoked);
-      }
-      if (hook.reinvoked) again.invoked.emplace(hook.configuration, hook.name);
+      const Result<bool> changed =
+          response.ok() && !response->patch.empty() ? patch(call, response->patch, attributes, reviews) : false;
+      if (!changed.ok()) return api::internal_error(changed.status().message());
+      again.record(again.webhooks, std::move(key), *changed, hook.reinvoked);
     }
-    if (again.wanted && !again.running) again.output = attributes.object->clone();
+    again.end(again.webhooks, attributes.object);
     return {};
   }
 
  private:
-  static bool is_same(const api::Object& a, const api::Object& b) {
-    return api::validation::semantic_equal(a.type(), a.data(), b.data());
-  }
-
   /// Whether the object has changed.
   static Result<bool> patch(const Call& call, const std::string& text, const Attributes& attributes, Reviews& reviews) {
     TRY_ASSIGN(const api::Value operations, api::parse_value(text));
@@ -239,10 +232,8 @@ class MutatingWebhooks final : public WebhookPlugin<registration::MutatingWebhoo
           call.hook->name));
     }
     TRY_ASSIGN(const api::Value patched, api::apply_json_patch(call.review->object, operations));
-    const api::Object before = attributes.object->clone();
-    TRY(reviews.replace_object(*call.version, patched));
-    if (is_same(before, *attributes.object)) return false;
-    if (attributes.operation != Operation::kConnect) return true;
+    TRY_ASSIGN(const bool changed, reviews.replace_object(*call.version, patched));
+    if (!changed || attributes.operation != Operation::kConnect) return changed;
     return Status::internal(
         fmt::format("admission webhook \"{}\" may not change the options of a connection", call.hook->name));
   }

@@ -37,6 +37,9 @@ struct Subject {
   /// Since v1.25 the restricted level leaves out of a Windows pod what Windows does not have.
   bool excused_as_windows() const { return minor >= 25 && spec.os && spec.os->name == kWindows; }
 
+  /// Since v1.35 a pod in a user namespace may run as root, and at the baseline level may see all of /proc.
+  bool excused_by_user_namespace() const { return minor >= 35 && spec.host_users == false; }
+
   /// Names of the containers for which `bad` is true; `bad` sees every one.
   template <typename Predicate>
   Names containers_where(Predicate bad) const {
@@ -417,6 +420,7 @@ Found volume_types(const Subject& subject) {
 }
 
 Found run_as_non_root(const Subject& subject) {
+  if (subject.excused_by_user_namespace()) return std::nullopt;
   const std::optional<bool> pod = subject.context == nullptr ? std::nullopt : subject.context->run_as_non_root;
   Names unset;
   const Names refusing = subject.containers_where([&](const ContainerView& container) {
@@ -434,11 +438,16 @@ Found run_as_non_root(const Subject& subject) {
 }
 
 Found run_as_root(const Subject& subject) {
+  if (subject.excused_by_user_namespace()) return std::nullopt;
   const std::string offenders =
       setters(subject.context != nullptr && subject.context->run_as_user == 0,
               subject.contexts_where([](const SecurityContext& c) { return c.run_as_user == 0; }));
   if (offenders.empty()) return std::nullopt;
   return Violation{"runAsUser=0", offenders + " must not set runAsUser=0"};
+}
+
+Found proc_mount_baseline(const Subject& subject) {
+  return subject.excused_by_user_namespace() ? std::nullopt : proc_mount(subject);
 }
 
 Found seccomp_restricted(const Subject& subject) {
@@ -463,13 +472,14 @@ constexpr Check kChecks[] = {
     {host_ports, Level::kBaseline},
     {probe_hosts, Level::kBaseline, 34},
     {privileged, Level::kBaseline},
-    {proc_mount, Level::kBaseline},
+    {proc_mount_baseline, Level::kBaseline, 0, 35},
     {selinux_options, Level::kBaseline},
     {seccomp_baseline, Level::kBaseline, 0, 19},
     {sysctls, Level::kBaseline},
     {host_process, Level::kBaseline},
     {privilege_escalation, Level::kRestricted, 8},
     {all_capabilities, Level::kRestricted, 22},
+    {proc_mount, Level::kRestricted, 35},
     {volume_types, Level::kRestricted},
     {run_as_non_root, Level::kRestricted},
     {run_as_root, Level::kRestricted, 23},

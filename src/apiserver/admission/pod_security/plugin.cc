@@ -45,8 +45,8 @@ bool significant(const Pod& updated, const Pod& old) {
 
 class PodSecurityPlugin final : public Plugin {
  public:
-  PodSecurityPlugin(std::shared_ptr<Caches> caches, pod_security::Settings settings)
-      : caches_(std::move(caches)), settings_(std::move(settings)) {}
+  PodSecurityPlugin(std::shared_ptr<Caches> caches, pod_security::Settings settings, api::Level level)
+      : caches_(std::move(caches)), settings_(std::move(settings)), newest_(level.minor) {}
   std::string_view name() const override { return "PodSecurity"; }
 
   Status validate(const Attributes& attributes) override {
@@ -62,6 +62,13 @@ class PodSecurityPlugin final : public Plugin {
   }
 
  private:
+  std::vector<pod_security::Violation> violations(pod_security::Standard standard,
+                                                  const api::metav1::ObjectMeta& metadata,
+                                                  const api::corev1::PodSpec& spec) const {
+    standard.minor = std::min(standard.minor, newest_);
+    return pod_security::violations(standard, metadata, spec);
+  }
+
   Status validate_pod(const Attributes& attributes, const Pod& pod) {
     if (attributes.subresource == "status" || exempt(attributes)) return {};
     const auto* old = attributes.old_object != nullptr ? attributes.old_object->as<Pod>() : nullptr;
@@ -71,7 +78,7 @@ class PodSecurityPlugin final : public Plugin {
     if (policy->privileged() || exempt(pod.spec)) return {};
     attributes.annotate("pod-security.kubernetes.io/enforce-policy", policy->enforce.text());
     audit(attributes, policy->audit, pod.metadata, pod.spec);
-    const auto found = pod_security::violations(policy->enforce, pod.metadata, pod.spec);
+    const auto found = violations(policy->enforce, pod.metadata, pod.spec);
     if (!found.empty()) {
       return forbidden(attributes, fmt::format("violates PodSecurity \"{}\": {}", policy->enforce.text(),
                                                pod_security::describe(found)));
@@ -94,9 +101,9 @@ class PodSecurityPlugin final : public Plugin {
     return fmt::format("would violate PodSecurity \"{}\": {}", standard.text(), pod_security::describe(found));
   }
 
-  static void audit(const Attributes& attributes, const pod_security::Standard& standard,
-                    const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec) {
-    const auto found = pod_security::violations(standard, metadata, spec);
+  void audit(const Attributes& attributes, const pod_security::Standard& standard,
+             const api::metav1::ObjectMeta& metadata, const api::corev1::PodSpec& spec) const {
+    const auto found = violations(standard, metadata, spec);
     if (found.empty()) return;
     attributes.annotate("pod-security.kubernetes.io/audit-violations", would_violate(standard, found));
   }
@@ -146,10 +153,10 @@ class PodSecurityPlugin final : public Plugin {
     return pod_security::policy_of(found->metadata.labels, settings_.defaults, ignored);
   }
 
-  static void warn_of(const Attributes& attributes, const Standard& standard, const ObjectMeta& metadata,
-                      const PodSpec& spec) {
+  void warn_of(const Attributes& attributes, const Standard& standard, const ObjectMeta& metadata,
+               const PodSpec& spec) const {
     if (attributes.warnings == nullptr) return;
-    const auto found = pod_security::violations(standard, metadata, spec);
+    const auto found = violations(standard, metadata, spec);
     if (found.empty()) return;
     attributes.warn(would_violate(standard, found));
   }
@@ -191,7 +198,7 @@ class PodSecurityPlugin final : public Plugin {
     };
     std::map<std::string, Group> groups;  // By what is wrong with them.
     for (size_t i = 0; i < checked; ++i) {
-      const auto found = pod_security::violations(enforce, pods[i]->metadata, pods[i]->spec);
+      const auto found = violations(enforce, pods[i]->metadata, pods[i]->spec);
       if (found.empty()) continue;
       Group& group = groups[pod_security::reasons(found)];
       const std::string& name = pods[i]->metadata.name;
@@ -218,12 +225,14 @@ class PodSecurityPlugin final : public Plugin {
 
   std::shared_ptr<Caches> caches_;
   const pod_security::Settings settings_;
+  const int newest_;  ///< The release whose standards "latest" means.
 };
 
 }  // namespace
 
-std::shared_ptr<Plugin> pod_security_plugin(std::shared_ptr<Caches> caches, pod_security::Settings settings) {
-  return std::make_shared<PodSecurityPlugin>(std::move(caches), std::move(settings));
+std::shared_ptr<Plugin> pod_security_plugin(std::shared_ptr<Caches> caches, pod_security::Settings settings,
+                                            api::Level level) {
+  return std::make_shared<PodSecurityPlugin>(std::move(caches), std::move(settings), level);
 }
 
 }  // namespace trireme::apiserver::admission
