@@ -18,11 +18,12 @@ constexpr int kRoundsPerImageCollection = 30;
 
 }  // namespace
 
-Housekeeper::Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_volumes,
+Housekeeper::Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_volumes, CsiDriverRegistry& csi_drivers,
                          std::function<void()> on_pressure)
     : node_(node),
       pods_(pods),
       csi_volumes_(csi_volumes),
+      csi_drivers_(csi_drivers),
       images_(*node.runtime, node.options, *node.events, node.features.sandbox_image),
       evictions_(node, pods, images_, std::move(on_pressure)) {
   images_.collect(node.clock->now());
@@ -43,8 +44,12 @@ void Housekeeper::run(const std::stop_token& stop) {
       node_.allocator->update_shared_cpus();
     }
     share_burstable_cpu();
-    if (csi_volumes_.has_abandoned() && unstaging_.waiting() == 0)
-      unstaging_.post([this] { csi_volumes_.retry_unstaging(); });
+    if ((csi_volumes_.has_abandoned() || !csi_drivers_.empty()) && driver_calls_.waiting() == 0) {
+      driver_calls_.post([this] {
+        csi_volumes_.retry_unstaging();
+        csi_drivers_.refresh_limits(node_.clock->monotonic());
+      });
+    }
     if (++round % kRoundsPerLeftoverCheck == 0) pods_.remove_leftovers();
     if (round % kRoundsPerImageCollection == 0) images_.collect(clock.now());
     next_round = clock.monotonic() + kRound;

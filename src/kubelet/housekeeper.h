@@ -10,12 +10,14 @@
 
 namespace trireme::kubelet {
 
-/// The kubelet's periodic work, on one thread: every ten seconds eviction, log rotation, disk limits, CPU weights and
-/// volumes that are still staged; every minute what former pods have left; every five minutes unused images.
+/// The kubelet's periodic work, on one thread: every ten seconds eviction, log rotation, disk limits, CPU weights,
+/// volumes that are still staged and the limits of CSI drivers; every minute what former pods have left; every five
+/// minutes unused images.
 class Housekeeper {
  public:
   /// Checks for pressure once before it returns, so that pods are admitted by what holds. The arguments outlive it.
-  Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_volumes, std::function<void()> on_pressure);
+  Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_volumes, CsiDriverRegistry& csi_drivers,
+              std::function<void()> on_pressure);
 
  private:
   void run(const std::stop_token& stop);
@@ -24,7 +26,8 @@ class Housekeeper {
   NodeServices& node_;
   PodManager& pods_;
   CsiVolumes& csi_volumes_;
-  TaskChain unstaging_{node_.pool};  ///< A driver may take minutes to answer, and eviction must not wait for it.
+  CsiDriverRegistry& csi_drivers_;
+  TaskChain driver_calls_{node_.pool};  ///< A driver may take minutes to answer, and eviction must not wait for it.
   ImageCollector images_;
   EvictionManager evictions_;
   uint64_t burstable_shares_ = 0;

@@ -165,6 +165,7 @@ class KubeletImpl final : public Kubelet {
     context.max_environment_size = options_.max_environment_size;
     context.memory_capacity = machine_.memory_bytes;
     context.cpu_quota = options_.cpu_cfs_quota;
+    context.cpu_period_us = options_.cpu_cfs_quota_period / std::chrono::microseconds(1);
     context.shared_swap_bytes = options_.swap_behavior == "LimitedSwap" ? machine_.swap_bytes : 0;
     for (const auto& [name, bytes] : machine_.huge_pages) context.huge_pages.push_back(name);
     for (const std::string& cpu : linux::list_dir("/sys/devices/system/cpu")) {
@@ -282,7 +283,7 @@ class KubeletImpl final : public Kubelet {
       set_start_problem(connected.message());
       if (!clock_->sleep_for(kStartRetry, stop)) return;
     }
-    housekeeper_.emplace(node_, manager_, csi_volumes_, [this] { node_agent_.report_now(); });
+    housekeeper_.emplace(node_, manager_, csi_volumes_, csi_drivers_, [this] { node_agent_.report_now(); });
     if (server_) server_->open();
     set_start_problem({});
     if (!is_late) node_agent_.start(port());
@@ -347,13 +348,15 @@ class KubeletImpl final : public Kubelet {
                                   pool_.post([this] { wake_all(); });
                                 }};
   Allocator allocator_{options_, read_topology(), device_plugins_, *runtime_};
-  ResourceClaims resource_claims_{options_.root_dir, options_.node_name, client_, clock_, pool_};
+  ResourceClaims resource_claims_{
+      options_.root_dir, options_.node_name, client_, clock_, pool_, [this] { pool_.post([this] { wake_all(); }); }};
   UserNamespaces user_namespaces_{options_.root_dir, linux::read_file("/etc/subuid").value_or("")};
   ProbeResults probe_results_;
   ProbeManager probes_{runtime_, clock_,         pool_,
                        &events_, probe_results_, [this](const std::string& uid) { manager_.wake(uid); }};
   StatusManager statuses_{client_, clock_, pool_};
-  Backoff restarts_{clock_, std::chrono::seconds(10), std::chrono::minutes(5)};
+  Backoff restarts_{clock_, std::min<Duration>(std::chrono::seconds(10), options_.max_container_restart_period),
+                    options_.max_container_restart_period};
   NodeServices node_{options_, clock_,   runtime_,       pool_,   &events_,  nullptr,   observer_,    images_,
                      objects_, volumes_, probe_results_, probes_, statuses_, restarts_, std::nullopt, addresses_};
   PodManager manager_{node_};

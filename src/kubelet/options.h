@@ -81,6 +81,8 @@ struct KubeletOptions {
   std::string cgroup_root;                 ///< "" is the hierarchy's root; "/kubepods" is created below it.
   std::string cgroup_driver = "cgroupfs";  ///< Counts only if the runtime does not tell its own.
   bool cpu_cfs_quota = true;
+  Duration cpu_cfs_quota_period = std::chrono::milliseconds(100);
+  Duration max_container_restart_period = std::chrono::minutes(5);
   bool fail_swap_on = false;
   bool fail_cgroup_v1 = false;
   bool protect_kernel_defaults = false;
@@ -128,7 +130,8 @@ struct KubeletOptions {
   int max_parallel_image_pulls = 5;
   int registry_qps = 0;  ///< Pulls that may begin each second. Zero: any number.
   int registry_burst = 10;
-  std::string image_pull_credentials_verification_policy;  ///< Empty: NeverVerify.
+  std::string image_pull_credentials_verification_policy = "NeverVerifyPreloadedImages";
+  bool enable_system_log_query = false;
   std::vector<std::string> preloaded_images_verification_allowlist;
   int image_gc_high_threshold_percent = 85;
   int image_gc_low_threshold_percent = 80;

@@ -64,7 +64,8 @@ TEST(Restrictions, APodWithItsOwnSelinuxTypeNeedsSelinux) {
 class PullRestrictions : public testing::Test {
  protected:
   /// How many pulls the pod's use of the image has caused.
-  int64_t pulls_for(ImageManager& images, const std::string& pod_uid, const std::string& image) {
+  int64_t pulls_for(ImageManager& images, const std::string& pod_uid, const std::string& image,
+                    const std::string& password = "") {
     const auto pulls = [&] {
       return std::ranges::count_if(runtime_->calls(),
                                    [](const std::string& call) { return call.starts_with("pull:"); });
@@ -72,7 +73,13 @@ class PullRestrictions : public testing::Test {
     const int64_t before = pulls();
     WantedImage wanted{image, "IfNotPresent", {}};
     wanted.subject.uid = pod_uid;
-    EXPECT_FALSE(images.ensure(wanted, [] { return std::vector<api::corev1::Secret>(); }, {}).failure);
+    std::vector<api::corev1::Secret> secrets(password.empty() ? 0 : 1);
+    for (api::corev1::Secret& secret : secrets) {
+      secret.type = "kubernetes.io/dockerconfigjson";
+      secret.data[".dockerconfigjson"] =
+          R"({"auths": {"docker.io": {"username": "u", "password": ")" + password + "\"}}}";
+    }
+    EXPECT_FALSE(images.ensure(wanted, [&] { return secrets; }, {}).failure);
     return pulls() - before;
   }
   PullSettings verifying(const char* policy) const {
@@ -96,9 +103,11 @@ TEST_F(PullRestrictions, EachPodProvesItsRightToAnImageThatWasPulled) {
 
   ImageManager images(runtime_, clock_, &events_, nullptr, verifying("NeverVerifyPreloadedImages"));
   EXPECT_EQ(pulls_for(images, "p1", "preloaded:1"), 0);
-  EXPECT_EQ(pulls_for(images, "p1", "private:1"), 1);
-  EXPECT_EQ(pulls_for(images, "p1", "private:1"), 0);
-  EXPECT_EQ(pulls_for(images, "p2", "private:1"), 1);
+  EXPECT_EQ(pulls_for(images, "p1", "private:1", "first"), 1);
+  EXPECT_EQ(pulls_for(images, "p2", "private:1", "first"), 0);
+  EXPECT_EQ(pulls_for(images, "p3", "private:1", "second"), 1);
+  EXPECT_EQ(pulls_for(images, "p4", "private:1"), 1);
+  EXPECT_EQ(pulls_for(images, "p5", "private:1", "third"), 0) << "the registry has given it out without a login";
 
   ImageManager listed(runtime_, clock_, &events_, nullptr, verifying("NeverVerifyAllowlistedImages"));
   EXPECT_EQ(pulls_for(listed, "p3", "trusted/app:1"), 0);

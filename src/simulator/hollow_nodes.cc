@@ -232,7 +232,7 @@ void HollowNodes::fill_status(corev1::Node& node, size_t index) const {
     host.type = "Hostname";
     host.address = nodes_[index].name;
   }
-  status.node_info.kubelet_version = "v1.34.0";
+  status.node_info.kubelet_version = "v1.36.0";
   status.node_info.operating_system = "linux";
   status.node_info.architecture = "amd64";
 }

@@ -25,9 +25,9 @@ using api::Value;
 /// Fields of upstream's type that change nothing here, or nothing yet.
 constexpr std::string_view kWithoutEffect =
     "configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers containerLogMonitorInterval contentType "
-    "cpuCFSQuotaPeriod cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling "
+    "cpuManagerReconcilePeriod enableContentionProfiling "
     "enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogHandler "
-    "enableSystemLogQuery eventBurst eventRecordQPS featureGates hairpinMode httpCheckFrequency imageServiceEndpoint "
+    "eventBurst eventRecordQPS featureGates hairpinMode httpCheckFrequency imageServiceEndpoint "
     "iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups "
     "makeIPTablesUtilChains maxOpenFiles memoryThrottlingFactor podCIDR qosReserved readOnlyPort rotateCertificates "
     "runOnce runtimeRequestTimeout serverTLSBootstrap showHiddenMetricsForVersion singleProcessOOMKill staticPodURL "
@@ -35,14 +35,10 @@ constexpr std::string_view kWithoutEffect =
     "volumePluginDir volumeStatsAggPeriod";
 
 /// Objects whose members are settings of their own.
-constexpr std::string_view kNested[] = {"authentication",
-                                        "authentication.anonymous",
-                                        "authentication.webhook",
-                                        "authentication.x509",
-                                        "authorization",
-                                        "authorization.webhook",
-                                        "logging",
-                                        "memorySwap"};
+constexpr std::string_view kNested[] = {
+    "authentication", "authentication.anonymous", "authentication.webhook", "authentication.x509",
+    "authorization",  "authorization.webhook",    "crashLoopBackOff",       "logging",
+    "memorySwap"};
 
 template <typename... Cases>
 struct Visitor : Cases... {

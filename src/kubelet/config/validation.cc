@@ -130,6 +130,17 @@ void check_eviction(const KubeletOptions& options, ErrorList& errors) {
   }
 }
 
+void check_periods(const KubeletOptions& options, ErrorList& errors) {
+  using std::chrono::seconds;
+  const auto check = [&](const char* field, Duration value, Duration least, Duration most) {
+    if (value >= least && value <= most) return;
+    errors.invalid(Path(field), format_duration(value),
+                   fmt::format("must be between {} and {}, inclusive", format_duration(least), format_duration(most)));
+  };
+  check("cpuCFSQuotaPeriod", options.cpu_cfs_quota_period, std::chrono::milliseconds(1), seconds(1));
+  check("crashLoopBackOff.maxContainerRestartPeriod", options.max_container_restart_period, seconds(1), seconds(300));
+}
+
 }  // namespace
 
 Status validate(const KubeletOptions& options) {
@@ -138,6 +149,7 @@ Status validate(const KubeletOptions& options) {
   check_reservations(options, errors);
   check_policies(options, errors);
   check_eviction(options, errors);
+  check_periods(options, errors);
   return api::config_status(errors);
 }
 

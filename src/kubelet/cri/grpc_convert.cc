@@ -61,7 +61,7 @@ wire::Protocol protocol(const std::string& name) {
   return wire::TCP;
 }
 
-SandboxMetadata from_wire(const wire::PodSandboxMetadata& from) {
+SandboxMetadata metadata_of(const wire::PodSandboxMetadata& from) {
   return {from.name(), from.uid(), from.namespace_(), from.attempt()};
 }
 
@@ -216,14 +216,14 @@ void to_wire(const AuthConfig& from, wire::AuthConfig* to) {
 }
 
 Sandbox from_wire(const wire::PodSandbox& from) {
-  return {from.id(),         from_wire(from.metadata()), state_of(from.state()),
-          from.created_at(), string_map(from.labels()),  string_map(from.annotations())};
+  return {from.id(),         metadata_of(from.metadata()), state_of(from.state()),
+          from.created_at(), string_map(from.labels()),    string_map(from.annotations())};
 }
 
 SandboxStatus from_wire(const wire::PodSandboxStatus& from) {
   SandboxStatus result;
   result.id = from.id();
-  result.metadata = from_wire(from.metadata());
+  result.metadata = metadata_of(from.metadata());
   result.state = state_of(from.state());
   result.created_at = from.created_at();
   result.labels = string_map(from.labels());

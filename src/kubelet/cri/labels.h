@@ -15,6 +15,8 @@ inline constexpr std::string_view kContainerName = "io.kubernetes.container.name
 
 inline constexpr std::string_view kHash = "io.kubernetes.container.hash";
 inline constexpr std::string_view kRestartCount = "io.kubernetes.container.restartCount";
+/// How often all containers of the pod had been restarted when this one was created; absent before the first time.
+inline constexpr std::string_view kRestartRound = "trireme.io/restart-round";
 inline constexpr std::string_view kTerminationMessagePath = "io.kubernetes.container.terminationMessagePath";
 inline constexpr std::string_view kTerminationMessagePolicy = "io.kubernetes.container.terminationMessagePolicy";
 inline constexpr std::string_view kPodTerminationGrace = "io.kubernetes.pod.terminationGracePeriod";

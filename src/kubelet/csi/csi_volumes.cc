@@ -19,6 +19,7 @@
 namespace trireme::kubelet {
 namespace {
 
+constexpr const char* kTokensKey = "csi.storage.k8s.io/serviceAccount.tokens";
 constexpr std::chrono::seconds kAttachPatience{30};
 constexpr std::chrono::milliseconds kAttachCheck{50};
 constexpr int64_t kDefaultTokenSeconds = 3600;
@@ -313,7 +314,7 @@ Result<cri::StringMap> CsiVolumes::pod_context(const Mounting& mounting) {
     tokens[wanted.audience] =
         api::Value::Map{{"token", token.text}, {"expirationTimestamp", api::Time(token.expires_at).to_string()}};
   }
-  if (!tokens.is_null()) context["csi.storage.k8s.io/serviceAccount.tokens"] = api::to_json(tokens);
+  if (!tokens.is_null()) context[kTokensKey] = api::to_json(tokens);
   return context;
 }
 
@@ -322,7 +323,10 @@ Status CsiVolumes::publish(const Mounting& mounting) {
   TRY_ASSIGN(request.secrets, secret_data(mounting.source.node_publish_secret_ref));
   // What the kubelet says of the pod wins over attributes that the pod's author wrote.
   TRY_ASSIGN(const cri::StringMap context, pod_context(mounting));
-  for (const auto& [name, value] : context) request.volume_context[name] = value;
+  const bool tokens_are_secret = mounting.spec.service_account_token_in_secrets.value_or(false);
+  for (const auto& [name, value] : context) {
+    (tokens_are_secret && name == kTokensKey ? request.secrets : request.volume_context)[name] = value;
+  }
   TRY(linux::make_dirs(parent_of(request.target_path), 0750));
   return mounting.driver->publish(request, mounting.record.capabilities);
 }

@@ -56,6 +56,31 @@ Result<std::shared_ptr<const CsiDriver>> CsiDriverRegistry::find(const std::stri
 
 Status CsiDriverRegistry::create_csi_node() { return announce("", std::nullopt); }
 
+bool CsiDriverRegistry::empty() const {
+  const std::lock_guard lock(mutex_);
+  return drivers_.empty();
+}
+
+void CsiDriverRegistry::refresh_limits(Duration now) {
+  using std::chrono::seconds;
+  constexpr seconds kLookForPeriod{60};
+  constexpr int64_t kLongestPeriod = 365 * 24 * 3600;
+  std::unique_lock lock(mutex_);
+  const auto drivers = drivers_;
+  lock.unlock();
+  for (const auto& [name, driver] : drivers) {
+    if (now < next_refresh_[name]) continue;
+    const auto object = client_.get<api::storagev1::CSIDriver>("", name);
+    const auto period = object.ok() ? object->spec.node_allocatable_update_period_seconds : std::nullopt;
+    next_refresh_[name] = now + (period ? seconds(std::min(*period, kLongestPeriod)) : kLookForPeriod);
+    if (!period) continue;
+    const Result<CsiDriver::Info> info = driver->info();
+    const Status updated = info.ok() && find(name).ok() ? announce(name, *info) : info.status();
+    if (!updated.ok())
+      log::warning("Could not update the volume limit of a CSI driver", {{"driver", name}, {"error", updated}});
+  }
+}
+
 Status CsiDriverRegistry::announce(const std::string& name, const std::optional<CsiDriver::Info>& info) {
   const std::lock_guard turn(announcing_);
   TRY_ASSIGN(const auto node, client_.get<api::corev1::Node>("", node_name_));

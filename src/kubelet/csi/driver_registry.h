@@ -27,6 +27,10 @@ class CsiDriverRegistry final : public PluginHandler {
   Result<std::shared_ptr<const CsiDriver>> find(const std::string& name) const;
   /// Creates the CSINode if it is missing, as the scheduler and the cluster autoscaler expect one for each node.
   Status create_csi_node();
+  bool empty() const;
+  /// Asks again for the volume limit of each driver whose CSIDriver has a `nodeAllocatableUpdatePeriodSeconds` that has
+  /// passed. `now` is of the monotonic clock. Blocks; for one thread at a time.
+  void refresh_limits(Duration now);
 
  private:
   /// Without `info` the driver is taken out.
@@ -42,6 +46,7 @@ class CsiDriverRegistry final : public PluginHandler {
   std::mutex announcing_;
   mutable std::mutex mutex_;
   std::map<std::string, std::shared_ptr<const CsiDriver>> drivers_;
+  std::map<std::string, Duration> next_refresh_;  ///< By driver.
 };
 
 }  // namespace trireme::kubelet

@@ -54,13 +54,7 @@ Duration ImageManager::wait_for_rate() {
   return rate_booked_until_ - now - interval * std::max(settings_.burst, 1);
 }
 
-bool ImageManager::may_use(const ImageName& name, const cri::Image& image, const std::string& key) {
-  if (!settings_.verification.is_needed(name, image.id)) return true;
-  const std::lock_guard lock(mutex_);
-  return verified_.contains(key);
-}
-
-Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::AuthConfig> logins,
+Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::AuthConfig> logins, size_t& accepted,
                                        const cri::SandboxConfig& sandbox, const std::stop_token& stop) {
   std::string provider_failures;
   for (const auto& provider : settings_.providers) {
@@ -82,8 +76,8 @@ Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::A
   Result<std::string> result(Status::internal("no login was tried"));
   const auto try_logins = [&] {
     if (logins.empty()) result = runtime_->pull_image(name.to_string(), nullptr, &sandbox, stop);
-    for (const cri::AuthConfig& login : logins) {
-      result = runtime_->pull_image(name.to_string(), &login, &sandbox, stop);
+    for (accepted = 0; accepted < logins.size(); ++accepted) {
+      result = runtime_->pull_image(name.to_string(), &logins[accepted], &sandbox, stop);
       if (result.ok() || stop.stop_requested()) break;
     }
     return result.ok();
@@ -121,7 +115,6 @@ void ImageManager::forget_pod(const std::string& pod_uid) {
   const std::lock_guard lock(mutex_);
   std::erase_if(failed_at_, is_own);
   std::erase_if(failed_with_, is_own);
-  std::erase_if(verified_, [&](const std::string& key) { return key.starts_with(prefix); });
 }
 
 ImageOutcome ImageManager::ensure(const WantedImage& wanted,
@@ -144,7 +137,9 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
     return failed("ImageInspectError", message, std::chrono::seconds(10));
   }
   std::string key = fmt::format("{}/{}", reference.uid, wanted.name);
-  if (present.ok() && (provided || policy != "Always") && may_use(*name, *present, key)) {
+  const auto pod_logins = [&] { return matching_credentials(pull_secrets(), *name); };
+  if (present.ok() && (provided || policy != "Always") &&
+      !settings_.verification.is_needed(*name, present->id, pod_logins)) {
     events_->normal(reference, "Pulled", fmt::format("Container image \"{}\" already present on machine", wanted.name));
     outcome.ref = present->id;
     outcome.image = std::move(*present);
@@ -170,7 +165,9 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
   }
   events_->normal(reference, "Pulling", fmt::format("Pulling image \"{}\"", wanted.name));
   Duration started = clock_->monotonic();
-  auto pulled = pull(*name, logins_for(*name, pull_secrets()), sandbox, stop);
+  const std::vector<api::corev1::Secret> secrets = pull_secrets();
+  size_t accepted = 0;
+  auto pulled = pull(*name, logins_for(*name, secrets), accepted, sandbox, stop);
   // No fault of the image's that would be worth an event.
   if (!pulled.ok() && stop.stop_requested()) return failed("ErrImagePull", pulled.status().message());
   if (!pulled.ok()) {
@@ -189,15 +186,21 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
     std::lock_guard lock(mutex_);
     failed_at_.erase(key);
     failed_with_.erase(key);
-    if (settings_.verification.is_on()) verified_.insert(key);
   }
   auto seconds = std::chrono::duration<double>(clock_->monotonic() - started).count();
   auto image = runtime_->image_status(*pulled);
   if (!image.ok()) {
     return failed("ImageInspectError", image.status().message(), std::chrono::seconds(10));
   }
-  if (const Status noted = settings_.verification.note_pulled(image->id); !noted.ok())
-    log::warning("Could not record a pulled image; it counts as preloaded", {{"image", wanted.name}, {"error", noted}});
+  {
+    const std::vector<cri::AuthConfig> own = matching_credentials(secrets, *name);  // These are tried first.
+    const std::lock_guard lock(mutex_);
+    const Status noted =
+        settings_.verification.note_pulled(*name, image->id, accepted < own.size() ? &own[accepted] : nullptr);
+    if (!noted.ok())
+      log::warning("Could not record a pulled image; it counts as preloaded",
+                   {{"image", wanted.name}, {"error", noted}});
+  }
   events_->normal(reference, "Pulled",
                   fmt::format("Successfully pulled image \"{}\" in {:.3f}s ({:.3f}s including waiting). Image size: {} "
                               "bytes.",

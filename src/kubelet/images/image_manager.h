@@ -74,13 +74,11 @@ class ImageManager {
   void forget_pod(const std::string& pod_uid);
 
  private:
-  /// Tries `logins`, then those of the providers.
-  Result<std::string> pull(const ImageName& name, std::vector<cri::AuthConfig> logins,
+  /// Tries `logins`, then those of the providers. `accepted` is the index of the login that worked.
+  Result<std::string> pull(const ImageName& name, std::vector<cri::AuthConfig> logins, size_t& accepted,
                            const cri::SandboxConfig& sandbox, const std::stop_token& stop);
   /// Books the next start of a pull that `per_second` allows, and returns the time until then.
   Duration wait_for_rate();
-  /// Whether a present image may be used without asking the registry. `key` names the pod and the image.
-  bool may_use(const ImageName& name, const cri::Image& image, const std::string& key);
   std::vector<cri::AuthConfig> logins_for(const ImageName& name, const std::vector<api::corev1::Secret>& secrets) const;
   ImageOutcome failed(const std::string& reason, std::string message, Duration retry_after = {});
 
@@ -95,7 +93,6 @@ class ImageManager {
   int pulls_ = 0;                              ///< Under way.
   std::map<std::string, WallTime> failed_at_;  // by back-off key
   std::map<std::string, std::string> failed_with_;
-  std::set<std::string> verified_;  ///< Back-off keys that a pull has succeeded for, while verification is on.
   Duration rate_booked_until_{};
 };
 

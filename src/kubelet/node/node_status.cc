@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "api/declared_features.h"
 #include "api/local_path.h"
 #include "api/reserved_ports.h"
 #include "api/validation/equal.h"
@@ -238,6 +239,8 @@ NodeStatus make_node_status(const NodeFacts& facts, const NodeStatus& before) {
     handler.features.emplace().recursive_read_only_mounts = features.recursive_read_only_mounts;
     handler.features->user_namespaces = features.user_namespaces;
   }
+  status.declared_features = {std::string(api::kPodLevelResizeFeature), std::string(api::kInitContainerResizeFeature),
+                              std::string(api::kRestartAllFeature)};
   if (facts.report.features.supplemental_groups_policy) status.features.emplace().supplemental_groups_policy = true;
   return status;
 }

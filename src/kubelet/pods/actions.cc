@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "api/pod_resources.h"
+#include "api/restart_rules.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/pods/restart_round.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/environment.h"
 
@@ -61,9 +63,11 @@ std::optional<PodActions::Kill> replacement(const Container& container, const cr
 }
 
 /// A container of `sandbox_id`'s era ran: init containers need not run again for it.
-bool initialized_before(const Pod& pod, const RuntimePod& runtime, const std::string& sandbox_id) {
+bool initialized_before(const Pod& pod, const RuntimePod& runtime, const RestartRound& round,
+                        const std::string& sandbox_id) {
   for (const Container& container : pod.spec.containers) {
     const cri::ContainerStatus* status = runtime.latest(container.name);
+    if (round.is_outdated(status)) continue;
     if (status != nullptr && status->sandbox_id == sandbox_id && status->state != cri::ContainerState::kCreated)
       return true;
   }
@@ -72,8 +76,13 @@ bool initialized_before(const Pod& pod, const RuntimePod& runtime, const std::st
 
 /// Handles one container that shall run: kills it, starts it or leaves it. Returns whether it runs or will run.
 bool reconcile(const Pod& pod, const Container& container, bool init, const RuntimePod& runtime,
-               const std::string& sandbox_id, const ProbeResults& probes, PodActions& actions) {
+               const RestartRound& round, const std::string& sandbox_id, const ProbeResults& probes,
+               PodActions& actions) {
   const cri::ContainerStatus* status = runtime.latest(container.name);
+  if (round.is_outdated(status)) {
+    actions.start.push_back(&container);
+    return true;
+  }
   if (status == nullptr || status->sandbox_id != sandbox_id) {
     // What an init container did for an earlier sandbox is done again for a new one.
     const std::optional<int32_t> exit_code = last_exit_code(pod, runtime, container.name);
@@ -86,7 +95,7 @@ bool reconcile(const Pod& pod, const Container& container, bool init, const Runt
       auto kill = replacement(container, *status, probes);
       if (!kill) return true;
       actions.kill.push_back(std::move(*kill));
-      if (pod.spec.restart_policy == "Never" && !is_restartable_init(container)) return true;
+      if (api::restart_policy_of(container, pod.spec.restart_policy) == "Never") return true;
       actions.kill.back().message += ", will be restarted";
       actions.start.push_back(&container);
       return true;
@@ -122,14 +131,15 @@ void start_ephemeral(const Pod& pod, const RuntimePod& runtime, PodActions& acti
 }
 
 /// Walks the init containers in order. Returns whether regular containers may run.
-bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const std::string& sandbox_id,
-                          const ProbeResults& probes, PodActions& actions) {
-  bool initialized = initialized_before(pod, runtime, sandbox_id);
+bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const RestartRound& round,
+                          const std::string& sandbox_id, const ProbeResults& probes, PodActions& actions) {
+  bool initialized = initialized_before(pod, runtime, round, sandbox_id);
   for (const Container& container : pod.spec.init_containers) {
     const cri::ContainerStatus* status = runtime.latest(container.name);
-    bool current = status != nullptr && status->sandbox_id == sandbox_id;
+    const bool outdated = round.is_outdated(status);
+    bool current = status != nullptr && status->sandbox_id == sandbox_id && !outdated;
     if (is_restartable_init(container)) {
-      reconcile(pod, container, true, runtime, sandbox_id, probes, actions);
+      reconcile(pod, container, true, runtime, round, sandbox_id, probes, actions);
       if (initialized) continue;
       if (!current || status->state != cri::ContainerState::kRunning) return false;
       if (container.startup_probe && probes.get(status->id, ProbeKind::kStartup) != true) return false;
@@ -137,11 +147,12 @@ bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const std::
     }
     if (initialized) continue;
     if (current && status->state == cri::ContainerState::kExited && status->exit_code == 0) continue;
-    if (last_exit_code(pod, runtime, container.name).value_or(0) != 0 && pod.spec.restart_policy == "Never") {
+    const int32_t exit_code = outdated ? 0 : last_exit_code(pod, runtime, container.name).value_or(0);
+    if (exit_code != 0 && !should_restart(pod, container, true, exit_code)) {
       actions.finished = true;
       return false;
     }
-    reconcile(pod, container, true, runtime, sandbox_id, probes, actions);
+    reconcile(pod, container, true, runtime, round, sandbox_id, probes, actions);
     return false;
   }
   return true;
@@ -150,18 +161,23 @@ bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const std::
 }  // namespace
 
 bool should_restart(const Pod& pod, const Container& container, bool init, int32_t exit_code) {
-  if (init && is_restartable_init(container)) return true;
-  if (pod.spec.restart_policy == "Never") return false;
-  if (pod.spec.restart_policy == "OnFailure" || init) return exit_code != 0;
-  return true;
+  if (init && !is_restartable_init(container) && exit_code == 0) return false;
+  return api::after_exit(container, pod.spec.restart_policy, exit_code) != api::AfterExit::kNothing;
 }
 
 PodActions compute_actions(const Pod& pod, const RuntimePod& runtime, const ProbeResults& probes) {
   PodActions actions;
+  const RestartRound round(pod, runtime);
+  actions.round = round.number();
   const cri::SandboxStatus* sandbox = runtime.newest_sandbox();
   bool usable = sandbox_usable(pod, sandbox);
   if (usable) {
     actions.sandbox_id = sandbox->id;
+    for (const cri::ContainerStatus* each : round.still_running()) {
+      actions.kill.push_back(
+          {each->id, each->name, "A restart rule restarts all containers of the pod", 0, /*without_hook=*/true});
+    }
+    if (!actions.kill.empty()) return actions;
     start_ephemeral(pod, runtime, actions);
   } else {
     // A sandbox whose network failed has no time of creation by which the newest could be told; its name stays taken.
@@ -170,7 +186,7 @@ PodActions compute_actions(const Pod& pod, const RuntimePod& runtime, const Prob
     }
   }
 
-  bool may_run = walk_init_containers(pod, runtime, actions.sandbox_id, probes, actions);
+  bool may_run = walk_init_containers(pod, runtime, round, actions.sandbox_id, probes, actions);
   if (actions.finished) {
     actions.kill.clear();
     actions.start.clear();
@@ -180,14 +196,15 @@ PodActions compute_actions(const Pod& pod, const RuntimePod& runtime, const Prob
   if (may_run) {
     bool any = false;
     for (const Container& container : pod.spec.containers) {
-      any |= reconcile(pod, container, false, runtime, actions.sandbox_id, probes, actions);
+      any |= reconcile(pod, container, false, runtime, round, actions.sandbox_id, probes, actions);
     }
     actions.finished = !any;
   } else if (!usable) {
     // Without a sandbox nothing runs: a pod whose containers have all ended for good must not start over.
     actions.finished = std::ranges::all_of(pod.spec.containers, [&](const Container& container) {
       const std::optional<int32_t> exit_code = last_exit_code(pod, runtime, container.name);
-      return exit_code && !should_restart(pod, container, false, *exit_code);
+      return exit_code && !round.is_outdated(runtime.latest(container.name)) &&
+             !should_restart(pod, container, false, *exit_code);
     });
   }
   if (actions.finished) {

@@ -20,11 +20,13 @@ struct PodActions {
     std::string name;
     std::string message;           ///< For the event.
     std::optional<int64_t> grace;  ///< Seconds; absent: the pod's own.
+    bool without_hook = false;     ///< The preStop hook does not run.
   };
 
   bool stop_sandboxes = false;  ///< Everything of the pod is to be stopped first.
   bool create_sandbox = false;
   uint32_t sandbox_attempt = 0;
+  uint32_t round = 0;      ///< Of the containers that start: see RestartRound.
   std::string sandbox_id;  ///< The one in use, unless another is to be created.
   std::vector<Kill> kill;
   std::vector<const api::corev1::Container*> start;  ///< In this order; may include init and ephemeral ones.

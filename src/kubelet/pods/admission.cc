@@ -10,6 +10,7 @@
 #include "api/containers.h"
 #include "api/node_matching.h"
 #include "api/pod_resources.h"
+#include "api/resource_claims.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/priority.h"
 #include "kubelet/spec/resources.h"
@@ -61,6 +62,7 @@ std::optional<PodFailure> lacking_resource(const Pod& pod, std::span<const std::
   for (const auto& [name, amount] : requested) {
     const auto room = allocatable.find(name);
     // What the node does not tell of is not refused: it may be about to.
+    if (api::is_provided_by_claim(pod, name)) continue;
     if (amount.is_zero() || room == allocatable.end() || used.get(name) + amount <= room->second) continue;
     const auto number = [milli = name == corev1::kResourceCPU](const Quantity& quantity) {
       return milli ? quantity.milli_value() : quantity.value();

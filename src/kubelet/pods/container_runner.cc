@@ -10,11 +10,13 @@
 #include "api/types/nodev1.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "kubelet/cri/labels.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/probes/handlers.h"
 #include "kubelet/resources/allocator.h"
 #include "kubelet/resources/resource_claims.h"
 #include "kubelet/spec/resources.h"
+#include "kubelet/volumes/mount_points.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet {
@@ -28,7 +30,7 @@ constexpr seconds kMinimumStopGrace{2};  // Even after a preStop hook has taken 
 constexpr int64_t kDefaultGrace = 30;
 constexpr seconds kHookHttpTimeout{30};
 constexpr seconds kTooLargeRetry{300};
-constexpr const char* kHookUserAgent = "kube-lifecycle/1.34";
+constexpr const char* kHookUserAgent = "kube-lifecycle/1.36";
 /// The servers that systemd-resolved asks: /etc/resolv.conf names only itself.
 constexpr const char* kResolvedServers = "/run/systemd/resolve/resolv.conf";
 
@@ -97,7 +99,7 @@ Status add_devices(const NodeServices& node, const StartRequest& request, cri::C
   TRY_ASSIGN(config.devices, container_devices(request.container, request.volumes));
   if (node.allocator != nullptr) TRY(node.allocator->prepare(uid, config));
   if (node.claims == nullptr) return {};
-  for (const PreparedClaim& claim : node.claims->of(uid, request.container)) {
+  for (const PreparedClaim& claim : node.claims->of(request.pod, request.container)) {
     for (const auto& device : claim.devices)
       config.cdi_devices.insert(config.cdi_devices.end(), device.cdi_ids.begin(), device.cdi_ids.end());
   }
@@ -220,6 +222,12 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   sources.secret = [&](std::string_view name) {
     return node.objects.secret(pod.metadata.uid, pod.metadata.namespace_, std::string(name));
   };
+  sources.file = [&](const std::string& volume, const std::string& path) -> Result<std::string> {
+    const auto folder = request.volumes.paths.find(volume);
+    if (folder == request.volumes.paths.end())
+      return Status::bad_request(fmt::format("volume \"{}\" is not mounted", volume));
+    return read_volume_file(folder->second, path, node.options.max_environment_size);
+  };
   std::map<std::string, std::string> service_variables;
   if (node.services != nullptr) {
     service_variables = service_environment(node.services->list(), pod.metadata.namespace_,
@@ -247,6 +255,7 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
                          std::move(*target)};
   auto config = make_container_config(inputs, node_context(node, pod));
   if (!config.ok()) return config_error(config.status());
+  if (request.round > 0) config->annotations[std::string(labels::kRestartRound)] = std::to_string(request.round);
   if (Status status = add_devices(node, request, *config); !status.ok()) return config_error(status);
   std::string log_path = request.sandbox.log_directory + "/" + config->log_path;
   if (Status status = linux::make_dirs(log_path.substr(0, log_path.find_last_of('/'))); !status.ok()) {
@@ -258,12 +267,12 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
     node.events->warning(reference, "Failed", "Error: " + id.status().message());
     return failure("CreateContainerError", id.status().message());
   }
-  node.events->normal(reference, "Created", fmt::format("Created container: {}", container.name));
+  node.events->normal(reference, "Created", "Container created");
   if (Status status = node.runtime->start_container(*id); !status.ok()) {
     node.events->warning(reference, "Failed", "Error: " + status.message());
     return failure("RunContainerError", status.message());
   }
-  node.events->normal(reference, "Started", fmt::format("Started container {}", container.name));
+  node.events->normal(reference, "Started", "Container started");
   link_log(node, request, *id, log_path);
 
   if (container.lifecycle && container.lifecycle->post_start) {

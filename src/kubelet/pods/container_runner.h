@@ -23,6 +23,7 @@ struct StartRequest {
   std::stop_token ending;  ///< The pod is to end: so does its postStart hook, unless that is an HTTP request.
   const RuntimePod& runtime;
   cri::HandlerFeatures features;  ///< Of the pod's runtime.
+  uint32_t round = 0;             ///< See RestartRound.
 };
 
 /// What keeps a container from running, and when to try again.

@@ -104,10 +104,17 @@ std::shared_ptr<const api::corev1::Node> PodManager::own_node() const {
 }
 
 void PodManager::admit_resizes() {
+  std::vector<std::pair<WantedResize, PodWorker*>> waiting;
+  for (const auto& [uid, worker] : workers_) {
+    if (worker->wants_resize()) waiting.push_back({{worker->pod(), worker->allocated()}, worker.get()});
+  }
+  std::ranges::stable_sort(waiting, is_granted_before,
+                           [](const auto& each) -> const WantedResize& { return each.first; });
   // A pod that shrinks can make room for one that was deferred earlier in the same pass.
   for (bool allocated = true; std::exchange(allocated, false);) {
-    for (const auto& [uid, worker] : workers_) {
+    for (const auto& [resize, worker] : waiting) {
       if (!worker->wants_resize() || !worker->occupies()) continue;
+      const std::string& uid = resize.desired->metadata.uid;
       const auto node = own_node();
       auto refused = node ? resize_refusal(*worker->pod(), pods_beside(uid), *node) : std::nullopt;
       if (needs_exclusive_resources(*worker->pod(), node_.options)) {

@@ -14,6 +14,7 @@
 #include "kubelet/pods/admission.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/resources/allocator.h"
+#include "kubelet/resources/device_health.h"
 #include "kubelet/resources/resource_claims.h"
 #include "kubelet/spec/priority.h"
 #include "kubelet/spec/resources.h"
@@ -399,6 +400,7 @@ PodStatus PodWorker::make_status(const RuntimePod& runtime, const std::map<std::
   inputs.recursive_read_only = node_.features.of(sandbox ? sandbox->runtime_handler : "").recursive_read_only_mounts;
   PodStatus status = make_pod_status(inputs);
   report_resize(merged, runtime, resize, inputs.now, status);
+  if (!terminal) report_device_health(merged, node_.allocator, node_.claims, status);
   return status;
 }
 
@@ -497,11 +499,13 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
 
 void PodWorker::resize(const Pod& pod, const RuntimePod& runtime, PodActions& actions) {
   std::vector<ContainerResize> plan;
+  bool of_pod = false;
   {
     std::lock_guard lock(mutex_);
     plan = plan_resize(pod, runtime, resize_.applied);
+    of_pod = pod_level_differs(pod, resize_.applied);
   }
-  if (plan.empty() || actions.stop_sandboxes) return;
+  if ((plan.empty() && !of_pod) || actions.stop_sandboxes) return;
   // A container that is replaced anyway starts with the new resources.
   std::erase_if(plan, [&](const ContainerResize& each) {
     const bool replaced = std::ranges::count(actions.kill, each.id, &PodActions::Kill::container_id) > 0;
@@ -511,7 +515,7 @@ void PodWorker::resize(const Pod& pod, const RuntimePod& runtime, PodActions& ac
     actions.start.push_back(each.container);
     return true;
   });
-  if (plan.empty()) return;
+  if (plan.empty() && !of_pod) return;
   const Status applied = apply_resize(pod, plan);
   if (applied.ok()) {
     node_.events->normal(pod, "ResizeCompleted", "Pod resize completed");
@@ -521,11 +525,20 @@ void PodWorker::resize(const Pod& pod, const RuntimePod& runtime, PodActions& ac
   }
   std::lock_guard lock(mutex_);
   resize_.error = applied.message();
+  if (applied.ok()) note_pod_level_applied(pod, resize_.applied);
 }
 
 Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize>& plan) {
   const std::string group = pod_cgroup(node_.options.cgroup_root, pod);
   if (node_.cgroups) {
+    const int64_t limit = pod_limits(pod).memory_bytes.value_or(0);
+    const auto usage = pod.spec.resources && limit > 0 ? node_.cgroups->usage(group) : linux::CgroupUsage();
+    if (usage.ok() && limit > 0 && std::cmp_greater_equal(usage->memory_working_set_bytes, limit)) {
+      return Status(
+          Reason::kConflict,
+          fmt::format("cannot decrease memory limits: attempting to set pod memory limit ({}) below current usage ({})",
+                      limit, usage->memory_working_set_bytes));
+    }
     // The kernel refuses a container more than its pod has, so the pod is unlimited until all containers have changed.
     cgroup_limits_.reset();
     TRY(node_.cgroups->apply(group, {.cpu_quota_us = -1, .memory_bytes = -1}));
@@ -543,7 +556,7 @@ Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize
     }
     TRY(node_.runtime->update_container(each.id, wanted));
     std::lock_guard lock(mutex_);
-    resize_.applied[each.id] = each.container->resources;
+    resize_.applied[each.id] = wanted_resources(pod, *each.container);
   }
   return make_cgroup(pod);
 }
@@ -555,6 +568,8 @@ Status PodWorker::make_cgroup(const Pod& pod) {
   const bool has_own_cpus =
       std::ranges::any_of(placement, [](const auto& container) { return !container.second.cpus.empty(); });
   if (has_own_cpus || !node_.options.cpu_cfs_quota) limits.cpu_quota_us.reset();
+  limits.cpu_period_us = static_cast<uint64_t>(node_.node.cpu_period_us);
+  if (limits.cpu_quota_us) limits.cpu_quota_us = quota_per_period(*limits.cpu_quota_us, node_.node.cpu_period_us);
   if (!node_.cgroups || cgroup_limits_ == limits) return {};
   const Duration began = node_.clock->monotonic();
   std::string path = pod_cgroup(node_.options.cgroup_root, pod);
@@ -820,7 +835,8 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
                          prepared.ips,
                          ending_.get_token(),
                          runtime,
-                         node_.features.of(prepared.sandbox.runtime_handler)};
+                         node_.features.of(prepared.sandbox.runtime_handler),
+                         actions.round};
     const std::string type = container_type(*pod, container->name);
     node_.metrics->containers.add({type});
     if (auto failure = start_container(node_, request)) {

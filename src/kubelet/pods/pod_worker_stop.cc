@@ -30,8 +30,10 @@ Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>&
     group.post([&, i] {
       const PodActions::Kill& kill = kills[i];
       const seconds grace = kill.grace ? seconds(*kill.grace) : grace_of(pod);
-      results[i] = kill_container(node_, &pod, find_container(pod, kill.name), kill.container_id, grace, kill.message,
-                                  runtime.ips());
+      const Container* container = find_container(pod, kill.name);
+      if (kill.without_hook) node_.events->normal(container_reference(pod, *container), "Killing", kill.message);
+      results[i] = kill_container(node_, &pod, kill.without_hook ? nullptr : container, kill.container_id, grace,
+                                  kill.message, runtime.ips());
     });
   }
   group.wait();

@@ -15,13 +15,14 @@
 /// https://kubernetes.io/docs/tasks/configure-pod-container/resize-container-resources/
 namespace trireme::kubelet {
 
-/// `pod` with the containers' resources of `allocated`, an earlier version of it.
+/// `pod` with the resources of `allocated`, an earlier version of it.
 std::shared_ptr<const api::corev1::Pod> with_resources_of(const std::shared_ptr<const api::corev1::Pod>& pod,
                                                           const api::corev1::Pod& allocated);
 /// `pod` with the resources that its status reports: what the kubelet had allocated before its restart.
 std::shared_ptr<const api::corev1::Pod> with_reported_resources(const std::shared_ptr<const api::corev1::Pod>& pod);
 
-/// The resources that running containers have, by container id.
+/// The resources that running containers have, by container id. A container without a limit of its own has the pod's.
+/// The pod's own resources are under the empty id.
 using AppliedResources = std::map<std::string, api::corev1::ResourceRequirements>;
 
 /// Adds the running containers that `applied` lacks, and drops those that have ended. A container has the resources
@@ -38,6 +39,21 @@ struct ContainerResize {
 /// Those that shrink first, so that the containers together never exceed the pod's limits.
 std::vector<ContainerResize> plan_resize(const api::corev1::Pod& pod, const RuntimePod& runtime,
                                          const AppliedResources& applied);
+
+/// What a container of the pod has once a resize is applied.
+api::corev1::ResourceRequirements wanted_resources(const api::corev1::Pod& pod,
+                                                   const api::corev1::Container& container);
+/// Whether the pod's own resources are still to be applied to its control group.
+bool pod_level_differs(const api::corev1::Pod& pod, const AppliedResources& applied);
+void note_pod_level_applied(const api::corev1::Pod& pod, AppliedResources& applied);
+
+struct WantedResize {
+  std::shared_ptr<const api::corev1::Pod> desired;
+  std::shared_ptr<const api::corev1::Pod> allocated;
+};
+/// Whether the resize `a` gets free room before `b`: one that asks for no more than it has comes first, then the higher
+/// priority, then a guaranteed pod, then the one that has waited longest.
+bool is_granted_before(const WantedResize& a, const WantedResize& b);
 
 /// How far a resize is.
 struct ResizeState {

@@ -7,7 +7,9 @@
 
 #include "api/conditions.h"
 #include "api/pod_phase.h"
+#include "api/restart_rules.h"
 #include "kubelet/pods/actions.h"
+#include "kubelet/pods/restart_round.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/environment.h"
 #include "kubelet/spec/resources.h"
@@ -39,7 +41,8 @@ const ContainerStatus* find_status(const std::vector<ContainerStatus>& list, std
 
 class StatusMaker {
  public:
-  explicit StatusMaker(const StatusInputs& inputs) : in_(inputs), pod_(inputs.pod), old_(inputs.pod.status) {}
+  explicit StatusMaker(const StatusInputs& inputs)
+      : in_(inputs), pod_(inputs.pod), old_(inputs.pod.status), round_(inputs.pod, inputs.runtime) {}
 
   PodStatus make() {
     initialized_ = init_containers_done();
@@ -68,10 +71,14 @@ class StatusMaker {
     return in_.runtime.newest_sandbox() == nullptr && (was_rejected || (in_.failure && in_.failure->rejected));
   }
 
+  bool awaits_restart(const cri::ContainerStatus* container) const {
+    return !in_.terminal && round_.is_outdated(container);
+  }
+
   bool ran_before() const {
     for (const Container& container : pod_.spec.containers) {
       const cri::ContainerStatus* status = in_.runtime.latest(container.name);
-      if (status != nullptr && status->state != cri::ContainerState::kCreated) return true;
+      if (status != nullptr && status->state != cri::ContainerState::kCreated && !awaits_restart(status)) return true;
     }
     return false;
   }
@@ -80,7 +87,7 @@ class StatusMaker {
     if (ran_before()) return true;
     for (const Container& container : pod_.spec.init_containers) {
       const cri::ContainerStatus* status = in_.runtime.latest(container.name);
-      if (status == nullptr) return false;
+      if (status == nullptr || awaits_restart(status)) return false;
       if (is_restartable_init(container)) {
         if (!container_started(container, *status, in_.probes)) return false;
       } else if (status->state != cri::ContainerState::kExited || status->exit_code != 0) {
@@ -185,17 +192,20 @@ class StatusMaker {
     }
     status.container_id = reported_id(*latest);
     status.restart_count = static_cast<int32_t>(latest->attempt);
+    const bool outdated = kind != Kind::kEphemeral && awaits_restart(latest);
     const bool one_shot = kind == Kind::kInit && !is_restartable_init(container);
     switch (latest->state) {
       case cri::ContainerState::kRunning:
         status.state.running.emplace().started_at = time_of(latest->started_at);
         status.started = container_started(container, *latest, in_.probes);
-        status.ready = !one_shot && container_ready(container, *latest, in_.probes);
+        status.ready = !one_shot && !outdated && container_ready(container, *latest, in_.probes);
         break;
       case cri::ContainerState::kExited:
         if (one_shot && latest->exit_code == 0) status.ready = true;
-        if (in_.waiting.contains(container.name) && !is_over(kind)) {
+        if (outdated || (in_.waiting.contains(container.name) && !is_over(kind))) {
           fill_waiting(container, status, kind);
+          if (!in_.waiting.contains(container.name))
+            status.state = waiting("RestartingAllContainers", "A restart rule restarts all containers of the pod");
           status.last_state = terminated(*latest);
           status.ready = false;
         } else {
@@ -275,7 +285,9 @@ class StatusMaker {
       // It runs again for a new sandbox. The API lets nothing take its success back where the policy is not Always.
       const bool repeated = old != nullptr && old->state.terminated && old->state.terminated->exit_code == 0 &&
                             !status.state.terminated && !is_restartable_init(container);
-      if (repeated && pod_.spec.restart_policy != "Always") status.state = old->state;
+      if (repeated && !api::can_restart_all(pod_.spec) &&
+          api::after_exit(container, pod_.spec.restart_policy, 0) == api::AfterExit::kNothing)
+        status.state = old->state;
       status_.init_container_statuses.push_back(std::move(status));
     }
     for (const Container& container : pod_.spec.containers) {
@@ -298,13 +310,11 @@ class StatusMaker {
     // Controllers replace a failed pod at once, so it is not reported as failed while it may still be writing.
     if (in_.failure && !in_.runtime.any_running()) return "Failed";
     if (api::is_finished(old_)) return old_.phase;
-    bool init_failed = false;
     for (const ContainerStatus& init : status_.init_container_statuses) {
-      const Container* container = find_init(init.name);
-      if (is_restartable_init(*container)) continue;
-      init_failed |= init.state.terminated && init.state.terminated->exit_code != 0;
+      const auto& ended = init.state.terminated;
+      if (ended && ended->exit_code != 0 && !should_restart(pod_, *find_init(init.name), true, ended->exit_code))
+        return "Failed";
     }
-    if (init_failed && pod_.spec.restart_policy == "Never") return "Failed";
     int waiting = 0, running = 0, stopped = 0, succeeded = 0;
     for (const ContainerStatus& container : status_.container_statuses) {
       if (container.state.running) {
@@ -327,9 +337,17 @@ class StatusMaker {
     if (running > 0) return "Running";
     if (stopped == 0) return "Pending";
     if (in_.runtime.any_running()) return "Running";  // Sidecars are still ending.
-    if (pod_.spec.restart_policy == "Always") return "Running";
-    if (stopped == succeeded) return "Succeeded";
-    return pod_.spec.restart_policy == "Never" ? "Failed" : "Running";
+    if (std::ranges::any_of(pod_.spec.containers, [this](const Container& each) { return runs_again(each); }))
+      return "Running";
+    return stopped == succeeded ? "Succeeded" : "Failed";
+  }
+
+  /// Of a regular container that has ended at least once.
+  bool runs_again(const Container& container) const {
+    const ContainerStatus& status = *find_status(status_.container_statuses, container.name);
+    const auto& ended = status.state.terminated ? status.state.terminated : status.last_state.terminated;
+    return awaits_restart(in_.runtime.latest(container.name)) ||
+           should_restart(pod_, container, false, ended->exit_code);
   }
 
   const Container* find_init(std::string_view name) const {
@@ -414,6 +432,12 @@ class StatusMaker {
     add_ready_condition(ready, reason, message);
     add_condition("ContainersReady", ready, reason, message);
     add_condition("PodScheduled", true);
+    if (!round_.still_running().empty() && !is_terminal()) {
+      add_condition(api::corev1::kAllContainersRestarting, true, "RestartAllContainersStarted",
+                    "container exited with restart policy rule");
+    } else if (api::can_restart_all(pod_.spec)) {
+      add_condition(api::corev1::kAllContainersRestarting, false, is_terminal() ? reason : "");
+    }
     if (in_.failure && in_.failure->disruption) {
       add_condition(api::corev1::kDisruptionTarget, true, std::string(kTerminatedByKubelet), in_.failure->message);
     }
@@ -457,6 +481,7 @@ class StatusMaker {
   const StatusInputs& in_;
   const Pod& pod_;
   const PodStatus& old_;
+  const RestartRound round_;
   PodStatus status_;
   bool initialized_ = false;
 };
@@ -475,12 +500,14 @@ PodStatus with_conditions_of_others(PodStatus own, const PodStatus& stored) {
                                          "Ready",
                                          "ContainersReady",
                                          "PodScheduled",
+                                         api::corev1::kAllContainersRestarting,
                                          api::corev1::kPodResizePending,
                                          api::corev1::kPodResizeInProgress};
     return std::ranges::find(kOwn, condition.type) == std::end(kOwn);
   };
   std::erase_if(own.conditions, is_others);
   own.resource_claim_statuses = stored.resource_claim_statuses;
+  own.extended_resource_claim_status = stored.extended_resource_claim_status;
   std::ranges::copy_if(stored.conditions, std::back_inserter(own.conditions), is_others);
   return own;
 }

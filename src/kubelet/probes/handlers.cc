@@ -16,12 +16,12 @@
 #include "base/descriptor.h"
 #include "base/host_port.h"
 #include "net/transport.h"
+#include "net/web_client.h"
 
 namespace trireme::kubelet {
 namespace {
 
 constexpr size_t kMaxOutput = 10 * 1024;
-constexpr int kMaxRequests = 10;  // of one probe that is sent on and on
 
 std::string clipped(std::string text) {
   if (text.size() > kMaxOutput) text.resize(kMaxOutput);
@@ -55,53 +55,16 @@ int connect_within(const addrinfo& address, Duration timeout) {
   return error;
 }
 
-struct HttpUrl {
-  std::string base;    ///< "http://10.0.0.1:80"
-  std::string target;  ///< "/path?query"
-};
-
-/// Without the port.
-std::string host_name(const HttpUrl& url) {
-  const std::string authority = url.base.substr(url.base.find("://") + 3);
-  return authority.substr(0, authority.starts_with('[') ? authority.find(']') + 1 : authority.find(':'));
-}
-
-/// A probe's path as it is sent: without a fragment, with spaces and non-ASCII bytes escaped.
-std::string request_target(std::string_view path) {
-  std::string target = path.starts_with('/') ? "" : "/";
-  for (const char each : path.substr(0, path.find('#')))
-    target += each > ' ' && each <= '~' ? std::string(1, each) : net::percent_encode({&each, 1});
-  return target;
-}
-
-bool is_redirect(int status) {
-  return status == 301 || status == 302 || status == 303 || status == 307 || status == 308;
-}
-
-/// Where a Location in the answer of `from` leads.
-HttpUrl follow(const HttpUrl& from, std::string location) {
-  location.resize(std::min(location.find('#'), location.size()));
-  if (location.starts_with("//")) location.insert(0, from.base, 0, from.base.find("//"));
-  if (location.starts_with("http://") || location.starts_with("https://")) {
-    const size_t end = std::min(location.find_first_of("/?", location.find("://") + 3), location.size());
-    const std::string target = location.substr(end);
-    return {location.substr(0, end), target.starts_with('/') ? target : "/" + target};
-  }
-  if (location.starts_with('/')) return {from.base, location};
-  const std::string path = from.target.substr(0, from.target.find('?'));
-  return {from.base, (location.starts_with('?') ? path : path.substr(0, path.find_last_of('/') + 1)) + location};
-}
-
 struct HttpAnswer {
   int status = 0;
   std::string location;
   std::string body;
 };
 
-Result<HttpAnswer> http_get(const HttpUrl& url, const net::Headers& headers, Duration timeout) {
+Result<HttpAnswer> http_get(const net::Url& url, const net::Headers& headers, Duration timeout) {
   if (timeout <= Duration::zero()) return Status::timeout("context deadline exceeded");
   net::HttpTransportOptions options;
-  options.base_url = url.base;
+  options.base_url = url.origin();
   options.tls.insecure_skip_verify = true;
   options.connect_timeout = timeout;
   options.timeout = timeout;
@@ -109,7 +72,7 @@ Result<HttpAnswer> http_get(const HttpUrl& url, const net::Headers& headers, Dur
   options.max_idle_connections = 0;
   TRY_ASSIGN(const auto transport, net::http_transport(options));
   net::Request request;
-  request.target = url.target;
+  request.target = url.target();
   request.headers = headers;
   TRY_ASSIGN(const auto stream, transport->open(request));
   HttpAnswer answer{stream->status(), std::string(stream->headers().get("Location")), {}};
@@ -152,8 +115,11 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
   int port = resolve_port(action.port, container);
   if (!valid_port(port)) return {false, "invalid port number: " + action.port.to_string()};
   const std::string host = action.host.empty() ? default_host : action.host;
-  HttpUrl url{fmt::format("{}://{}", action.scheme == "HTTPS" ? "https" : "http", host_port(host, port)),
-              request_target(action.path)};
+  const auto first =
+      net::Url::parse(fmt::format("{}://{}{}{}", action.scheme == "HTTPS" ? "https" : "http", host_port(host, port),
+                                  action.path.starts_with('/') ? "" : "/", action.path));
+  if (!first.ok()) return {false, first.status().message()};
+  net::Url url = *first;
   net::Headers headers;
   for (const auto& header : action.http_headers) headers.add(header.name, header.value);
   if (!headers.has("User-Agent")) headers.add("User-Agent", user_agent);
@@ -162,26 +128,25 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
     if (headers.get(name).empty()) headers.remove(name);
   }
   if (!headers.has("Connection")) headers.add("Connection", "close");
-  const std::string first_host = host_name(url);
   const auto end = std::chrono::steady_clock::now() + timeout;
   for (int requests = 1;; ++requests) {
     auto answer = http_get(url, headers, end - std::chrono::steady_clock::now());
-    if (!answer.ok()) return {false, fmt::format("Get \"{}{}\": {}", url.base, url.target, answer.status().message())};
+    if (!answer.ok()) return {false, fmt::format("Get \"{}\": {}", url.to_string(), answer.status().message())};
     if (answer->status < 200 || answer->status >= 400) {
       return {.output = fmt::format("HTTP probe failed with statuscode: {}", answer->status), .answered = true};
     }
     if (answer->status < 300) return {true, clipped(std::move(answer->body))};
-    HttpUrl next = is_redirect(answer->status) && !answer->location.empty() ? follow(url, answer->location) : HttpUrl();
-    if (next.base.empty() || host_name(next) != first_host) {
+    auto next = url.resolve(answer->location);
+    if (!net::is_redirect(answer->status) || answer->location.empty() || !next.ok() || next->host() != first->host()) {
       HandlerOutcome outcome{true, clipped("Probe terminated redirects, Response body: " + answer->body)};
       outcome.warning = true;
       return outcome;
     }
-    if (requests == kMaxRequests) {
-      return {false, fmt::format("Get \"{}\": stopped after {} redirects", answer->location, kMaxRequests)};
+    if (requests == net::kMaxRedirects) {
+      return {false, fmt::format("Get \"{}\": stopped after {} redirects", answer->location, net::kMaxRedirects)};
     }
-    if (next.base != url.base) headers.remove("Host");  // It was the other server's.
-    url = std::move(next);
+    if (!next->has_origin_of(url)) headers.remove("Host");  // It was the other server's.
+    url = std::move(*next);
   }
 }
 

@@ -17,7 +17,7 @@ namespace {
 using api::corev1::Container;
 using api::corev1::Pod;
 
-constexpr const char* kUserAgent = "kube-probe/1.34";
+constexpr const char* kUserAgent = "kube-probe/1.36";
 
 std::string_view name_of(ProbeKind kind) {
   switch (kind) {

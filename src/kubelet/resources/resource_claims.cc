@@ -97,11 +97,12 @@ std::vector<PreparedClaim> recorded_claims(const api::Value& record) {
 }  // namespace
 
 ResourceClaims::ResourceClaims(const std::string& root_dir, std::string node_name, client::Client client,
-                               std::shared_ptr<Clock> clock, TaskPool& pool)
+                               std::shared_ptr<Clock> clock, TaskPool& pool, std::function<void()> on_health)
     : node_name_(std::move(node_name)),
       client_(std::move(client)),
       clock_(std::move(clock)),
       pool_(pool),
+      on_health_(std::move(on_health)),
       files_(root_dir, "claims.json") {
   for (const auto& [uid, record] : files_.read_all()) pods_[uid].claims = recorded_claims(record);
 }
@@ -112,8 +113,10 @@ Status ResourceClaims::add(const Plugin& plugin) {
         fmt::format("none of the services {} is supported; the kubelet knows v1.DRAPlugin and v1beta1.DRAPlugin",
                     fmt::join(plugin.versions, ", ")));
   }
+  auto health = std::make_unique<DriverHealth>(plugin.socket, clock_, on_health_);
   const std::lock_guard lock(mutex_);
   drivers_[plugin.name].push_back(plugin);
+  health_[plugin.socket].swap(health);
   return {};
 }
 
@@ -123,7 +126,9 @@ void ResourceClaims::remove(const Plugin& plugin) {
     std::vector<Plugin>& instances = drivers_[plugin.name];
     const auto found = std::ranges::find(instances, plugin.socket, &Plugin::socket);
     if (found != instances.end()) instances.erase(found);
+    health_.erase(plugin.socket);
   }
+  on_health_();
   wipes_[plugin.name] = clock_->call_after(
       kSliceWipeDelay, [this, name = plugin.name] { pool_.post([this, name] { delete_slices(name); }); });
 }
@@ -148,7 +153,7 @@ Result<Plugin> ResourceClaims::driver(const std::string& name) const {
 
 Result<std::vector<PreparedClaim>> ResourceClaims::find_claims(const api::corev1::Pod& pod) {
   std::vector<PreparedClaim> claims;
-  for (const auto& entry : pod.spec.resource_claims) {
+  for (const auto& entry : api::claim_entries(pod)) {
     const auto name = api::resource_claim_name(pod, entry);
     if (!name)
       return Status::unavailable(fmt::format("the ResourceClaim for \"{}\" has not been created yet", entry.name));
@@ -189,7 +194,7 @@ Status ResourceClaims::check_no_predecessor(const PreparedClaim& claim) const {
 }
 
 Status ResourceClaims::prepare(const api::corev1::Pod& pod) {
-  if (pod.spec.resource_claims.empty()) return {};
+  if (pod.spec.resource_claims.empty() && !pod.status.extended_resource_claim_status) return {};
   const std::string& uid = pod.metadata.uid;
   std::vector<PreparedClaim> claims;
   {
@@ -246,24 +251,46 @@ Status ResourceClaims::unprepare(const std::string& pod_uid) {
   return {};
 }
 
-std::vector<PreparedClaim> ResourceClaims::of(const std::string& pod_uid,
+std::vector<PreparedClaim> ResourceClaims::of(const api::corev1::Pod& pod,
                                               const api::corev1::Container& container) const {
+  std::vector<api::corev1::ResourceClaim> references = container.resources.claims;
+  if (const auto& extended = pod.status.extended_resource_claim_status) {
+    for (const auto& mapping : extended->request_mappings) {
+      if (mapping.container_name == container.name) references.emplace_back().request = mapping.request_name;
+    }
+  }
+  std::vector<PreparedClaim> result;
+  for (const auto& wanted : references) std::ranges::move(of(pod.metadata.uid, wanted), std::back_inserter(result));
+  return result;
+}
+
+std::vector<PreparedClaim> ResourceClaims::of(const std::string& pod_uid,
+                                              const api::corev1::ResourceClaim& wanted) const {
   std::vector<PreparedClaim> result;
   const std::lock_guard lock(mutex_);
   const auto found = pods_.find(pod_uid);
   if (found == pods_.end()) return result;
-  for (const auto& wanted : container.resources.claims) {
-    const auto is_wanted = [&](const std::string& request) {
-      return request.substr(0, request.find('/')) == wanted.request;
-    };
-    for (const PreparedClaim& claim : found->second.claims) {
-      if (claim.entry != wanted.name) continue;
-      std::erase_if(result.emplace_back(claim).devices, [&](const PreparedClaim::Device& device) {
-        return !wanted.request.empty() && !device.requests.empty() && std::ranges::none_of(device.requests, is_wanted);
-      });
-    }
+  const auto is_wanted = [&](const std::string& request) {
+    return request.substr(0, request.find('/')) == wanted.request;
+  };
+  for (const PreparedClaim& claim : found->second.claims) {
+    if (claim.entry != wanted.name) continue;
+    std::erase_if(result.emplace_back(claim).devices, [&](const PreparedClaim::Device& device) {
+      return !wanted.request.empty() && !device.requests.empty() && std::ranges::none_of(device.requests, is_wanted);
+    });
   }
   return result;
+}
+
+api::corev1::ResourceHealth ResourceClaims::health_of(const std::string& name,
+                                                      const PreparedClaim::Device& device) const {
+  const Result<Plugin> plugin = driver(name);
+  const std::lock_guard lock(mutex_);
+  const auto health = plugin.ok() ? health_.find(plugin->socket) : health_.end();
+  if (health != health_.end()) return health->second->of(device.pool, device.name);
+  api::corev1::ResourceHealth unknown;
+  unknown.health = api::corev1::kResourceHealthStatusUnknown;
+  return unknown;
 }
 
 }  // namespace trireme::kubelet

@@ -10,6 +10,7 @@
 #include "base/task_pool.h"
 #include "client/client.h"
 #include "kubelet/plugins/plugin_watcher.h"
+#include "kubelet/resources/driver_health.h"
 #include "kubelet/support/pod_files.h"
 
 namespace trireme::kubelet {
@@ -22,7 +23,7 @@ struct PreparedClaim {
     std::string name;
     std::vector<std::string> cdi_ids;
   };
-  std::string entry;  ///< Its name in the pod's `spec.resourceClaims`.
+  std::string entry;  ///< Its name in the pod's `spec.resourceClaims`; empty for the claim of extended resources.
   std::string ns;
   std::string name;
   std::string uid;
@@ -35,8 +36,10 @@ struct PreparedClaim {
 /// https://kubernetes.io/docs/concepts/scheduling-eviction/dynamic-resource-allocation/
 class ResourceClaims final : public PluginHandler {
  public:
-  ResourceClaims(const std::string& root_dir, std::string node_name, client::Client client,
-                 std::shared_ptr<Clock> clock, TaskPool& pool);
+  /// `on_health` is called when `health_of` may have changed; it only takes note.
+  ResourceClaims(
+      const std::string& root_dir, std::string node_name, client::Client client, std::shared_ptr<Clock> clock,
+      TaskPool& pool, std::function<void()> on_health = [] {});
 
   Status add(const Plugin& plugin) override;
   /// Deletes the driver's ResourceSlices unless it comes back within half a minute.
@@ -46,8 +49,12 @@ class ResourceClaims final : public PluginHandler {
   Status prepare(const api::corev1::Pod& pod);
   /// After a failure the claims stay recorded, for another call.
   Status unprepare(const std::string& pod_uid);
-  /// The claims that a container refers to, each with the devices of the requests that it names.
-  std::vector<PreparedClaim> of(const std::string& pod_uid, const api::corev1::Container& container) const;
+  /// The claims that a container refers to, each with the devices of the requests that it names. The claim for the
+  /// pod's extended resources is among them.
+  std::vector<PreparedClaim> of(const api::corev1::Pod& pod, const api::corev1::Container& container) const;
+  /// The same for one reference.
+  std::vector<PreparedClaim> of(const std::string& pod_uid, const api::corev1::ResourceClaim& wanted) const;
+  api::corev1::ResourceHealth health_of(const std::string& driver, const PreparedClaim::Device& device) const;
 
  private:
   struct PodClaims {
@@ -66,12 +73,14 @@ class ResourceClaims final : public PluginHandler {
   client::Client client_;
   const std::shared_ptr<Clock> clock_;
   TaskPool& pool_;
+  const std::function<void()> on_health_;
   const PodFiles files_;
   std::mutex calling_;  ///< Keeps a claim from being prepared and unprepared at once; taken before `mutex_`.
   mutable std::mutex mutex_;
-  std::map<std::string, PodClaims> pods_;                       ///< By uid.
-  std::map<std::string, std::vector<Plugin>> drivers_;          ///< By name; two during a rolling update.
-  std::map<std::string, std::unique_ptr<Clock::Timer>> wipes_;  ///< By driver; the plugin watcher's own.
+  std::map<std::string, PodClaims> pods_;                        ///< By uid.
+  std::map<std::string, std::vector<Plugin>> drivers_;           ///< By name; two during a rolling update.
+  std::map<std::string, std::unique_ptr<Clock::Timer>> wipes_;   ///< By driver; the plugin watcher's own.
+  std::map<std::string, std::unique_ptr<DriverHealth>> health_;  ///< By socket.
 };
 
 }  // namespace trireme::kubelet

@@ -12,6 +12,9 @@ std::vector<std::string> subresources_for(const std::string& resource) {
   if (resource == "stats" || resource == "metrics" || resource == "checkpoint") return {resource};
   if (resource == "pods" || resource == "runningpods") return {"pods", "proxy"};
   if (resource == "healthz" || resource == "configz") return {resource, "proxy"};
+  if (resource == "flagz") return {"configz", "proxy"};
+  if (resource == "statusz") return {resource};
+  if (resource == "logs") return {"log"};
   return {"proxy"};
 }
 

@@ -5,17 +5,20 @@
 #include <algorithm>
 
 #include "api/codec.h"
+#include "api/status_pages.h"
 #include "base/health_metrics.h"
 #include "base/log.h"
 #include "kubelet/config/config.h"
 #include "kubelet/server/access.h"
 #include "kubelet/server/container_metrics.h"
 #include "kubelet/server/log_streamer.h"
+#include "kubelet/server/node_logs.h"
 #include "kubelet/server/node_metrics.h"
 #include "kubelet/server/runtime_streams.h"
 #include "kubelet/server/stats.h"
 #include "linux/file.h"
 #include "net/paced_writer.h"
+#include "net/query.h"
 #include "net/server.h"
 
 namespace trireme::kubelet {
@@ -125,13 +128,22 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
   void respond_state(Exchange& exchange, const std::string& path) {
     if (path == "pods" || path == "runningpods") return respond_pods(exchange, path != "pods");
     if (path == "configz") return respond_generated(exchange, kJsonType, configz(node_.options));
+    if (api::is_status_page("/" + path)) {
+      api::StatusPage page =
+          api::status_page("/" + path, exchange.request().headers.get("Accept"),
+                           {"kubelet", started_, node_.clock->now(), {"/configz", "/healthz", "/metrics"}});
+      return exchange.respond(page.code, {{"Content-Type", page.content_type}}, std::move(page.body));
+    }
+    if (path == "logs" && node_.options.enable_system_log_query && node_.options.enable_debugging_handlers)
+      return respond_generated(exchange, "text/plain;charset=UTF-8",
+                               query_node_logs(net::Query(exchange.request().query())));
     if (path == "metrics") return respond_generated(exchange, kMetricsType, node_metrics(node_, pods_, started_));
     if (path == "metrics/cadvisor") return respond_generated(exchange, kMetricsType, cadvisor_metrics(node_, pods_));
     if (path == "metrics/slis") return respond_generated(exchange, kMetricsType, health_.text());
     if (path == "metrics/probes") return respond_generated(exchange, kMetricsType, node_.probes.metrics_text());
     if (path == "metrics/resource") return respond_generated(exchange, kMetricsType, resource_metrics(node_, pods_));
     if (path != "stats/summary") return respond_text(exchange, 404, "404 page not found\n");
-    const bool only_cpu_and_memory = exchange.request().query().find("only_cpu_and_memory=true") != std::string::npos;
+    const bool only_cpu_and_memory = net::Query(exchange.request().query()).flag("only_cpu_and_memory");
     respond_generated(exchange, kJsonType, stats_.summary(only_cpu_and_memory, stopped_.get_token()));
   }
 
@@ -144,11 +156,8 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     const cri::ContainerStatus* status = runtime.latest(container);
     if (status == nullptr || status->state != cri::ContainerState::kRunning)
       return Status::not_found(fmt::format("container {} does not run", container));
-    std::chrono::seconds timeout{0};
-    for (const auto& [key, value] : net::parse_query(query)) {
-      if (key == "timeout")
-        timeout = std::chrono::seconds(std::clamp(std::atoi(value.c_str()), 0, kLongestCheckpointSeconds));
-    }
+    TRY_ASSIGN(const auto seconds, net::Query(query).number("timeout"));
+    const std::chrono::seconds timeout(std::clamp<int64_t>(seconds.value_or(0), 0, kLongestCheckpointSeconds));
     const std::string folder = node_.options.root_dir + "/checkpoints";
     TRY(linux::make_dirs(folder, 0700));
     const std::string file = fmt::format("{}/checkpoint-{}_{}-{}-{}.tar", folder, name, ns, container,

@@ -6,12 +6,12 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <thread>
 
 #include "kubelet/logs/cri_log.h"
 #include "kubelet/logs/log_files.h"
 #include "linux/file.h"
+#include "net/query.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -21,15 +21,6 @@ constexpr int kCheckMilliseconds = 1000;
 /// containerd creates the next file a moment before it stops writing to the old one.
 constexpr std::chrono::milliseconds kSwitchWait{100};
 constexpr size_t kMaxRecord = 1 << 20;  // runtimes split lines at 16 KiB; anything longer is no log of theirs
-
-Result<int64_t> to_number(std::string_view name, std::string_view text) {
-  int64_t value = 0;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) {
-    return Status::bad_request(std::string(name) + " is no whole number: " + std::string(text));
-  }
-  return value;
-}
 
 /// Turns records into the text that is asked for.
 class Formatter {
@@ -134,23 +125,23 @@ Result<std::vector<LogFile>> files_after(LogFile& last, const std::string& path)
 
 Result<LogOptions> parse_log_options(std::string_view query, WallTime now) {
   LogOptions options;
-  for (const auto& [name, value] : net::parse_query(query)) {
-    bool on = value == "true" || value == "1";
-    if (name == "follow") options.follow = on;
-    if (name == "previous") options.previous = on;
-    if (name == "timestamps") options.timestamps = on;
-    if (name == "stream" && value != "All") options.stream = value;
-    if (name == "tailLines" || name == "limitBytes" || name == "sinceSeconds") {
-      TRY_ASSIGN(int64_t number, to_number(name, value));
-      if (number < 0) return Status::bad_request(name + " must not be negative");
-      if (name == "tailLines") options.tail_lines = number;
-      if (name == "limitBytes") options.limit_bytes = number;
-      if (name == "sinceSeconds") options.since = now - std::chrono::seconds(number);
-    }
-    if (name == "sinceTime") {
-      options.since = parse_log_time(value);
-      if (!options.since) return Status::bad_request("sinceTime is no RFC 3339 time: " + value);
-    }
+  const net::Query asked(query);
+  options.follow = asked.flag("follow");
+  options.previous = asked.flag("previous");
+  options.timestamps = asked.flag("timestamps");
+  if (asked.get("stream") != "All") options.stream = asked.get("stream");
+  const auto count = [&](const std::string& name) -> Result<std::optional<int64_t>> {
+    TRY_ASSIGN(const auto number, asked.number(name));
+    if (number && *number < 0) return Status::bad_request(name + " must not be negative");
+    return number;
+  };
+  TRY_ASSIGN(options.tail_lines, count("tailLines"));
+  TRY_ASSIGN(options.limit_bytes, count("limitBytes"));
+  TRY_ASSIGN(const auto seconds, count("sinceSeconds"));
+  if (seconds) options.since = now - std::chrono::seconds(*seconds);
+  if (asked.has("sinceTime")) {
+    options.since = parse_log_time(asked.get("sinceTime"));
+    if (!options.since) return Status::bad_request("sinceTime is no RFC 3339 time: " + asked.get("sinceTime"));
   }
   return options;
 }

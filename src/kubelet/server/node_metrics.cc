@@ -4,7 +4,6 @@
 
 #include "api/pod_phase.h"
 #include "base/process_metrics.h"
-#include "base/version.h"
 #include "kubelet/server/metric_text.h"
 #include "linux/file.h"
 #include "net/x509.h"
@@ -30,11 +29,6 @@ void add_claim(const std::string& ns, const VolumeUsage& usage, MetricText& out)
 std::string node_metrics(NodeServices& node, PodManager& pods, WallTime started) {
   MetricText out;
   out.add("kubelet_node_name", "The node's name.", metrics::label_text({"node"}, {node.options.node_name}), 1);
-  const std::string version(kVersion);
-  out.add("kubernetes_build_info", "The version of this program.",
-          metrics::label_text({"git_version", "major", "minor"},
-                              {version, "1", version.substr(3, version.find('.', 3) - 3)}),
-          1);
   const auto certificate = net::parse_certificate(linux::read_file(node.options.tls_cert_file).value_or(""));
   if (certificate.ok()) {
     out.add("kubelet_certificate_manager_server_ttl_seconds", "Time until the serving certificate expires.", "",

@@ -82,8 +82,7 @@ class PodResourcesService final : public ::v1::PodResourcesLister::Service {
         ::v1::Container* entry = out.add_containers();
         entry->set_name(container.name);
         describe_resources(placement[container.name], *entry);
-        for (const PreparedClaim& claim : node_.claims->of(pod.metadata.uid, container))
-          describe_claim(claim, *entry->add_claims());
+        for (const PreparedClaim& claim : node_.claims->of(pod, container)) describe_claim(claim, *entry->add_claims());
       }
     }
   }

@@ -6,7 +6,9 @@
 
 #include "kubelet/server/idle_timeout.h"
 #include "net/pass_on.h"
+#include "net/query.h"
 #include "net/transport.h"
+#include "net/url.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -24,21 +26,19 @@ struct Asked {
 
 Result<Asked> read_query(std::string_view query) {
   Asked asked;
-  for (auto& [name, value] : net::parse_query(query)) {
-    const bool on = value == "1" || value == "true";
-    if (name == "input") asked.streams.in = on;
-    if (name == "output") asked.streams.out = on;
-    if (name == "error") asked.streams.err = on;
-    if (name == "tty") asked.streams.tty = on;
-    if (name == "command") asked.command.push_back(std::move(value));
-    if (name == "port") {
-      uint16_t port = 0;
-      const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), port);
-      if (error != std::errc() || end != value.data() + value.size() || port == 0) {
-        return Status::bad_request(fmt::format("invalid port \"{}\"", value));
-      }
-      asked.ports.push_back(port);
+  const net::Query given(query);
+  asked.streams.in = given.flag("input");
+  asked.streams.out = given.flag("output");
+  asked.streams.err = given.flag("error");
+  asked.streams.tty = given.flag("tty");
+  asked.command = given.all("command");
+  for (const std::string& value : given.all("port")) {
+    uint16_t port = 0;
+    const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), port);
+    if (error != std::errc() || end != value.data() + value.size() || port == 0) {
+      return Status::bad_request(fmt::format("invalid port \"{}\"", value));
     }
+    asked.ports.push_back(port);
   }
   // A terminal has one output; clients that ask for both get it there.
   if (asked.streams.tty) asked.streams.err = false;
@@ -89,14 +89,13 @@ void RuntimeStreams::serve(const std::shared_ptr<net::Exchange>& exchange, const
   }
   sessions_.post([this, exchange, path, stop = std::move(stop)] {
     const auto run = [&]() -> Status {
-      TRY_ASSIGN(const std::string url, prepare(path, exchange->request().query()));
-      const size_t host = url.find("://") + 3;
-      const size_t slash = std::min(url.find('/', host), url.size());
+      TRY_ASSIGN(const std::string prepared, prepare(path, exchange->request().query()));
+      TRY_ASSIGN(const net::Url url, net::Url::parse(prepared));
       net::Request request;
       request.method = exchange->request().method;
-      request.target = url.substr(slash);
+      request.target = url.target();
       request.headers = net::upgrade_fields(exchange->request().headers);
-      TRY_ASSIGN(const auto transport, net::http_transport({.base_url = url.substr(0, slash)}));
+      TRY_ASSIGN(const auto transport, net::http_transport({.base_url = url.origin()}));
       const auto limited = with_idle_timeout(exchange, node_.clock, node_.options.streaming_connection_idle_timeout);
       return net::pass_on(limited, *transport, request, stop);
     };

@@ -218,6 +218,10 @@ int64_t swap_allowance(const Pod& pod, const Container& container, const NodeCon
 cri::Resources resources_on_node(const Pod& pod, const Container& container, const NodeContext& node) {
   cri::Resources resources = container_resources(pod, container, node.memory_capacity, node.cgroup_v2);
   if (!node.cpu_quota) resources.cpu_quota = resources.cpu_period = 0;
+  if (resources.cpu_quota > 0) {
+    resources.cpu_quota = quota_per_period(resources.cpu_quota, node.cpu_period_us);
+    resources.cpu_period = node.cpu_period_us;
+  }
   for (const std::string& name : node.huge_pages) {
     const int64_t of_pod = pod.spec.resources ? pod.spec.resources->limits.get(name).value() : 0;
     resources.hugepage_limits.try_emplace(huge_page_name(name), static_cast<uint64_t>(of_pod));
@@ -292,6 +296,10 @@ cri::DnsConfig parse_resolv_conf(std::string_view text) {
 
 HostNames host_names(const Pod& pod, const std::string& cluster_domain) {
   HostNames names;
+  if (pod.spec.hostname_override) {
+    names.host_name = *pod.spec.hostname_override;
+    return names;
+  }
   names.host_name = pod.spec.hostname.empty() ? pod.metadata.name : pod.spec.hostname;
   if (names.host_name.size() > kMaxHostName) {
     names.host_name.resize(kMaxHostName);

@@ -26,6 +26,7 @@ struct NodeContext {
   uint64_t max_environment_size = UINT64_MAX;
   bool cgroup_v2 = false;
   bool cpu_quota = true;  ///< Whether CPU limits are enforced.
+  int64_t cpu_period_us = 100'000;
   bool seccomp_default = false;
   bool limits_swap = false;                  ///< The node has swap, and the kernel can limit its use.
   uint64_t shared_swap_bytes = 0;            ///< What burstable pods share; 0 with the behavior NoSwap.

@@ -9,6 +9,7 @@
 
 #include "api/status_convert.h"
 #include "base/host_port.h"
+#include "kubelet/spec/env_file.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -78,6 +79,17 @@ std::string divided(int64_t amount, int64_t divisor) {
 
 bool is_env_name(std::string_view name) { return !name.empty() && name.find('=') == std::string_view::npos; }
 
+Result<std::optional<std::string>> value_from_file(const api::corev1::FileKeySelector& ref,
+                                                   const EnvironmentSources& sources) {
+  const bool optional = ref.optional.value_or(false);
+  const Result<std::string> text = sources.file(ref.volume_name, ref.path);
+  if (optional && text.status().is(Reason::kNotFound)) return std::optional<std::string>();
+  const auto value = text.ok() ? find_in_env_file(*text, ref.key) : text.status();
+  if (!value.ok()) return value.status().with_context(fmt::format("couldn't parse env file \"{}\"", ref.path));
+  if (*value || optional) return value;
+  return Status::not_found(fmt::format(R"(environment variable key "{}" not found in file "{}")", ref.key, ref.path));
+}
+
 /// Values of the variables whose source is `value_from`; absent when an optional reference has no target.
 Result<std::optional<std::string>> referenced_value(const Pod& pod, const Container& container,
                                                     const api::corev1::EnvVarSource& from,
@@ -123,7 +135,7 @@ Result<std::optional<std::string>> referenced_value(const Pod& pod, const Contai
     return Status::not_found(
         fmt::format("couldn't find key {} in Secret {}/{}", ref.key, pod.metadata.namespace_, name));
   }
-  return std::optional(std::string());
+  return from.file_key_ref ? value_from_file(*from.file_key_ref, sources) : std::optional(std::string());
 }
 
 /// Variables in the order of their first definition, within a limit of bytes.
@@ -239,7 +251,7 @@ Status environment_too_large(std::string_view where, uint64_t limit) {
 }
 
 EnvironmentSources remembering(EnvironmentSources sources) {
-  return {asked_once(std::move(sources.config_map)), asked_once(std::move(sources.secret))};
+  return {asked_once(std::move(sources.config_map)), asked_once(std::move(sources.secret)), std::move(sources.file)};
 }
 
 const Container* find_container(const Pod& pod, std::string_view name) {

@@ -56,6 +56,8 @@ std::optional<Container> find_any_container(const Pod& pod, std::string_view nam
 struct EnvironmentSources {
   std::function<Result<std::shared_ptr<const api::corev1::ConfigMap>>(std::string_view name)> config_map;
   std::function<Result<std::shared_ptr<const api::corev1::Secret>>(std::string_view name)> secret;
+  /// The text of a file in one of the pod's volumes.
+  std::function<Result<std::string>(const std::string& volume, const std::string& path)> file = nullptr;
 };
 
 /// The same sources, each object asked for at most once. For one thread, and for one pass over a pod.

@@ -92,6 +92,10 @@ int64_t milli_cpu_to_quota(int64_t milli_cpu) {
   return std::max(milli_cpu * kQuotaPeriod / 1000, kMinQuota);
 }
 
+int64_t quota_per_period(int64_t quota, int64_t period_us) {
+  return period_us == kQuotaPeriod ? quota : std::max(quota / 100 * period_us / (kQuotaPeriod / 100), kMinQuota);
+}
+
 int64_t oom_score_adjust(const Pod& pod, const Container& container, uint64_t capacity_bytes) {
   if (pod.spec.priority && *pod.spec.priority >= kNodeCriticalPriority) return -997;
   switch (qos_class(pod)) {

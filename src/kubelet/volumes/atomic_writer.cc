@@ -66,6 +66,16 @@ std::string timestamp_name() {
                      parts.tm_hour, parts.tm_min, parts.tm_sec, now.tv_nsec);
 }
 
+/// Gives a directory and those below it to the group, with the setgid bit.
+Status give_directories_to(gid_t group, const std::string& directory) {
+  if (::chown(directory.c_str(), 0, group) != 0 || ::chmod(directory.c_str(), 02755) != 0)
+    return errno_status("chown", directory, errno);
+  for (const std::string& name : linux::list_dir(directory)) {
+    if (linux::is_directory(directory + "/" + name)) TRY(give_directories_to(group, directory + "/" + name));
+  }
+  return {};
+}
+
 Status write_tree(const std::string& directory, const Payload& payload, std::optional<gid_t> group) {
   for (const auto& [path, file] : payload) {
     std::string full = directory + "/" + path;
@@ -76,7 +86,7 @@ Status write_tree(const std::string& directory, const Payload& payload, std::opt
         return errno_status("chown", full, errno);
     }
   }
-  return {};
+  return group ? give_directories_to(*group, directory) : Status();
 }
 
 /// Of the entry itself, not of a link's target: S_IFDIR, S_IFLNK, …; 0 when there is none.
@@ -159,6 +169,8 @@ Result<bool> write_atomically(const std::string& directory, const Payload& paylo
     (void)linux::remove_tree(new_directory);
     return status;
   }
+  if (group && (::chown(directory.c_str(), 0, *group) != 0 || ::chmod(directory.c_str(), 02777) != 0))
+    return errno_status("chown", directory, errno);
   std::string next_link = directory + "/..data_tmp";
   ::unlink(next_link.c_str());
   if (::symlink(new_name.c_str(), next_link.c_str()) != 0) return errno_status("link", next_link, errno);

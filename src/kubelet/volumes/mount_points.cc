@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <climits>
 #include <filesystem>
+#include <utility>
 
 #include "kubelet/volumes/atomic_writer.h"
 #include "linux/file.h"
@@ -79,6 +80,21 @@ Result<Descriptor> open_sub_path(const std::string& volume_path, const std::stri
   Descriptor target = open_beneath(root, path, O_PATH);
   if (!target.valid()) return linux::errno_status("open subPath", sub_path, errno);
   return target;
+}
+
+Result<std::string> read_volume_file(const std::string& volume_path, const std::string& path, uint64_t limit) {
+  const Descriptor root(::open(volume_path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  // O_PATH opens neither a pipe, which would block, nor a device.
+  const Descriptor file = open_beneath(root, std::filesystem::path(path).relative_path(), O_PATH);
+  if (file.get() < 0 && errno == ENOENT) return Status::not_found("the file does not exist");
+  struct stat info {};
+  if (file.get() < 0 || ::fstat(file.get(), &info) != 0 || !S_ISREG(info.st_mode)) {
+    return Status::bad_request("the path does not name a regular file inside the volume");
+  }
+  if (std::cmp_greater(info.st_size, limit)) {
+    return Status(Reason::kRequestEntityTooLarge, fmt::format("the file has more than {} bytes", limit));
+  }
+  return linux::read_file(fmt::format("/proc/self/fd/{}", file.get()), limit);
 }
 
 Status make_nested_mount_points(const std::vector<cri::Mount>& mounts, const std::map<size_t, OuterVolume>& projected) {

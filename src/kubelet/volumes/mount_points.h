@@ -15,6 +15,10 @@ namespace trireme::kubelet {
 /// end inside the volume. The result is inside even if a container swaps links meanwhile.
 Result<Descriptor> open_sub_path(const std::string& volume_path, const std::string& sub_path);
 
+/// Reads a regular file that a container may have written. Links must stay inside the volume. NotFound if there is no
+/// such file, RequestEntityTooLarge beyond `limit` bytes.
+Result<std::string> read_volume_file(const std::string& volume_path, const std::string& path, uint64_t limit);
+
 enum class OuterVolume { kWhole, kSubPath };
 
 /// Creates the mount point of each of a container's mounts that lies in a config map, secret, downward API or projected

@@ -4,6 +4,7 @@
 
 #include "api/types/authenticationv1.h"
 #include "base/log.h"
+#include "client/account_transport.h"
 
 namespace trireme::kubelet {
 
@@ -26,13 +27,8 @@ Result<TokenSource::Token> TokenSource::token(const api::corev1::Pod& pod, const
   bound.api_version = "v1";
   bound.name = pod.metadata.name;
   bound.uid = pod.metadata.uid;
-  client::RawClient& raw = client_.raw();
   std::string account = pod.spec.service_account_name.empty() ? "default" : pod.spec.service_account_name;
-  auto body = raw.create(api::resource_of<api::corev1::ServiceAccount>(), pod.metadata.namespace_,
-                         raw.protobuf() ? api::encode_proto(request) : api::encode_json(request), account, "token");
-  auto answer = body.ok() ? (raw.protobuf() ? api::decode_proto<api::authenticationv1::TokenRequest>(*body)
-                                            : api::decode_json<api::authenticationv1::TokenRequest>(*body))
-                          : Result<api::authenticationv1::TokenRequest>(body.status());
+  auto answer = client::request_token(client_.raw(), pod.metadata.namespace_, account, request);
   if (!answer.ok()) {
     if (held && now < held->expires_at) {
       log::warning("Could not renew a service account token; keeping the old one",

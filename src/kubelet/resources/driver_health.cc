@@ -1,0 +1,84 @@
+#include "kubelet/resources/driver_health.h"
+
+#include <grpcpp/grpcpp.h>
+
+#include <algorithm>
+#include <set>
+
+#include "base/thread_name.h"
+#include "dra.pb.h"
+#include "kubelet/cri/grpc_call.h"
+
+namespace trireme::kubelet {
+namespace {
+
+constexpr std::chrono::seconds kHealthTimeout{30};
+constexpr std::chrono::seconds kLongestHealthTimeout = std::chrono::hours(24);
+constexpr std::chrono::seconds kHealthReconnect{5};
+
+}  // namespace
+
+DriverHealth::DriverHealth(std::string socket, std::shared_ptr<Clock> clock, std::function<void()> on_change)
+    : socket_(std::move(socket)), clock_(std::move(clock)), on_change_(std::move(on_change)) {
+  thread_ = named_thread("dra-health", [this](const std::stop_token& stop) {
+    while (follow(stop) && clock_->sleep_for(kHealthReconnect, stop)) continue;
+  });
+}
+
+bool DriverHealth::follow(const std::stop_token& stop) {
+  const auto channel = cri::local_channel("unix://" + socket_);
+  grpc::ClientContext context;
+  const std::stop_callback cancel(stop, [&] { context.TryCancel(); });
+  const grpc::internal::RpcMethod method("/v1alpha1.DRAResourceHealth/NodeWatchResources",
+                                         grpc::internal::RpcMethod::SERVER_STREAMING);
+  const std::unique_ptr<grpc::ClientReader<dra::HealthReport>> stream(
+      grpc::internal::ClientReaderFactory<dra::HealthReport>::Create(channel.get(), method, &context,
+                                                                     dra::HealthRequest()));
+  for (dra::HealthReport report; stream->Read(&report);) {
+    Reports reports;
+    const Duration now = clock_->monotonic();
+    for (const dra::DeviceHealth& each : report.devices()) {
+      const std::chrono::seconds asked(std::min<int64_t>(each.timeout_seconds(), kLongestHealthTimeout.count()));
+      reports[each.device().pool_name() + "/" + each.device().device_name()] = {
+          each.health() == 1   ? api::corev1::kResourceHealthStatusHealthy
+          : each.health() == 2 ? api::corev1::kResourceHealthStatusUnhealthy
+                               : api::corev1::kResourceHealthStatusUnknown,
+          each.message().substr(0, api::corev1::kResourceHealthMessageMaxLength),
+          now + (asked.count() > 0 ? asked : kHealthTimeout)};
+    }
+    replace(std::move(reports));
+  }
+  const Status ended = cri::status_of(stream->Finish());
+  if (stop.stop_requested()) return false;
+  replace({});
+  return !ended.is(Reason::kMethodNotAllowed);
+}
+
+void DriverHealth::replace(Reports reports) {
+  const Duration now = clock_->monotonic();
+  std::set<Duration> expiries;
+  for (const auto& [id, report] : reports) expiries.insert(report.expires);
+  expiries_.clear();
+  for (const Duration expiry : expiries) expiries_.push_back(clock_->call_after(expiry - now, on_change_));
+  std::unique_lock lock(mutex_);
+  const bool same = std::ranges::equal(reports, reports_, [&](const auto& a, const auto& b) {
+    return a.first == b.first && a.second.health == b.second.health && a.second.message == b.second.message &&
+           b.second.expires > now;
+  });
+  reports_ = std::move(reports);
+  lock.unlock();
+  if (!same) on_change_();
+}
+
+api::corev1::ResourceHealth DriverHealth::of(const std::string& pool, const std::string& device) const {
+  api::corev1::ResourceHealth health;
+  health.health = api::corev1::kResourceHealthStatusUnknown;
+  const std::lock_guard lock(mutex_);
+  const auto report = reports_.find(pool + "/" + device);
+  if (report == reports_.end() || report->second.expires <= clock_->monotonic()) return health;
+  health.health = report->second.health;
+  if (!report->second.message.empty()) health.message = report->second.message;
+  return health;
+}
+
+}  // namespace trireme::kubelet
