@@ -63,6 +63,10 @@ struct VolumeBindingArgs {
   Shape shape;  ///< Empty: the default.
 };
 
+struct DynamicResourcesArgs {
+  Duration binding_timeout = std::chrono::minutes(10);
+};
+
 struct PluginArgs {
   FitArgs fit;
   BalancedAllocationArgs balanced_allocation;
@@ -71,6 +75,7 @@ struct PluginArgs {
   NodeAffinityArgs node_affinity;
   PreemptionArgs preemption;
   VolumeBindingArgs volume_binding;
+  DynamicResourcesArgs dynamic_resources;
 };
 
 }  // namespace trireme::scheduler

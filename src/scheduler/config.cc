@@ -197,6 +197,14 @@ void read_preemption(Reader& reader, PreemptionArgs& args) {
   }
 }
 
+void read_dynamic_resources(Reader& reader, DynamicResourcesArgs& args) {
+  reader.take("filterTimeout");  // The search is limited by its steps.
+  reader.read("bindingTimeout", args.binding_timeout);
+  if (args.binding_timeout < std::chrono::seconds(1))
+    reader.errors().invalid(reader.at("bindingTimeout"), format_duration(args.binding_timeout),
+                            "must be at least 1 second");
+}
+
 void read_volume_binding(Reader& reader, VolumeBindingArgs& args) {
   int64_t seconds = std::chrono::duration_cast<std::chrono::seconds>(args.bind_timeout).count();
   reader.read("bindTimeoutSeconds", seconds);
@@ -224,7 +232,7 @@ void read_args(const std::string& plugin, Reader& reader, PluginArgs& args) {
   if (plugin == "PodTopologySpread") return read_spread(reader, args.topology_spread);
   if (plugin == "NodeAffinity") return read_node_affinity(reader, args.node_affinity);
   if (plugin == "DefaultPreemption") return read_preemption(reader, args.preemption);
-  if (plugin == "DynamicResources") return void(reader.take("filterTimeout"));  // The search is limited by its steps.
+  if (plugin == "DynamicResources") return read_dynamic_resources(reader, args.dynamic_resources);
   if (plugin == "VolumeBinding") return read_volume_binding(reader, args.volume_binding);
   if (plugin == "InterPodAffinity") {
     reader.read("hardPodAffinityWeight", args.inter_pod_affinity.hard_pod_affinity_weight);

@@ -135,7 +135,7 @@ TEST(Profiles, ArePluginsInUpstreamsOrder) {
   const Profile profile = default_profile();
   EXPECT_THAT(plugins_at(profile, Point::kFilter),
               ElementsAre("NodeUnschedulable", "NodeName", "TaintToleration", "NodeAffinity", "NodePorts",
-                          "NodeResourcesFit", "PodTopologySpread", "InterPodAffinity"));
+                          "NodeResourcesFit", "PodTopologySpread", "InterPodAffinity", "NodeDeclaredFeatures"));
   EXPECT_THAT(plugins_at(profile, Point::kPreEnqueue), ElementsAre("SchedulingGates"));
 }
 
@@ -146,7 +146,7 @@ TEST(Profiles, SwitchPluginsOnAndOffPointByPoint) {
       score: {disabled: [{name: '*'}], enabled: [{name: NodeAffinity, weight: 9}, {name: NodeResourcesFit}]}}})");
   EXPECT_THAT(plugins_at(profile, Point::kFilter),
               ElementsAre("InterPodAffinity", "NodeUnschedulable", "NodeName", "NodeAffinity", "NodeResourcesFit",
-                          "PodTopologySpread"));
+                          "PodTopologySpread", "NodeDeclaredFeatures"));
   EXPECT_THAT(plugins_at(profile, Point::kScore), ElementsAre("NodeAffinity", "NodeResourcesFit"));
   EXPECT_EQ(profile.at(Point::kScore)[0].weight, 9);
   EXPECT_EQ(profile.at(Point::kScore)[1].weight, 1);

@@ -41,7 +41,7 @@ TEST(Cycle, TellsWhyNoNodeWillDo) {
   cluster.cache.set_node(make_node("n2", "{}", "{taints: [{key: a, value: b, effect: NoSchedule}]}"));
   cluster.cache.set_node(make_node("n3"));
   EXPECT_EQ(cluster.decide(make_info("p", asking("{cpu: 8, memory: 1Gi}"))),
-            "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {a: b}.");
+            "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint(s).");
   EXPECT_EQ(
       cluster.decide(make_info(
           "p",

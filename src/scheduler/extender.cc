@@ -9,6 +9,7 @@
 #include "api/value.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "net/web_client.h"
 
 namespace trireme::scheduler {
 
@@ -62,7 +63,7 @@ Result<std::unique_ptr<Extender>> Extender::create(ExtenderConfig config) {
   options.tls.server_name = config.server_name;
   // As upstream: HTTPS without an authority is not verified.
   options.tls.insecure_skip_verify = config.insecure || (config.enable_https && config.ca_pem.empty());
-  auto transport = net::http_transport(std::move(options));
+  auto transport = net::web_transport(std::move(options));
   if (!transport.ok()) return transport.status().with_context("extender " + config.url_prefix);
   return std::make_unique<Extender>(std::move(config), std::shared_ptr<net::Transport>(std::move(*transport)), "");
 }

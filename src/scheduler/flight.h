@@ -16,7 +16,7 @@
 namespace trireme::scheduler {
 
 /// A pod on its way from the decision to the binding. The scheduling thread's, but for what `work` may touch while
-/// `running`: the reservations and `prepared`.
+/// `running`: the reservations, `prepared` and `announced`.
 struct Flight {
   struct Reserved {
     size_t plugin;  ///< Its index in the profile.
@@ -37,6 +37,7 @@ struct Flight {
   std::vector<Reserved> reservations;
   std::map<size_t, Wait> waits_for;  ///< The plugins that have not permitted it yet.
   size_t prepared = 0;               ///< Reservations whose `pre_bind` is done.
+  bool announced = false;            ///< The pod's status names the node.
   uint32_t care = 0;                 ///< The kinds of change that `pre_bind` may wait for.
   std::optional<Duration> look_again;
   bool running = false;         ///< A thread of the writer's works on it.

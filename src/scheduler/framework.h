@@ -102,6 +102,7 @@ enum Change : uint32_t {
   kCsiCapacityAdded = 1U << 25,  ///< CSIStorageCapacity
   kCsiCapacityUpdated = 1U << 26,
   kDevicesChanged = 1U << 27,  ///< A ResourceClaim, ResourceSlice or DeviceClass.
+  kNodeFeatures = 1U << 28,
 };
 struct ClusterChange {
   uint32_t kinds = 0;

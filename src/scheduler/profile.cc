@@ -45,12 +45,16 @@ std::span<const PluginDescriptor> plugin_registry() {
       {"PrioritySort", 0, true, [](const Context&) { return plugins::priority_sort(); }},
       {"NodeUnschedulable", 0, true, [](const Context&) { return plugins::node_unschedulable(); }},
       {"NodeName", 0, true, [](const Context&) { return plugins::node_name(); }},
-      {"TaintToleration", 3, true, [](const Context&) { return plugins::taint_toleration(); }},
+      {"TaintToleration", 3, true, [](const Context& context) { return plugins::taint_toleration(context.level); }},
       {"NodeAffinity", 2, true,
        [](const Context& context) { return plugins::node_affinity(context.args.node_affinity); }},
       {"NodePorts", 0, true, [](const Context&) { return plugins::node_ports(); }},
       {"NodeResourcesFit", 1, true,
-       [](const Context& context) { return plugins::node_resources_fit(context.args.fit); }},
+       [](const Context& context) {
+         const bool devices = context.informers != nullptr && context.level.has(api::Feature::kDeviceExtensions);
+         return plugins::node_resources_fit(
+             context.args.fit, devices ? &context.informers->informer<api::resourcev1::DeviceClass>() : nullptr);
+       }},
       {"VolumeRestrictions", 0, true, [](const Context& context) { return plugins::volume_restrictions(context); }},
       {"NodeVolumeLimits", 0, true, [](const Context& context) { return plugins::node_volume_limits(context); }},
       {"VolumeBinding", 0, true, [](const Context& context) { return plugins::volume_binding(context); }},
@@ -59,7 +63,7 @@ std::span<const PluginDescriptor> plugin_registry() {
        [](const Context& context) { return plugins::pod_topology_spread(context.args.topology_spread); }},
       {"InterPodAffinity", 2, true,
        [](const Context& context) { return plugins::inter_pod_affinity(context.args.inter_pod_affinity); }},
-      {"DynamicResources", 0, true, [](const Context& context) { return plugins::dynamic_resources(context); }},
+      {"DynamicResources", 2, true, [](const Context& context) { return plugins::dynamic_resources(context); }},
       {"DefaultPreemption", 0, true, [](const Context& context) { return default_preemption(context); }},
       {"NodeResourcesBalancedAllocation", 1, true,
        [](const Context& context) {
@@ -67,6 +71,7 @@ std::span<const PluginDescriptor> plugin_registry() {
        }},
       {"ImageLocality", 1, true, [](const Context&) { return plugins::image_locality(); }},
       {"DefaultBinder", 0, true, [](const Context& context) { return plugins::default_binder(context); }},
+      {"NodeDeclaredFeatures", 0, true, [](const Context&) { return plugins::node_declared_features(); }},
   });
   return kRegistry;
 }

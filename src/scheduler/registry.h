@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "base/clock.h"
 #include "client/client.h"
 #include "client/informer_factory.h"
@@ -31,6 +32,7 @@ class WaitingPods {
 /// What a plugin is made from. Everything outlives the plugin.
 struct PluginContext {
   PluginArgs args;
+  api::Level level;
   /// Not started yet: ask for informers when the plugin is made. Null without an API server: plugins that cannot do
   /// without are then left out of profiles.
   client::InformerFactory* informers = nullptr;

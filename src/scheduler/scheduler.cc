@@ -80,6 +80,7 @@ uint32_t node_change(const Node* before, const Node& after) {
   uint32_t kinds = 0;
   if (resources_of(before->status.allocatable) != resources_of(after.status.allocatable)) kinds |= kNodeAllocatable;
   if (before->metadata.labels != after.metadata.labels) kinds |= kNodeLabels;
+  if (before->status.declared_features != after.status.declared_features) kinds |= kNodeFeatures;
   const auto same_taint = [](const auto& a, const auto& b) {
     return a.key == b.key && a.value == b.value && a.effect == b.effect;
   };
@@ -202,6 +203,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     context.clock = context_.clock;
     context.cache = &cache_;
     context.nominations = &nominations_;
+    context.level = context_.options.level;
     context.waiting = this;
     context.extenders = extenders_pointer();
     context.random_seed = seed_;
@@ -424,6 +426,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
         return;
       }
       if (!progress->done) {
+        announce(*flight);
         post(NotYet{flight, progress->look_again});
         return;
       }
@@ -438,6 +441,12 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     record_step(*flight->profile, Metrics::kBind, status.ok() ? Metrics::kSuccess : Metrics::kFailed, begun);
     if (status.ok()) writer_.scheduled(*flight->pod->pod, flight->node);
     post(BindingDone{flight, status});
+  }
+
+  /// Tells autoscalers and a successor of this process where a pod will go whose binding has to wait.
+  void announce(Flight& flight) {
+    if (!context_.options.level.has(api::Feature::kClearedNomination) || std::exchange(flight.announced, true)) return;
+    writer_.nominate(*flight.pod->pod, flight.node);
   }
 
   static Status bind(const Flight& flight) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "api/level.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "client/client.h"
@@ -27,6 +28,7 @@ struct SchedulerOptions {
   std::vector<ExtenderConfig> extenders{};
   /// Plugins beside the built-in ones, in every profile at all the points they serve.
   std::vector<PluginDescriptor> more_plugins{};
+  api::Level level{};        ///< The API server's.
   std::string host{};        ///< The machine's name; events tell it.
   uint64_t random_seed = 0;  ///< Breaks ties between equally good nodes; 0 takes one from the system.
 };

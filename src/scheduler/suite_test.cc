@@ -235,10 +235,9 @@ TEST_F(SchedulerSuite, TellsWhyAPodWaitsAndBindsItOnceSomethingHelps) {
   ASSERT_TRUE(until([&] { return !event_message("p", "FailedScheduling").empty(); }));
   EXPECT_EQ(event_message("p", "FailedScheduling"), reason);
   ASSERT_TRUE(until([&] { return scheduled_condition("q").reason == "Unschedulable"; }));
-  EXPECT_EQ(
-      scheduled_condition("q").message,
-      "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint {a: b}. preemption: 0/2 nodes "
-      "are available: 2 Preemption is not helpful for scheduling.");
+  EXPECT_EQ(scheduled_condition("q").message,
+            "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint(s). preemption: 0/2 nodes "
+            "are available: 2 Preemption is not helpful for scheduling.");
   // The back-off is over before the change, so that nothing but the change moves the pod.
   clock_->advance(seconds(2));
   change<Node>("", "n1", [](Node& node) { node.metadata.labels.emplace("disk", "ssd"); });

@@ -115,10 +115,14 @@ void Writer::write_report(const Pod& pod, const Failure& failure) {
                                                         failure.reason, failure.message, clock_->now()));
   if (!failure.nominated_node.empty()) {
     fields += fmt::format(",\"nominatedNodeName\":\"{}\"", failure.nominated_node);
-  } else if (!pod.status.nominated_node_name.empty()) {
+  } else {
     fields += ",\"nominatedNodeName\":null";
   }
   patch_status(pod, std::move(fields));
+}
+
+void Writer::nominate(const Pod& pod, const std::string& node) {
+  if (pod.status.nominated_node_name != node) patch_status(pod, fmt::format("\"nominatedNodeName\":\"{}\"", node));
 }
 
 void Writer::clear_nomination(PodPointer pod) {

@@ -43,6 +43,8 @@ class Writer {
 
   /// Deletes `victim` to make room for `preemptor` on its node; calls `failed` when it cannot.
   void preempt(PodPointer victim, PodPointer preemptor, std::string node, Task failed);
+  /// Sets `status.nominatedNodeName`, on the caller's thread.
+  void nominate(const api::corev1::Pod& pod, const std::string& node);
   /// Takes back the promise of a node.
   void clear_nomination(PodPointer pod);
 

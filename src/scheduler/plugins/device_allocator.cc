@@ -5,9 +5,12 @@
 #include <algorithm>
 #include <span>
 
+#include "api/names.h"
 #include "api/node_matching.h"
+#include "api/resource_claims.h"
 #include "api/validation/equal.h"
 #include "cel/devices.h"
+#include "scheduler/plugins/device_capacity.h"
 
 namespace trireme::scheduler::plugins {
 namespace {
@@ -18,9 +21,26 @@ namespace dra = api::resourcev1;
 constexpr int kMaxSearchSteps = 200'000;
 constexpr size_t kMaxSelectorsPerSlice = 64;
 
-bool is_reachable(const dra::ResourceSliceSpec& slice, const api::corev1::Node& node) {
-  if (slice.node_name) return *slice.node_name == node.metadata.name;
-  return slice.node_selector ? api::matches_selector(*slice.node_selector, node) : slice.all_nodes.value_or(false);
+/// `place` is a slice or a device.
+template <typename Place>
+bool selects(const Place& place, const api::corev1::Node& node) {
+  if (place.node_name) return *place.node_name == node.metadata.name;
+  return place.node_selector ? api::matches_selector(*place.node_selector, node) : place.all_nodes.value_or(false);
+}
+
+/// A slice selects the nodes for all its devices, or each device its own.
+bool is_reachable(const dra::ResourceSliceSpec& slice, const dra::Device& device, const api::corev1::Node& node) {
+  return selects(slice, node) || selects(device, node);
+}
+
+bool is_shareable(const dra::Device& device) { return device.allow_multiple_allocations.value_or(false); }
+
+bool has_untolerated_taint(const dra::Device& device, const std::vector<dra::DeviceToleration>& tolerations) {
+  return std::ranges::any_of(device.taints, [&](const dra::DeviceTaint& taint) {
+    const bool bars =
+        taint.effect == dra::kDeviceTaintEffectNoSchedule || taint.effect == dra::kDeviceTaintEffectNoExecute;
+    return bars && api::toleration_of(tolerations, taint) == nullptr;
+  });
 }
 
 /// `name` has a domain; a driver may leave its own out.
@@ -45,20 +65,23 @@ void add_requirements(const std::vector<api::corev1::NodeSelectorRequirement>& m
   }
 }
 
-/// The nodes that can reach all of the slices; nothing when every node can.
-Box<api::corev1::NodeSelector> nodes_reaching(const std::vector<const dra::ResourceSlice*>& slices) {
+using PlacedDevice = std::pair<const dra::ResourceSliceSpec*, const dra::Device*>;
+
+/// The nodes that can use all of the devices, once they are allocated for `node`; nothing when every node can.
+Box<api::corev1::NodeSelector> nodes_reaching(const std::vector<PlacedDevice>& devices, const std::string& node) {
   api::corev1::NodeSelectorTerm term;
-  for (const dra::ResourceSlice* slice : slices) {
-    if (slice->spec.node_name) {
+  for (const auto& [slice, device] : devices) {
+    if (slice->node_name || device->node_name || device->binds_to_node.value_or(false)) {
       term = {};
       auto& name = term.match_fields.emplace_back();
       name.key = "metadata.name";
       name.operator_ = api::corev1::kNodeSelectorOpIn;
-      name.values = {*slice->spec.node_name};
+      name.values = {node};
       break;
     }
-    if (!slice->spec.node_selector) continue;
-    for (const auto& own : slice->spec.node_selector->node_selector_terms) {
+    const auto& selector = slice->node_selector ? slice->node_selector : device->node_selector;
+    if (!selector) continue;
+    for (const auto& own : selector->node_selector_terms) {
       add_requirements(own.match_fields, term.match_fields);
       add_requirements(own.match_expressions, term.match_expressions);
     }
@@ -75,6 +98,12 @@ void add_configuration(dra::AllocationResult& result, std::string_view source, s
   added.source = source;
   added.requests = std::move(requests);
   added.device_configuration = config;
+}
+
+void add_counters(const dra::Device& device, std::map<std::pair<std::string, std::string>, Quantity>& total) {
+  for (const auto& consumption : device.consumes_counters) {
+    for (const auto& [name, counter] : consumption.counters) total[{consumption.counter_set, name}] += counter.value;
+  }
 }
 
 SelectorCache::Matches evaluate_selector(const dra::ResourceSliceSpec& slice, const std::string& expression) {
@@ -115,9 +144,12 @@ class DeviceAllocator::Search {
         const auto found = option.by_node.find(node);
         if (found == option.by_node.end()) continue;
         for (const Candidate& each : found->second) {
-          if (is_reachable(each.slice->spec, node_)) candidates.push_back(&each);
+          if (is_reachable(each.slice->spec, *each.device, node_)) candidates.push_back(&each);
         }
       }
+      // A device that is ready at once is preferred to one that has to be attached first.
+      std::stable_partition(candidates.begin(), candidates.end(),
+                            [](const Candidate* each) { return each->device->binding_conditions.empty(); });
       if (option.count == 0 && (candidates.empty() || misses_slices())) continue;
       const size_t count = option.count == 0 ? candidates.size() : static_cast<size_t>(option.count);
       if (choose(request, option, candidates, count)) return true;
@@ -129,7 +161,7 @@ class DeviceAllocator::Search {
 
   dra::AllocationResult result_of(size_t claim) const {
     dra::AllocationResult result;
-    std::vector<const dra::ResourceSlice*> slices;
+    std::vector<PlacedDevice> devices;
     std::vector<const Choice*> firsts;  // one for each request
     for (const Choice& choice : chosen_) {
       if (choice.request->claim != claim) continue;
@@ -139,7 +171,14 @@ class DeviceAllocator::Search {
       device.pool = choice.candidate->slice->spec.pool.name;
       device.device = choice.candidate->device->name;
       if (choice.option->admin) device.admin_access = true;
-      slices.push_back(choice.candidate->slice);
+      device.tolerations = *choice.option->tolerations;
+      device.binding_conditions = choice.candidate->device->binding_conditions;
+      device.binding_failure_conditions = choice.candidate->device->binding_failure_conditions;
+      if (is_shareable(*choice.candidate->device)) {
+        device.share_id = api::new_uuid(api::system_random);
+        device.consumed_capacity = choice.candidate->takes;
+      }
+      devices.emplace_back(&choice.candidate->slice->spec, choice.candidate->device);
       if (firsts.empty() || firsts.back()->option != choice.option) firsts.push_back(&choice);
     }
     std::set<DeviceClassPointer> configured;
@@ -161,7 +200,7 @@ class DeviceAllocator::Search {
         add_configuration(result, dra::kAllocationConfigSourceClaim, config.requests, config.device_configuration);
       }
     }
-    result.node_selector = nodes_reaching(slices);
+    result.node_selector = nodes_reaching(devices, node_.metadata.name);
     return result;
   }
 
@@ -174,8 +213,10 @@ class DeviceAllocator::Search {
 
   /// "All devices" is not known while a pool of this node is incomplete.
   bool misses_slices() const {
-    return std::ranges::any_of(allocator_.incomplete_,
-                               [&](const auto& slice) { return is_reachable(slice->spec, node_); });
+    return std::ranges::any_of(allocator_.incomplete_, [&](const auto& slice) {
+      return selects(slice->spec, node_) ||
+             std::ranges::any_of(slice->spec.devices, [&](const auto& each) { return selects(each, node_); });
+    });
   }
 
   /// Takes `count` of `candidates`, then fills the next request.
@@ -195,16 +236,45 @@ class DeviceAllocator::Search {
     const size_t claim = choice.request->claim;
     // Administrative access shares devices with other claims.
     if (choice.candidate->in_use && !choice.option->admin) return false;
+    if (has_untolerated_taint(*choice.candidate->device, *choice.option->tolerations)) return false;
+    const bool shareable = is_shareable(*choice.candidate->device);
+    if ((shareable && !has_capacity(*choice.candidate)) || !has_counters(*choice.candidate)) return false;
     int64_t of_claim = 0;
     for (const Choice& other : chosen_) {
       const bool same_claim = other.request->claim == claim;
-      const bool exclusive = same_claim || (!other.option->admin && !choice.option->admin);
+      const bool exclusive = !shareable && (same_claim || (!other.option->admin && !choice.option->admin));
       if (exclusive && other.candidate->device == choice.candidate->device) return false;
       of_claim += same_claim ? 1 : 0;
     }
     return of_claim < dra::kAllocationResultsMaxSize &&
            std::ranges::all_of(allocator_.inputs_.claims[claim]->spec.devices.constraints,
                                [&](const auto& each) { return meets(choice, each); });
+  }
+
+  bool has_capacity(const Candidate& candidate) const {
+    return std::ranges::all_of(candidate.takes, [&](const auto& entry) {
+      const auto& [name, amount] = entry;
+      Quantity total = candidate.shares != nullptr ? amount + candidate.shares->get(name) : amount;
+      for (const Choice& other : chosen_) {
+        if (other.candidate->device == candidate.device) total += other.candidate->takes.get(name);
+      }
+      return total <= candidate.device->capacity.find(name)->second.value;
+    });
+  }
+
+  /// Whether the pool has room for this partition beside those in use and those chosen. Each device counts once.
+  bool has_counters(const Candidate& candidate) const {
+    const auto is_counted = [](const Candidate& each) { return each.in_use || each.shares != nullptr; };
+    if (candidate.device->consumes_counters.empty() || is_counted(candidate)) return true;
+    std::set<const dra::Device*> devices = {candidate.device};
+    for (const Choice& other : chosen_) {
+      if (other.candidate->counters == candidate.counters && !is_counted(*other.candidate))
+        devices.insert(other.candidate->device);
+    }
+    Counters needed;
+    for (const dra::Device* device : devices) add_counters(*device, needed);
+    return std::ranges::all_of(needed,
+                               [&](const auto& each) { return each.second <= candidate.counters->at(each.first); });
   }
 
   bool meets(const Choice& choice, const dra::DeviceConstraint& constraint) const {
@@ -214,12 +284,14 @@ class DeviceAllocator::Search {
     };
     const auto attribute_of = [&](const Choice& each) {
       return find_attribute(*each.candidate->device, each.candidate->slice->spec.driver,
-                            constraint.match_attribute.value_or(""));
+                            constraint.match_attribute.value_or(constraint.distinct_attribute.value_or("")));
     };
     if (!is_bound(choice)) return true;
     const dra::DeviceAttribute* own = attribute_of(choice);
-    const auto first = std::ranges::find_if(chosen_, is_bound);
-    return own != nullptr && (first == chosen_.end() || api::validation::semantic_equal(*own, *attribute_of(*first)));
+    return own != nullptr && std::ranges::all_of(chosen_, [&](const Choice& other) {
+             return !is_bound(other) || api::validation::semantic_equal(*own, *attribute_of(other)) ==
+                                            constraint.match_attribute.has_value();
+           });
   }
 
   const DeviceAllocator& allocator_;
@@ -237,6 +309,7 @@ Status DeviceAllocator::add_option(const Wanted& wanted, std::string name, bool 
   option.device_class = inputs_.classes.at(wanted.device_class_name);
   option.count = wanted.count;
   option.admin = admin;
+  option.tolerations = &wanted.tolerations;
   for (const ResourceSlicePointer& slice : inputs_.slices) {
     const auto& spec = slice->spec;
     std::vector<bool> matching(spec.devices.size(), true);
@@ -258,34 +331,64 @@ Status DeviceAllocator::add_option(const Wanted& wanted, std::string name, bool 
     TRY(narrow(wanted.selectors, [&] { return fmt::format("claim {}/{}", claim.namespace_, claim.name); }));
     for (size_t d = 0; d < matching.size(); ++d) {
       if (!matching[d]) continue;
-      const bool in_use = inputs_.in_use.contains({spec.driver, spec.pool.name, spec.devices[d].name});
-      option.by_node[spec.node_name.value_or("")].push_back({slice.get(), &spec.devices[d], in_use});
+      const dra::Device& device = spec.devices[d];
+      auto takes = capacity_taken(device, wanted.capacity.get());
+      if (!takes) continue;
+      const DeviceId id{spec.driver, spec.pool.name, device.name};
+      const auto shares = inputs_.shared.find(id);
+      const bool is_shared = shares != inputs_.shared.end();
+      // A device whose driver has stopped sharing it is taken for as long as a share remains.
+      const bool in_use = inputs_.in_use.contains(id) || (is_shared && !is_shareable(device));
+      option.by_node[spec.node_name.value_or(device.node_name.value_or(""))].push_back(
+          {slice.get(), &device, in_use, is_shared ? &shares->second : nullptr, std::move(*takes),
+           &counters_.at({spec.driver, spec.pool.name})});
     }
   }
   return {};
 }
 
+std::optional<DeviceAllocator::Counters> DeviceAllocator::counters_left(
+    const std::vector<ResourceSlicePointer>& pool) const {
+  std::set<std::string_view> devices;
+  std::set<std::string_view> sets;
+  Counters left;
+  Counters named;
+  Counters used;
+  for (const ResourceSlicePointer& slice : pool) {
+    for (const dra::CounterSet& set : slice->spec.shared_counters) {
+      if (!sets.insert(set.name).second) return std::nullopt;
+      for (const auto& [name, counter] : set.counters) left[{set.name, name}] = counter.value;
+    }
+    for (const dra::Device& device : slice->spec.devices) {
+      if (!devices.insert(device.name).second) return std::nullopt;
+      if (device.consumes_counters.empty()) continue;
+      add_counters(device, named);
+      const DeviceId id{slice->spec.driver, slice->spec.pool.name, device.name};
+      if (inputs_.in_use.contains(id) || inputs_.shared.contains(id)) add_counters(device, used);
+    }
+  }
+  if (!std::ranges::all_of(named, [&](const auto& each) { return left.contains(each.first); })) return std::nullopt;
+  for (const auto& [counter, amount] : used) left[counter] -= amount;
+  return left;
+}
+
 Result<DeviceAllocator> DeviceAllocator::create(Inputs inputs, SelectorCache& selectors) {
   selectors.keep(inputs.slices);
-  std::map<std::pair<std::string, std::string>, std::vector<ResourceSlicePointer>> pools;
+  std::map<PoolId, std::vector<ResourceSlicePointer>> pools;
   for (ResourceSlicePointer& slice : std::exchange(inputs.slices, {})) {
     auto& pool = pools[{slice->spec.driver, slice->spec.pool.name}];
     if (!pool.empty() && pool[0]->spec.pool.generation < slice->spec.pool.generation) pool.clear();
     if (pool.empty() || pool[0]->spec.pool.generation == slice->spec.pool.generation) pool.push_back(std::move(slice));
   }
   DeviceAllocator allocator;
-  for (const auto& [name, pool] : pools) {
-    std::set<std::string_view> devices;
-    bool unique = true;
-    for (const ResourceSlicePointer& slice : pool) {
-      for (const dra::Device& device : slice->spec.devices) unique = devices.insert(device.name).second && unique;
-    }
-    // A pool that names a device twice could give it to two claims.
-    if (unique) inputs.slices.insert(inputs.slices.end(), pool.begin(), pool.end());
-    if (unique && std::ssize(pool) == pool[0]->spec.pool.resource_slice_count) continue;
-    allocator.incomplete_.insert(allocator.incomplete_.end(), pool.begin(), pool.end());
-  }
   allocator.inputs_ = std::move(inputs);
+  for (const auto& [name, pool] : pools) {
+    const bool complete = std::ssize(pool) == pool[0]->spec.pool.resource_slice_count;
+    auto counters = complete ? allocator.counters_left(pool) : std::nullopt;
+    auto& list = counters ? allocator.inputs_.slices : allocator.incomplete_;
+    list.insert(list.end(), pool.begin(), pool.end());
+    if (counters) allocator.counters_[name] = std::move(*counters);
+  }
   for (size_t claim = 0; claim < allocator.inputs_.claims.size(); ++claim) {
     for (const dra::DeviceRequest& request : allocator.inputs_.claims[claim]->spec.devices.requests) {
       allocator.requests_.push_back({claim, request.name, {}});

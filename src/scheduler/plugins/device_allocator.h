@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <tuple>
@@ -41,7 +42,8 @@ class DeviceAllocator {
     std::vector<ResourceClaimPointer> claims;           ///< Without an allocation.
     std::map<std::string, DeviceClassPointer> classes;  ///< All that the claims name.
     std::vector<ResourceSlicePointer> slices;
-    std::set<DeviceId> in_use;
+    std::set<DeviceId> in_use;                      ///< Each by one claim alone.
+    std::map<DeviceId, api::Map<Quantity>> shared;  ///< What claims take of the devices that they share.
   };
   /// Evaluates the selectors. Fails, with the claim and the selector, when one of them does.
   static Result<DeviceAllocator> create(Inputs inputs, SelectorCache& selectors);
@@ -51,10 +53,15 @@ class DeviceAllocator {
   Result<std::vector<api::resourcev1::AllocationResult>> allocate(const api::corev1::Node& node) const;
 
  private:
+  /// By counter set and counter.
+  using Counters = std::map<std::pair<std::string, std::string>, Quantity>;
   struct Candidate {
     const api::resourcev1::ResourceSlice* slice;
     const api::resourcev1::Device* device;
     bool in_use;
+    const api::Map<Quantity>* shares;  ///< What other claims take of its capacity; null when no claim shares it.
+    api::Map<Quantity> takes;          ///< What the request takes of it.
+    const Counters* counters;          ///< What the devices in use leave of its pool's counters.
   };
   /// A request, or one of its alternatives.
   struct Option {
@@ -62,6 +69,7 @@ class DeviceAllocator {
     DeviceClassPointer device_class;
     int64_t count = 0;  ///< 0: all that match.
     bool admin = false;
+    const std::vector<api::resourcev1::DeviceToleration>* tolerations = nullptr;
     std::map<std::string, std::vector<Candidate>> by_node;  ///< Under "": those that several nodes can reach.
   };
   struct Request {
@@ -70,12 +78,17 @@ class DeviceAllocator {
     std::vector<Option> options;
   };
   class Search;
+  using PoolId = std::pair<std::string, std::string>;
+
+  /// Nothing when the pool is not valid: it names a device or a counter set twice, or uses an unknown counter.
+  std::optional<Counters> counters_left(const std::vector<ResourceSlicePointer>& pool) const;
 
   template <typename Wanted>
   Status add_option(const Wanted& wanted, std::string name, bool admin, SelectorCache& selectors);
 
   Inputs inputs_;                                 ///< Its slices are those of each pool's newest generation.
-  std::vector<ResourceSlicePointer> incomplete_;  ///< Slices of pools that their driver is still publishing.
+  std::vector<ResourceSlicePointer> incomplete_;  ///< Slices of pools that are not whole or not valid.
+  std::map<PoolId, Counters> counters_;
   std::vector<Request> requests_;
 };
 

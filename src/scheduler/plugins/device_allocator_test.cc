@@ -30,6 +30,11 @@ class DeviceAllocatorTest : public ::testing::Test {
         node, generation, slices, devices)));
   }
 
+  void add_spec(std::string_view members, int slices = 1) {
+    inputs_.slices.push_back(from_yaml<api::resourcev1::ResourceSlice>(fmt::format(
+        "{{spec: {{driver: gpu.example.com, pool: {{name: p, resourceSliceCount: {}}}, {}}}}}", slices, members)));
+  }
+
   /// "request=device …" for the node "here", or the failure.
   std::string allocate(const std::vector<std::string>& claims) {
     DeviceAllocator::Inputs inputs = inputs_;
@@ -83,10 +88,57 @@ TEST_F(DeviceAllocatorTest, TakesTheFirstAlternativeThatIsAvailable) {
 
 TEST_F(DeviceAllocatorTest, UsesTheNewestGenerationOfAPool) {
   add_slice("here", "000", 1);
-  add_slice("here", "0", 2, 2);
+  add_slice("here", "0", 2);
   EXPECT_EQ(allocate({exactly("count: 1")}), "r=d0 ");
   EXPECT_EQ(allocate({exactly("count: 2")}), kNone);
-  EXPECT_EQ(allocate({exactly("allocationMode: All")}), kNone) << "a slice of the pool is missing";
+  add_slice("here", "00", 3, 2);
+  EXPECT_EQ(allocate({exactly("count: 1")}), kNone) << "a slice of the pool is missing";
+}
+
+TEST_F(DeviceAllocatorTest, GivesPartitionsWhileTheirCountersLast) {
+  add_spec("nodeName: here, sharedCounters: [{name: card, counters: {memory: {value: 8}}}]", 2);
+  const auto part = [](std::string_view name, int memory) {
+    return fmt::format("{{name: {}, consumesCounters: [{{counterSet: card, counters: {{memory: {{value: {}}}}}}}]}}",
+                       name, memory);
+  };
+  add_spec(fmt::format("nodeName: here, devices: [{}, {}, {}]", part("whole", 8), part("left", 4), part("right", 4)),
+           2);
+  EXPECT_EQ(allocate({exactly("count: 2")}), "r=left r=right ");
+  inputs_.in_use = {{"gpu.example.com", "p", "left"}};
+  EXPECT_EQ(allocate({exactly("count: 1")}), "r=right ");
+  inputs_.in_use = {{"gpu.example.com", "p", "whole"}};
+  EXPECT_EQ(allocate({exactly("count: 1")}), kNone);
+}
+
+TEST_F(DeviceAllocatorTest, SharesCapacityInRoundedSteps) {
+  add_spec(
+      "nodeName: here, devices: [{name: nic, allowMultipleAllocations: true, capacity: {speed: {value: 10, "
+      "requestPolicy: {default: 2, validRange: {min: 2, max: 8, step: 2}}}}}]");
+  const auto wanting = [](int speed) {
+    return exactly(fmt::format("count: 1, capacity: {{requests: {{speed: {}}}}}", speed));
+  };
+  EXPECT_EQ(allocate({wanting(5), wanting(3)}), "r=nic r=nic ");
+  EXPECT_EQ(allocate({wanting(5), wanting(5)}), kNone) << "each takes 6";
+  EXPECT_EQ(allocate({wanting(9)}), kNone);
+  inputs_.shared[{"gpu.example.com", "p", "nic"}]["speed"] = Quantity::of(8);
+  EXPECT_EQ(allocate({exactly("count: 1")}), "r=nic ");
+  EXPECT_EQ(allocate({wanting(3)}), kNone);
+}
+
+TEST_F(DeviceAllocatorTest, HonoursTaintsAndEachDevicesNodes) {
+  add_spec(
+      "perDeviceNodeSelection: true, devices: [{name: far, nodeName: elsewhere}, "
+      "{name: ill, nodeName: here, taints: [{key: ill, effect: NoSchedule}]}, "
+      "{name: noted, allNodes: true, taints: [{key: note, effect: None}]}]");
+  EXPECT_EQ(allocate({exactly("count: 1")}), "r=noted ");
+  EXPECT_EQ(allocate({exactly("count: 2")}), kNone);
+  EXPECT_EQ(allocate({exactly("count: 2, tolerations: [{key: ill, operator: Exists}]")}), "r=ill r=noted ");
+}
+
+TEST_F(DeviceAllocatorTest, MeetsADistinctAttribute) {
+  add_slice("here", "001");
+  EXPECT_EQ(allocate({exactly("count: 2") + ", constraints: [{distinctAttribute: gpu.example.com/numa}]"}),
+            "r=d0 r=d2 ");
 }
 
 TEST_F(DeviceAllocatorTest, NamesTheSelectorThatFails) {

@@ -3,16 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <atomic>
 #include <map>
 
 #include "api/node_matching.h"
 #include "api/resource_claims.h"
-#include "api/version_number.h"
-#include "api/volumes.h"
 #include "base/log.h"
 #include "scheduler/cycle.h"
+#include "scheduler/plugins/claim_reservation.h"
 #include "scheduler/plugins/device_allocator.h"
+#include "scheduler/plugins/extended_resources.h"
 #include "scheduler/plugins/plugins.h"
 
 namespace trireme::scheduler::plugins {
@@ -26,69 +25,57 @@ bool is_available_on(const ResourceClaim& claim, const api::corev1::Node& node) 
   return !selector || api::matches_selector(*selector, node);
 }
 
-/// An allocation that the informer does not show yet. The scheduling thread and a binding cycle share it.
-struct PendingAllocation {
-  AllocationResult allocation;
-  std::atomic<uint64_t> written = 0;  ///< The claim's version with the allocation; 0 before that.
-  bool binding = true;                ///< The scheduling thread's: the binding cycle has not ended.
-};
-using PendingPointer = std::shared_ptr<PendingAllocation>;
-
-class ClaimReservation final : public Reservation {
- public:
-  struct Entry {
-    ResourceClaimPointer claim;
-    PendingPointer pending;  ///< Null when the claim is allocated already.
-  };
-  ClaimReservation(client::Client client, PodPointer pod, std::vector<Entry> entries)
-      : client_(std::move(client)), pod_(std::move(pod)), entries_(std::move(entries)) {}
-
-  Result<Progress> pre_bind() override {
-    constexpr int kTries = 5;
-    for (const Entry& entry : entries_) {
-      Status status = write(entry);
-      for (int i = 1; i < kTries && status.is(Reason::kConflict); ++i) status = write(entry);
-      // NotFound would be taken to be about the pod.
-      if (!status.ok())
-        return Status::internal(fmt::format("ResourceClaim {}: {}", entry.claim->metadata.name, status.message()));
-    }
-    return Progress{};
-  }
-  void unreserve() override {
-    for (const Entry& entry : entries_) {
-      if (entry.pending) entry.pending->binding = false;
-    }
-  }
-  void post_bind() override { unreserve(); }
-
- private:
-  Status write(const Entry& entry) {
-    TRY_ASSIGN(ResourceClaim claim, client_.get<ResourceClaim>(pod_->metadata.namespace_, entry.claim->metadata.name));
-    if (claim.metadata.uid != entry.claim->metadata.uid || claim.metadata.deletion_timestamp)
-      return Status::internal("was deleted in the meantime");
-    if (claim.status.allocation.has_value() == (entry.pending != nullptr))
-      return Status::internal("its allocation changed in the meantime");
-    if (entry.pending && !api::has_finalizer(claim.metadata, api::resourcev1::kFinalizer)) {
-      claim.metadata.finalizers.emplace_back(api::resourcev1::kFinalizer);
-      TRY_ASSIGN(claim, client_.update(claim));
-    }
-    if (entry.pending) claim.status.allocation = entry.pending->allocation;
-    api::reserve_for(claim, *pod_);
-    TRY_ASSIGN(claim, client_.update_status(claim));
-    if (entry.pending) entry.pending->written = api::version_number(claim.metadata.resource_version);
-    return {};
-  }
-
-  client::Client client_;
-  const PodPointer pod_;
-  const std::vector<Entry> entries_;
-};
-
 /// A pod's claims, ready to be checked against nodes.
-struct PodDevices {
+class PodDevices {
+ public:
+  /// For `unallocated`, followed by the claim for extended resources if there is one.
+  struct Plan {
+    DeviceAllocator allocator;
+    ExtendedClaim extended;
+  };
+
+  PodPointer pod;
   std::vector<ResourceClaimPointer> allocated;
   std::vector<ResourceClaimPointer> unallocated;
-  DeviceAllocator allocator;  ///< For `unallocated`.
+  std::string obstacle;  ///< Not empty: no node fits before `post_filter` has freed a claim, and this is why.
+  ClassesByResource classes;
+  DeviceAllocator::Inputs inputs;
+  SelectorCache* selectors = nullptr;
+
+  /// A node that advertises an extended resource provides it itself; without a node, devices provide them all.
+  const Result<Plan>& plan_for(const NodeInfo* node) const {
+    ClassesByResource needed = classes;
+    if (node != nullptr)
+      std::erase_if(needed, [&](const auto& each) { return node->allocatable.scalar.get(each.first) > 0; });
+    if (const auto known = plans_.find(needed); known != plans_.end()) return known->second;
+    return plans_.emplace(needed, make_plan(needed)).first->second;
+  }
+
+  Result<std::vector<AllocationResult>> allocate(const NodeInfo& node) const {
+    if (!obstacle.empty()) return Status(Reason::kConflict, obstacle);
+    if (!std::ranges::all_of(allocated, [&](const auto& claim) { return is_available_on(*claim, *node.node); }))
+      return Status(Reason::kConflict, "resourceclaim not available on the node");
+    const Result<Plan>& plan = plan_for(&node);
+    TRY(plan.status());
+    return plan->allocator.allocate(*node.node);
+  }
+
+ private:
+  Result<Plan> make_plan(const ClassesByResource& needed) const {
+    Plan plan;
+    if (unallocated.empty() && needed.empty()) return plan;
+    DeviceAllocator::Inputs all = inputs;
+    all.claims = unallocated;
+    if (!needed.empty()) {
+      plan.extended = extended_claim(*pod, needed);
+      all.claims.push_back(plan.extended.claim);
+      for (const auto& [resource, device_class] : needed) all.classes[device_class->metadata.name] = device_class;
+    }
+    TRY_ASSIGN(plan.allocator, DeviceAllocator::create(std::move(all), *selectors));
+    return plan;
+  }
+
+  mutable std::map<ClassesByResource, Result<Plan>> plans_;
 };
 
 class DynamicResourcesFilter final : public NodeFilter {
@@ -96,12 +83,7 @@ class DynamicResourcesFilter final : public NodeFilter {
   explicit DynamicResourcesFilter(PodDevices devices) : devices_(std::move(devices)) {}
 
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
-    if (!std::ranges::all_of(devices_.allocated,
-                             [&](const auto& claim) { return is_available_on(*claim, *node.node); })) {
-      reasons.emplace_back("resourceclaim not available on the node");
-      return Fit::kUnresolvable;
-    }
-    const Status allocated = devices_.allocator.allocate(*node.node).status();
+    const Status allocated = devices_.allocate(node).status();
     if (allocated.ok()) return Fit::kFits;
     reasons.emplace_back(allocated.message());
     return Fit::kUnresolvable;
@@ -111,10 +93,47 @@ class DynamicResourcesFilter final : public NodeFilter {
   const PodDevices devices_;
 };
 
+/// Prefers the nodes on which requests get their earlier alternatives.
+class AlternativesScorer final : public NodeScorer {
+ public:
+  explicit AlternativesScorer(PodDevices devices) : devices_(std::move(devices)) {}
+
+  void score(std::span<const NodeInfo* const> nodes, std::span<int64_t> scores) const override {
+    for (size_t i = 0; i < nodes.size(); ++i) {
+      const auto allocations = devices_.allocate(*nodes[i]);
+      scores[i] = 0;
+      for (size_t claim = 0; allocations.ok() && claim < devices_.unallocated.size(); ++claim)
+        scores[i] += score_of(*devices_.unallocated[claim], (*allocations)[claim]);
+    }
+    normalize_by_maximum(scores, false);
+  }
+
+ private:
+  static int64_t score_of(const ResourceClaim& claim, const AllocationResult& allocation) {
+    int64_t score = 0;
+    for (const auto& request : claim.spec.devices.requests) {
+      int64_t worth = api::resourcev1::kFirstAvailableDeviceRequestMaxSize;
+      for (const auto& alternative : request.first_available) {
+        const std::string name = fmt::format("{}/{}", request.name, alternative.name);
+        if (std::ranges::count(allocation.devices.results, name,
+                               &api::resourcev1::DeviceRequestAllocationResult::request) > 0)
+          score += worth;
+        --worth;
+      }
+    }
+    return score;
+  }
+
+  const PodDevices devices_;
+};
+
 class DynamicResources final : public Plugin {
  public:
   explicit DynamicResources(const PluginContext& context)
       : client_(*context.client),
+        clock_(context.clock),
+        binding_timeout_(context.args.dynamic_resources.binding_timeout),
+        serves_extended_resources_(context.level.has(api::Feature::kDeviceExtensions)),
         claims_(context.informers->informer<ResourceClaim>()),
         slices_(context.informers->informer<api::resourcev1::ResourceSlice>()),
         classes_(context.informers->informer<api::resourcev1::DeviceClass>()) {}
@@ -122,9 +141,9 @@ class DynamicResources final : public Plugin {
   std::string_view name() const override { return "DynamicResources"; }
   uint32_t points() const override {
     return point_bit(Point::kPreEnqueue) | point_bit(Point::kFilter) | point_bit(Point::kPostFilter) |
-           point_bit(Point::kReserve);
+           point_bit(Point::kScore) | point_bit(Point::kReserve);
   }
-  uint32_t changes() const override { return kDevicesChanged | kNodeAdded | kNodeLabels | kPodGone; }
+  uint32_t changes() const override { return kDevicesChanged | kNodeAdded | kNodeAllocatable | kNodeLabels | kPodGone; }
 
   std::optional<std::string> pre_enqueue(const PodInfo& pod) const override {
     const Status found = claims_of(*pod.pod).status();
@@ -133,8 +152,8 @@ class DynamicResources final : public Plugin {
 
   FilterPlan plan_filter(const PodInfo& pod, const Cache&) const override {
     FilterPlan plan;
-    if (pod.pod->spec.resource_claims.empty()) return plan;
-    auto devices = prepare(*pod.pod);
+    if (!needs_devices(pod)) return plan;
+    auto devices = prepare(pod);
     if (devices.ok()) {
       plan.filter = std::make_unique<DynamicResourcesFilter>(std::move(*devices));
     } else if (devices.status().is(Reason::kConflict)) {
@@ -150,41 +169,84 @@ class DynamicResources final : public Plugin {
     const api::corev1::Pod& pod = *filters.pod().pod;
     const auto claims = claims_of(pod);
     if (!claims.ok() || (refusal.plugins & filters.profile().bit_of(name())) == 0) return std::nullopt;
+    if (const ResourceClaimPointer left_over = extended_claim_of(filters.pod())) {
+      warn_unless_ok(remove_claim(*left_over), *left_over);
+      return std::nullopt;
+    }
     for (const ResourceClaimPointer& claim : *claims) {
       const auto& status = claim->status;
       const size_t others = status.reserved_for.size() - (api::is_reserved_for(*claim, pod) ? 1 : 0);
-      if (!status.allocation || !status.allocation->node_selector || others > 0) continue;
+      if (!status.allocation || others > 0) continue;
+      if (!status.allocation->node_selector && binding_wait(*claim, clock_->now(), binding_timeout_).ok()) continue;
       ResourceClaim freed = *claim;
       freed.status = {};
-      if (const Status written = client_.update_status(freed).status(); !written.ok()) {
-        log::warning("Cannot deallocate a ResourceClaim",
-                     {{"claim", client::key_of(claim->metadata)}, {"error", written}});
-      }
+      warn_unless_ok(client_.update_status(freed).status(), *claim);
       break;
     }
     return std::nullopt;
   }
 
+  std::unique_ptr<NodeScorer> plan_score(const PodInfo& pod, const Cache&,
+                                         std::span<const NodeInfo* const>) const override {
+    if (pod.pod->spec.resource_claims.empty()) return nullptr;
+    auto devices = prepare(pod);
+    const auto has_alternatives = [](const ResourceClaimPointer& claim) {
+      return std::ranges::any_of(claim->spec.devices.requests,
+                                 [](const auto& each) { return !each.first_available.empty(); });
+    };
+    if (!devices.ok() || std::ranges::none_of(devices->unallocated, has_alternatives)) return nullptr;
+    return std::make_unique<AlternativesScorer>(std::move(*devices));
+  }
+
   Result<std::unique_ptr<Reservation>> reserve(const PodInfo& pod, const NodeInfo& node, const Cache&) override {
-    if (pod.pod->spec.resource_claims.empty()) return std::unique_ptr<Reservation>();
-    TRY_ASSIGN(const PodDevices devices, prepare(*pod.pod));
-    TRY_ASSIGN(std::vector<AllocationResult> allocations, devices.allocator.allocate(*node.node));
+    if (!needs_devices(pod)) return std::unique_ptr<Reservation>();
+    TRY_ASSIGN(const PodDevices devices, prepare(pod));
+    TRY_ASSIGN(std::vector<AllocationResult> allocations, devices.allocate(node));
     std::vector<ClaimReservation::Entry> entries;
-    for (const ResourceClaimPointer& claim : devices.allocated) {
-      if (!is_available_on(*claim, *node.node))
-        return Status(Reason::kConflict, "resourceclaim not available on the node");
-      entries.push_back({claim, nullptr});
-    }
+    for (const ResourceClaimPointer& claim : devices.allocated) entries.push_back({claim, nullptr});
     for (size_t i = 0; i < allocations.size(); ++i) {
       auto pending = std::make_shared<PendingAllocation>();
       pending->allocation = std::move(allocations[i]);
-      pending_[devices.unallocated[i]->metadata.uid] = pending;
-      entries.push_back({devices.unallocated[i], std::move(pending)});
+      if (i < devices.unallocated.size()) {
+        pending_[devices.unallocated[i]->metadata.uid] = pending;
+        entries.push_back({devices.unallocated[i], std::move(pending)});
+      } else {
+        const ExtendedClaim& extended = devices.plan_for(&node)->extended;
+        pending_[pod.uid()] = pending;
+        entries.push_back({extended.claim, std::move(pending), extended.mappings});
+      }
     }
-    return std::unique_ptr<Reservation>(std::make_unique<ClaimReservation>(client_, pod.pod, std::move(entries)));
+    return std::unique_ptr<Reservation>(std::make_unique<ClaimReservation>(
+        ClaimReservation::Context{client_, &claims_, clock_, binding_timeout_}, pod.pod, std::move(entries)));
   }
 
  private:
+  static void warn_unless_ok(const Status& freed, const ResourceClaim& claim) {
+    if (freed.ok()) return;
+    log::warning("Cannot deallocate a ResourceClaim", {{"claim", client::key_of(claim.metadata)}, {"error", freed}});
+  }
+
+  Status remove_claim(ResourceClaim claim) {
+    if (std::erase(claim.metadata.finalizers, api::resourcev1::kFinalizer) > 0) TRY(client_.update(claim).status());
+    return client_.remove<ResourceClaim>(claim.metadata.namespace_, claim.metadata.name, {.uid = claim.metadata.uid});
+  }
+
+  ClassesByResource extended_classes(const PodInfo& pod) const {
+    return serves_extended_resources_ ? classes_providing(pod.requests, classes_) : ClassesByResource();
+  }
+  bool needs_devices(const PodInfo& pod) const {
+    return !pod.pod->spec.resource_claims.empty() || !extended_classes(pod).empty();
+  }
+
+  /// The claim that an earlier attempt has created for the pod's extended resources.
+  ResourceClaimPointer extended_claim_of(const PodInfo& pod) const {
+    if (pod.requests.scalar.empty()) return nullptr;
+    for (const ResourceClaimPointer& claim : claims_.list(pod.pod->metadata.namespace_)) {
+      if (is_extended_claim_of(*claim, *pod.pod)) return claim;
+    }
+    return nullptr;
+  }
+
   /// The pod has to wait.
   static Status wait_because(std::string why) { return {Reason::kConflict, std::move(why)}; }
 
@@ -224,32 +286,45 @@ class DynamicResources final : public Plugin {
     return {};
   }
 
-  std::set<DeviceId> devices_in_use() const {
-    std::set<DeviceId> used;
+  void add_devices_in_use(DeviceAllocator::Inputs& inputs) const {
+    std::set<std::string> shares;  // An allocation can be both pending and in the informer.
     const auto add = [&](const AllocationResult& allocation) {
       for (const auto& result : allocation.devices.results) {
-        if (!result.admin_access.value_or(false)) used.emplace(result.driver, result.pool, result.device);
+        if (result.admin_access.value_or(false)) continue;
+        DeviceId device{result.driver, result.pool, result.device};
+        if (!result.share_id) {
+          inputs.in_use.insert(std::move(device));
+        } else if (shares.insert(*result.share_id).second) {
+          auto& total = inputs.shared[device];
+          for (const auto& [name, amount] : result.consumed_capacity) total[name] += amount;
+        }
       }
     };
     for (const ResourceClaimPointer& claim : claims_.list()) {
       if (claim->status.allocation) add(*claim->status.allocation);
     }
     for (const auto& [uid, pending] : pending_) add(pending->allocation);
-    return used;
   }
 
   /// Conflict when the pod has to wait for something.
-  Result<PodDevices> prepare(const api::corev1::Pod& pod) const {
+  Result<PodDevices> prepare(const PodInfo& info) const {
+    const api::corev1::Pod& pod = *info.pod;
     // Before the claims are read, so that each allocation is in one of the two.
     std::erase_if(pending_,
                   [&](const auto& each) { return !each.second->binding && each.second->written <= claims_.version(); });
     TRY_ASSIGN(const std::vector<ResourceClaimPointer> claims, claims_of(pod));
     PodDevices devices;
-    DeviceAllocator::Inputs inputs;
+    devices.pod = info.pod;
+    devices.selectors = &selectors_;
+    devices.classes = extended_classes(info);
+    if (pending_.contains(info.uid())) return wait_because("the claim for extended resources is being written");
+    if (extended_claim_of(info)) devices.obstacle = "cannot schedule extended resource claim";
     for (const ResourceClaimPointer& claim : claims) {
       if (claim->status.allocation) {
         const bool full = std::ssize(claim->status.reserved_for) >= api::resourcev1::kResourceClaimReservedForMaxSize;
         if (full && !api::is_reserved_for(*claim, pod)) return wait_because("resourceclaim in use");
+        if (const Status binding = binding_wait(*claim, clock_->now(), binding_timeout_).status(); !binding.ok())
+          devices.obstacle = "resourceclaim not available on the node";
         devices.allocated.push_back(claim);
         continue;
       }
@@ -257,23 +332,25 @@ class DynamicResources final : public Plugin {
         return wait_because(
             fmt::format("resource claim {} is in the process of being allocated", client::key_of(claim->metadata)));
       }
-      TRY(add_classes(*claim, inputs));
+      TRY(add_classes(*claim, devices.inputs));
       devices.unallocated.push_back(claim);
     }
-    if (devices.unallocated.empty()) return devices;
-    inputs.claims = devices.unallocated;
-    inputs.slices = slices_.list();
-    inputs.in_use = devices_in_use();
-    TRY_ASSIGN(devices.allocator, DeviceAllocator::create(std::move(inputs), selectors_));
+    if (devices.unallocated.empty() && devices.classes.empty()) return devices;
+    devices.inputs.slices = slices_.list();
+    add_devices_in_use(devices.inputs);
+    TRY(devices.plan_for(nullptr).status());
     return devices;
   }
 
   client::Client client_;
+  const std::shared_ptr<Clock> clock_;
+  const Duration binding_timeout_;
+  const bool serves_extended_resources_;
   client::Informer<ResourceClaim>& claims_;
   client::Informer<api::resourcev1::ResourceSlice>& slices_;
   client::Informer<api::resourcev1::DeviceClass>& classes_;
   // The scheduling thread's.
-  mutable std::map<std::string, PendingPointer> pending_;  ///< By the claim's uid.
+  mutable std::map<std::string, PendingPointer> pending_;  ///< By the claim's uid, or the pod's for a new claim.
   mutable SelectorCache selectors_;
 };
 

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <iterator>
 
+#include "scheduler/plugins/extended_resources.h"
 #include "scheduler/plugins/plugins.h"
 
 namespace trireme::scheduler::plugins {
@@ -22,13 +23,14 @@ bool ignored(const FitArgs& args, const std::string& name) {
 }
 
 /// Whether a node with nothing on it could take the pod.
-bool fits_empty(const Resources& wanted, const Resources& allocatable, const FitArgs& args) {
+bool fits_empty(const Resources& wanted, const Resources& allocatable, const FitArgs& args,
+                const ClassesByResource& classes) {
   if (allocatable.pods < 1 || wanted.milli_cpu > allocatable.milli_cpu || wanted.memory > allocatable.memory ||
       wanted.ephemeral_storage > allocatable.ephemeral_storage) {
     return false;
   }
   for (const auto& [name, value] : wanted.scalar) {
-    if (value > amount(allocatable.scalar, name) && !ignored(args, name)) return false;
+    if (value > amount(allocatable.scalar, name) && !ignored(args, name) && !classes.contains(name)) return false;
   }
   return true;
 }
@@ -59,8 +61,9 @@ bool frees(const Resources& wanted, const Resources& before, const Resources& af
 
 class NodeResourcesFitFilter final : public NodeFilter {
  public:
-  NodeResourcesFitFilter(const PodInfo& pod, const FitArgs& args) : wanted_(pod.requests), args_(args) {}
-  bool local() const override { return true; }
+  NodeResourcesFitFilter(const PodInfo& pod, const FitArgs& args, ClassesByResource classes)
+      : wanted_(pod.requests), args_(args), classes_(std::move(classes)) {}
+  bool local() const override { return classes_.empty(); }
 
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
     Fit fit = Fit::kFits;
@@ -80,8 +83,9 @@ class NodeResourcesFitFilter final : public NodeFilter {
     compare("memory", wanted_.memory, allocatable.memory, requested.memory);
     compare("ephemeral-storage", wanted_.ephemeral_storage, allocatable.ephemeral_storage, requested.ephemeral_storage);
     for (const auto& [name, wanted] : wanted_.scalar) {
-      if (!ignored(args_, name))
-        compare(name, wanted, amount(allocatable.scalar, name), amount(requested.scalar, name));
+      const int64_t offered = amount(allocatable.scalar, name);
+      const bool from_devices = offered == 0 && classes_.contains(name);
+      if (!from_devices && !ignored(args_, name)) compare(name, wanted, offered, amount(requested.scalar, name));
     }
     return fit;
   }
@@ -89,6 +93,7 @@ class NodeResourcesFitFilter final : public NodeFilter {
  private:
   const Resources& wanted_;
   const FitArgs& args_;
+  const ClassesByResource classes_;
 };
 
 /// The weighted mean of what the strategy gives for each resource.
@@ -168,35 +173,43 @@ class NodeResourcesFitScorer final : public NodeScorer {
 
 class NodeResourcesFit final : public Plugin {
  public:
-  explicit NodeResourcesFit(FitArgs args) : args_(std::move(args)) {}
+  NodeResourcesFit(FitArgs args, const DeviceClassInformer* classes) : args_(std::move(args)), classes_(classes) {}
   std::string_view name() const override { return "NodeResourcesFit"; }
   uint32_t points() const override { return point_bit(Point::kFilter) | point_bit(Point::kScore); }
   FilterPlan plan_filter(const PodInfo& pod, const Cache&) const override {
-    return {std::make_unique<NodeResourcesFitFilter>(pod, args_), {}};
+    return {std::make_unique<NodeResourcesFitFilter>(pod, args_, classes_of(pod)), {}};
   }
   std::unique_ptr<NodeScorer> plan_score(const PodInfo& pod, const Cache&,
                                          std::span<const NodeInfo* const>) const override {
     return std::make_unique<NodeResourcesFitScorer>(pod, args_);
   }
   uint32_t changes() const override {
-    return kNodeAdded | kNodeAllocatable | kPodGone | kPodScaledDown | kOwnScaledDown;
+    return kNodeAdded | kNodeAllocatable | kPodGone | kPodScaledDown | kOwnScaledDown | kDevicesChanged;
   }
   bool may_help(const PodInfo& pod, const ClusterChange& change, const Cache&) const override {
+    if (change.kinds == kDevicesChanged) return !classes_of(pod).empty();
     if (change.kinds & kPodScaledDown) {
       return !change.pod_before || frees(pod.requests, change.pod_before->requests, change.pod->requests);
     }
     if (!change.node) return true;
     const Resources now = resources_of(change.node->status.allocatable);
-    if (!fits_empty(pod.requests, now, args_)) return false;
+    if (!fits_empty(pod.requests, now, args_, classes_of(pod))) return false;
     return !change.node_before || offers_more(pod.requests, resources_of(change.node_before->status.allocatable), now);
   }
 
  private:
+  ClassesByResource classes_of(const PodInfo& pod) const {
+    return classes_ != nullptr ? classes_providing(pod.requests, *classes_) : ClassesByResource();
+  }
+
   FitArgs args_;
+  const DeviceClassInformer* classes_;
 };
 
 }  // namespace
 
-std::shared_ptr<Plugin> node_resources_fit(const FitArgs& args) { return std::make_shared<NodeResourcesFit>(args); }
+std::shared_ptr<Plugin> node_resources_fit(const FitArgs& args, const DeviceClassInformer* classes) {
+  return std::make_shared<NodeResourcesFit>(args, classes);
+}
 
 }  // namespace trireme::scheduler::plugins

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "api/types/resourcev1.h"
 #include "scheduler/registry.h"
 
 /// The built-in plugins; each is documented by its namesake in
@@ -10,10 +11,13 @@ namespace trireme::scheduler::plugins {
 
 std::shared_ptr<Plugin> node_unschedulable();
 std::shared_ptr<Plugin> node_name();
-std::shared_ptr<Plugin> taint_toleration();
+std::shared_ptr<Plugin> taint_toleration(const api::Level& level = {});
 std::shared_ptr<Plugin> node_affinity(const NodeAffinityArgs& args = {});
 std::shared_ptr<Plugin> node_ports();
-std::shared_ptr<Plugin> node_resources_fit(const FitArgs& args = {});
+using DeviceClassInformer = client::Informer<api::resourcev1::DeviceClass>;
+/// An extended resource that one of `classes` provides is left to `dynamic_resources` on nodes that lack it.
+std::shared_ptr<Plugin> node_resources_fit(const FitArgs& args = {}, const DeviceClassInformer* classes = nullptr);
+std::shared_ptr<Plugin> node_declared_features();
 std::shared_ptr<Plugin> node_resources_balanced_allocation(const BalancedAllocationArgs& args = {});
 std::shared_ptr<Plugin> pod_topology_spread(const TopologySpreadArgs& args = {});
 std::shared_ptr<Plugin> inter_pod_affinity(const InterPodAffinityArgs& args = {});

@@ -48,7 +48,7 @@ TEST(TaintToleration, RefusesUntoleratedHardTaints) {
   Cluster cluster;
   cluster.cache.set_node(make_node(
       "n", "{}", "{taints: [{key: soft, effect: PreferNoSchedule}, {key: a, value: b, effect: NoSchedule}]}"));
-  const std::string refusal = "node(s) had untolerated taint {a: b}";
+  const std::string refusal = "node(s) had untolerated taint(s)";
   check(cluster, *plugins::taint_toleration(),
         {{"no toleration", "{}", refusal},
          {"equal", "{tolerations: [{key: a, operator: Equal, value: b, effect: NoSchedule}]}", ""},

@@ -12,12 +12,14 @@ using api::corev1::Toleration;
 
 class TaintTolerationFilter final : public NodeFilter {
  public:
-  explicit TaintTolerationFilter(const PodInfo& pod) : tolerations_(pod.pod->spec.tolerations) {}
+  TaintTolerationFilter(const PodInfo& pod, bool names_taint)
+      : tolerations_(pod.pod->spec.tolerations), names_taint_(names_taint) {}
   bool local() const override { return true; }
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
     for (const Taint& taint : node.hard_taints) {
       if (tolerates(tolerations_, taint)) continue;
-      reasons.push_back(fmt::format("node(s) had untolerated taint {{{}: {}}}", taint.key, taint.value));
+      reasons.push_back(names_taint_ ? fmt::format("node(s) had untolerated taint {{{}: {}}}", taint.key, taint.value)
+                                     : "node(s) had untolerated taint(s)");
       return Fit::kUnresolvable;
     }
     return Fit::kFits;
@@ -25,6 +27,7 @@ class TaintTolerationFilter final : public NodeFilter {
 
  private:
   const std::vector<Toleration>& tolerations_;
+  const bool names_taint_;
 };
 
 /// Fewer untolerated soft taints are better.
@@ -51,10 +54,11 @@ class TaintTolerationScorer final : public NodeScorer {
 
 class TaintToleration final : public Plugin {
  public:
+  explicit TaintToleration(const api::Level& level) : names_taints_(!level.has(api::Feature::kUnnamedTaints)) {}
   std::string_view name() const override { return "TaintToleration"; }
   uint32_t points() const override { return point_bit(Point::kFilter) | point_bit(Point::kScore); }
   FilterPlan plan_filter(const PodInfo& pod, const Cache&) const override {
-    return {std::make_unique<TaintTolerationFilter>(pod), {}};
+    return {std::make_unique<TaintTolerationFilter>(pod, names_taints_), {}};
   }
   std::unique_ptr<NodeScorer> plan_score(const PodInfo& pod, const Cache&,
                                          std::span<const NodeInfo* const> feasible) const override {
@@ -73,10 +77,13 @@ class TaintToleration final : public Plugin {
     };
     return !kept_away(*change.node) && (!change.node_before || kept_away(*change.node_before));
   }
+
+ private:
+  const bool names_taints_;
 };
 
 }  // namespace
 
-std::shared_ptr<Plugin> taint_toleration() { return std::make_shared<TaintToleration>(); }
+std::shared_ptr<Plugin> taint_toleration(const api::Level& level) { return std::make_shared<TaintToleration>(level); }
 
 }  // namespace trireme::scheduler::plugins
