@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <set>
 
 #include "api/custom_resource.h"
 #include "api/types/apidiscoveryv2.h"
+#include "api/value.h"
 #include "client/escape.h"
 
 namespace trireme::client {
@@ -80,6 +82,17 @@ Status add_plain(RawClient& client, const std::string& group, const std::string&
 bool is_aggregated(const std::string& body) { return body.find("\"APIGroupDiscoveryList\"") != std::string::npos; }
 
 }  // namespace
+
+Result<api::Level> served_level(RawClient& client, std::stop_token stop) {
+  TRY_ASSIGN(const std::string body, client.get_path("/version", std::move(stop)));
+  TRY_ASSIGN(const api::Value version, api::parse_value(body));
+  std::string_view minor = version.text_at({"emulationMinor"});
+  if (minor.empty()) minor = version.text_at({"minor"});
+  api::Level level;
+  std::from_chars(minor.data(), minor.data() + minor.size(), level.minor);
+  level.minor = std::clamp(level.minor, api::Level::kOldest, api::Level::kNewest);
+  return level;
+}
 
 Result<DiscoveredResources> discover(RawClient& client, std::stop_token stop) {
   DiscoveredResources out;

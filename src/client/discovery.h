@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/scheme.h"
 #include "client/client.h"
 
@@ -22,6 +23,9 @@ struct DiscoveredResources {
 /// Asks the server's aggregated discovery (two requests); the plain one where that is not served.
 /// https://kubernetes.io/docs/concepts/overview/kubernetes-api/#aggregated-discovery
 Result<DiscoveredResources> discover(RawClient& client, std::stop_token stop = {});
+
+/// The release whose API the server serves, or the nearest that this program knows.
+Result<api::Level> served_level(RawClient& client, std::stop_token stop = {});
 
 /// A resource that is not built in, as everybody in this process knows it: one for each kind, so that informers of it
 /// can be shared. Short names and categories are for people, and subresources do not change what a watch shows: all are

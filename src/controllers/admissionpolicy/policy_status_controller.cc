@@ -108,7 +108,7 @@ PolicyStatusController::PolicyStatusController(const ControllerContext& context)
 Result<Outcome> PolicyStatusController::reconcile(const std::string& key) {
   const auto policy = policies_.get("", key);
   if (!policy || policy->status.observed_generation >= policy->metadata.generation) return Outcome::done();
-  TRY_ASSIGN(const KindTypes kinds, matched_kinds(client(), *policy));
+  TRY_ASSIGN(const KindTypes kinds, matched_kinds(shared_client(), *policy));
   Policy checked = *policy;
   checked.status.observed_generation = policy->metadata.generation;
   checked.status.type_checking.ensure().expression_warnings = type_warnings(*policy, kinds);

@@ -300,6 +300,7 @@ Status DeploymentController::Pass::clean_up() {
 }
 
 Result<Outcome> DeploymentController::Pass::write_status(api::appsv1::DeploymentStatus status) {
+  if (!controller_.context().options.level.has(api::Feature::kTerminatingReplicas)) status.terminating_replicas.reset();
   if (!api::validation::semantic_equal(deployment_.status, status)) {
     deployment_.status = std::move(status);
     TRY(update_status());

@@ -127,9 +127,11 @@ DeploymentStatus count_status(const Deployment& deployment, const Sets& sets, Wa
   status.conditions = deployment.status.conditions;
   status.replicas = actual_replicas(all);
   if (sets.current) status.updated_replicas = sets.current->status.replicas;
+  status.terminating_replicas = 0;
   for (const SetPointer& set : all) {
     status.ready_replicas += set->status.ready_replicas;
     status.available_replicas += set->status.available_replicas;
+    status.terminating_replicas = *status.terminating_replicas + set->status.terminating_replicas.value_or(0);
   }
   // While scaling down there can be more available than asked for.
   status.unavailable_replicas = std::max(wanted_replicas(all) - status.available_replicas, 0);

@@ -170,6 +170,7 @@ Result<Outcome> JobController::sync_job(const Job& job, JobMemory& memory, JobMe
     } else if (manage && is_suspended(sync.job.spec)) {
       if (set_condition(status, kJobSuspended, api::corev1::kConditionTrue, "JobSuspended", "Job suspended", now)) {
         turned = "Suspended";
+        if (context().options.level.has(api::Feature::kMutableSuspendedJobs)) status.start_time.reset();
       }
     } else if (manage &&
                set_condition(status, kJobSuspended, api::corev1::kConditionFalse, "JobResumed", "Job resumed", now)) {
@@ -266,8 +267,10 @@ Status JobController::remove_finalizer(const Pod& pod) {
   if (done.is(Reason::kNotFound)) return {};
   if (done.is(Reason::kInvalid) || done.is(Reason::kConflict)) {
     // Perhaps the name is another pod's by now.
-    const Result<Pod> there = client().get<Pod>(meta.namespace_, meta.name);
-    if (there.status().is(Reason::kNotFound) || (there.ok() && there->metadata.uid != meta.uid)) return {};
+    // The controller's role may list pods, but not get them.
+    const auto there =
+        client().list<Pod, api::corev1::PodList>(meta.namespace_, {.field_selector = "metadata.name=" + meta.name});
+    if (there.ok() && (there->items.empty() || there->items.front().metadata.uid != meta.uid)) return {};
   }
   return done;
 }

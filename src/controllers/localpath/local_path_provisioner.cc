@@ -160,10 +160,10 @@ void LocalPathProvisioner::begin() { enqueue(std::string(kClassKey)); }
 Result<Outcome> LocalPathProvisioner::reconcile(const std::string& key) {
   Status status;
   if (key == kClassKey) {
-    status = install_class();
+    status = context().options.local_path ? install_class() : remove_class();
   } else if (const auto claim_key = kClaimKey.name_in(key)) {
     const ClaimPointer claim = claims_.get(*claim_key);
-    if (claim && waits(*claim)) status = provision(*claim);
+    if (claim && waits(*claim) && context().options.local_path) status = provision(*claim);
   } else if (const auto volume_name = kVolumeKey.name_in(key)) {
     const VolumePointer volume = volumes_.get(*volume_name);
     if (volume && is_finalizer_wrong(*volume)) {
@@ -203,6 +203,17 @@ Status LocalPathProvisioner::install_class() {
   record.metadata.name = kAddonsMap;
   record.data[kAddonsKey] = "installed";
   return (present ? client().update(record) : client().create(record)).status();
+}
+
+/// Volumes keep their data, and are still deleted with their claims. Switched on again, it installs the class again.
+Status LocalPathProvisioner::remove_class() {
+  const ClassPointer own = classes_.get("", api::kLocalPathClass);
+  if (!own || api::provisioner_of(*own) != api::kLocalPathProvisioner) return {};
+  Result<ConfigMap> record = client().get<ConfigMap>(kAddonsNamespace, kAddonsMap);
+  if (!record.status().is(Reason::kNotFound)) TRY(record.status());
+  if (record.ok() && record->data.erase(kAddonsKey) > 0) TRY(client().update(*record).status());
+  const Status removed = client().remove<StorageClass>("", api::kLocalPathClass, {.uid = own->metadata.uid});
+  return removed.is(Reason::kNotFound) ? Status() : removed;
 }
 
 Status LocalPathProvisioner::replace_class(ConfigMap record) {

@@ -32,6 +32,7 @@ class LocalPathProvisioner final : public Controller {
   using StorageClass = api::storagev1::StorageClass;
 
   Status install_class();
+  Status remove_class();
   /// The class as earlier versions made it has a provisioner's name that Rancher's manifest cannot be applied to, and
   /// only a new object can have another. `record`: the config map, which keeps the new class until it is created.
   Status replace_class(api::corev1::ConfigMap record);

@@ -33,6 +33,19 @@ std::string metric_text(const autoscaling::MetricIdentifier& metric) {
   return fmt::format("{}({})", metric.name, selector);
 }
 
+/// An autoscaler's own tolerances replace the cluster's.
+CalculatorOptions options_for(const autoscaling::HorizontalPodAutoscaler& hpa, CalculatorOptions options) {
+  constexpr double kMilli = 1000;
+  const auto take = [&](const auto& rules, double& tolerance) {
+    if (rules && rules->tolerance) tolerance = static_cast<double>(rules->tolerance->milli_value()) / kMilli;
+  };
+  if (hpa.spec.behavior) {
+    take(hpa.spec.behavior->scale_down, options.tolerance.down);
+    take(hpa.spec.behavior->scale_up, options.tolerance.up);
+  }
+  return options;
+}
+
 }  // namespace
 
 HorizontalController::HorizontalController(const ControllerContext& context)
@@ -42,9 +55,10 @@ HorizontalController::HorizontalController(const ControllerContext& context)
       pods_(context.informers->informer<corev1::Pod>()),
       events_(context.events->recorder("horizontal-pod-autoscaler")),
       metrics_(context.client),
-      calculator_{context.options.horizontal_pod_autoscaler_tolerance,
-                  context.options.horizontal_pod_autoscaler_cpu_initialization_period,
-                  context.options.horizontal_pod_autoscaler_initial_readiness_delay} {
+      calculator_{
+          {context.options.horizontal_pod_autoscaler_tolerance, context.options.horizontal_pod_autoscaler_tolerance},
+          context.options.horizontal_pod_autoscaler_cpu_initialization_period,
+          context.options.horizontal_pod_autoscaler_initial_readiness_delay} {
   autoscalers_.add_handler([this](const AutoscalerPointer& before, const AutoscalerPointer& after) {
     if (before && after && encoded(before->spec) == encoded(after->spec)) return;
     enqueue(client::key_of(after ? after->metadata : before->metadata));
@@ -143,7 +157,8 @@ Status HorizontalController::resource_metric(const Pass& pass, std::string_view 
     if (!metrics.ok()) {
       return metrics.status().with_context(fmt::format("unable to get metrics for resource {}", resource));
     }
-    const ReplicaQuestion question{pass.scale.spec.replicas, pass.pods, clock().now(), calculator_};
+    const ReplicaQuestion question{pass.scale.spec.replicas, pass.pods, clock().now(),
+                                   options_for(pass.hpa, calculator_)};
     if (average) {
       return average_replicas(question, std::move(*metrics), target.average_value->milli_value(), resource);
     }
@@ -167,7 +182,8 @@ Status HorizontalController::shared_metric(const Pass& pass, int64_t usage, cons
                                            autoscaling::MetricValueStatus& current) {
   if (target.average_value) {
     const ReplicaProposal proposal =
-        shared_replicas(pass.scale.status.replicas, usage, target.average_value->milli_value(), calculator_.tolerance);
+        shared_replicas(pass.scale.status.replicas, usage, target.average_value->milli_value(),
+                        options_for(pass.hpa, calculator_).tolerance);
     out.replicas = proposal.replicas;
     current.average_value = milli(proposal.average);
     return {};
@@ -176,7 +192,8 @@ Status HorizontalController::shared_metric(const Pass& pass, int64_t usage, cons
     return Status::bad_request(
         fmt::format("invalid {} metric source: neither a value target nor an average value target was set", what));
   }
-  const ReplicaQuestion question{pass.scale.spec.replicas, pass.pods, clock().now(), calculator_};
+  const ReplicaQuestion question{pass.scale.spec.replicas, pass.pods, clock().now(),
+                                 options_for(pass.hpa, calculator_)};
   TRY_ASSIGN(const ReplicaProposal proposal, value_replicas(question, usage, target.value->milli_value()));
   out.replicas = proposal.replicas;
   current.value = milli(proposal.average);
@@ -215,7 +232,8 @@ Status HorizontalController::compute_one(const Pass& pass, const MetricSpec& spe
       if (!metrics.ok()) {
         return metrics.status().with_context(fmt::format("unable to get metric {}", spec.pods->metric.name));
       }
-      const ReplicaQuestion question{pass.scale.spec.replicas, pass.pods, clock().now(), calculator_};
+      const ReplicaQuestion question{pass.scale.spec.replicas, pass.pods, clock().now(),
+                                     options_for(pass.hpa, calculator_)};
       const int64_t target = spec.pods->target.average_value.value_or(Quantity()).milli_value();
       TRY_ASSIGN(const ReplicaProposal proposal, average_replicas(question, std::move(*metrics), target, {}));
       out.replicas = proposal.replicas;

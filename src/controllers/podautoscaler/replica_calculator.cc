@@ -22,7 +22,7 @@ int32_t to_replicas(double wanted) {
   return whole >= kMost ? std::numeric_limits<int32_t>::max() : static_cast<int32_t>(whole);
 }
 
-bool within(double ratio, double tolerance) { return std::abs(1.0 - ratio) <= tolerance; }
+bool within(double ratio, Tolerance tolerance) { return 1.0 - tolerance.down <= ratio && ratio <= 1.0 + tolerance.up; }
 
 /// Whether the sample of the pod's cpu says nothing, because the pod was only starting.
 bool is_warming_up(const ReplicaQuestion& question, const Pod& pod, const PodMetric& metric) {
@@ -193,7 +193,7 @@ Result<ReplicaProposal> value_replicas(const ReplicaQuestion& question, int64_t 
   return out;
 }
 
-ReplicaProposal shared_replicas(int32_t existing, int64_t usage, int64_t target, double tolerance) {
+ReplicaProposal shared_replicas(int32_t existing, int64_t usage, int64_t target, Tolerance tolerance) {
   ReplicaProposal out{existing};
   const double ratio = static_cast<double>(usage) / (static_cast<double>(target) * existing);
   // Also where there are none: then the ratio is infinite, or no number at all.

@@ -21,8 +21,14 @@ struct PodMetric {
 };
 using PodMetricMap = std::map<std::string, PodMetric, std::less<>>;  ///< By the pod's name.
 
+/// How far the ratio of usage to target may be below and above 1 without scaling.
+struct Tolerance {
+  double down = 0.1;
+  double up = 0.1;
+};
+
 struct CalculatorOptions {
-  double tolerance = 0.1;
+  Tolerance tolerance;
   Duration cpu_initialization_period = std::chrono::minutes(5);
   Duration initial_readiness_delay = std::chrono::seconds(30);
 };
@@ -51,7 +57,7 @@ Result<ReplicaProposal> average_replicas(const ReplicaQuestion& question, PodMet
 /// Keeps one value, which more pods make smaller, at `target`.
 Result<ReplicaProposal> value_replicas(const ReplicaQuestion& question, int64_t usage, int64_t target);
 /// Keeps one value, divided by the number of pods there are, at `target`.
-ReplicaProposal shared_replicas(int32_t existing, int64_t usage, int64_t target, double tolerance);
+ReplicaProposal shared_replicas(int32_t existing, int64_t usage, int64_t target, Tolerance tolerance);
 
 /// Which pods count how.
 struct PodGroups {

@@ -190,11 +190,13 @@ TEST(ReplicaCalculatorTest, ValuesAndShares) {
   EXPECT_EQ(value_replicas({3, all, kMeasuredAt, {}}, 10'500, 10'000)->replicas, 3);
   EXPECT_EQ(value_replicas({0, {}, kMeasuredAt, {}}, 25'000, 10'000)->replicas, 3);
   EXPECT_FALSE(value_replicas({3, {}, kMeasuredAt, {}}, 20'000, 10'000).ok());
-  EXPECT_EQ(shared_replicas(3, 60'000, 10'000, 0.1).replicas, 6);
-  EXPECT_EQ(shared_replicas(3, 31'000, 10'000, 0.1).replicas, 3);
-  EXPECT_EQ(shared_replicas(3, 31'000, 10'000, 0.1).average, 10'334);
-  EXPECT_EQ(shared_replicas(0, 31'000, 10'000, 0.1).replicas, 4);
-  EXPECT_EQ(shared_replicas(0, 0, 10'000, 0.1).replicas, 0);
+  EXPECT_EQ(shared_replicas(3, 60'000, 10'000, {}).replicas, 6);
+  EXPECT_EQ(shared_replicas(3, 31'000, 10'000, {}).replicas, 3);
+  EXPECT_EQ(shared_replicas(3, 31'000, 10'000, {}).average, 10'334);
+  EXPECT_EQ(shared_replicas(0, 31'000, 10'000, {}).replicas, 4);
+  EXPECT_EQ(shared_replicas(0, 0, 10'000, {}).replicas, 0);
+  EXPECT_EQ(shared_replicas(3, 31'000, 10'000, {.up = 0.01}).replicas, 4);
+  EXPECT_EQ(shared_replicas(3, 20'000, 10'000, {.down = 0.5}).replicas, 3);
 }
 
 }  // namespace

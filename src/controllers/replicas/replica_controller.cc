@@ -111,13 +111,17 @@ Result<Outcome> ReplicaController<T>::reconcile(const std::string& key) {
   const uint64_t cache_version = pods_.version();
   std::vector<PodPointer> candidates = owned_or_orphaned(pods_, object->metadata.uid, object->metadata.namespace_);
   const std::vector<PodPointer> refused = refused_pods(object->metadata.uid, candidates);
+  const auto terminating = std::ranges::count_if(candidates, [&](const PodPointer& pod) {
+    return pod->metadata.deletion_timestamp && !is_finished(*pod) && controller_of(pod->metadata) != nullptr;
+  });
   const auto confirm = [&] { return confirm_alive(this->client(), *object); };
   TRY_ASSIGN(const std::vector<PodPointer> active,
              manager_.claim(owner, std::move(candidates), cache_version, confirm));
   ReplicaManager::Scaling scaling;
   if (!owner.deleting) scaling = manager_.scale(owner, active, refused, [&] { return related(*object); });
   if (!is_present(owners_, *object)) manager_.forget(object->metadata.uid);
-  const ReplicaCounts counts = count_replicas(owner, active, this->clock().now());
+  ReplicaCounts counts = count_replicas(owner, active, this->clock().now());
+  counts.terminating = static_cast<int32_t>(terminating);
   TRY(write_status(*object, counts, scaling));
   if (!scaling.failure.ok()) return scaling.failure;
   if (!scaling.look_again && !counts.next_available) return Outcome::done();
@@ -133,6 +137,10 @@ Status ReplicaController<T>::write_status(T object, const ReplicaCounts& counts,
   object.status.fully_labeled_replicas = counts.fully_labeled;
   object.status.ready_replicas = counts.ready;
   object.status.available_replicas = counts.available;
+  if constexpr (std::same_as<T, api::appsv1::ReplicaSet>) {
+    if (this->context().options.level.has(api::Feature::kTerminatingReplicas))
+      object.status.terminating_replicas = counts.terminating;
+  }
   object.status.observed_generation = object.metadata.generation;
   set_failure_condition(object, scaling, this->clock().now());
   if (api::validation::semantic_equal(before, object.status)) return {};

@@ -46,6 +46,7 @@ struct ReplicaCounts {
   int32_t ready = 0;
   int32_t available = 0;
   std::optional<Duration> next_available;  ///< When the next ready pod becomes available, if one will.
+  int32_t terminating = 0;
   bool operator==(const ReplicaCounts&) const = default;
 };
 ReplicaCounts count_replicas(const ReplicaOwner& owner, std::span<const PodPointer> active, WallTime now);

@@ -27,7 +27,7 @@ bool is_done(const api::corev1::Pod& pod) {
 /// The keys of the claims that the pod uses, as far as their names are known.
 std::vector<std::string> claim_keys(const api::corev1::Pod& pod) {
   std::vector<std::string> keys;
-  for (const auto& entry : pod.spec.resource_claims) {
+  for (const auto& entry : api::claim_entries(pod)) {
     const std::string name = api::resource_claim_name(pod, entry).value_or("");
     if (!name.empty()) keys.push_back(fmt::format("{}/{}", pod.metadata.namespace_, name));
   }
@@ -66,7 +66,7 @@ ResourceClaimController::ResourceClaimController(const ControllerContext& contex
 }
 
 void ResourceClaimController::on_pod(const Pod& pod, bool deleted) {
-  if (pod.spec.resource_claims.empty()) return;
+  if (pod.spec.resource_claims.empty() && !pod.status.extended_resource_claim_status) return;
   if (!deleted && !is_done(pod)) return enqueue(std::string(kClaimOfPod) + client::key_of(pod.metadata));
   for (const std::string& key : claim_keys(pod)) enqueue(std::string(kClaimItself) + key);
 }
@@ -133,7 +133,7 @@ Result<std::string> ResourceClaimController::ensure_claim(const Pod& pod, const 
   claim.metadata.labels = pattern->spec.metadata.labels;
   claim.metadata.annotations = pattern->spec.metadata.annotations;
   claim.metadata.annotations[api::resourcev1::kPodResourceClaimAnnotation] = entry.name;
-  claim.metadata.owner_references.push_back(controller_reference(client::reference_to(pod)));
+  claim.metadata.owner_references.push_back(api::claim_owner(pod));
   claim.spec = pattern->spec.spec;
   TRY_ASSIGN(claim, client().create(claim));
   return claim.metadata.name;
@@ -164,7 +164,7 @@ Status ResourceClaimController::sync_claim(Claim claim) {
   const bool frees = held && alive.empty() && (released || claim.metadata.deletion_timestamp);
   if (released || (frees && claim.status.allocation)) {
     claim.status.reserved_for = alive;
-    if (frees) claim.status.allocation.reset();
+    if (frees) claim.status = {};
     TRY_ASSIGN(claim, client().update_status(claim));
   }
   if (frees) TRY(set_finalizer(client(), claim, api::resourcev1::kFinalizer, false));

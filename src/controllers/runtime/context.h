@@ -1,6 +1,8 @@
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 
 #include "base/clock.h"
 #include "base/task_pool.h"
@@ -29,6 +31,10 @@ struct ControllerContext {
   std::shared_ptr<TaskPool> workers = std::make_shared<TaskPool>(TaskPool::kUnlimited, "controllers");
   /// Takes the place of the authority and keys in `options` where these can change; null: they stay.
   std::shared_ptr<Credentials> credentials = {};
+  /// A client that acts as this service account of kube-system. Null: all controllers use `client`.
+  std::function<client::Client(std::string_view account)> connect_as = {};
+  /// The manager's own client, where `client` is that of a controller's service account.
+  std::optional<client::Client> shared_client = {};
 };
 
 /// Those of `context`, or ones that never change, made from its options.

@@ -54,6 +54,8 @@ class Controller {
 
  protected:
   client::Client& client() { return context_.client; }
+  /// For reads that upstream's controller makes from an informer, and its role therefore does not allow.
+  client::Client& shared_client() { return context_.shared_client ? *context_.shared_client : context_.client; }
   Clock& clock() { return *context_.clock; }
   const ControllerContext& context() const { return context_; }
 

@@ -1,6 +1,7 @@
 #include "controllers/runtime/manager.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "base/metrics.h"
@@ -41,7 +42,12 @@ Result<std::vector<const ControllerDescriptor*>> select_controllers(std::span<co
 
 Manager::~Manager() { stop(); }
 
-void Manager::add(const ControllerDescriptor& descriptor) { controllers_.push_back(descriptor.make(context_)); }
+void Manager::add(const ControllerDescriptor& descriptor) {
+  ControllerContext own = context_;
+  if (context_.connect_as && !descriptor.account.empty())
+    own.shared_client = std::exchange(own.client, context_.connect_as(descriptor.account));
+  controllers_.push_back(descriptor.make(own));
+}
 
 Status Manager::start(std::stop_token stop) {
   context_.informers->start();

@@ -17,6 +17,7 @@ struct ControllerDescriptor {
   std::string_view name;   ///< As in --controllers: "namespace-controller".
   std::string_view alias;  ///< The name before 1.28, still accepted: "namespace".
   std::function<std::unique_ptr<Controller>(const ControllerContext&)> make;
+  std::string_view account = {};  ///< Upstream's service account for it; empty: it acts as the manager.
 };
 
 /// Which controllers `--controllers` selects: "*" all, "name" this one, "-name" not this one; the first match counts.

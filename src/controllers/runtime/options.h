@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "api/level.h"
 #include "base/clock.h"
 
 namespace trireme::controllers {
@@ -11,6 +12,10 @@ namespace trireme::controllers {
 /// https://kubernetes.io/docs/reference/command-line-tools-reference/kube-controller-manager/
 struct ControllerOptions {
   std::string root_ca_pem;  ///< Published to every namespace as kube-root-ca.crt (--root-ca-file).
+  api::Level level{};       ///< The API server's.
+  /// A built-in that is switched off (--disable) only removes what it has created.
+  bool load_balancer = true;
+  bool local_path = true;
 
   // Workers: how many keys of a controller are worked on at the same time.
   int concurrent_rc_syncs = 5;

@@ -83,7 +83,7 @@ RootCaPublisher::RootCaPublisher(const ControllerContext& context)
 Status RootCaPublisher::publish(const std::string& ns) {
   const auto credentials = credentials_->get();
   const std::string& ca = credentials->root_ca_pem;
-  Result<ConfigMap> found = client().get<ConfigMap>(ns, kRootCaMap);
+  Result<ConfigMap> found = shared_client().get<ConfigMap>(ns, kRootCaMap);
   const bool present = found.ok();
   if (!present && !found.status().is(Reason::kNotFound)) return found.status();
   ConfigMap map = present ? std::move(*found) : ConfigMap();

@@ -20,6 +20,19 @@ namespace {
 
 constexpr std::string_view kServiceIndex = "servicelb-service";
 
+/// How long a service without addresses is left to the controller that has removed them.
+constexpr Duration kYieldTime = std::chrono::minutes(10);
+
+/// The field manager that has written the service's addresses; empty if none has.
+std::string address_manager(const Service& service) {
+  for (const auto& entry : service.metadata.managed_fields) {
+    if (entry.subresource != "status") continue;
+    const api::Value fields = api::parse_value(api::encode_json(entry)).value_or({});
+    if (fields.at_path({"fieldsV1", "f:status", "f:loadBalancer", "f:ingress"}) != nullptr) return entry.manager;
+  }
+  return {};
+}
+
 std::string reserved_ports(const Node& node) {
   return node.metadata.annotations.get(api::kReservedPorts, std::string(api::kDefaultReservedPorts));
 }
@@ -174,14 +187,40 @@ Result<std::vector<std::string>> ServiceLbController::addresses_for(const Servic
   return range_addresses(service, key, ranges_, taken);
 }
 
+Result<std::optional<Duration>> ServiceLbController::must_yield(const Service& service) {
+  // The cache has no field managers, and may lack this controller's last write.
+  TRY_ASSIGN(const Service live, client().get<Service>(service.metadata.namespace_, service.metadata.name));
+  Written& written = written_[client::key_of(service.metadata)];
+  if (written.uid != live.metadata.uid) written = {live.metadata.uid};
+  const bool is_empty = live.status.load_balancer.ingress.empty();
+  const std::string manager = address_manager(live);
+  const bool is_foreign = !is_empty && !manager.empty() && manager != client().raw().user_agent();
+  const Duration now = clock().monotonic();
+  if (is_foreign || (is_empty && written.has_addresses)) {
+    if (!written.yielded && context().options.load_balancer) {
+      events_.warning(client::reference_to(service), "LoadBalancerYielded",
+                      "Another controller writes this service's status, so the built-in load balancer leaves it alone; "
+                      "--disable=load-balancer switches it off for all services");
+    }
+    written.has_addresses = false;
+    written.yielded = now;
+  }
+  if (is_foreign) return std::optional(Duration::zero());
+  if (written.yielded && now < *written.yielded + kYieldTime) return std::optional(*written.yielded + kYieldTime - now);
+  written.yielded.reset();
+  return std::optional<Duration>();
+}
+
 Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
   const auto service = services_.get(key);
   if (!service || !wants_balancer(*service)) {
     // The server itself clears the status of a service that is no load balancer any more.
     given_.erase(key);
+    written_.erase(key);
     return Outcome::done();
   }
-  auto addresses = addresses_for(*service, key);
+  // Switched off, it only removes the addresses that it has given.
+  auto addresses = context().options.load_balancer ? addresses_for(*service, key) : std::vector<std::string>();
   if (!addresses.ok()) {
     events_.warning(client::reference_to(*service), "SyncLoadBalancerFailed",
                     "Error syncing load balancer: " + addresses.status().message());
@@ -191,6 +230,11 @@ Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
   const bool announced = !ranges_.empty() && !addresses->empty() && layer2_;
   const bool was_announced = api::is_announced(*service);
   if (status_addresses(*service) == *addresses && announced == was_announced) return Outcome::done();
+  const auto yield = must_yield(*service);
+  if (!yield.ok() || *yield) given_.erase(key);
+  if (yield.status().is(Reason::kNotFound)) return Outcome::done();
+  TRY(yield.status());
+  if (*yield && !was_announced) return Outcome::again_after(**yield);
   api::Value ingress = api::Value::array();
   for (const std::string& address : *addresses) {
     api::Value one = api::Value::object();
@@ -199,9 +243,10 @@ Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
     ingress.push_back(std::move(one));
   }
   api::Value patch = api::Value::object();
-  patch["status"]["loadBalancer"]["ingress"] = std::move(ingress);
-  if (announced != was_announced) {
-    TRY_ASSIGN(patch["status"]["conditions"], conditions_of(*service, announced, clock().now()));
+  if (!*yield) patch["status"]["loadBalancer"]["ingress"] = std::move(ingress);
+  // Nodes must not answer for the addresses of another controller.
+  if (*yield || announced != was_announced) {
+    TRY_ASSIGN(patch["status"]["conditions"], conditions_of(*service, announced && !*yield, clock().now()));
   }
   const auto patched = client().patch<Service>(service->metadata.namespace_, service->metadata.name,
                                                client::PatchType::kMerge, api::to_json(patch), "status");
@@ -210,7 +255,8 @@ Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
     if (patched.status().is(Reason::kNotFound)) return Outcome::done();
     return patched.status();
   }
-  if (!addresses->empty()) {
+  written_[key].has_addresses = !*yield && !addresses->empty();
+  if (written_[key].has_addresses) {
     events_.normal(client::reference_to(*service), "EnsuredLoadBalancer", "Ensured load balancer");
   }
   return Outcome::done();

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -13,7 +14,8 @@ namespace trireme::controllers {
 
 /// Gives services of type LoadBalancer their addresses, where no cloud does: the nodes' own, at which every node's
 /// proxy serves them, or one of a range that the network brings to the nodes. Services of another loadBalancerClass are
-/// left alone. Keys are those of services; one worker, so that no address is given twice.
+/// left alone, and so is one whose status another controller writes. Keys are those of services; one worker, so that no
+/// address is given twice.
 class ServiceLbController final : public Controller {
  public:
   explicit ServiceLbController(const ControllerContext& context);
@@ -24,6 +26,9 @@ class ServiceLbController final : public Controller {
   Result<std::vector<std::string>> addresses_for(const Service& service, const std::string& key);
   Result<std::vector<std::string>> addresses_of_nodes(const Service& service, const std::string& key);
   void enqueue_all();
+  /// Asks the server whether another controller maintains the service's addresses; nothing when it does not. Else the
+  /// time after which to look again, or zero for the next change.
+  Result<std::optional<Duration>> must_yield(const Service& service);
 
   client::Informer<Service>& services_;
   client::Informer<api::corev1::Node>& nodes_;
@@ -34,6 +39,12 @@ class ServiceLbController final : public Controller {
   Status bad_ranges_;
   /// What was written and the cache may not show yet. The worker's own.
   std::map<std::string, std::vector<std::string>> given_;
+  struct Written {
+    std::string uid;
+    bool has_addresses = false;            ///< This controller's last write gave it some.
+    std::optional<Duration> yielded = {};  ///< When another controller was seen to overwrite that.
+  };
+  std::map<std::string, Written> written_;  ///< By key.
 };
 
 }  // namespace trireme::controllers

@@ -195,7 +195,8 @@ void StatefulSetController::Pass::tell(std::string_view verb, const std::string&
   const std::string what = claim.empty() ? "Pod " + pod
                            : status.ok() ? "Claim " + claim + " Pod " + pod
                                          : "Claim " + claim + " for Pod " + pod;
-  const std::string text = fmt::format("{} {} in StatefulSet {}", verb, what, set_.metadata.name);
+  const bool capitalized = controller_.context().options.level.has(api::Feature::kRewordedErrors);
+  const std::string text = fmt::format("{} {} in StatefulSet {}", capitalized ? done : verb, what, set_.metadata.name);
   if (status.ok()) {
     controller_.events_.normal(set_, fmt::format("Successful{}", done),
                                text + (claim.empty() ? " successful" : " success"));

@@ -143,10 +143,10 @@ TEST_F(StatefulSetSuite, PodsComeInOrderAndGoInReverse) {
   const auto events = client().list<Event, EventList>("default");
   ASSERT_TRUE(events.ok());
   EXPECT_TRUE(std::ranges::any_of(events->items, [](const Event& event) {
-    return event.reason == "SuccessfulCreate" && event.message == "create Pod web-0 in StatefulSet web successful";
+    return event.reason == "SuccessfulCreate" && event.message == "Create Pod web-0 in StatefulSet web successful";
   }));
   EXPECT_TRUE(std::ranges::any_of(events->items, [](const Event& event) {
-    return event.reason == "SuccessfulDelete" && event.message == "delete Pod web-2 in StatefulSet web successful";
+    return event.reason == "SuccessfulDelete" && event.message == "Delete Pod web-2 in StatefulSet web successful";
   }));
 }
 
