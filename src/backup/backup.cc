@@ -12,6 +12,7 @@
 #include "backup/key_files.h"
 #include "base/host_name.h"
 #include "base/log.h"
+#include "config/api_level.h"
 #include "config/cluster_record.h"
 #include "config/last_start.h"
 #include "linux/file.h"
@@ -42,6 +43,7 @@ std::string info_json(const BackupInfo& info) {
   value["files"] = api::Value::Array(info.files.begin(), info.files.end());
   if (!info.encryption_config.empty()) value["encryptionConfig"] = info.encryption_config;
   if (!info.etcd_prefix.empty()) value["etcdPrefix"] = info.etcd_prefix;
+  if (!info.api_version.empty()) value["kubernetesApi"] = info.api_version;
   if (!info.cluster_record.empty()) value["clusterRecord"] = info.cluster_record;
   return api::to_json(value) + "\n";
 }
@@ -69,6 +71,7 @@ Result<BackupInfo> parse_info(const std::string& path, const std::string& json) 
   info.host = text("host");
   info.encryption_config = text("encryptionConfig");
   info.etcd_prefix = text("etcdPrefix");
+  info.api_version = text("kubernetesApi");
   info.cluster_record = text("clusterRecord");
   TRY_ASSIGN(info.created, api::Time::parse(text("created")));
   const api::Value* revision = parsed->find("revision");
@@ -137,6 +140,7 @@ Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& sta
   info.host = host_name();
   info.revision = state.revision();
   info.etcd_prefix = etcd_prefix;
+  info.api_version = config::recorded_api_version(folder.data_dir);
   info.cluster_record = linux::read_file(config::cluster_record_file(folder.data_dir)).value_or("");
   auto last = config::read_last_start(folder.last_start_file());
   if (!last.ok() && !last.status().is(Reason::kNotFound)) return last.status();

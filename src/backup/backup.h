@@ -27,6 +27,7 @@ struct BackupInfo {
   std::vector<std::string> files;    ///< Paths of the files that the flags named; "files/0" is the first one's part.
   std::string encryption_config;     ///< Where the keys of the encrypted objects were. The backup does not hold them.
   std::string etcd_prefix;           ///< To which encrypted values are bound; empty for /registry.
+  std::string api_version;           ///< config::recorded_api_version
   std::string cluster_record;        ///< The text of config::cluster_record_file; empty if the folder had none.
 };
 

@@ -11,6 +11,7 @@
 
 #include "backup/key_files.h"
 #include "base/log.h"
+#include "config/api_level.h"
 #include "config/cluster_record.h"
 #include "config/last_start.h"
 #include "linux/file.h"
@@ -83,6 +84,8 @@ Result<Restored> unpack(const std::string& path, const config::DataFolder& fresh
   const BackupInfo& info = restored.summary.info;
   TRY(config::write_last_start(fresh.last_start_file(),
                                {info.state_version, info.command, info.files, etcd, info.encryption_config}));
+  TRY(config::record_api_version(fresh.data_dir,
+                                 info.api_version.empty() ? config::kUnrecordedApiVersion : info.api_version));
   if (!info.cluster_record.empty()) {
     TRY(linux::replace_file(config::cluster_record_file(fresh.data_dir), info.cluster_record));
   }
@@ -97,6 +100,7 @@ Status exchange(const config::DataFolder& folder, const config::DataFolder& fres
                 std::vector<std::string> parts) {
   parts.push_back(folder.last_start_file());
   parts.push_back(config::cluster_record_file(folder.data_dir));
+  parts.push_back(config::api_version_file(folder.data_dir));
   parts.push_back(fmt::format("{}/{}", folder.data_dir, kCopies));
   for (const std::string& each : parts) {
     const std::string relative = each.substr(folder.data_dir.size());

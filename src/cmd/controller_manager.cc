@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "base/text.h"
+#include "client/account_transport.h"
 #include "client/informer_factory.h"
+#include "client/leader_guard.h"
 #include "cmd/commands.h"
 #include "controllers/all.h"
 #include "controllers/runtime/flags.h"
@@ -77,6 +79,9 @@ int controller_manager(const std::vector<std::string>& words) {
   bool collects_garbage = true;
   flags.add("enable-garbage-collector", &collects_garbage, "delete objects whose owners are deleted")
       .in_configz("GarbageCollectorController.EnableGarbageCollector");
+  bool uses_accounts = false;
+  flags.add("use-service-account-credentials", &uses_accounts, "each controller acts as its own service account")
+      .in_configz("KubeCloudShared.UseServiceAccountCredentials");
   std::string cluster_cidr;
   flags.add("cluster-cidr", &cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range")
       .in_configz("KubeCloudShared.ClusterCIDR");
@@ -110,12 +115,25 @@ int controller_manager(const std::vector<std::string>& words) {
     const std::string rules =
         fmt::format("{}{}", collects_garbage ? "" : "-garbagecollector,", fmt::join(selection, ","));
     TRY_ASSIGN(const auto selected, controllers::select_controllers(controllers::all_controllers(), rules));
+    std::shared_ptr<net::Transport> anonymous;
+    if (uses_accounts) {
+      TRY_ASSIGN(anonymous, process::connect_anonymously(options.kubeconfig));
+    }
     const auto configz = [&] { return process::configz(flags, "kubecontrollermanager.config.k8s.io"); };
-    const auto make = [&](const auto& raw, const auto& clock) {
+    const auto make = [&](const process::Term& term) {
+      const auto& [raw, guard, clock, level] = term;
+      controller_options.level = level;
       controllers::ControllerContext context{client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock),
                                              std::make_shared<client::EventBroadcaster>(client::Client(raw), clock),
                                              clock, controller_options};
       context.credentials = credentials;
+      if (anonymous) {
+        context.connect_as = [term, own = guard ? client::guarded_transport(anonymous, guard)
+                                                : anonymous](std::string_view account) {
+          return client::Client(std::make_shared<client::RawClient>(
+              client::account_transport(own, client::Client(term.client), std::string(account), term.clock), kName));
+        };
+      }
       auto manager = std::make_unique<controllers::Manager>(std::move(context));
       for (const auto* descriptor : selected) manager->add(*descriptor);
       return manager;

@@ -12,6 +12,7 @@
 #include "cmd/commands.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
+#include "linux/process.h"
 #include "net/server.h"
 #include "process/component.h"
 
@@ -97,6 +98,9 @@ int envtest(const std::vector<std::string>& words) {
     if (status.ok() && error) status = Status::internal(fmt::format("cannot make {}: {}", link, error.message()));
   }
   if (!status.ok()) return process::fail("trireme", status);
+  // envtest's kubectl wrapper looks for the program in the same folder. One that is there already stays.
+  if (const auto kubectl = linux::find_program("kubectl"))
+    std::filesystem::create_symlink(std::filesystem::absolute(*kubectl), folder + "/kubectl", error);
   fmt::print("export KUBEBUILDER_ASSETS={}\n", std::filesystem::absolute(folder).lexically_normal().string());
   return 0;
 }

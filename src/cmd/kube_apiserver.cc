@@ -79,7 +79,7 @@ FlagSet server_flags(ServerFlags& given) {
             "an AdmissionConfiguration: settings of admission plugins");
   config::add_security_flags(flags, settings.security);
   flags.section("Cluster");
-  flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
+  flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 to 1.35");
   flags.add("feature-gates", &given.feature_gates, "features to switch on or off: ImageVolume=true; others are fixed");
   flags.add("runtime-config", &given.runtime_config,
             "APIs to switch off or on: batch/v1=false, apps/v1/daemonsets=false, api/all=false");

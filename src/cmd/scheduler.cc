@@ -71,7 +71,9 @@ int scheduler(const std::vector<std::string>& words) {
 
   Status status = process::run_until_signal([&](std::stop_token stop) {
     const auto configz = [&] { return trireme::scheduler::configz(config); };
-    const auto make = [&](const auto& raw, const auto& clock) {
+    const auto make = [&](const process::Term& term) {
+      const auto& [raw, guard, clock, level] = term;
+      scheduler_options.level = level;
       return trireme::scheduler::Scheduler::create(
           {client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock),
            std::make_shared<client::EventBroadcaster>(client::Client(raw), clock), clock, scheduler_options});

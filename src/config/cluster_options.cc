@@ -28,6 +28,27 @@ std::string default_node_name() {
   return result.empty() ? "node" : result;
 }
 
+/// By BuiltIn: the name, and k3s's.
+constexpr std::pair<std::string_view, std::string_view> kBuiltInNames[] = {{"dns", "coredns"},
+                                                                           {"ingress", "traefik"},
+                                                                           {"load-balancer", "servicelb"},
+                                                                           {"local-path", "local-storage"},
+                                                                           {"metrics", "metrics-server"},
+                                                                           {"network-policy", "network-policy"},
+                                                                           {"overlay", "flannel"},
+                                                                           {"proxy", "kube-proxy"}};
+
+Status check_disabled(const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    if (std::ranges::any_of(kBuiltInNames, [&](const auto& each) { return name == each.first || name == each.second; }))
+      continue;
+    std::vector<std::string_view> known;
+    for (const auto& each : kBuiltInNames) known.push_back(each.first);
+    return Status::bad_request(fmt::format("flag --disable: \"{}\" is not one of {}", name, fmt::join(known, ", ")));
+  }
+  return {};
+}
+
 Status check_port(std::string_view flag, int port) {
   if (port >= 0 && port <= 65535) return {};
   return Status::bad_request(fmt::format("flag --{}: {} is no port number", flag, port));
@@ -124,8 +145,8 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
             "how pods of different machines reach each other: vxlan, host-gw, the path of a flannel net-conf.json, or "
             "none: a network plugin that is configured in /etc/cni/net.d (default: vxlan, or as the cluster has it)");
   flags.add("cni-bin-dir", &options.cni_bin_dir,
-            "folder of the CNI plugins' programs (default: /usr/lib/cni, or /opt/cni/bin where that has none); for the "
-            "containerd that is started here");
+            "folder of the CNI plugins' programs, for the containerd that is started here (default: /opt/cni/bin in a "
+            "new default installation, else /usr/lib/cni if it has them)");
   flags.add("iptables-forward-rules", &options.iptables_forward_rules,
             "let packets of pods pass iptables' chain FORWARD, also where another program makes it drop");
   flags.add("registry-mirror", &options.registry_mirrors, "HOST=URL: ask URL before HOST for images; may be repeated");
@@ -138,6 +159,9 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
   flags.add("dns-upstream", &options.dns_upstreams, "ask these DNS servers instead of --resolv-conf's");
   flags.add("dns-stub-domain", &options.dns_stub_domains,
             "DOMAIN=ADDRESS[,ADDRESS]: ask these DNS servers for names of DOMAIN; may be repeated");
+  flags.add("disable", &options.disabled,
+            "built-in add-ons that do not run: dns, ingress, load-balancer, local-path, metrics, network-policy, "
+            "overlay, proxy; nodes follow their server");
   flags.add("ingress", &options.ingress, "serve Ingresses on this node, with nginx");
   flags.add("ingress-http-port", &options.ingress_http_port, "port of the ingress for HTTP");
   flags.add("ingress-https-port", &options.ingress_https_port, "port of the ingress for HTTPS");
@@ -160,7 +184,9 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
   flags.add("cluster-cidr", &options.cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range");
   flags.add("service-cluster-ip-range", &options.service_cidr,
             "addresses of services: a range, or one of each family with a comma between them");
-  flags.add("emulated-version", &options.emulated_version, "serve the API of an older Kubernetes: 1.32 or 1.33");
+  flags.add(
+      "emulated-version", &options.emulated_version,
+      "serve the API of this Kubernetes release, 1.32 to 1.36 (default: the highest that the cluster has served)");
   flags.add("feature-gates", &options.feature_gates,
             "features to switch on or off: ImageVolume=true; others are fixed");
   flags.add("token-auth-file", &options.token_auth_file, "file with static bearer tokens");
@@ -199,6 +225,11 @@ Status complete(ClusterOptions& options) {
   if (options.node_name.empty()) options.node_name = recorded_node_name(options.data_dir);
   if (options.node_name.empty()) options.node_name = default_node_name();
   use_recorded_settings(options);
+  TRY(check_disabled(options.disabled));
+  if (!options.runs(BuiltIn::kOverlay)) options.network = "none";
+  options.ingress = options.ingress && options.runs(BuiltIn::kIngress);
+  options.controller_options.load_balancer = options.runs(BuiltIn::kLoadBalancer);
+  options.controller_options.local_path = options.runs(BuiltIn::kLocalPath);
   if (options.node_ip.empty()) {
     options.follow_addresses = true;
     options.node_ip = fmt::format("{}", fmt::join(linux::own_addresses(), ","));
@@ -239,6 +270,17 @@ Status check_node_name(std::string_view name) {
   if (api::is_dns1123_subdomain(name)) return {};
   return Status::bad_request(fmt::format(
       "\"{}\" cannot be a node's name: give it one of lower-case letters, digits, '-' and '.' by --node-name", name));
+}
+
+bool ClusterOptions::runs(BuiltIn part) const {
+  const auto& [name, alias] = kBuiltInNames[static_cast<size_t>(part)];
+  return std::ranges::count(disabled, name) + std::ranges::count(disabled, alias) == 0;
+}
+
+bool ClusterOptions::uses_usual_places() const {
+  if (!in_default_folder() || !container_runtime_endpoint.empty()) return false;
+  if (linux::exists(usual_places_mark())) return true;
+  return !linux::exists(network_folder()) && (network == "none" || linux::list_dir(kUsualCniConfigFolder).empty());
 }
 
 bool ClusterOptions::uses_own_etcd() const {

@@ -13,6 +13,11 @@
 
 namespace trireme::config {
 
+/// The add-ons that Trireme has built in, each of which --disable switches off.
+enum class BuiltIn : uint8_t { kDns, kIngress, kLoadBalancer, kLocalPath, kMetrics, kNetworkPolicy, kOverlay, kProxy };
+
+inline constexpr const char* kUsualCniConfigFolder = "/etc/cni/net.d";
+
 /// What `trireme up`, `server`, `join` and `reset` are told.
 struct ClusterOptions : DataFolder {
   std::string bind_address = "0.0.0.0";
@@ -50,8 +55,10 @@ struct ClusterOptions : DataFolder {
   std::string etcd_ca_file;
   std::string etcd_certificate_file;
   std::string etcd_key_file;
-  std::string store_quota;       ///< A quantity: "4Gi". See store_quota_bytes.
-  std::string emulated_version;  ///< Empty: the newest.
+  std::string store_quota;            ///< A quantity: "4Gi". See store_quota_bytes.
+  std::string emulated_version;       ///< Empty: the cluster's own (api_level.h).
+  std::string api_version_at_join;    ///< What the other servers served when this one joined them.
+  std::vector<std::string> disabled;  ///< The names of built-ins that do not run.
   std::vector<std::string> feature_gates;
   std::string token_auth_file;
   std::vector<std::string> enable_admission_plugins;
@@ -80,9 +87,16 @@ struct ClusterOptions : DataFolder {
   std::vector<std::string> config_files;
 
   std::vector<std::string> node_addresses() const;
+  bool runs(BuiltIn part) const;
+  /// Whether this installation uses the machine's usual places for CNI and containerd, where add-ons look for them. One
+  /// in the default folder does, unless it is older than this rule or found another network configured there.
+  bool uses_usual_places() const;
+  std::string usual_places_mark() const { return network_folder() + "/usual-places"; }
   /// Where the container runtime looks for the network's configuration.
-  std::string cni_config_folder() const { return network == "none" ? "/etc/cni/net.d" : network_folder() + "/conf"; }
-  /// Where the cluster's DNS is served; empty: nowhere.
+  std::string cni_config_folder() const {
+    return network == "none" || uses_usual_places() ? kUsualCniConfigFolder : network_folder() + "/conf";
+  }
+  /// Where pods ask for names; empty: nowhere.
   std::vector<std::string> dns_addresses() const;
   /// The objects are in an etcd that servers of this cluster run, on other machines perhaps.
   bool uses_own_etcd() const;

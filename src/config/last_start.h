@@ -7,7 +7,7 @@
 
 namespace trireme::config {
 
-/// "v1.34.3+trireme build 1a2b3c4d5e6f". Many releases serve the same version of Kubernetes, so that alone shows no
+/// "v1.36.3+trireme build 1a2b3c4d5e6f". Many releases serve the same version of Kubernetes, so that alone shows no
 /// upgrade.
 std::string program_version();
 

@@ -14,6 +14,7 @@
 #include "base/host_name.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "config/api_level.h"
 #include "config/cluster_options.h"
 #include "controllers/all.h"
 #include "controllers/certificates/server_names.h"
@@ -51,6 +52,9 @@ class InProcessControlPlane final : public ControlPlane {
     if (shares_store()) TRY(connect_to_etcd(settings));
     TRY(check_state_is_present(settings));
     TRY(prepare_snapshots(settings));
+    TRY_ASSIGN(level_, config::settle_api_level(options_));
+    if (const std::string advice = config::api_upgrade_advice(options_.data_dir); !advice.empty())
+      log::info("A newer API is available", {{"advice", advice}});
     if (!shares_store()) TRY(open_file(settings));
     settings.sole_writer = !shares_store();
     if (shares_store()) settings.compaction_interval = Duration::zero();  // the store sees to it
@@ -65,7 +69,9 @@ class InProcessControlPlane final : public ControlPlane {
                           options_.admission_control_config_file};
     settings.security = options_.security;
     if (!options_.security.authorization_webhook_file.empty()) settings.authorization.emplace_back("Webhook");
-    TRY_ASSIGN(settings.level, api::Level::parse(options_.emulated_version, options_.feature_gates));
+    settings.level = level_;
+    if (!options_.runs(config::BuiltIn::kMetrics))
+      TRY(settings.level.apply_runtime_config({"metrics.k8s.io/v1beta1=false"}));
     api::Level::log_fixed_gates(options_.feature_gates);
     settings.service_cidr = options_.service_cidr;
     if (shares_store()) {
@@ -100,14 +106,18 @@ class InProcessControlPlane final : public ControlPlane {
     TRY(api_->wait_for_roles(stop));
     return start_part(
         "kube-controller-manager", elected_controllers_, std::move(stop),
-        [this](const auto& client, const std::stop_token& working) { return work_as_controllers(client, working); },
+        [this](const auto& client, const auto& guard, const std::stop_token& working) {
+          return work_as_controllers(client, guard, working);
+        },
         [this] { end(controllers_); });
   }
 
   Status start_scheduler(std::stop_token stop) override {
     return start_part(
         "kube-scheduler", elected_scheduler_, std::move(stop),
-        [this](const auto& client, const std::stop_token& working) { return work_as_scheduler(client, working); },
+        [this](const auto& client, const auto& /*guard*/, const std::stop_token& working) {
+          return work_as_scheduler(client, working);
+        },
         [this] { end(scheduler_); });
   }
 
@@ -256,6 +266,7 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(const auto map, admin().get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts));
     join::Handover handover;
     handover.facts = join::read_facts(map);
+    handover.facts.api_version = fmt::format("1.{}", level_.minor);
     handover.security = security_;
     if (!options_.etcd) {
       handover.etcd_servers = options_.etcd_servers;
@@ -277,12 +288,13 @@ class InProcessControlPlane final : public ControlPlane {
   Status start_part(const std::string& name, std::unique_ptr<Elected>& elected, std::stop_token stop,
                     Elected::Start start, std::function<void()> end) {
     const auto connected = transport("system:" + name, {});
-    if (!shares_store()) return start(std::make_shared<client::RawClient>(connected, name), std::move(stop));
+    if (!shares_store()) return start(std::make_shared<client::RawClient>(connected, name), nullptr, std::move(stop));
     elected = std::make_unique<Elected>(name, connected, clock_, std::move(start), std::move(end));
     return {};
   }
 
-  Status work_as_controllers(const std::shared_ptr<client::RawClient>& raw, std::stop_token stop) {
+  Status work_as_controllers(const std::shared_ptr<client::RawClient>& raw,
+                             const std::shared_ptr<const client::LeaderGuard>& guard, std::stop_token stop) {
     std::string selection = fmt::format("{}", fmt::join(options_.controllers, ","));
     TRY_ASSIGN(auto selected, controllers::select_controllers(controllers::all_controllers(), selection));
     controllers::ControllerContext context{client::Client(raw),
@@ -294,7 +306,15 @@ class InProcessControlPlane final : public ControlPlane {
     for (const std::string_view range : split_list(options_.cluster_cidr)) {
       context.options.cluster_cidrs.emplace_back(range);
     }
+    context.options.level = level_;
     context.credentials = controllers_credentials_;
+    // Within the process a caller needs no token to be a service account.
+    context.connect_as = [this, guard, agent = raw->user_agent()](std::string_view account) {
+      auto own = transport(fmt::format("system:serviceaccount:kube-system:{}", account),
+                           {"system:serviceaccounts", "system:serviceaccounts:kube-system"});
+      return client::Client(
+          std::make_shared<client::RawClient>(guard ? client::guarded_transport(own, guard) : own, agent));
+    };
     auto manager = std::make_unique<controllers::Manager>(std::move(context));
     for (const auto* descriptor : selected) manager->add(*descriptor);
     return start(controllers_, std::move(manager), std::move(stop));
@@ -303,6 +323,7 @@ class InProcessControlPlane final : public ControlPlane {
   Status work_as_scheduler(const std::shared_ptr<client::RawClient>& raw, std::stop_token stop) {
     scheduler::SchedulerOptions options;
     options.host = host_name();
+    options.level = level_;
     return start(
         scheduler_,
         scheduler::Scheduler::create({client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock_),
@@ -353,6 +374,7 @@ class InProcessControlPlane final : public ControlPlane {
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
   std::shared_ptr<StandbySource> standbys_;
+  api::Level level_;
   SecurityDigests security_;  ///< Of the settings as they were read at the start.
   controllers::ServerNamesPublisher server_names_;
   std::mutex components_mutex_;  ///< What the server's threads read: the components.

@@ -43,7 +43,7 @@ void Elected::run(const std::stop_token& stop) {
     const auto lead = [&](const std::stop_token& leading) {
       const auto client =
           std::make_shared<client::RawClient>(client::guarded_transport(transport_, options_.guard), name_);
-      const Status started = start_(client, leading);
+      const Status started = start_(client, options_.guard, leading);
       if (started.ok()) {
         std::binary_semaphore over{0};
         const std::stop_callback release(leading, [&over] { over.release(); });

@@ -20,8 +20,9 @@ namespace trireme::controlplane {
 /// former terms fail before another process can lead.
 class Elected {
  public:
-  /// Starts the component for a term, which `client` is for.
-  using Start = std::function<Status(const std::shared_ptr<client::RawClient>& client, std::stop_token stop)>;
+  /// Starts the component for a term, which `client` is for. `guard` limits further clients to the term.
+  using Start = std::function<Status(const std::shared_ptr<client::RawClient>& client,
+                                     const std::shared_ptr<const client::LeaderGuard>& guard, std::stop_token stop)>;
 
   /// `name`: of the component, its lease and its user agent. `transport`: of the component's user. `end` is called
   /// after each `start`, when the term is over.

@@ -22,7 +22,7 @@ struct Worker {
     options.retry_period = std::chrono::milliseconds(10);
     elected = std::make_unique<Elected>(
         "kube-scheduler", net::in_process_transport(server, {}), real_clock(),
-        [this](const auto& connected, const std::stop_token&) {
+        [this](const auto& connected, const auto&, const std::stop_token&) {
           client = connected;
           ++begun;
           return Status();

@@ -123,6 +123,7 @@ Status use_cluster_settings(config::ClusterOptions& options) {
   options.service_cidr = facts.service_cidr;
   options.cluster_domain = facts.cluster_domain;
   options.network = facts.network;
+  options.api_version_at_join = facts.api_version;
   options.cluster_dns.clear();
   for (const std::string_view address : split_list(facts.cluster_dns)) options.cluster_dns.emplace_back(address);
   if (options.etcd_servers.empty()) options.etcd_servers = handover->etcd_servers;

@@ -13,6 +13,7 @@
 #include "apiserver/authn/bearer.h"
 #include "apiserver/authn/bootstrap_token.h"
 #include "apiserver/authn/oidc.h"
+#include "apiserver/authn/oidc_keys.h"
 #include "apiserver/authn/token_webhook.h"
 #include "apiserver/authz/bootstrap_policy.h"
 #include "apiserver/authz/node.h"
@@ -297,6 +298,8 @@ Status ServedApi::create_server(uint16_t port) {
                                                                 url_of(settings_.advertise_address, port)));
   api_->add_metrics([uses = settings_.tokens.uses](std::string& out) { out += uses->metrics(); });
   layers_->add_to(*api_);
+  api_->add_metrics([this](std::string& out) { client_certificates_->lifetimes().print(out); });
+  api_->add_metrics(apiserver::authn::print_key_fetch_metrics);
   add_checks();
   return {};
 }
@@ -360,7 +363,9 @@ void ServedApi::run_background(const std::stop_token& stop) {
     // What was current one interval ago: clients that read slower than that start again.
     if (compacts && previous > 0 && previous < *revision) {
       Status compacted = settings_.store->compact(previous);
-      if (!compacted.ok() && !compacted.is(Reason::kExpired)) {
+      if (compacted.ok() || compacted.is(Reason::kExpired)) {
+        caches_->note_compaction(previous);
+      } else {
         log::warning("Compaction failed", {{"revision", previous}, {"error", compacted}});
       }
     }

@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "client/client.h"
+#include "config/api_level.h"
 #include "diagnosis/listeners.h"
 #include "kubelet/node/amounts.h"
 #include "kubelet/node/machine.h"
@@ -55,6 +56,8 @@ class Doctor {
     check_ports();
     check_certificates();
     check_runtime();
+    if (std::string advice = config::api_upgrade_advice(options_.data_dir); !advice.empty())
+      add("API version", Level::kWarning, std::move(advice));
     if (started_) check_node();
     return std::move(findings_);
   }

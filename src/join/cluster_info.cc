@@ -204,6 +204,8 @@ ConfigMap facts_map(const ClusterFacts& facts) {
   map.data["clusterDomain"] = facts.cluster_domain;
   map.data["network"] = facts.network;
   map.data["clusterDNS"] = facts.cluster_dns;
+  map.data["disabled"] = facts.disabled;
+  if (!facts.api_version.empty()) map.data["kubernetesAPI"] = facts.api_version;
   if (!facts.authorities_pem.empty()) map.data["certificateAuthorities"] = facts.authorities_pem;
   return map;
 }
@@ -211,6 +213,8 @@ ConfigMap facts_map(const ClusterFacts& facts) {
 ClusterFacts read_facts(const ConfigMap& map) {
   ClusterFacts facts{map.data.get("clusterCIDR"), map.data.get("serviceCIDR"), map.data.get("clusterDomain"),
                      map.data.get("clusterDNS"),  map.data.get("network"),     map.data.get("certificateAuthorities")};
+  facts.disabled = map.data.get("disabled");
+  facts.api_version = map.data.get("kubernetesAPI");
   for (const auto& [key, list] : kServerKeys) {
     const std::string urls = map.data.get(key);
     for (const std::string_view url : split_list(urls)) (facts.servers.*list).emplace_back(url);

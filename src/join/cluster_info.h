@@ -65,7 +65,9 @@ struct ClusterFacts {
   std::string network;  ///< How pods of different machines reach each other: "none", or a net-conf.json of flannel's.
   /// The authorities that the cluster trusts now, the one that signs first. Empty from servers that do not tell.
   std::string authorities_pem;
-  ServerList servers = {};  ///< Written by `change_servers` alone.
+  ServerList servers = {};       ///< Written by `change_servers` alone.
+  std::string disabled = {};     ///< --disable of the server, with commas.
+  std::string api_version = {};  ///< "1.35". Only a server that joins is told.
 };
 api::corev1::ConfigMap facts_map(const ClusterFacts& facts);
 ClusterFacts read_facts(const api::corev1::ConfigMap& map);

@@ -48,7 +48,7 @@ Result<Handover> read_settings(std::string_view json) {
   }
   Handover handover;
   api::corev1::ConfigMap map;
-  for (const char* name : {"clusterCIDR", "serviceCIDR", "clusterDomain", "clusterDNS", "network"}) {
+  for (const char* name : {"clusterCIDR", "serviceCIDR", "clusterDomain", "clusterDNS", "network", "kubernetesAPI"}) {
     map.data[name] = text(facts->find(name));
   }
   handover.facts = read_facts(map);

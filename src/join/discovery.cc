@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/codec.h"
+#include "api/level.h"
 #include "api/value.h"
 #include "base/duration.h"
 #include "base/ip_address.h"
@@ -208,15 +209,15 @@ Status check_version(std::string_view version_json) {
   const std::string server(field("gitVersion"));
   const int major = number(field("major"));
   const int minor = number(field("minor"));
-  const std::string_view own = kVersion;  // "v1.34.3+trireme"
+  const std::string_view own = kVersion;  // "v1.36.3+trireme"
   const size_t dot = own.find('.');
   const int own_major = number(own.substr(1));
   const int own_minor = number(own.substr(dot + 1));
-  if (major == own_major && minor >= own_minor && minor <= own_minor + kNewerMinors) return {};
+  if (major == own_major && minor >= api::Level::kOldest && minor <= own_minor + kNewerMinors) return {};
   return Status::bad_request(
       fmt::format("the server's version is {}, this machine's {}: a node may be up to {} minor versions older than the "
-                  "server, and never newer",
-                  server.empty() ? "unknown" : server, own, kNewerMinors));
+                  "server, which must have at least 1.{}",
+                  server.empty() ? "unknown" : server, own, kNewerMinors, api::Level::kOldest));
 }
 
 Status check_name_is_free(client::Client client, const std::string& node_name) {

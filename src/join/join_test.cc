@@ -242,9 +242,9 @@ TEST(VersionTest, ANodeIsNeverNewerThanItsServer) {
   };
   for (const Case& each : {Case{"1", "34", true},
                            {"1", "35", true},
-                           {"1", "37", true},
-                           {"1", "38", false},
-                           {"1", "33", false},
+                           {"1", "39", true},
+                           {"1", "40", false},
+                           {"1", "31", false},
                            {"2", "34", false},
                            {"1", "34+", true},
                            {"", "", false}}) {

@@ -55,6 +55,7 @@ Result<Membership> read_membership(const std::string& file) {
   membership.facts.cluster_domain = text(*parsed, "clusterDomain");
   membership.facts.network = text(*parsed, "network");
   membership.facts.cluster_dns = text(*parsed, "clusterDNS");
+  membership.facts.disabled = text(*parsed, "disabled");
   membership.flags = texts(*parsed, "flags");
   membership.known_servers = texts(*parsed, "apiServers");
   if (membership.server.empty() || membership.node_name.empty()) {
@@ -72,6 +73,7 @@ Status write_membership(const std::string& file, const Membership& membership) {
   value["clusterDomain"] = membership.facts.cluster_domain;
   value["network"] = membership.facts.network;
   value["clusterDNS"] = membership.facts.cluster_dns;
+  value["disabled"] = membership.facts.disabled;
   value["flags"] = array_of(membership.flags);
   value["apiServers"] = array_of(membership.known_servers);
   return linux::replace_file(file, api::to_json(value) + "\n", 0600);

@@ -22,6 +22,7 @@
 #include "node/address_watcher.h"
 #include "node/ingress.h"
 #include "node/node.h"
+#include "node/usual_places.h"
 #include "process/instance_lock.h"
 #include "process/progress.h"
 #include "process/stop_signals.h"
@@ -47,6 +48,7 @@ class JoinedNode {
 
   Status start() {
     TRY(find_membership());
+    TRY(node::claim_usual_places(options_.node));
     // containerd takes longest to start: it does so while the machine joins.
     const std::string cni_config_folder = options_.node.cni_config_folder();
     std::future<Status> prepared =
@@ -156,6 +158,8 @@ class JoinedNode {
     options_.node.cluster_cidr = facts.cluster_cidr;
     options_.node.service_cidr = facts.service_cidr;
     if (!network_given_) options_.node.network = facts.network;
+    for (const std::string_view name : split_list(facts.disabled)) options_.node.disabled.emplace_back(name);
+    options_.node.ingress = options_.node.ingress && options_.node.runs(config::BuiltIn::kIngress);
     // Servers from before the cluster's DNS say nothing of it.
     if (!facts.cluster_domain.empty()) options_.node.cluster_domain = facts.cluster_domain;
     if (options_.node.cluster_dns.empty()) {

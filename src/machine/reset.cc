@@ -21,6 +21,7 @@
 #include "node/network.h"
 #include "node/node.h"
 #include "node/overlay.h"
+#include "node/usual_places.h"
 #include "policy/kernel_table.h"
 #include "process/instance_lock.h"
 #include "process/progress.h"
@@ -55,6 +56,7 @@ Status remove_network(const config::ClusterOptions& options, const node::NodeNet
   TRY(proxy::remove_proxy_rules());
   TRY(node::remove_node_dns(options.dns_folder()));
   TRY(node::remove_node_overlay(options));
+  TRY(node::release_usual_places(options));
   TRY(node::remove_node_network(network));
   return policy::remove_kernel_table();
 }

@@ -16,6 +16,7 @@
 #include "controlplane/control_plane.h"
 #include "controlplane/etcd_member.h"
 #include "ingress/ingress_controller.h"
+#include "ingress/withdraw.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "linux/file.h"
@@ -28,6 +29,7 @@
 #include "node/ingress.h"
 #include "node/node.h"
 #include "node/overlay.h"
+#include "node/usual_places.h"
 #include "pki/certificates.h"
 #include "pki/credentials.h"
 #include "pki/pki.h"
@@ -65,6 +67,7 @@ class Cluster {
     // containerd takes longest to start: it does so while the control plane comes up.
     std::future<Status> node_prepared;
     if (!options_.no_node) {
+      TRY(node::claim_usual_places(options_));
       node_ = std::make_unique<node::Node>(options_, clock_);
       node_prepared = std::async(std::launch::async, [&]() -> Status {
         TRY(node_->prepare_network());
@@ -85,16 +88,27 @@ class Cluster {
       if (status.ok()) status = prepared;
     }
     TRY(status);
-    if (!options_.dns_addresses().empty() && (node_ || options_.many_machines)) {
+    if (options_.dns_addresses().empty() || !options_.runs(config::BuiltIn::kDns)) {
+      const Status released = node::release_dns_service(control_plane_->admin());
+      if (!released.ok()) log::warning("Cannot release the service kube-dns", {{"error", released}});
+    } else if (node_ || options_.many_machines) {
       // Another service may have the address: names are served all the same.
       Status service = node::ensure_dns_service(control_plane_->admin(), options_.dns_addresses(), *clock_, stop_);
       if (!service.ok()) log::warning("The service kube-dns could not be made", {{"error", service}});
     }
+    if (!options_.runs(config::BuiltIn::kIngress)) {
+      const Status withdrawn = ingress::withdraw(control_plane_->admin());
+      if (!withdrawn.ok()) log::warning("Cannot remove the built-in ingress class", {{"error", withdrawn}});
+    }
     if (node_) {
       TRY(process::step(node::node_step_name(options_), [&]() -> Status {
         TRY_ASSIGN(const node::NodeIdentity identity, local_identity(options_, *pki_, *control_plane_));
+        const bool is_new =
+            control_plane_->admin().get<api::corev1::Node>("", options_.node_name).status().is(Reason::kNotFound);
         TRY(node_->start(identity));
-        return node_->wait_ready(kNodeReadyTimeout, stop_);
+        const Status ready = node_->wait_ready(kNodeReadyTimeout, stop_);
+        if (is_new) label_as_control_plane();
+        return ready;
       }));
     }
     if (options_.many_machines) TRY(process::step("open to other machines", [&] { return open_to_others(); }));
@@ -130,6 +144,16 @@ class Cluster {
   }
 
  private:
+  /// A node may not give itself a role. An existing node is not labelled: pods that avoid the role may run on it.
+  void label_as_control_plane() {
+    const Status labelled =
+        control_plane_->admin()
+            .patch<api::corev1::Node>("", options_.node_name, client::PatchType::kMerge,
+                                      R"({"metadata":{"labels":{"node-role.kubernetes.io/control-plane":""}}})")
+            .status();
+    if (!labelled.ok()) log::warning("Cannot label the node as the control plane's", {{"error", labelled}});
+  }
+
   Status start_ingress() {
     TRY_ASSIGN(ingress_,
                node::start_node_ingress(options_, control_plane_->transport("system:trireme-ingress", {}), clock_));
@@ -179,6 +203,7 @@ class Cluster {
                              fmt::format("{}", fmt::join(options_.cluster_dns, ",")),
                              {},
                              pki_->authority_pem()};
+    facts.disabled = fmt::format("{}", fmt::join(options_.disabled, ","));
     TRY_ASSIGN(facts.network, node::network_fact(options_));
     // Any server of several does: the address that is published stays.
     const bool joined = !options_.etcd_servers.empty() && linux::exists(options_.control_plane_file());

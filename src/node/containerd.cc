@@ -14,10 +14,12 @@
 #include <thread>
 
 #include "base/descriptor.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "node/cni_state.h"
+#include "node/usual_places.h"
 
 namespace trireme::node {
 namespace {
@@ -99,10 +101,26 @@ std::string cni_programs_setting(const std::string& folder) {
   return has_list ? "bin_dirs = [" + toml_string(folder) + "]" : "bin_dir = " + toml_string(folder);
 }
 
+/// With a digest of the files, so that a change of one restarts containerd at the next start.
+std::string imports_setting(const ContainerdOptions& options) {
+  std::vector<std::string> folders = options.drop_in_folders;
+  folders.push_back(options.folder + "/conf.d");
+  std::vector<std::string> patterns;
+  std::string contents;
+  for (const std::string& folder : folders) {
+    patterns.push_back(toml_string(folder + "/*.toml"));
+    for (const std::string& name : linux::list_dir(folder)) {
+      if (name.ends_with(".toml")) contents += name + linux::read_file(folder + "/" + name).value_or("");
+    }
+  }
+  return fmt::format("imports = [{}]  # {:08x}", fmt::join(patterns, ", "), fnv1a_32(contents));
+}
+
 std::string configuration(const ContainerdOptions& options, const std::string& socket) {
   return fmt::format(
       R"(# Written by trireme at every start; changes are lost.
 version = 2
+{imports}
 root = {root}
 state = {state}
 disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.zfs",
@@ -132,7 +150,8 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
   [plugins."io.containerd.grpc.v1.cri".registry]
     config_path = {registries}
 )",
-      fmt::arg("other_runtimes", other_runtimes()), fmt::arg("root", toml_string(options.folder + "/root")),
+      fmt::arg("imports", imports_setting(options)), fmt::arg("other_runtimes", other_runtimes()),
+      fmt::arg("root", toml_string(options.folder + "/root")),
       fmt::arg("programs", toml_string(options.folder + "/opt")),
       fmt::arg("state", toml_string(options.folder + "/state")), fmt::arg("socket", toml_string(socket)),
       fmt::arg("sandbox", toml_string(options.sandbox_image)), fmt::arg("restrict", !may_lower_oom_score()),
@@ -205,6 +224,7 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
   options.cni_config_folder = setting("conf_dir");
   options.cni_program_folder = setting("bin_dir") + setting("bin_dirs");  // The file has one of them.
   options.sandbox_image = setting("sandbox_image");
+  if (setting("imports").starts_with(kUsualDropInFolder)) options.drop_in_folders.emplace_back(kUsualDropInFolder);
   return options;
 }
 

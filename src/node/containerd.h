@@ -19,6 +19,8 @@ struct ContainerdOptions {
   std::string cni_config_folder;
   std::string cni_program_folder;
   std::string cni_leases_folder;  ///< Where host-local keeps the addresses of pods; may be empty.
+  /// Their *.toml files are imported, in this order, before those of `folder`/conf.d.
+  std::vector<std::string> drop_in_folders;
   std::string sandbox_image = "registry.k8s.io/pause:3.10";
   /// Image host and a URL asked before it: {"docker.io", "http://127.0.0.1:5000"}. A host may have several.
   std::vector<std::pair<std::string, std::string>> registry_mirrors;

@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <sstream>
 
+#include "api/dns_service.h"
 #include "api/types/corev1.h"
 #include "base/log.h"
 #include "client/informer_factory.h"
@@ -131,7 +132,8 @@ Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, c
       log::warning("Pods will resolve no names while this process is down", {{"error", fallback.status()}});
     }
   }
-  TRY_ASSIGN(node->redirect_, keep_dns_redirect(options.addresses));
+  TRY_ASSIGN(node->redirect_, DnsRedirect::start(options.addresses));
+  if (informers != nullptr && options.yields) node->redirect_->yield_to_pods(*informers);
   TRY_ASSIGN(node->monitor_,
              linux::NetlinkMonitor::start([addresses = options.addresses](const linux::NetlinkMessage& message) {
                const auto* change = std::get_if<linux::Address>(&message.object);
@@ -171,13 +173,12 @@ Status ensure_dns_service(client::Client client, const std::vector<std::string>&
                           const std::stop_token& stop) {
   using api::corev1::Service;
   Service service;
-  service.metadata.namespace_ = "kube-system";
-  service.metadata.name = "kube-dns";
+  service.metadata.namespace_ = api::kDnsServiceNamespace;
+  service.metadata.name = api::kDnsServiceName;
   service.metadata.labels["k8s-app"] = "kube-dns";
   service.metadata.labels["kubernetes.io/cluster-service"] = "true";
   service.metadata.labels["kubernetes.io/name"] = "CoreDNS";
-  // Well-behaved proxies leave services of another proxy's name alone.
-  service.metadata.labels["service.kubernetes.io/service-proxy-name"] = "trireme-dns";
+  service.metadata.labels[api::kServiceProxyName] = api::kBuiltInDnsProxy;
   service.metadata.annotations["prometheus.io/port"] = "9153";
   service.metadata.annotations["prometheus.io/scrape"] = "true";
   service.spec.cluster_ip = addresses.front();
@@ -200,7 +201,7 @@ Status ensure_dns_service(client::Client client, const std::vector<std::string>&
   // A server that has just begun may not have made kube-system yet.
   const Duration deadline = clock.monotonic() + kServiceTimeout;
   while (true) {
-    auto existing = client.get<Service>("kube-system", "kube-dns");
+    auto existing = client.get<Service>(api::kDnsServiceNamespace, api::kDnsServiceName);
     if (existing.ok()) {
       if (existing->spec.cluster_ip != addresses.front()) {
         log::warning("The service kube-dns has another address than the nodes' DNS server",
@@ -214,6 +215,17 @@ Status ensure_dns_service(client::Client client, const std::vector<std::string>&
       return status.with_context("service kube-system/kube-dns");
     }
   }
+}
+
+Status release_dns_service(client::Client client) {
+  using api::corev1::Service;
+  auto service = client.get<Service>(api::kDnsServiceNamespace, api::kDnsServiceName);
+  if (!service.ok()) return service.status().is(Reason::kNotFound) ? Status() : service.status();
+  if (service->metadata.labels.get(api::kServiceProxyName) != api::kBuiltInDnsProxy) return {};
+  if (service->spec.selector.empty())
+    return client.remove<Service>(api::kDnsServiceNamespace, api::kDnsServiceName, {.uid = service->metadata.uid});
+  service->metadata.labels.erase(api::kServiceProxyName);
+  return client.update(*service).status();
 }
 
 }  // namespace trireme::node

@@ -17,13 +17,11 @@ class DnsServer;
 namespace trireme::linux {
 class NetlinkMonitor;
 }
-namespace trireme::linux::nft {
-class Watcher;
-}
 
 namespace trireme::node {
 
 class DnsFallback;
+class DnsRedirect;
 
 struct NodeDnsOptions {
   std::string folder;                  ///< Has the saved names, and the assigned addresses for `remove_node_dns`.
@@ -35,6 +33,7 @@ struct NodeDnsOptions {
   std::vector<std::string> stub_domains;
   /// This program's path, for `PROGRAM dns --fallback`, which serves when the process has ended; empty: no fallback.
   std::string fallback_program;
+  bool yields = false;  ///< To the ready pods of the service kube-dns, to which the node's service proxy leads.
 };
 
 /// The cluster's DNS on this node: its addresses on the loopback interface, where pods and processes of the node reach
@@ -54,7 +53,7 @@ class NodeDns {
  private:
   NodeDns();
   std::unique_ptr<linux::NetlinkMonitor> monitor_;
-  std::unique_ptr<linux::nft::Watcher> redirect_;
+  std::shared_ptr<DnsRedirect> redirect_;
   std::unique_ptr<dns::DnsServer> server_;
   std::unique_ptr<DnsFallback> fallback_;  ///< May be null.
 };
@@ -67,5 +66,7 @@ Status remove_node_dns(const std::string& folder);
 /// there already is left as it is.
 Status ensure_dns_service(client::Client client, const std::vector<std::string>& addresses, Clock& clock,
                           const std::stop_token& stop = {});
+/// Undoes it: deletes the service, or only removes the label if a user has given the service a selector.
+Status release_dns_service(client::Client client);
 
 }  // namespace trireme::node

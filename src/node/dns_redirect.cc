@@ -3,11 +3,15 @@
 #include <fmt/format.h>
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
+#include "api/dns_service.h"
+#include "api/types/discoveryv1.h"
 #include "base/ip_address.h"
 #include "base/log.h"
+#include "client/informer_factory.h"
 
 namespace trireme::node {
 namespace {
@@ -62,8 +66,6 @@ bool is_installed(nft::Socket& socket, const std::vector<IpAddress>& addresses) 
   return rules == addresses.size() * kChains.size() * kProtocols.size();
 }
 
-}  // namespace
-
 Result<std::unique_ptr<nft::Watcher>> keep_dns_redirect(const std::vector<std::string>& addresses) {
   std::vector<IpAddress> parsed;
   for (const std::string& text : addresses) {
@@ -81,6 +83,53 @@ Result<std::unique_ptr<nft::Watcher>> keep_dns_redirect(const std::vector<std::s
       log::error("The cluster's DNS cannot be reached on port 53", {{"error", status}});
     }
   });
+}
+
+}  // namespace
+
+Result<std::shared_ptr<DnsRedirect>> DnsRedirect::start(const std::vector<std::string>& addresses) {
+  auto redirect = std::make_shared<DnsRedirect>();
+  redirect->addresses_ = addresses;
+  TRY_ASSIGN(redirect->watcher_, keep_dns_redirect(addresses));
+  return redirect;
+}
+
+void DnsRedirect::yield_to_pods(client::InformerFactory& informers) {
+  using api::discoveryv1::EndpointSlice;
+  informers.informer<EndpointSlice>().add_handler([weak = weak_from_this()](const auto& before, const auto& after) {
+    const EndpointSlice& slice = after ? *after : *before;
+    if (slice.metadata.namespace_ != api::kDnsServiceNamespace ||
+        slice.metadata.labels.get(api::discoveryv1::kLabelServiceName) != api::kDnsServiceName)
+      return;
+    // Only a service with a selector is proxied, and its slices are the controller's.
+    const bool is_selected =
+        slice.metadata.labels.get(api::discoveryv1::kLabelManagedBy) == "endpointslice-controller.k8s.io";
+    const auto is_ready = [](const auto& endpoint) { return endpoint.conditions.ready.value_or(true); };
+    if (const auto self = weak.lock())
+      self->note_slice(slice.metadata.name, after && is_selected && std::ranges::any_of(slice.endpoints, is_ready));
+  });
+}
+
+void DnsRedirect::note_slice(const std::string& name, bool has_ready) {
+  const std::lock_guard lock(mutex_);
+  if (has_ready) {
+    ready_slices_.insert(name);
+  } else {
+    ready_slices_.erase(name);
+  }
+  if (ready_slices_.empty() == (watcher_ != nullptr)) return;
+  const auto change = [&]() -> Status {
+    if (watcher_) {
+      log::info("The pods of the service kube-dns answer queries instead of the built-in DNS server");
+      watcher_.reset();
+      return remove_dns_redirect();
+    }
+    log::info("The service kube-dns has no ready pods; the built-in DNS server answers again");
+    TRY_ASSIGN(watcher_, keep_dns_redirect(addresses_));
+    return {};
+  };
+  if (const Status changed = change(); !changed.ok())
+    log::error("Cannot change the rules of the cluster's DNS", {{"error", changed}});
 }
 
 Status remove_dns_redirect() {

@@ -29,7 +29,9 @@
 #include "node/overlay.h"
 #include "node/policy_hooks.h"
 #include "node/proxy.h"
+#include "node/usual_places.h"
 #include "overlay/overlay.h"
+#include "policy/kernel_table.h"
 #include "proxy/announcer.h"
 #include "proxy/proxy.h"
 
@@ -103,7 +105,8 @@ Status Node::prepare_runtime(const std::string& cni_config_folder, const std::st
   ContainerdOptions containerd;
   containerd.folder = options_.containerd_folder();
   containerd.cni_config_folder = cni_config_folder;
-  TRY_ASSIGN(containerd.cni_program_folder, cni_program_folder(options_.cni_bin_dir));
+  TRY_ASSIGN(containerd.cni_program_folder, cni_programs_of(options_));
+  if (options_.uses_usual_places()) containerd.drop_in_folders.emplace_back(kUsualDropInFolder);
   containerd.cni_leases_folder = options_.cni_leases_folder();
   containerd.sandbox_image = options_.sandbox_image;
   TRY_ASSIGN(containerd.registry_mirrors, config::parse_mirrors(options_.registry_mirrors));
@@ -129,16 +132,28 @@ Status Node::start(const NodeIdentity& identity) {
   informers_ = std::make_unique<client::InformerFactory>(client_, clock_);
   TRY(start_dns());
   if (!options_.ingress) ingress::Nginx::end_leftover(options_.ingress_folder());
-  TRY_ASSIGN(policies_, policy::Enforcer::start({.node_name = options_.node_name}, {*informers_, client_, clock_, {}}));
+  if (options_.runs(config::BuiltIn::kNetworkPolicy)) {
+    TRY_ASSIGN(policies_,
+               policy::Enforcer::start({.node_name = options_.node_name}, {*informers_, client_, clock_, {}}));
+  } else {
+    log::warning("Trireme enforces no network policies on this node (--disable)");
+    TRY(policy::remove_kernel_table());
+  }
   TRY_ASSIGN(overlay_, start_node_overlay(options_, client_, *informers_, clock_));
-  TRY_ASSIGN(proxy_, start_node_proxy(options_, *informers_, clock_));
-  events_ = std::make_shared<client::EventBroadcaster>(client::Client(client_), clock_);
-  TRY_ASSIGN(announcer_, proxy::Announcer::start(options_.node_name, {*informers_, clock_, events_}));
+  if (options_.runs(config::BuiltIn::kProxy)) {
+    TRY_ASSIGN(proxy_, start_node_proxy(options_, *informers_, clock_));
+    events_ = std::make_shared<client::EventBroadcaster>(client::Client(client_), clock_);
+    TRY_ASSIGN(announcer_, proxy::Announcer::start(options_.node_name, {*informers_, clock_, events_}));
+  } else {
+    TRY(remove_node_proxy(options_));
+  }
   informers_->start();
   const auto open_way = [this] { return open_way_to_containers(options_); };
-  TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(std::move(kubelet), {client_, clock_, nullptr, policy_hooks(*policies_),
-                                                                    open_way, identity.certificate_metrics}));
-  if (const auto plugins = cni_program_folder(options_.cni_bin_dir); plugins.ok()) {
+  TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(
+                           std::move(kubelet),
+                           {client_, clock_, nullptr, policies_ ? policy_hooks(*policies_) : kubelet::NetworkHooks(),
+                            open_way, identity.certificate_metrics}));
+  if (const auto plugins = cni_programs_of(options_); plugins.ok()) {
     TRY_ASSIGN(host_ports_, keep_host_ports(endpoint_, *plugins, clock_));
   }
   return {};
@@ -160,7 +175,8 @@ void Node::set_addresses(const std::vector<std::string>& addresses) {
 }
 
 Status Node::start_dns() {
-  if (options_.dns_addresses().empty()) return remove_node_dns(options_.dns_folder());
+  if (options_.dns_addresses().empty() || !options_.runs(config::BuiltIn::kDns))
+    return remove_node_dns(options_.dns_folder());
   NodeDnsOptions dns;
   dns.folder = options_.dns_folder();
   dns.addresses = options_.dns_addresses();
@@ -171,6 +187,7 @@ Status Node::start_dns() {
   dns.resolv_conf = options_.resolv_conf;
   dns.upstreams = options_.dns_upstreams;
   dns.stub_domains = options_.dns_stub_domains;
+  dns.yields = options_.runs(config::BuiltIn::kProxy);
   dns.fallback_program = linux::executable_of(::getpid()).value_or("");
   TRY_ASSIGN(dns_, NodeDns::start(dns, informers_.get(), clock_));
   return {};

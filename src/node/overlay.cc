@@ -10,6 +10,7 @@
 #include "config/cluster_options.h"
 #include "linux/file.h"
 #include "linux/route.h"
+#include "node/usual_places.h"
 #include "overlay/files.h"
 #include "overlay/kube_leases.h"
 #include "overlay/overlay.h"
@@ -26,7 +27,9 @@ std::string config_file(const config::ClusterOptions& options) { return options.
 std::string subnet_file(const config::ClusterOptions& options) { return options.network_folder() + "/subnet.env"; }
 
 std::string cni_file(const config::ClusterOptions& options) {
-  return options.network_folder() + "/conf/10-trireme.conflist";
+  return fmt::format("{}/{}",
+                     options.uses_usual_places() ? config::kUsualCniConfigFolder : options.network_folder() + "/conf",
+                     kOwnConflist);
 }
 
 /// Clusters in other than the default folder keep to rules of their own.
@@ -86,7 +89,9 @@ NodeNetworkOptions node_network_options(const config::ClusterOptions& options) {
   if (options.network != kNone) {
     for (const std::string_view range : split_list(options.cluster_cidr)) out.networks.emplace_back(range);
   }
-  for (const std::string_view range : split_list(options.service_cidr)) out.networks.emplace_back(range);
+  if (options.runs(config::BuiltIn::kProxy)) {
+    for (const std::string_view range : split_list(options.service_cidr)) out.networks.emplace_back(range);
+  }
   return out;
 }
 

@@ -2,6 +2,7 @@
 
 #include "client/informer_factory.h"
 #include "config/cluster_options.h"
+#include "linux/route.h"
 #include "proxy/config.h"
 #include "proxy/proxy.h"
 
@@ -20,6 +21,14 @@ Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const config::ClusterOpti
   TRY_ASSIGN(proxy::ProxyOptions proxy, proxy::options_of(config));
   proxy.configz = proxy::configz(config);
   return proxy::Proxy::start(std::move(proxy), {informers, clock, nullptr, nullptr});
+}
+
+Status remove_node_proxy(const config::ClusterOptions& options) {
+  TRY(proxy::remove_proxy_rules());
+  // The machine's own packets need a route before another proxy can translate them.
+  for (const std::string& range : config::service_ranges(options.service_cidr))
+    TRY(linux::remove_unreachable_route(range));
+  return {};
 }
 
 }  // namespace trireme::node

@@ -23,5 +23,7 @@ namespace trireme::node {
 Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const config::ClusterOptions& options,
                                                        client::InformerFactory& informers,
                                                        const std::shared_ptr<Clock>& clock);
+/// Removes the rules and routes that an earlier start with the proxy has left.
+Status remove_node_proxy(const config::ClusterOptions& options);
 
 }  // namespace trireme::node

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "api/status_pages.h"
 #include "api/value.h"
 #include "api/yaml.h"
 #include "base/log.h"
@@ -135,10 +136,13 @@ Result<std::vector<std::string>> parse_with_files(FlagSet& flags, const std::vec
                                                   const std::vector<std::string>& files, const FlagSet* skipped) {
   // The first reading finds the files, the second puts the command line above them.
   TRY_ASSIGN(auto arguments, flags.parse(words));
+  api::record_flags(flags);
   if (files.empty()) return arguments;
   TRY_ASSIGN(const std::vector<std::string> found, files_of(files));
   for (const std::string& file : found) TRY(read_options_file(flags, file, skipped));
-  return flags.parse(words);
+  TRY_ASSIGN(arguments, flags.parse(words));
+  api::record_flags(flags);
+  return arguments;
 }
 
 bool print_help_if_asked(const FlagSet& flags, const std::vector<std::string>& words) {

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "api/status_convert.h"
+#include "api/status_pages.h"
 #include "api/types/corev1.h"
 #include "base/host_name.h"
 #include "base/log.h"
@@ -217,6 +218,12 @@ void ComponentServer::serve(net::Exchange& exchange) {
     std::string text = metrics_ ? metrics_() : std::string();
     metrics::print_process(text, started_);
     return respond_text(exchange, 200, kMetricsText, std::move(text));
+  }
+  if (api::is_status_page(path)) {
+    api::StatusPage page = api::status_page(
+        path, request.headers.get("Accept"),
+        {content_.component, started_, clock_->now(), {"/configz", "/healthz", "/livez", "/metrics", "/readyz"}});
+    return respond_text(exchange, page.code, page.content_type.c_str(), std::move(page.body));
   }
   if (path == "/metrics/slis") return respond_text(exchange, 200, kMetricsText, health_.text());
   if (path == "/configz" && content_.configz) return respond_text(exchange, 200, kJson, content_.configz());

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "base/log.h"
 #include "client/client.h"
+#include "client/discovery.h"
 #include "client/following_transport.h"
 #include "client/kubeconfig.h"
 #include "client/leader_guard.h"
@@ -39,6 +41,27 @@ Result<std::shared_ptr<client::RawClient>> connect_as_leader(const std::string& 
   TRY_ASSIGN(auto transport, connect(file, Duration::zero()));
   return std::make_shared<client::RawClient>(client::guarded_transport(std::move(transport), std::move(guard)),
                                              user_agent);
+}
+
+Result<std::shared_ptr<net::Transport>> connect_anonymously(const std::string& file) {
+  return client::connect_following([file]() -> Result<client::ClientConfig> {
+    TRY_ASSIGN(client::ClientConfig config, given_client_config(file));
+    config.transport.tls.certificate_pem.clear();
+    config.transport.tls.key_pem.clear();
+    config.headers = {};
+    config.token_file.clear();
+    return config;
+  });
+}
+
+Result<api::Level> wait_for_level(client::RawClient& client, Clock& clock, const std::stop_token& stop) {
+  constexpr auto kPause = std::chrono::milliseconds(250);
+  for (bool first = true;; first = false) {
+    auto level = client::served_level(client, stop);
+    if (level.ok()) return level;
+    if (first) log::warning("Waiting for the API server", {{"error", level.status()}});
+    if (!clock.sleep_for(kPause, stop)) return Status::timeout("stopped before the API server answered");
+  }
 }
 
 }  // namespace trireme::process

@@ -22,7 +22,15 @@ struct LedComponent {
   std::function<std::string()> configz;
 };
 
-/// Serves health, metrics and configuration, and works while this process leads. `make` gets the client and the clock
+/// What a component works with while it leads.
+struct Term {
+  std::shared_ptr<client::RawClient> client;
+  std::shared_ptr<const client::LeaderGuard> guard;  ///< Null without an election.
+  std::shared_ptr<Clock> clock;
+  api::Level level;  ///< The API server's.
+};
+
+/// Serves health, metrics and configuration, and works while this process leads. `make` gets the Term
 /// and returns a pointer to what works: it has start(stop_token), stop() and metrics(). Ends with the process when
 /// leadership is lost.
 template <typename Make>
@@ -41,7 +49,8 @@ Status run_led_component(const LedComponent& component, std::stop_token stop, Ma
              serve_component(component.serving, {component.name, {leading_check()}, component.configz}, raw, clock));
   const ShownMetrics waiting(server.get(), [&] { return leader_metrics(leadership, false); });
   const auto work = [&](std::stop_token leading) -> Status {
-    const auto working = make(work_client, clock);
+    TRY_ASSIGN(const api::Level level, wait_for_level(*raw, *clock, leading));
+    const auto working = make(Term{work_client, leadership.options.guard, clock, level});
     const ShownMetrics shown(server.get(), [&] { return leader_metrics(leadership, true) + working->metrics(); });
     TRY(working->start(leading));
     wait_for_stop(std::move(leading));

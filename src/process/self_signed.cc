@@ -15,7 +15,9 @@ Status ensure_self_signed(const std::string& folder, const std::string& name, co
   const WallTime now = clock.now();
   if (const auto there = linux::read_file(tls.certificate_file); there.ok()) {
     const auto info = net::parse_certificate(*there);
-    if (info.ok() && info->not_after > now + std::chrono::hours(24 * 30)) return {};
+    // A certificate that another program has put here, as envtest does, is served however soon it ends.
+    const bool is_own = info.ok() && info->common_name == name && info->issuer_common_name == name + "-ca";
+    if (info.ok() && (!is_own || info->not_after > now + std::chrono::hours(24 * 30))) return {};
   }
   const WallTime begin = now - std::chrono::hours(1), end = now + std::chrono::hours(24 * 365);
   TRY_ASSIGN(const net::CertifiedKey authority, net::create_authority(name + "-ca", begin, end));

@@ -79,8 +79,6 @@ constexpr Group kGroups[] = {
     {"kube-controller-manager", false, "clouds have controllers of their own",
      "cloud-config cloud-provider configure-cloud-routes? external-cloud-volume-plugin "
      "route-reconciliation-period"},
-    {"kube-controller-manager", false, "all controllers work with the rights of system:kube-controller-manager",
-     "use-service-account-credentials?"},
     {"kube-controller-manager", false, "the name is not used", "cluster-name"},
     {"kube-controller-manager", false, "changes are noticed when they happen",
      "attach-detach-reconcile-sync-period endpoint-updates-batch-period endpointslice-updates-batch-period "
@@ -104,7 +102,7 @@ constexpr Group kGroups[] = {
     {"kubelet", false, "the server always authenticates and authorizes", "anonymous-auth? authorization-mode"},
     {"kubelet", false, "the default holds",
      "application-metrics-count-limit boot-id-file bootstrap-kubeconfig cert-dir cloud-config "
-     "container-hints containerd containerd-namespace cpu-cfs-quota-period cpu-manager-reconcile-period "
+     "container-hints containerd containerd-namespace cpu-manager-reconcile-period "
      "enable-controller-attach-detach? enable-load-reader? event-burst event-qps event-storage-age-limit "
      "event-storage-event-limit exit-on-lock-contention? experimental-allocatable-ignore-eviction? "
      "experimental-mounter-path global-housekeeping-interval hairpin-mode housekeeping-interval "

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "api/endpoint_slices.h"
+#include "api/status_pages.h"
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -65,8 +66,20 @@ class Paths final : public net::Handler {
     paths_[std::move(path)] = {content_type, std::move(answer)};
   }
 
+  void add_status_pages(std::shared_ptr<Clock> clock) {
+    clock_ = std::move(clock);
+    started_ = clock_->now();
+  }
+
   void handle(std::shared_ptr<net::Exchange> exchange) override {
-    const auto at = paths_.find(exchange->request().path());
+    const net::Request& request = exchange->request();
+    if (clock_ && api::is_status_page(request.path())) {
+      api::StatusPage page =
+          api::status_page(request.path(), request.headers.get("Accept"),
+                           {"kube-proxy", started_, clock_->now(), {"/configz", "/healthz", "/metrics"}});
+      return exchange->respond(page.code, {{"Content-Type", page.content_type}}, std::move(page.body));
+    }
+    const auto at = paths_.find(request.path());
     if (at == paths_.end()) return exchange->respond(404, {{"Content-Type", kText}}, "404 page not found\n");
     Health::Answer answer = at->second.answer();
     exchange->respond(answer.status, {{"Content-Type", at->second.type}, {"X-Content-Type-Options", "nosniff"}},
@@ -79,6 +92,8 @@ class Paths final : public net::Handler {
     std::function<Health::Answer()> answer;
   };
   std::map<std::string, Page, std::less<>> paths_;
+  std::shared_ptr<Clock> clock_;  ///< Null: no status pages.
+  WallTime started_;
 };
 
 class RunningProxy final : public Proxy {
@@ -186,6 +201,7 @@ class RunningProxy final : public Proxy {
       if (!options_.configz.empty()) {
         metrics_paths_.add("/configz", kJson, [this] { return Health::Answer{200, options_.configz}; });
       }
+      metrics_paths_.add_status_pages(clock_);
       TRY(listen(*options_.metrics, metrics_paths_, metrics_server_));
     }
     return {};

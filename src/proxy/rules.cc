@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/dns_service.h"
 #include "base/duration.h"
 #include "base/hash.h"
 
@@ -357,7 +358,10 @@ nft::Rule PickChain::rule(bool ip6) const {
 }
 
 bool is_proxied(const Service& service) {
-  if (service.metadata.labels.contains("service.kubernetes.io/service-proxy-name")) return false;
+  // With a selector, the service of the built-in DNS belongs to a DNS server in pods, which takes over.
+  const bool is_taken_over =
+      service.metadata.labels.get(api::kServiceProxyName) == api::kBuiltInDnsProxy && !service.spec.selector.empty();
+  if (service.metadata.labels.contains(api::kServiceProxyName) && !is_taken_over) return false;
   if (service.spec.type == "ExternalName") return false;
   return !service.spec.cluster_ip.empty() && service.spec.cluster_ip != "None";
 }

@@ -21,6 +21,9 @@ openssl genrsa -out sa.key 2048
 openssl rsa -in sa.key -pubout -out sa.pub
 openssl req -newkey rsa:2048 -nodes -keyout admin.key -out admin.csr -subj /O=system:masters/CN=admin
 openssl x509 -req -in admin.csr -CA ca.crt -CAkey ca.key -CAcreateserial -out admin.crt -days 1
+openssl req -newkey rsa:2048 -nodes -keyout apiserver.key -out apiserver.csr -subj /CN=localhost
+echo subjectAltName=IP:127.0.0.1 >names
+openssl x509 -req -in apiserver.csr -CA ca.crt -CAkey ca.key -extfile names -out apiserver.crt -days 7
 """
 
 
@@ -44,7 +47,8 @@ def run(trireme, folder):
     named = subprocess.run([trireme, "envtest", programs], capture_output=True, text=True, check=True).stdout
     assert named.strip() == f"export KUBEBUILDER_ASSETS={programs}", named
     subprocess.run(["sh", "-ec", KEYS], cwd=folder, check=True, capture_output=True)
-    context = ssl._create_unverified_context()  # the server is a child process on loopback
+    context = ssl.create_default_context(cafile=folder / "ca.crt")
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # envtest's certificates have no more extensions than these
     context.load_cert_chain(folder / "admin.crt", folder / "admin.key")
     etcd_url, port = f"http://127.0.0.1:{free_port()}", free_port()
     began = time.monotonic()

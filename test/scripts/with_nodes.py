@@ -26,7 +26,11 @@ def main():
     parser.add_argument("--joined", type=int, help="how many of them are nodes from the beginning (default: all)")
     parser.add_argument("--node-flag", action="append", default=[], help="one more flag of every node")
     parser.add_argument("--server-flag", action="append", default=[], help="one more flag of trireme server")
+    parser.add_argument("--uses-kubepods", action="store_true", help="skip if this machine has pods' usual control group")
     options = parse_options(parser)
+    if options.uses_kubepods and (nodes.folders_of_group("kubepods") or nodes.folders_of_group("kubepods.slice")):
+        print("skipped: the control group kubepods belongs to a node on this machine")
+        return SKIPPED
     if reason := nodes.why_no_nodes(options.images):
         print(f"skipped: {reason}")
         return SKIPPED
