@@ -92,16 +92,6 @@ meant:
     upstream: (nothing)
     trireme: [0]
     example: GET /api/v1/namespaces/generated/pods/seed protobuf
-  - request: kubectl version -o json *
-    at: output[1]
-    upstream: '    "minor": "32",'
-    trireme: '    "minor": "34",'
-    case: kubectl-resources
-  - request: kubectl version -o json *
-    at: errors[…]
-    upstream: (nothing)
-    trireme: ['WARNING: version difference between client (1.32) and server (1.34) exceeds the supported minor version skew of +/-1']
-    case: kubectl-resources
 
 - why: Validation and defaults are those of 1.34.
   entries:

@@ -74,6 +74,39 @@ same:
   example: |
     POST /api/v1/namespaces/generated/configmaps?dryRun=All
       {apiVersion: v1, kind: Secret, metadata: {name: fresh}}
+- text: 'a valid label key( must consist of)'
+  is: 'a qualified name\1'
+  why: The same rule holds for names that are no label keys.
+  since: '1.35'
+  example: |
+    POST /api/v1/namespaces/generated/configmaps?dryRun=All
+      {metadata: {name: fresh, labels: {a/b/c: a}}}
+- text: '(must be no more than 63) bytes'
+  is: '\1 characters'
+  why: A label's characters are single bytes.
+  since: '1.35'
+  example: |
+    POST /api/v1/namespaces/generated/configmaps?dryRun=All
+      {metadata: {name: fresh, labels: {a: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx}}}
+- text: '(?<=[a-z])(?:\.(?!ObjectMeta\.)[A-Z]\w+)+(?=\.[a-z]\S*(?: of type |$))'
+  is: ''
+  why: The path of an ill-typed field has the names of JSON alone, without those of Go's embedded structs.
+  since: '1.35'
+  example: |
+    POST /api/v1/namespaces/generated/pods?dryRun=All
+      {spec: {volumes: [{fc: true}]}}
+- text: '(non-standard .*) is invalid(?=: use)'
+  is: '\1 will be considered invalid in a future Kubernetes release'
+  why: The warning is given only where the value is still accepted.
+  since: '1.36'
+  case: warnings-of-other-kinds
+- text: '(supported values: "Equal", "Exists"), "Lt", "Gt"'
+  is: '\1'
+  why: Upstream lists two operators of tolerations that it refuses.
+  since: '1.35'
+  example: |
+    POST /api/v1/namespaces/generated/pods?dryRun=All
+      {spec: {tolerations: [{key: a, operator: Gt}]}}
 
 # A generated request with an empty list, map or byte string may get the answer that upstream gives to the request without it.
 empty:
@@ -507,6 +540,7 @@ meant:
       POST /api/v1/nodes?dryRun=All
         {metadata: {name: fresh}, spec: {podCIDRs: [10.244.9.0/24, a]}}
   - request: '{{PUT|PATCH}} /apis/resource.k8s.io/v1/namespaces/*/{{resourceclaims|resourceclaimtemplates}}/*'
+    until: '1.34'
     at: 'causes: spec.*.cel.expression'  # Both refuse the change of an immutable selector; Trireme does not compile it.
     upstream: ['FieldValueInvalid: Invalid value: "*": {{compilation failed: |must evaluate to bool}}*']
     trireme: []
@@ -689,6 +723,7 @@ meant:
     trireme: []
     example: GET /api/v1/namespaces/generated/events?labelSelector=a metadata-list
   - request: &slices '{{GET|POST|PUT|PATCH}} /apis/resource.k8s.io/v1/resourceslices**'
+    until: '1.34'
     at: body*.spec.devices
     upstream: null
     trireme: (nothing)
@@ -696,6 +731,7 @@ meant:
       PATCH /apis/resource.k8s.io/v1/resourceslices/seed?dryRun=All merge
         spec: {devices: null}
   - request: *slices
+    until: '1.34'
     at: body*.metadata.managedFields[*].fieldsV1.[f:spec].[f:devices]
     upstream: {}
     trireme: (nothing)
@@ -767,6 +803,7 @@ meant:
       POST /api/v1/namespaces/generated/configmaps?dryRun=All
         {metadata: {name: fresh, managedFields: [{}]}, data: {a: b}}
   - request: '{{PUT|PATCH}} /apis/resource.k8s.io/v1/resourceslices/*'  # Upstream counts before it drops the fields of disabled features.
+    until: '1.34'
     with: '"{{taints|consumesCounters|sharedCounters|perDeviceNodeSelection|allowMultipleAllocations|requestPolicy|bind(sToNode|ing\w*Conditions)}}"'
     at: body.metadata.generation
     upstream: 2
@@ -776,6 +813,7 @@ meant:
         [{op: add, path: /spec/devices/0, value: {name: gpu-0, attributes: {model: {string: a}, example.com/cores: {int: 4}, shared: {bool: true},
           driver: {version: 1.2.3}}, capacity: {memory: {value: 8Gi}}, taints: [{key: a, effect: NoSchedule}]}}, {op: remove, path: /spec/devices/1}]
   - request: '{{PUT|PATCH}} /apis/resource.k8s.io/v1/resourceslices/*'
+    until: '1.34'
     with: '"devices": [{{[^\]]*}}"{{nodeName|nodeSelector|allNodes}}"'
     at: body.metadata.generation
     upstream: 2
@@ -793,6 +831,7 @@ meant:
     trireme: <time>
     case: apply-of-scale
   - request: '{{GET|POST|PUT|PATCH}} /**'  # The default of a volume that is dropped.
+    until: '1.34'
     at: '*.metadata.managedFields[*].fieldsV1.*[f:volumes].[k:*].[f:image].[f:pullPolicy]'
     upstream: (nothing)
     trireme: {}
@@ -821,6 +860,7 @@ meant:
 - why: Trireme drops the fields of disabled features before it validates a claim; upstream keeps these two.
   entries:
   - request: &claims '{{GET|POST|PUT|PATCH}} /apis/resource.k8s.io/v1/namespaces/*/{{resourceclaims|resourceclaimtemplates}}**'
+    until: '1.34'
     at: body*.spec.devices.requests[*].{{exactly|firstAvailable\[\d+\]}}.tolerations
     upstream: [{operator: '{{Equal|Exists}}', 'key?': (as sent), 'value?': (as sent), 'effect?': (as sent), 'tolerationSeconds?': (as sent)}]
     trireme: (nothing)
@@ -828,6 +868,7 @@ meant:
       POST /apis/resource.k8s.io/v1/namespaces/generated/resourceclaims?dryRun=All
         {metadata: {name: fresh}, spec: {devices: {requests: [{name: a, exactly: {deviceClassName: a, tolerations: [{}]}}]}}}
   - request: *claims
+    until: '1.34'
     at: 'causes: spec*.devices.requests[*.tolerations[{{\d+}}].{{key|operator|value|effect}}'
     upstream: ['FieldValue*']
     trireme: []
@@ -835,6 +876,7 @@ meant:
       POST /apis/resource.k8s.io/v1/namespaces/generated/resourceclaims?dryRun=All
         spec: {devices: {requests: [{name: a, exactly: {deviceClassName: a, tolerations: [{operator: Odd}]}}]}}
   - request: *claims
+    until: '1.34'
     at: body*.spec.devices.constraints[*].distinctAttribute
     upstream: (as sent)
     trireme: (nothing)
@@ -842,6 +884,7 @@ meant:
       POST /apis/resource.k8s.io/v1/namespaces/generated/resourceclaims?dryRun=All
         {metadata: {name: fresh}, spec: {devices: {constraints: [{matchAttribute: a.com/a, distinctAttribute: a}]}}}
   - request: *claims
+    until: '1.34'
     at: 'causes: spec*.devices.constraints[*].distinctAttribute'
     upstream: ['FieldValue*']
     trireme: []
@@ -849,12 +892,14 @@ meant:
       POST /apis/resource.k8s.io/v1/namespaces/generated/resourceclaims?dryRun=All
         {metadata: {name: fresh}, spec: {devices: {constraints: [{distinctAttribute: a}]}}}
   - request: *claims
+    until: '1.34'
     with: '"distinctAttribute": "'
     at: 'causes: spec*.devices.constraints[*].matchAttribute'
     upstream: []
     trireme: ['FieldValueRequired: Required value']
     example: *distinct-alone
   - request: *claims
+    until: '1.34'
     at: status
     upstream: '422 Invalid: ResourceClaim{{\w*}}.resource.k8s.io "{{[\w-]+}}" is invalid: {{\[?spec\S*\.tolerations\[\d+\]\.\w+}}: *'
     trireme: '{{200|201}} ResourceClaim{{(Template)?}}'
@@ -862,6 +907,7 @@ meant:
       POST /apis/resource.k8s.io/v1/namespaces/generated/resourceclaims?dryRun=All
         {metadata: {name: fresh}, spec: {devices: {requests: [{name: a, exactly: {deviceClassName: a, tolerations: [{operator: Odd}]}}]}}}
   - request: *claims
+    until: '1.34'
     with: '{{["/](tolerations|distinctAttribute)}}"'
     at: status
     upstream: '422 Invalid: ResourceClaim{{\w*}}.resource.k8s.io "{{[\w-]+}}" is invalid: spec: Invalid value: {…}: field is immutable'
@@ -1001,9 +1047,56 @@ meant:
     trireme: 'The request is invalid: patch: Invalid value: "{…}": json: cannot unmarshal number into Go struct field ConfigMap.data'
     case: kubectl-edit-and-replace
   - request: '{{POST|PUT}} /apis/apiextensions.k8s.io/v1/customresourcedefinitions**'
+    until: '1.34'
     at: body.message
     upstream: '*: json: cannot unmarshal {{\w+}} into Go struct field JSONSchemaProps.{{\S+\.(items|additionalItems|additionalProperties)}}'
     trireme: '*: json: cannot unmarshal {{\w+}} into Go struct field JSONSchemaProps.{{\S+\.(items|additionalItems|additionalProperties)\.\S+}}'
     example: |
       POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All
         {spec: {versions: [{schema: {openAPIV3Schema: {items: {properties: {a: b}}}}}]}}
+
+- why: An emulated release has the version, the columns and some causes of the newest.
+  entries:
+  - request: kubectl version -o json *
+    until: '1.34'
+    at: output[1]
+    upstream: '    "minor": "{{3[234]}}",'
+    trireme: '    "minor": "36",'
+    case: kubectl-resources
+  - request: kubectl version -o json *
+    until: '1.34'
+    at: errors[…]
+    upstream: (nothing)
+    trireme: ['{{Warning|WARNING}}: version difference between client (1.3{{[234]}}) and server (1.36) exceeds the supported minor version skew of +/-1']
+    case: kubectl-resources
+  - request: &accounts GET /api/v1/**serviceaccounts**
+    until: '1.34'
+    at: body.columnDefinitions[…]
+    upstream: [{name: Secrets, type: string, format: '', description: 'Secrets is a list *', priority: 0}]
+    trireme: (nothing)
+    example: &account-table GET /api/v1/namespaces/generated/serviceaccounts/default table
+  - request: *accounts
+    until: '1.34'
+    at: body.rows[*].cells[…]
+    upstream: [0, 1]
+    trireme: (nothing)
+    example: *account-table
+
+- why: Trireme also compiles the selectors of a request that has both forms.
+  entries:
+  - request: POST /apis/resource.k8s.io/v1/namespaces/*/resourceclaims
+    since: '1.35'
+    with: 'firstAvailable: [{}]'
+    at: body.details.causes[…]
+    upstream: (nothing)
+    trireme: [{reason: FieldValueInvalid, field: 'spec.devices.requests[0].exactly.selectors[0].cel.expression', message: '*compilation failed*'}]
+    case: rare-rules
+
+- why: Trireme tries the verb `impersonate` before the constrained modes, so that its holder's groups stay as they were.
+  entries:
+  - request: python3 -c 'import json* <~/audit.log
+    since: '1.36'
+    at: output.events[*].authenticationMetadata
+    upstream: {impersonationConstraint: 'impersonate:user-info'}
+    trireme: (nothing)
+    case: security/audit-log

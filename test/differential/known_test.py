@@ -116,10 +116,10 @@ def table_with(**changes):
 
 class TheTable(unittest.TestCase):
     def test_invented_differences_are_not_excused(self):
-        for emulated in (False, True):
-            known = Known(HERE / "known.yaml", emulated)
+        for release in ("1.32", "1.34", "1.36"):
+            known = Known(HERE / "known.yaml", release)
             for situation, requests, *rest in INVENTED:
-                with self.subTest(emulated=emulated, situation=situation, requests=requests, difference=rest):
+                with self.subTest(release=release, situation=situation, requests=requests, difference=rest):
                     self.assertFalse(known.has(Difference(situation, *rest), requests))
 
     def test_their_real_neighbours_are_excused(self):
@@ -148,8 +148,8 @@ class TheTable(unittest.TestCase):
         self.assertFalse(known.has(Difference("pods", "body.message", *map(normal.text, messages)), f"POST {CORE}/pods"))
 
     def test_each_named_case_exists_and_each_example_can_be_read(self):
-        for emulated in (False, True):
-            known = Known(HERE / "known.yaml", emulated)
+        for release in ("1.32", "1.34", "1.36"):
+            known = Known(HERE / "known.yaml", release)
             for part in known.needs() - {"examples", "expressions"}:
                 self.assertTrue((HERE / f"{part}.case").exists(), part)
             for example in known.examples():

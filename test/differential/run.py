@@ -126,9 +126,8 @@ def run_mode(options, mode, programs, kubectl, folder, known):
     elif mode == "swapped":
         started = clusters.swapped(options.trireme, programs, folder)
     else:
-        flags = [f"--emulated-version={'.'.join(options.emulate.split('.')[:2])}"] if options.emulate else []
         controllers = not options.without_controllers and mode not in (*GENERATED, "expressions")
-        started = clusters.both(None if options.control else options.trireme, programs, folder, controllers, flags)
+        started = clusters.both(None if options.control else options.trireme, programs, folder, controllers)
     with extension.running(folder / "extension"), started as pair, contextlib.ExitStack() as nodes:
         if mode == "serve":
             return serve(pair)
@@ -179,7 +178,7 @@ def main():
         print(f"skipped: {missing}")
         return SKIPPED
     try:
-        known = Known(HERE / "known.yaml", emulated=bool(options.emulate))
+        known = Known(HERE / "known.yaml", clusters.release_of(programs))
     except TableError as error:
         print(error)
         return 1

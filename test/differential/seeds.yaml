@@ -558,6 +558,23 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: seed}
 spec: {policyName: seed, validationActions: [Warn, Audit], matchResources: {namespaceSelector: {matchLabels: {a: b}}}}
 ---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata: {name: seed}
+spec:
+  failurePolicy: Ignore
+  reinvocationPolicy: Never
+  matchConstraints: {resourceRules: [{apiGroups: [none.example.com], apiVersions: [v1], operations: [CREATE], resources: [things]}]}
+  variables: [{name: v, expression: object.metadata.name}]
+  mutations:
+  - {patchType: ApplyConfiguration, applyConfiguration: {expression: "Object{spec: Object.spec{size: 1}}"}}
+  - {patchType: JSONPatch, jsonPatch: {expression: "[JSONPatch{op: 'add', path: '/spec/name', value: variables.v}]"}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata: {name: seed}
+spec: {policyName: seed, matchResources: {namespaceSelector: {matchLabels: {a: b}}}}
+---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: things.seed.example.com}

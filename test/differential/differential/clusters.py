@@ -51,6 +51,17 @@ def upstream_programs(version=None):
     return _install(ROOT / "build/upstream-programs")
 
 
+def release_of(programs):
+    """The release of upstream's programs in this folder: "1.34"."""
+    text = subprocess.run([programs / "kube-apiserver", "--version"], capture_output=True, text=True, check=True).stdout
+    return re.search(r"v(1\.\d+)", text)[1]
+
+
+def emulating(programs):
+    """The flags by which Trireme serves the API of these programs."""
+    return [f"--emulated-version={release_of(programs)}"]
+
+
 def _install(*arguments):
     fetched = subprocess.run([INSTALLER, *arguments], capture_output=True, text=True, check=False)
     if fetched.returncode != 0:
@@ -274,10 +285,10 @@ def stopped_afterwards(pair):
 
 
 @contextlib.contextmanager
-def both(trireme, programs, folder, controllers=True, flags=()):
+def both(trireme, programs, folder, controllers=True):
     """Upstream's and our cluster, running, as a pair; everything ends with the context. Without `controllers`: API servers only.
     Without `trireme`, the second is another one of upstream's."""
-    other = Trireme(folder / "trireme", trireme, flags) if trireme else Upstream(folder / "upstream-again", programs, LIKE_OURS)
+    other = Trireme(folder / "trireme", trireme, emulating(programs)) if trireme else Upstream(folder / "upstream-again", programs, LIKE_OURS)
     with stopped_afterwards((Upstream(folder / "upstream", programs, LIKE_OURS), other)) as pair:
         for cluster in pair:
             cluster.start(controllers)
@@ -289,7 +300,7 @@ def both(trireme, programs, folder, controllers=True, flags=()):
 @contextlib.contextmanager
 def swapped(trireme, programs, folder):
     """Upstream's API server with our controllers and scheduler, and ours with upstream's."""
-    with stopped_afterwards((Upstream(folder / "upstream", programs), Trireme(folder / "trireme", trireme))) as pair:
+    with stopped_afterwards((Upstream(folder / "upstream", programs), Trireme(folder / "trireme", trireme, emulating(programs)))) as pair:
         for cluster in pair:
             cluster.start(controllers=False)
         for cluster, other in (pair, pair[::-1]):
@@ -303,7 +314,7 @@ def secured(trireme, programs, folder, settings):
     """Both API servers by upstream's flags, with those in the folder `settings`, whose files may name $HOOK."""
     flags = (settings / "flags").read_text().split()
     with stopped_afterwards((Upstream(folder / "upstream", programs, flags), Upstream(folder / "trireme", programs, flags))) as pair:
-        for cluster, command in zip(pair, ([programs / "kube-apiserver"], [pathlib.Path(trireme).resolve(), "kube-apiserver"])):
+        for cluster, command in zip(pair, ([programs / "kube-apiserver"], [pathlib.Path(trireme).resolve(), "kube-apiserver", *emulating(programs)])):
             for file in settings.glob("*.yaml"):
                 text = file.read_text().replace("$HOOK_PEM", json.dumps(pathlib.Path(os.environ["HOOK_CA_FILE"]).read_text()))
                 (cluster.folder / file.name).write_text(os.path.expandvars(text.replace("$FOLDER", str(cluster.folder))))

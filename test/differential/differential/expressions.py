@@ -55,7 +55,7 @@ def evaluated(cluster, name, schema, sample, expressions):
     wait_until(lambda: cluster.request("GET", path).status == 200, 30)
     body = {"apiVersion": "cel.example.com/v1", "kind": name.title(), "metadata": {"name": "a"}, **dict.fromkeys(properties, sample)}
     found = causes(cluster.request("POST", path, body))
-    return [{"value": found.get(field, "").partition(": ")[2].partition(": ")[2]} for field in properties]
+    return [{"value": found.get(field, "").partition(": ")[2].removeprefix('"object": ')} for field in properties]
 
 
 def run(pair, file, known):

@@ -8,7 +8,7 @@ import shutil
 
 from . import generator, schema
 from .case import PATCHES
-from .clusters import Upstream
+from .clusters import Upstream, emulating
 
 ENCRYPTION = pathlib.Path(__file__).resolve().parent.parent / "encryption.yaml"
 # What upstream's server complains of whenever it takes over an etcd from any server, itself included.
@@ -150,7 +150,7 @@ def run(trireme, programs, folder, seeds_file):
         state = read(cluster, objects)
         cluster.end("kube-apiserver")
 
-        cluster.serve("trireme", pathlib.Path(trireme).resolve(), "kube-apiserver")
+        cluster.serve("trireme", pathlib.Path(trireme).resolve(), "kube-apiserver", *emulating(programs))
         problems += compare("read by ours", state, read(cluster, objects))
         ours = Turn(cluster, "trireme")
         ours.annotate(objects)

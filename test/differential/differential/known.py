@@ -22,6 +22,10 @@ class TableError(Exception):
     """An entry of the table is malformed or too broad."""
 
 
+def minor_of(release):
+    return int(release.split(".")[1])
+
+
 def listed(value):
     return value if isinstance(value, list) else [value]
 
@@ -33,13 +37,17 @@ class Excuse:
         self.title = title
         if missing := [key for key in required if key not in fields]:
             self.refuse(f"it lacks `{missing[0]}`")
-        if unknown := fields.keys() - {*required, *optional, *EVIDENCE}:
+        if unknown := fields.keys() - {*required, *optional, *EVIDENCE, "since", "until"}:
             self.refuse(f"`{min(unknown)}` is not a key of an entry")
         if sum(bool(fields.get(key)) for key in EVIDENCE) != 1:
             self.refuse("it needs exactly one of `case`, `expression` and `example`, to show that it is needed")
         self.cases = [name if "/" in name else f"cases/{name}" for name in listed(fields.get("case", []))]
         self.expressions = listed(fields.get("expression", []))
         self.example = fields.get("example", "")
+        self._releases = range(minor_of(fields.get("since", "1.0")), minor_of(fields.get("until", "1.999")) + 1)
+
+    def applies_to(self, release):
+        return minor_of(release) in self._releases
 
     def refuse(self, reason):
         raise TableError(f"{self.title}: {reason} (see docs/differential.md)")
@@ -80,7 +88,7 @@ class Entry(Excuse):
 
     def _check_request(self):
         for request in self.requests:
-            is_command = self.cases and re.match(r"[a-z]+ [^*]", request)
+            is_command = self.cases and re.match(r"[a-z0-9]+ [^*]", request)
             if not is_command and not NAMED_REQUEST.fullmatch(request):
                 self.refuse("`request` must name a method and a path, or a command of its `case`")
 
@@ -123,14 +131,16 @@ class Entry(Excuse):
         return original is not None and original == difference.ours
 
 
-def read(path):
-    """A file's table, with its rewritings and its entries."""
+def read(path, release):
+    """A file's table, with its rewritings and its entries for that release."""
     table = yaml.load(path.read_text(encoding="utf-8"), yaml.CSafeLoader)
     try:
         for reason in table["meant"]:
             if reason.keys() != {"why", "entries"}:
                 raise TableError(f"{reason.get('why')}: a reason has `why` and `entries`")
-        return table, [Rewriting(each) for each in table["same"]], [Entry(each) for reason in table["meant"] for each in reason["entries"]]
+        rewritings = [Rewriting(each) for each in table["same"]]
+        entries = [Entry(each) for reason in table["meant"] for each in reason["entries"]]
+        return table, *([each for each in excuses if each.applies_to(release)] for excuses in (rewritings, entries))
     except TableError as error:
         raise TableError(f"{path.name}: {error}") from None
 
@@ -138,12 +148,12 @@ def read(path):
 class Known:
     """Says whether a difference is excused, and afterwards which excuses a run should have needed and did not."""
 
-    def __init__(self, path, emulated=False):
-        """`emulated`: with the file beside `path` that has the differences from an older release."""
-        table, rewritings, entries = read(path)
+    def __init__(self, path, release="1.34"):
+        """`release`: upstream's. For one before 1.34 the file beside `path` adds the differences from an older release."""
+        table, rewritings, entries = read(path, release)
         self._required = rewritings + entries
-        if emulated:
-            _, more_rewritings, more_entries = read(path.with_stem(f"{path.stem}-emulated"))
+        if minor_of(release) < 34:
+            _, more_rewritings, more_entries = read(path.with_stem(f"{path.stem}-emulated"), release)
             self._required = more_rewritings + more_entries  # The older release need not show the other differences.
             rewritings, entries = more_rewritings + rewritings, more_entries + entries
         self._entries = entries

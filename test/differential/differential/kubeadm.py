@@ -5,7 +5,7 @@ import pathlib
 import socket
 import subprocess
 
-from .clusters import Upstream, free_ports
+from .clusters import Upstream, free_ports, release_of
 
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
@@ -44,7 +44,7 @@ class ControlPlane(Upstream):
         (self.root / "kubeadm.yaml").write_text(yaml.safe_dump_all([
             {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "InitConfiguration", "nodeRegistration": {"name": "n1", "criSocket": "unix:///none"},
              "localAPIEndpoint": {"advertiseAddress": own_address(), "bindPort": self.port}},
-            {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.0",
+            {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration", "kubernetesVersion": f"v{release_of(self.programs)}.0",
              "etcd": {"external": {"endpoints": [self.etcd]}}}]))
         for phase in ("certs", "kubeconfig", "control-plane"):
             subprocess.run([self.programs / "kubeadm", "init", "phase", phase, "all", "--config=/kubeadm.yaml", f"--rootfs={self.root}"],

@@ -7,6 +7,7 @@ from cluster import nodes
 from cluster.processes import last_lines
 
 from . import ROOT
+from .clusters import emulating
 
 FOLDER = ROOT / "test/differential/kubelet"
 IMAGES = ROOT / "build/images"
@@ -20,7 +21,7 @@ def why_not(programs):
 
 def run(trireme, programs):
     """Whether the script kubelet/workloads.test gets the answers that it expects."""
-    with nodes.Cluster(trireme, IMAGES, 2, joined=1) as cluster:
+    with nodes.Cluster(trireme, IMAGES, 2, emulating(programs), joined=1) as cluster:
         cluster.environment.update(KUBELET=str(programs / "kubelet"), START_KUBELET=str(FOLDER / "start.sh"))
         fine = cluster.run([sys.executable, ROOT / "test/scripts/run_script.py", FOLDER / "workloads.test"]).returncode == 0
         upstream = cluster.nodes["node-2"].machine.folder / "upstream"

@@ -54,7 +54,9 @@ def differences(api):
         seen[pod["metadata"]["name"]] = {*leaves(pod["status"], "status")}
     for event in json.loads(api("GET", f"{NAMESPACE}/events"))["items"]:
         if event["reason"] not in IMAGE_EVENTS:
-            seen[event["involvedObject"]["name"]].add(f"event: {event['type']} {event['reason']}: {event['message']}")
+            # Before 1.35 upstream's message named the container, which the event's field path does too.
+            message = re.sub(r"^(Created|Started) container:? \w+$", lambda old: f"Container {old[1].lower()}", event["message"])
+            seen[event["involvedObject"]["name"]].add(f"event: {event['type']} {event['reason']}: {message}")
     lines = {name: {re.sub(r"node-\d|[0-9a-f-]{36,}", "*", line) for line in found} for name, found in seen.items()}
     for name in sorted(lines):
         situation, node = name[:-7], name[-6:]

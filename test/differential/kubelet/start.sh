@@ -43,6 +43,7 @@ cgroupDriver: cgroupfs
 cgroupsPerQOS: false  # a test machine shares the control groups of the host
 enforceNodeAllocatable: []
 failSwapOn: false
+failCgroupV1: false
 maxPods: 250
 evictionHard: {}
 containerRuntimeEndpoint: unix://$folder/containerd.sock
