@@ -29,6 +29,14 @@ bool is_one_of(std::string_view value, std::initializer_list<std::string_view> v
 
 bool reads(const Attributes& attributes) { return is_one_of(attributes.verb, {"get", "list", "watch"}); }
 
+std::string placement_term(std::string_view ns, std::string_view node) { return fmt::format("{}/{}", ns, node); }
+
+std::vector<std::string> placement_terms(const api::Object& object) {
+  const Pod& pod = *object.as<Pod>();
+  if (pod.spec.node_name.empty()) return {};
+  return {placement_term(pod.metadata.namespace_, pod.spec.node_name)};
+}
+
 bool selects_node(const Attributes& attributes, const std::string& node) {
   const auto selector = api::FieldSelector::parse(attributes.field_selector);
   const std::string* selected = selector.ok() ? selector->exact("spec.nodeName") : nullptr;
@@ -102,15 +110,19 @@ std::string node_of_user(const authn::UserInfo& user) {
 }
 
 NodeAuthorizer::NodeAuthorizer(std::shared_ptr<Caches> caches, api::Level level)
-    : level_(level), caches_(std::move(caches)), rules_(node_rules(level)) {}
+    : level_(level),
+      caches_(std::move(caches)),
+      pods_(caches_, api::resource_of<Pod>(), placement_terms),
+      rules_(node_rules(level)) {}
 
 template <typename Uses>
 bool NodeAuthorizer::any_pod(const std::string& node, std::string_view ns, Uses uses) {
-  const auto pods = caches_->list<Pod>(ns);
-  return pods.ok() && std::ranges::any_of(*pods, [&](const auto& pod) {
+  const auto pods = pods_.find(placement_term(ns, node));
+  return pods.ok() && std::ranges::any_of(*pods, [&](const CachedPointer& each) {
+           const Pod& pod = *each->object().as<Pod>();
            // Mirror pods are a node's own work: they must not open anything to it.
-           return pod->spec.node_name == node &&
-                  !pod->metadata.annotations.contains(api::corev1::kMirrorPodAnnotationKey) && uses(*pod);
+           return pod.spec.node_name == node &&
+                  !pod.metadata.annotations.contains(api::corev1::kMirrorPodAnnotationKey) && uses(pod);
          });
 }
 

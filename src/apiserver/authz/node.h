@@ -9,7 +9,7 @@
 #include "api/types/corev1.h"
 #include "api/types/rbacv1.h"
 #include "apiserver/authz/authz.h"
-#include "apiserver/watch/caches.h"
+#include "apiserver/watch/object_index.h"
 
 namespace trireme::apiserver::authz {
 
@@ -43,6 +43,7 @@ class NodeAuthorizer final : public Authorizer {
 
   const api::Level level_;
   std::shared_ptr<Caches> caches_;
+  ObjectIndex pods_;  ///< By namespace and node.
   const std::vector<api::rbacv1::PolicyRule> rules_;
 };
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "apiserver/authz/rule_words.h"
+#include "apiserver/watch/resource_cache.h"
 
 namespace trireme::apiserver::authz {
 namespace {
@@ -19,10 +20,46 @@ using api::rbacv1::RoleBinding;
 using api::rbacv1::RoleRef;
 using api::rbacv1::Subject;
 
+constexpr std::string_view kAccountUserPrefix = "system:serviceaccount:";
+
 bool resource_matches(const PolicyRule& rule, const Attributes& attributes) {
   if (attributes.subresource.empty()) return has_or_all(rule.resources, attributes.resource);
   return has(rule.resources, "*") || has(rule.resources, attributes.resource + "/" + attributes.subresource) ||
          has(rule.resources, "*/" + attributes.subresource);
+}
+
+/// The term by which the bindings of a user or group in `ns` are found. A namespace has no slash.
+std::string subject_term(std::string_view ns, bool is_group, std::string_view name) {
+  std::string term(ns);
+  return term.append(is_group ? "/g" : "/u").append(name);
+}
+
+template <typename Binding>
+std::vector<std::string> subject_terms(const api::Object& object) {
+  const Binding& binding = *object.as<Binding>();
+  const std::string& ns = binding.metadata.namespace_;
+  std::vector<std::string> terms;
+  for (const Subject& subject : binding.subjects) {
+    if (subject.kind == "ServiceAccount") {
+      const std::string& account_ns = subject.namespace_.empty() ? ns : subject.namespace_;
+      terms.push_back(subject_term(ns, false, fmt::format("{}{}:{}", kAccountUserPrefix, account_ns, subject.name)));
+    } else if (subject.kind == "User" || subject.kind == "Group") {
+      terms.push_back(subject_term(ns, subject.kind == "Group", subject.name));
+    }
+  }
+  return terms;
+}
+
+/// The rules of a role; null if there is no such role. Unlike `Caches::get` it never asks the store.
+template <typename RoleKind>
+Result<std::shared_ptr<const std::vector<PolicyRule>>> rules_of_role(Caches& caches, std::string_view ns,
+                                                                     std::string_view name) {
+  const api::ResourceInfo& resource = api::resource_of<RoleKind>();
+  TRY_ASSIGN(const auto cache, caches.of(resource));
+  TRY_ASSIGN(const auto snapshot, cache->recent());
+  const CachedPointer role = snapshot.tree.find(object_key(cache->prefix(), resource, ns, name));
+  using Rules = std::shared_ptr<const std::vector<PolicyRule>>;
+  return role ? Rules(role, &role->object().template as<RoleKind>()->rules) : Rules();
 }
 
 class MastersAuthorizer final : public Authorizer {
@@ -43,123 +80,102 @@ bool rule_allows(const PolicyRule& rule, const Attributes& attributes) {
          (rule.resource_names.empty() || has(rule.resource_names, attributes.name));
 }
 
-Result<std::shared_ptr<const RbacAuthorizer::Index>> RbacAuthorizer::index() {
-  std::array<store::Revision, 4> revisions{};
-  size_t i = 0;
-  for (const api::ResourceInfo* resource : {&api::resource_of<ClusterRoleBinding>(), &api::resource_of<ClusterRole>(),
-                                            &api::resource_of<RoleBinding>(), &api::resource_of<Role>()}) {
-    TRY_ASSIGN(revisions[i++], caches_->changed_at(*resource));
-  }
-  std::lock_guard lock(mutex_);
-  if (index_ && index_->built_at == revisions) return index_;
-  TRY_ASSIGN(index_, build(revisions));
-  return index_;
-}
+/// One binding as one of its subjects sees it.
+struct RbacAuthorizer::Grant {
+  const api::metav1::ObjectMeta& binding;
+  const RoleRef& role;
+  const std::vector<Subject>& subjects;
+  bool to_group = false;
+  std::string_view name;  ///< Of the user or group.
+  std::shared_ptr<const std::vector<PolicyRule>> rules = {};
 
-Result<std::shared_ptr<const RbacAuthorizer::Index>> RbacAuthorizer::build(std::array<store::Revision, 4> revisions) {
-  auto index = std::make_shared<Index>();
-  index->built_at = revisions;
-
-  // Rules by role, shared by all bindings to it. The key is "Kind namespace/name".
-  std::unordered_map<std::string, std::shared_ptr<const std::vector<PolicyRule>>> rules;
-  TRY_ASSIGN(auto cluster_roles, caches_->list<ClusterRole>());
-  for (const auto& role : cluster_roles) rules["ClusterRole /" + role->metadata.name] = {role, &role->rules};
-  TRY_ASSIGN(auto roles, caches_->list<Role>());
-  for (const auto& role : roles) {
-    rules["Role " + role->metadata.namespace_ + "/" + role->metadata.name] = {role, &role->rules};
+  template <typename Binding>
+  static Grant of(const CachedObject& object, bool to_group, std::string_view name) {
+    const Binding& typed = *object.object().as<Binding>();
+    return {typed.metadata, typed.role_ref, typed.subjects, to_group, name};
   }
 
-  auto add = [&](std::string_view kind, const api::metav1::ObjectMeta& metadata, const RoleRef& reference,
-                 const std::vector<Subject>& subjects) {
-    const std::string& ns = metadata.namespace_;
-    auto found = rules.find(reference.kind + " " + (reference.kind == "Role" ? ns : "") + "/" + reference.name);
-    if (found == rules.end()) return;  // a binding to a role that is not there grants nothing
-    Grant grant;
-    grant.binding = fmt::format("{} \"{}{}{}\"", kind, metadata.name, ns.empty() ? "" : "/", ns);
-    grant.role = fmt::format("{} \"{}\"", reference.kind, reference.name);
-    grant.namespace_ = ns;
-    grant.rules = found->second;
-    for (const Subject& subject : subjects) {
-      GrantsBySubject& grants = subject.kind == "Group" ? index->groups : index->users;
-      std::string name = subject.name;
-      grant.subject = fmt::format("{} \"{}\"", subject.kind, subject.name);
-      if (subject.kind == "ServiceAccount") {
-        const std::string& account_ns = subject.namespace_.empty() ? ns : subject.namespace_;
-        name = fmt::format("system:serviceaccount:{}:{}", account_ns, subject.name);
-        grant.subject = fmt::format("ServiceAccount \"{}/{}\"", subject.name, account_ns);
-      } else if (subject.kind != "User" && subject.kind != "Group") {
-        continue;
-      }
-      grants[name][ns].push_back(std::make_shared<const Grant>(grant));
-    }
-  };
-  TRY_ASSIGN(auto cluster_bindings, caches_->list<ClusterRoleBinding>());
-  for (const auto& binding : cluster_bindings) {
-    add("ClusterRoleBinding", binding->metadata, binding->role_ref, binding->subjects);
+  std::string subject() const {
+    const auto is_user = [this](const Subject& each) { return each.kind == "User" && each.name == name; };
+    if (to_group || std::ranges::any_of(subjects, is_user))
+      return fmt::format("{} \"{}\"", to_group ? "Group" : "User", name);
+    const std::string_view account = name.substr(kAccountUserPrefix.size());
+    const size_t colon = account.rfind(':');
+    return fmt::format("ServiceAccount \"{}/{}\"", account.substr(colon + 1), account.substr(0, colon));
   }
-  TRY_ASSIGN(auto bindings, caches_->list<RoleBinding>());
-  for (const auto& binding : bindings) add("RoleBinding", binding->metadata, binding->role_ref, binding->subjects);
-  return std::shared_ptr<const Index>(std::move(index));
-}
 
-/// Calls `visit` with every grant of the user that holds in `ns`, until it returns true; true when it did.
+  std::string reason() const {
+    const bool everywhere = binding.namespace_.empty();
+    return fmt::format(R"(RBAC: allowed by {}RoleBinding "{}{}{}" of {} "{}" to {})", everywhere ? "Cluster" : "",
+                       binding.name, everywhere ? "" : "/", binding.namespace_, role.kind, role.name, subject());
+  }
+};
+
+RbacAuthorizer::RbacAuthorizer(std::shared_ptr<Caches> caches)
+    : caches_(std::move(caches)),
+      cluster_bindings_(caches_, api::resource_of<ClusterRoleBinding>(), subject_terms<ClusterRoleBinding>),
+      bindings_(caches_, api::resource_of<RoleBinding>(), subject_terms<RoleBinding>) {}
+
 template <typename Visit>
-bool RbacAuthorizer::visit_grants(const Index& index, const authn::UserInfo& user, std::string_view ns, Visit visit) {
-  auto visit_subject = [&](const GrantsBySubject& subjects, const std::string& name) {
-    auto subject = subjects.find(name);
-    if (subject == subjects.end()) return false;
-    for (std::string_view scope : {std::string_view(), ns}) {
-      auto grants = subject->second.find(std::string(scope));
-      if (grants != subject->second.end()) {
-        for (const GrantPointer& grant : grants->second) {
-          if (visit(*grant)) return true;
-        }
+Result<bool> RbacAuthorizer::visit_grants(const authn::UserInfo& user, const std::string& ns, Visit visit) {
+  const auto visit_scope = [&](std::string_view scope, bool is_group, const std::string& name) -> Result<bool> {
+    const bool everywhere = scope.empty();
+    TRY_ASSIGN(const auto found,
+               (everywhere ? cluster_bindings_ : bindings_).find(subject_term(scope, is_group, name)));
+    for (const CachedPointer& binding : found) {
+      Grant grant = everywhere ? Grant::of<ClusterRoleBinding>(*binding, is_group, name)
+                               : Grant::of<RoleBinding>(*binding, is_group, name);
+      if (grant.role.kind == "ClusterRole") {
+        TRY_ASSIGN(grant.rules, rules_of_role<ClusterRole>(*caches_, "", grant.role.name));
+      } else if (grant.role.kind == "Role" && !everywhere) {
+        TRY_ASSIGN(grant.rules, rules_of_role<Role>(*caches_, scope, grant.role.name));
       }
-      if (ns.empty()) break;
+      if (grant.rules && visit(grant)) return true;  // A binding to a role that is not there grants nothing.
     }
     return false;
   };
-  if (visit_subject(index.users, user.name)) return true;
-  return std::any_of(user.groups.begin(), user.groups.end(),
-                     [&](const std::string& group) { return visit_subject(index.groups, group); });
+  // A review may name any text as its namespace; one with a slash would read as another term.
+  const bool has_namespace = !ns.empty() && ns.find('/') == std::string::npos;
+  for (size_t i = 0; i <= user.groups.size(); ++i) {
+    const std::string& name = i == 0 ? user.name : user.groups[i - 1];
+    TRY_ASSIGN(bool done, visit_scope("", i > 0, name));
+    if (!done && has_namespace) {
+      TRY_ASSIGN(done, visit_scope(ns, i > 0, name));
+    }
+    if (done) return true;
+  }
+  return false;
 }
 
 Decision RbacAuthorizer::authorize(const Attributes& attributes) {
-  auto current = index();
-  if (!current.ok()) return Decision::no_opinion("RBAC: " + current.status().message());
   std::string reason;
-  bool allowed = visit_grants(**current, attributes.user, attributes.namespace_, [&](const Grant& grant) {
-    for (const PolicyRule& rule : *grant.rules) {
-      if (!rule_allows(rule, attributes)) continue;
-      reason = fmt::format("RBAC: allowed by {} of {} to {}", grant.binding, grant.role, grant.subject);
-      return true;
-    }
-    return false;
+  const Result<bool> allowed = visit_grants(attributes.user, attributes.namespace_, [&](const Grant& grant) {
+    const auto allows = [&](const PolicyRule& rule) { return rule_allows(rule, attributes); };
+    if (std::ranges::none_of(*grant.rules, allows)) return false;
+    reason = grant.reason();
+    return true;
   });
-  return allowed ? Decision::allow(std::move(reason)) : Decision::no_opinion();
+  if (!allowed.ok()) return Decision::no_opinion("RBAC: " + allowed.status().message());
+  return *allowed ? Decision::allow(std::move(reason)) : Decision::no_opinion();
 }
 
 UserRules RbacAuthorizer::rules_for(const authn::UserInfo& user, std::string_view ns) {
   UserRules result;
-  auto current = index();
-  if (!current.ok()) {
-    result.incomplete = true;
-    result.evaluation_error = current.status().message();
-    return result;
-  }
-  std::set<std::string_view> seen;  // a user may be bound by name and by several groups
-  visit_grants(**current, user, ns, [&](const Grant& grant) {
-    if (!seen.insert(grant.binding).second) return false;
+  std::set<std::pair<std::string, std::string>> seen;  // a user may be bound by name and by several groups
+  const Result<bool> visited = visit_grants(user, std::string(ns), [&](const Grant& grant) {
+    if (!seen.emplace(grant.binding.namespace_, grant.binding.name).second) return false;
     for (const PolicyRule& rule : *grant.rules) {
       if (!rule.resources.empty()) {
         result.resources.push_back({rule.verbs, rule.api_groups, rule.resources, rule.resource_names});
       }
-      if (!rule.non_resource_urls.empty() && grant.namespace_.empty()) {
+      if (!rule.non_resource_urls.empty() && grant.binding.namespace_.empty()) {
         result.paths.push_back({rule.verbs, rule.non_resource_urls});
       }
     }
     return false;
   });
+  result.incomplete = !visited.ok();
+  if (!visited.ok()) result.evaluation_error = visited.status().message();
   return result;
 }
 

@@ -207,6 +207,12 @@ TEST_F(RbacTest, ARoleOfAnotherNamespaceIsNotMeant) {
   EXPECT_FALSE(ask("ann", resource("create", "", "pods", "", "", "default")).allowed());
 }
 
+TEST_F(RbacTest, ASlashDoesNotMoveBetweenNamespaceAndName) {
+  create("/namespaces/default/rolebindings", binding("here", "ClusterRole", "reader", user("x/uann")));
+  EXPECT_TRUE(ask("x/uann", resource("get", "", "pods", "", "", "default")).allowed());
+  EXPECT_FALSE(ask("ann", resource("get", "", "pods", "", "", "default/ux")).allowed());
+}
+
 TEST_F(RbacTest, ListsEachBindingOnceInTheUsersRules) {
   create("/clusterrolebindings", binding("all", "ClusterRole", "reader", user("ann") + "," + user("team", "Group")));
   create("/namespaces/default/rolebindings", binding("here", "Role", "writer", user("ann")));

@@ -458,6 +458,13 @@ std::deque<ChangePointer>::const_iterator ResourceCache::first_after(store::Revi
                           [](store::Revision asked, const ChangePointer& each) { return asked < each->revision; });
 }
 
+ResourceCache::Delta ResourceCache::since(std::optional<store::Revision> revision) const {
+  const std::scoped_lock lock(mutex_);
+  Delta delta{{tree_, revision_}, std::nullopt};
+  if (revision && *revision >= forgotten_) delta.changes.emplace(first_after(*revision), recent_.cend());
+  return delta;
+}
+
 std::optional<ResourceCache::Candidates> ResourceCache::candidates(std::span<const IndexedCondition> conditions,
                                                                    std::string_view start, std::string_view end) {
   if (conditions.empty()) return std::nullopt;

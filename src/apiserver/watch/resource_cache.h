@@ -90,6 +90,13 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   /// Worked out from the newest state by taking changes back, and kept for the next page of the same list.
   std::optional<Snapshot> at(store::Revision revision) const;
   store::Revision changed_at() const;
+  /// The newest state, and the changes that led to it.
+  struct Delta {
+    Snapshot snapshot;
+    std::optional<std::vector<ChangePointer>> changes;
+  };
+  /// Has no `changes` without a `revision`, or when some after it are forgotten.
+  Delta since(std::optional<store::Revision> revision) const;
   /// The newest state, and its objects of [start, end) that can meet all of `conditions`: those that meet one of them.
   struct Candidates {
     Snapshot snapshot;
