@@ -74,6 +74,11 @@ same:
   example: |
     POST /api/v1/namespaces/generated/configmaps?dryRun=All
       {apiVersion: v1, kind: Secret, metadata: {name: fresh}}
+- text: configration
+  is: configuration
+  why: Upstream has corrected the description of this column.
+  until: '1.34'
+  example: GET /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/seed table
 - text: 'a valid label key( must consist of)'
   is: 'a qualified name\1'
   why: The same rule holds for names that are no label keys.

@@ -37,8 +37,10 @@ void check_attribute(const dra::DeviceAttribute& attribute, const Path& at, Erro
   if (attribute.version && attribute.version->size() > kLongest) errors.too_long(at.child("version"), kLongest);
   const int values = attribute.bool_.has_value() + attribute.int_.has_value() + attribute.string.has_value() +
                      attribute.version.has_value();
-  if (values == 0) errors.invalid(at, "", "exactly one value must be specified");
-  if (values > 1) errors.invalid(at, shown_json(attribute), "exactly one value must be specified");
+  constexpr const char* kOneValue = "exactly one value must be specified";
+  if (values == 0 && !errors.level().has(Feature::kRewordedErrors)) return errors.required(at, kOneValue);
+  if (values == 0) errors.invalid(at, "", kOneValue);
+  if (values > 1) errors.invalid(at, shown_json(attribute), kOneValue);
 }
 
 void check_valid_values(const dra::CapacityRequestPolicy& policy, const Quantity& capacity, const Path& at,

@@ -70,8 +70,9 @@ void check_claim_statuses(const corev1::Pod& pod, const Path& at, ErrorList& err
     }
     if (!names.insert(name).second) errors.duplicate(path, name);
     if (statuses[i].resource_claim_name) {
-      check_name(NameRule::kSubdomain, *statuses[i].resource_claim_name, at.index(i).child("resourceClaimName"),
-                 errors);
+      const bool is_reworded = errors.level().has(Feature::kRewordedErrors);
+      check_name(NameRule::kSubdomain, *statuses[i].resource_claim_name,
+                 is_reworded ? at.index(i).child("resourceClaimName") : path, errors);
     }
   }
 }

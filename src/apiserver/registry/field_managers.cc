@@ -65,6 +65,7 @@ FieldSet reset_fields(const WriteRequest& request) {
     return fields;
   }
   const api::TypeInfo& type = *request.resource.type;
+  if (type.kind == "ServiceCIDR" && !request.level.has(api::Feature::kServiceCidrStatusWiping)) return fields;
   for (const ResetFields& each : kResetFields) {
     if (each.kind != type.kind || each.subresource != request.subresource) continue;
     for (const auto& path : each.paths) fields.insert(path);

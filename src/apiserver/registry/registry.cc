@@ -252,7 +252,8 @@ Result<WriteRequest> Registry::write_request(const Context& context, const api::
                       .manager = field_manager(*context),
                       .options = [&query = context->query] { return write_options(query); },
                       .annotations = &context->annotations,
-                      .patch = verb == "patch"};
+                      .patch = verb == "patch",
+                      .level = options_.level};
 }
 
 void Registry::create(const Context& context, const api::ResourceInfo& resource) {

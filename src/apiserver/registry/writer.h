@@ -42,6 +42,7 @@ struct WriteRequest {
   std::map<std::string, std::string>* annotations = nullptr;
   const admission::View* view = nullptr;
   bool patch = false;
+  api::Level level = {};  ///< Decides which fields a manager can own.
 };
 
 /// What must hold for the stored object; empty members hold always.
