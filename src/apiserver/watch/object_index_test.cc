@@ -7,8 +7,8 @@
 #include <random>
 
 #include "api/types/corev1.h"
-#include "integration/support/test_api_server.h"
 #include "apiserver/watch/resource_cache.h"
+#include "integration/support/test_api_server.h"
 
 namespace trireme::apiserver {
 namespace {
