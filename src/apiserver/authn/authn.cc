@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "apiserver/authn/bearer.h"
+#include "apiserver/authn/service_account.h"
 
 namespace trireme::apiserver::authn {
 
@@ -13,7 +14,7 @@ bool UserInfo::in_group(std::string_view group) const {
 
 std::string_view associated_node(const UserInfo& user) {
   const auto names = user.extra.find("authentication.kubernetes.io/node-name");
-  if (!user.name.starts_with("system:serviceaccount:") || names == user.extra.end() || names->second.size() != 1)
+  if (!user.name.starts_with(kServiceAccountPrefix) || names == user.extra.end() || names->second.size() != 1)
     return {};
   return names->second[0];
 }

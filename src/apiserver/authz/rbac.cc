@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "apiserver/authn/service_account.h"
 #include "apiserver/authz/rule_words.h"
 #include "apiserver/watch/resource_cache.h"
 
@@ -19,8 +20,7 @@ using api::rbacv1::Role;
 using api::rbacv1::RoleBinding;
 using api::rbacv1::RoleRef;
 using api::rbacv1::Subject;
-
-constexpr std::string_view kAccountUserPrefix = "system:serviceaccount:";
+using authn::kServiceAccountPrefix;
 
 bool resource_matches(const PolicyRule& rule, const Attributes& attributes) {
   if (attributes.subresource.empty()) return has_or_all(rule.resources, attributes.resource);
@@ -42,7 +42,7 @@ std::vector<std::string> subject_terms(const api::Object& object) {
   for (const Subject& subject : binding.subjects) {
     if (subject.kind == "ServiceAccount") {
       const std::string& account_ns = subject.namespace_.empty() ? ns : subject.namespace_;
-      terms.push_back(subject_term(ns, false, fmt::format("{}{}:{}", kAccountUserPrefix, account_ns, subject.name)));
+      terms.push_back(subject_term(ns, false, fmt::format("{}{}:{}", kServiceAccountPrefix, account_ns, subject.name)));
     } else if (subject.kind == "User" || subject.kind == "Group") {
       terms.push_back(subject_term(ns, subject.kind == "Group", subject.name));
     }
@@ -99,7 +99,7 @@ struct RbacAuthorizer::Grant {
     const auto is_user = [this](const Subject& each) { return each.kind == "User" && each.name == name; };
     if (to_group || std::ranges::any_of(subjects, is_user))
       return fmt::format("{} \"{}\"", to_group ? "Group" : "User", name);
-    const std::string_view account = name.substr(kAccountUserPrefix.size());
+    const std::string_view account = name.substr(kServiceAccountPrefix.size());
     const size_t colon = account.rfind(':');
     return fmt::format("ServiceAccount \"{}/{}\"", account.substr(colon + 1), account.substr(0, colon));
   }
