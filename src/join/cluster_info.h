@@ -67,7 +67,7 @@ struct ClusterFacts {
   std::string authorities_pem;
   ServerList servers = {};       ///< Written by `change_servers` alone.
   std::string disabled = {};     ///< --disable of the server, with commas.
-  std::string api_version = {};  ///< "1.35". Only a server that joins is told.
+  std::string api_version = {};  ///< "1.35". Set only in the facts that a joining server fetches.
 };
 api::corev1::ConfigMap facts_map(const ClusterFacts& facts);
 ClusterFacts read_facts(const api::corev1::ConfigMap& map);

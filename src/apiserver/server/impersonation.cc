@@ -116,7 +116,7 @@ Result<std::optional<authn::UserInfo>> requested_identity(const net::Headers& he
 
 Result<authn::UserInfo> impersonate(authz::Authorizer& authorizer, const authz::Attributes& request,
                                     const authn::UserInfo& wanted, bool constrained) {
-  // Tried first, so that a user who has the verb gets the same groups as in earlier releases.
+  // The verb `impersonate` comes first, because the constrained modes can give the identity other groups.
   auto unconstrained = assume(authorizer, request.user, kUnconstrained, wanted);
   if (unconstrained.ok() || !constrained) return unconstrained;
   Status refusal;
