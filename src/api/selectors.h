@@ -37,6 +37,10 @@ struct LabelRequirement {
 
   /// `value` is null where the label is missing.
   bool matches(const std::string* value) const;
+  /// Whether only labels with one of `values` match, so that an index by value can answer.
+  bool names_values() const {
+    return op == SelectorOperator::kEquals || op == SelectorOperator::kDoubleEquals || op == SelectorOperator::kIn;
+  }
   std::string to_string() const;
   bool operator==(const LabelRequirement&) const = default;
 

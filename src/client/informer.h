@@ -2,11 +2,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "api/selectors.h"
 #include "base/clock.h"
 #include "client/client.h"
 
@@ -50,6 +52,19 @@ class Informer {
   using IndexFunction = std::function<std::vector<std::string>(const T&)>;
   virtual void add_index(std::string name, IndexFunction index) = 0;
   virtual std::vector<Pointer> by_index(std::string_view name, std::string_view value) const = 0;
+  /// How many objects `by_index` would return, for one value or for each that an object has.
+  virtual size_t count(std::string_view name, std::string_view value) const = 0;
+  virtual std::map<std::string, size_t> counts(std::string_view name) const = 0;
+
+  /// The objects of `ns` whose labels match, in the order of their names. `ns` is empty for cluster-scoped kinds. It
+  /// costs what the rarest requirement with values matches; without such a requirement, the whole namespace.
+  virtual std::vector<Pointer> select(std::string_view ns, const api::LabelSelector& selector) const = 0;
+
+  /// The reverse of `select`: the objects of `ns` whose own selector matches `labels`, in the order of their names.
+  /// `index_selectors` must have been called before. Its first call counts, so all callers pass the same function.
+  using SelectorFunction = std::function<api::LabelSelector(const T&)>;
+  virtual void index_selectors(SelectorFunction selector_of) = 0;
+  virtual std::vector<Pointer> selecting(std::string_view ns, const api::Map<std::string>& labels) const = 0;
 
   /// Existing objects are reported as added. Handlers live as long as the informer.
   virtual void add_handler(EventHandler<T> handler) = 0;
@@ -60,6 +75,27 @@ class Informer {
 
   /// True once the first list has been delivered to the cache.
   virtual bool synced() const = 0;
+};
+
+/// The objects of an informer that have some property, kept as an index. All subsets of one name share the index.
+template <typename T>
+class Subset {
+ public:
+  /// `informer` must outlive the subset.
+  Subset(Informer<T>& informer, std::string name, std::function<bool(const T&)> has_property)
+      : informer_(informer), name_(std::move(name)) {
+    informer.add_index(name_, [has_property = std::move(has_property)](const T& object) {
+      return std::vector<std::string>(has_property(object) ? 1 : 0);
+    });
+  }
+
+  /// In the order of their keys.
+  std::vector<typename Informer<T>::Pointer> list() const { return informer_.by_index(name_, ""); }
+  size_t size() const { return informer_.count(name_, ""); }
+
+ private:
+  const Informer<T>& informer_;
+  const std::string name_;
 };
 
 }  // namespace trireme::client

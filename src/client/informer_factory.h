@@ -34,6 +34,23 @@ class TypedInformer final : public Informer<T> {
   std::vector<Pointer> by_index(std::string_view name, std::string_view value) const override {
     return cast(reflector_->cache().by_index(name, value));
   }
+  size_t count(std::string_view name, std::string_view value) const override {
+    return reflector_->cache().count(name, value);
+  }
+  std::map<std::string, size_t> counts(std::string_view name) const override {
+    return reflector_->cache().counts(name);
+  }
+  std::vector<Pointer> select(std::string_view ns, const api::LabelSelector& selector) const override {
+    return cast(reflector_->cache().select(ns, selector));
+  }
+  void index_selectors(typename Informer<T>::SelectorFunction selector_of) override {
+    reflector_->cache().index_selectors([selector_of = std::move(selector_of)](const void* object) {
+      return selector_of(*static_cast<const T*>(object));
+    });
+  }
+  std::vector<Pointer> selecting(std::string_view ns, const api::Map<std::string>& labels) const override {
+    return cast(reflector_->cache().selecting(ns, labels));
+  }
   void add_handler(EventHandler<T> handler) override {
     reflector_->add_handler([handler = std::move(handler)](const AnyPointer& before, const AnyPointer& after) {
       handler(cast(before), cast(after));
@@ -44,10 +61,10 @@ class TypedInformer final : public Informer<T> {
 
  private:
   static Pointer cast(const AnyPointer& object) { return std::static_pointer_cast<const T>(object); }
-  static std::vector<Pointer> cast(const std::vector<AnyPointer>& objects) {
+  static std::vector<Pointer> cast(std::vector<AnyPointer> objects) {
     std::vector<Pointer> out;
     out.reserve(objects.size());
-    for (const AnyPointer& object : objects) out.push_back(cast(object));
+    for (AnyPointer& object : objects) out.push_back(std::static_pointer_cast<const T>(std::move(object)));
     return out;
   }
 

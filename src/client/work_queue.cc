@@ -28,7 +28,11 @@ void WorkQueue::add_locked(std::string key) {
   if (shut_down_) return;
   if (!dirty_.try_emplace(key, clock_->monotonic()).second) return;
   ++statistics_.adds;
-  if (processing_.contains(key)) return;
+  release(std::move(key));
+}
+
+void WorkQueue::release(std::string key) {
+  if (processing_.contains(key) || paused_.contains(key)) return;
   ready_.push_back(std::move(key));
   notify_ready();
 }
@@ -118,8 +122,9 @@ int WorkQueue::requeues(const std::string& key) const {
 }
 
 void WorkQueue::arm(std::unique_lock<std::mutex>& lock) {
-  if (delayed_.empty() || shut_down_) return;
-  const Duration due = delayed_.begin()->first;
+  Duration due = delayed_.empty() ? Duration::max() : delayed_.begin()->first;
+  if (!pause_ends_.empty()) due = std::min(due, pause_ends_.begin()->first);
+  if (due == Duration::max() || shut_down_) return;
   if (armed_for_ && *armed_for_ <= due) return;
   armed_for_ = due;
   const uint64_t arming = ++armings_;
@@ -136,6 +141,11 @@ void WorkQueue::on_timer() {
   std::unique_lock lock(mutex_);
   armed_for_.reset();
   const Duration now = clock_->monotonic();
+  while (!pause_ends_.empty() && pause_ends_.begin()->first <= now) {
+    std::string key = std::move(pause_ends_.extract(pause_ends_.begin()).value().second);
+    paused_.erase(key);
+    if (dirty_.contains(key)) release(std::move(key));
+  }
   while (!delayed_.empty() && delayed_.begin()->first <= now) {
     std::string key = delayed_.begin()->second;
     delayed_.erase(delayed_.begin());
@@ -175,9 +185,14 @@ void WorkQueue::done(const std::string& key) {
     statistics_.worked.observe(clock_->monotonic() - begun->second);
     processing_.erase(begun);
   }
-  if (!dirty_.contains(key)) return;
-  ready_.push_back(key);
-  notify_ready();
+  if (dirty_.contains(key)) release(key);
+}
+
+void WorkQueue::pause(const std::string& key, Duration delay) {
+  std::unique_lock lock(mutex_);
+  if (shut_down_ || !paused_.insert(key).second) return;
+  pause_ends_.emplace(clock_->monotonic() + delay, key);
+  arm(lock);
 }
 
 size_t WorkQueue::size() const {
@@ -209,6 +224,7 @@ void WorkQueue::shut_down() {
     timer = std::move(timer_);
     delayed_.clear();
     due_.clear();
+    pause_ends_.clear();
   }
   ready_changed_.notify_all();
 }

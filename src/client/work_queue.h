@@ -12,6 +12,7 @@
 #include <stop_token>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "base/clock.h"
 #include "base/metrics.h"
@@ -64,6 +65,8 @@ class WorkQueue {
   /// `get` without waiting: empty when no key is ready.
   std::optional<std::string> try_get();
   void done(const std::string& key);
+  /// Called by the worker that has `key`: the key is not handed out again for `delay`. Adds wait meanwhile.
+  void pause(const std::string& key, Duration delay);
 
   /// Calls for workers when there is work, so that no thread has to block in `get`. `call` runs under the queue's lock
   /// when a key becomes ready and fewer than `most` calls are open. It has another thread take keys with `try_get`
@@ -89,6 +92,8 @@ class WorkQueue {
 
  private:
   void add_locked(std::string key);
+  /// Hands out a key that was added, unless a worker has it or it is paused.
+  void release(std::string key);
   void notify_ready();
   std::string take_locked();
   void on_timer();
@@ -108,6 +113,8 @@ class WorkQueue {
   Duration tokens_at_;
   std::set<std::pair<Duration, std::string>> delayed_;
   std::unordered_map<std::string, Duration> due_;  ///< Of every key in delayed_.
+  std::set<std::pair<Duration, std::string>> pause_ends_;
+  std::unordered_set<std::string> paused_;  ///< The keys of pause_ends_.
   std::optional<Duration> armed_for_;
   uint64_t armings_ = 0;
   bool shut_down_ = false;

@@ -24,6 +24,33 @@ TEST_F(WorkQueueTest, KeepsOrderAndDropsDuplicates) {
   for (const char* key : {"a", "b", "c"}) EXPECT_EQ(queue_.get(), key);
 }
 
+TEST_F(WorkQueueTest, APausedKeyComesOnceWhenThePauseEnds) {
+  for (const char* key : {"changed", "unchanged"}) {
+    queue_.add(key);
+    ASSERT_EQ(queue_.get(), key);
+    queue_.pause(key, seconds(1));
+    queue_.done(key);
+  }
+  queue_.add("changed");
+  queue_.add("changed");
+  clock_->advance(milliseconds(999));
+  EXPECT_EQ(queue_.size(), 0U);
+  clock_->advance(milliseconds(1));
+  EXPECT_EQ(queue_.try_get(), "changed");
+  EXPECT_EQ(queue_.try_get(), std::nullopt);
+}
+
+TEST_F(WorkQueueTest, APauseThatEndsDuringThePassDoesNotHandTheKeyToASecondWorker) {
+  queue_.add("a");
+  ASSERT_EQ(queue_.get(), "a");
+  queue_.pause("a", seconds(1));
+  queue_.add("a");
+  clock_->advance(seconds(2));
+  EXPECT_EQ(queue_.size(), 0U);
+  queue_.done("a");
+  EXPECT_EQ(queue_.size(), 1U);
+}
+
 TEST_F(WorkQueueTest, CountsAsClientGoDoes) {
   queue_.add("a");
   queue_.add("a");
