@@ -101,9 +101,9 @@ class RunningAnnouncer final : public Announcer {
   }
 
   std::vector<SlicePointer> slices_of(const std::string& key) const {
-    std::vector<SlicePointer> out = slices_->list(client::split_key(key).ns);
-    std::erase_if(out, [&](const SlicePointer& slice) { return api::service_key(*slice) != key; });
-    return out;
+    const auto [ns, name] = client::split_key(key);
+    const api::Map<std::string> labels = {{std::string(api::discoveryv1::kLabelServiceName), name}};
+    return slices_->select(ns, api::LabelSelector::from_map(labels));
   }
 
   void wake() {

@@ -138,6 +138,7 @@ Status check_serving_names(const net::CertificateInfo& info, const Node& node, c
 ServingApprovingController::ServingApprovingController(const ControllerContext& context)
     : Controller(context, "kubelet-serving-approving-controller"),
       requests_(context.informers->informer<CertificateSigningRequest>()),
+      waiting_(requests_, "waiting-for-serving", is_waiting),
       nodes_(context.informers->informer<Node>()),
       services_(context.informers->informer<api::corev1::Service>()) {
   requests_.add_handler([this](const auto&, const auto& after) {
@@ -150,8 +151,8 @@ ServingApprovingController::ServingApprovingController(const ControllerContext& 
     // same machine's under an old name, still has them.
     const bool gives_up = before && !before->status.addresses.empty();
     const std::string user = std::string(kNodeUser) + (after ? after : before)->metadata.name;
-    for (const auto& request : requests_.list()) {
-      if (is_waiting(*request) && (gives_up || request->spec.username == user)) enqueue(request->metadata.name);
+    for (const auto& request : waiting_.list()) {
+      if (gives_up || request->spec.username == user) enqueue(request->metadata.name);
     }
   });
   context.informers->informer<api::corev1::ConfigMap>().add_handler([this](const auto&, const auto& after) {
@@ -164,9 +165,7 @@ ServingApprovingController::ServingApprovingController(const ControllerContext& 
 }
 
 void ServingApprovingController::enqueue_waiting() {
-  for (const auto& request : requests_.list()) {
-    if (is_waiting(*request)) enqueue(request->metadata.name);
-  }
+  for (const auto& request : waiting_.list()) enqueue(request->metadata.name);
 }
 
 Result<std::vector<std::string>> ServingApprovingController::server_names() {

@@ -43,6 +43,7 @@ class ServingApprovingController final : public Controller {
   void enqueue_waiting();
 
   client::Informer<api::certificatesv1::CertificateSigningRequest>& requests_;
+  const client::Subset<api::certificatesv1::CertificateSigningRequest> waiting_;
   client::Informer<api::corev1::Node>& nodes_;
   client::Informer<api::corev1::Service>& services_;
 };

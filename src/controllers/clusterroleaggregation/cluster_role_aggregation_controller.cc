@@ -38,12 +38,26 @@ std::vector<PolicyRule> aggregated_rules(const ClusterRole& role, const std::vec
   return out;
 }
 
+namespace {
+
+/// Whether `role`, which has an aggregation rule, takes the rules of `other`, which may be null.
+bool aggregates(const ClusterRole& role, const RolePointer& other) {
+  return other && std::ranges::any_of(role.aggregation_rule->cluster_role_selectors, [&](const auto& each) {
+           const auto selector = api::LabelSelector::from(each);
+           return selector.ok() && selector->matches(other->metadata.labels);
+         });
+}
+
+}  // namespace
+
 ClusterRoleAggregationController::ClusterRoleAggregationController(const ControllerContext& context)
     : Controller(context, "clusterrole-aggregation-controller"), roles_(context.informers->informer<ClusterRole>()) {
-  // Any change may concern any role that aggregates.
-  roles_.add_handler([this](const RolePointer&, const RolePointer&) {
-    for (const RolePointer& role : roles_.list()) {
-      if (role->aggregation_rule) enqueue(role->metadata.name);
+  const client::Subset<ClusterRole> aggregating(
+      roles_, "aggregating", [](const ClusterRole& role) { return static_cast<bool>(role.aggregation_rule); });
+  roles_.add_handler([this, aggregating](const RolePointer& before, const RolePointer& after) {
+    if (after && after->aggregation_rule) enqueue(after->metadata.name);
+    for (const RolePointer& role : aggregating.list()) {
+      if (aggregates(*role, before) || aggregates(*role, after)) enqueue(role->metadata.name);
     }
   });
 }

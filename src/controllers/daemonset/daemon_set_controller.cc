@@ -83,6 +83,7 @@ Result<Outcome> DaemonSetController::Pass::run() {
   // The garbage collector takes pods and revisions away: none may be made now.
   if (set_.metadata.deletion_timestamp) return Outcome::done();
   TRY(find_places());
+  controller_.batch_changes(client::key_of(set_.metadata), places_.size());
   TRY(find_revisions());
   Plan plan = plan_places(set_, places_, hash_, now_);
   plan.remove.insert(plan.remove.end(), homeless_.begin(), homeless_.end());
@@ -104,11 +105,10 @@ Result<Outcome> DaemonSetController::Pass::run() {
 
 Status DaemonSetController::Pass::find_places() {
   const auto& metadata = set_.metadata;
-  TRY_ASSIGN(
-      const auto mine,
-      claim_objects<Pod>(client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(),
-                         selector_of(set_), owned_or_orphaned(controller_.pods_, metadata.uid, metadata.namespace_),
-                         [&] { return confirm_alive(client_, set_); }));
+  TRY_ASSIGN(const auto mine,
+             claim_objects<Pod>(client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(),
+                                selector_of(set_), owned_or_orphaned(controller_.pods_, metadata, selector_of(set_)),
+                                [&] { return confirm_alive(client_, set_); }));
   std::map<std::string, std::vector<PodPointer>> by_node;
   for (const PodPointer& pod : mine) {
     // One that has ended and is being deleted keeps nothing from coming in its place.
@@ -136,11 +136,10 @@ Status DaemonSetController::Pass::find_places() {
 
 Status DaemonSetController::Pass::find_revisions() {
   const auto& metadata = set_.metadata;
-  TRY_ASSIGN(revisions_,
-             claim_objects<ControllerRevision>(
-                 client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(), selector_of(set_),
-                 owned_or_orphaned(controller_.revisions_, metadata.uid, metadata.namespace_),
-                 [&] { return confirm_alive(client_, set_); }));
+  TRY_ASSIGN(revisions_, claim_objects<ControllerRevision>(
+                             client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(),
+                             selector_of(set_), owned_or_orphaned(controller_.revisions_, metadata, selector_of(set_)),
+                             [&] { return confirm_alive(client_, set_); }));
   history::sort_revisions(revisions_);
   const std::string data = history::template_patch(set_.spec.template_);
   const history::Owner owner{client::reference_to(set_), set_.spec.template_.metadata.labels, metadata.annotations,

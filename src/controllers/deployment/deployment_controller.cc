@@ -96,10 +96,10 @@ Result<Outcome> DeploymentController::Pass::refuse_empty_selector() {
 Status DeploymentController::Pass::claim() {
   TRY_ASSIGN(const api::LabelSelector selector, api::LabelSelector::from(*deployment_.spec.selector));
   const auto& metadata = deployment_.metadata;
-  TRY_ASSIGN(auto mine, claim_objects<ReplicaSet>(
-                            client_, client::reference_to(deployment_), metadata.deletion_timestamp.has_value(),
-                            selector, owned_or_orphaned(controller_.sets_, metadata.uid, metadata.namespace_),
-                            [&] { return confirm_alive(client_, deployment_); }));
+  TRY_ASSIGN(auto mine, claim_objects<ReplicaSet>(client_, client::reference_to(deployment_),
+                                                  metadata.deletion_timestamp.has_value(), selector,
+                                                  owned_or_orphaned(controller_.sets_, metadata, selector),
+                                                  [&] { return confirm_alive(client_, deployment_); }));
   sets_ = sort_out(deployment_, std::move(mine));
   return {};
 }
@@ -324,6 +324,7 @@ Status DeploymentController::Pass::update_status() {
   Result<Deployment> written = client_.update_status(deployment_);
   if (written.status().is(Reason::kNotFound)) return {};
   if (!written.ok()) return written.status();
+  controller_.replaced_.note(written->metadata);
   deployment_ = std::move(*written);
   return {};
 }
@@ -336,6 +337,8 @@ DeploymentController::DeploymentController(const ControllerContext& context)
       events_(context.events->recorder("deployment-controller")) {
   index_by_controller(sets_);
   index_by_controller(pods_);
+  deployments_.index_selectors(
+      [](const Deployment& each) { return owner_selector(each.spec.selector ? &*each.spec.selector : nullptr); });
   deployments_.add_handler(
       [this](const auto& before, const auto& after) { enqueue(client::key_of((after ? after : before)->metadata)); });
   sets_.add_handler([this](const auto& before, const auto& after) { on_set(before, after); });
@@ -362,12 +365,8 @@ void DeploymentController::on_set(const std::shared_ptr<const ReplicaSet>& befor
   if (moved) enqueue_owner(*before);
   if (new_owner) return enqueue_owner(*after);
   if (before && !moved && before->metadata.labels == after->metadata.labels) return;
-  for (const auto& each : deployments_.list(after->metadata.namespace_)) {
-    if (!each->spec.selector) continue;
-    const auto selector = api::LabelSelector::from(*each->spec.selector);
-    if (selector.ok() && !selector->empty() && selector->matches(after->metadata.labels)) {
-      enqueue(client::key_of(each->metadata));
-    }
+  for (const auto& each : deployments_.selecting(after->metadata.namespace_, after->metadata.labels)) {
+    enqueue(client::key_of(each->metadata));
   }
 }
 
@@ -386,6 +385,8 @@ void DeploymentController::on_pod(const PodPointer& before, const PodPointer& af
 
 Result<Outcome> DeploymentController::reconcile(const std::string& key) {
   const auto stored = deployments_.get(key);
+  if (replaced_.contains(key, stored ? &stored->metadata : nullptr))
+    return Outcome::again_after(ReplacedVersions::kPatience);
   if (!stored) return Outcome::done();
   return Pass(*this, *stored).run();
 }

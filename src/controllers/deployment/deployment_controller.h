@@ -7,6 +7,7 @@
 #include "client/informer.h"
 #include "controllers/runtime/controller.h"
 #include "controllers/support/pods.h"
+#include "controllers/support/replaced_versions.h"
 
 namespace trireme::controllers {
 
@@ -32,6 +33,7 @@ class DeploymentController final : public Controller {
   client::Informer<ReplicaSet>& sets_;
   client::Informer<api::corev1::Pod>& pods_;
   client::EventRecorder events_;
+  ReplacedVersions replaced_{clock()};
 };
 
 }  // namespace trireme::controllers

@@ -7,6 +7,7 @@
 #include "api/codec.h"
 #include "api/conditions.h"
 #include "api/disruption.h"
+#include "api/pod_selectors.h"
 #include "api/selectors.h"
 #include "api/types/autoscalingv1.h"
 #include "base/log.h"
@@ -24,12 +25,6 @@ namespace {
 
 constexpr KeyKind kBudgetKey("budget");
 constexpr KeyKind kPodKey("pod");
-
-bool selects(const policyv1::PodDisruptionBudget& budget, const Pod& pod) {
-  if (!budget.spec.selector) return false;
-  const auto selector = api::LabelSelector::from(*budget.spec.selector);
-  return selector.ok() && selector->matches(pod.metadata.labels);
-}
 
 /// What the owner wants, when it is the very object the pod names.
 template <typename T>
@@ -49,6 +44,7 @@ DisruptionController::DisruptionController(const ControllerContext& context)
       deployments_(context.informers->informer<api::appsv1::Deployment>()),
       stateful_sets_(context.informers->informer<api::appsv1::StatefulSet>()),
       events_(context.events->recorder("controllermanager")) {
+  budgets_.index_selectors(api::budget_selector);
   budgets_.add_handler([this](const BudgetPointer& before, const BudgetPointer& after) {
     const Budget& any = after ? *after : *before;
     enqueue(kBudgetKey(client::key_of(any.metadata)));
@@ -65,9 +61,7 @@ DisruptionController::DisruptionController(const ControllerContext& context)
 }
 
 std::vector<DisruptionController::BudgetPointer> DisruptionController::budgets_of(const Pod& pod) const {
-  std::vector<BudgetPointer> out = budgets_.list(pod.metadata.namespace_);
-  std::erase_if(out, [&](const BudgetPointer& budget) { return !selects(*budget, pod); });
-  return out;
+  return budgets_.selecting(pod.metadata.namespace_, pod.metadata.labels);
 }
 
 void DisruptionController::enqueue_budgets_of(const Pod& pod) {
@@ -77,14 +71,7 @@ void DisruptionController::enqueue_budgets_of(const Pod& pod) {
 }
 
 std::vector<PodPointer> DisruptionController::pods_of(const Budget& budget) const {
-  std::vector<PodPointer> out;
-  if (!budget.spec.selector) return out;
-  const auto selector = api::LabelSelector::from(*budget.spec.selector);
-  if (!selector.ok()) return out;
-  for (PodPointer& pod : pods_.list(budget.metadata.namespace_)) {
-    if (selector->matches(pod->metadata.labels)) out.push_back(std::move(pod));
-  }
-  return out;
+  return pods_.select(budget.metadata.namespace_, api::budget_selector(budget));
 }
 
 Result<int32_t> DisruptionController::scale_of(const Pod& pod, const api::metav1::OwnerReference& owner,
@@ -159,7 +146,6 @@ void DisruptionController::report(const Budget& budget, const std::vector<PodPoi
                     fmt::format("Pod was expected by PDB {}/{} to be deleted but it wasn't", budget.metadata.namespace_,
                                 budget.metadata.name));
   }
-  if (budgets_.list(budget.metadata.namespace_).size() < 2) return;
   for (const PodPointer& pod : pods) {
     const std::vector<BudgetPointer> all = budgets_of(*pod);
     if (all.size() < 2 || all.front()->metadata.name != budget.metadata.name) continue;
@@ -176,6 +162,7 @@ Status DisruptionController::write(Budget budget) {
 
 Result<Outcome> DisruptionController::try_sync(const Budget& budget) {
   const std::vector<PodPointer> pods = pods_of(budget);
+  batch_changes(kBudgetKey(client::key_of(budget.metadata)), pods.size());
   bool unmanaged = false;
   const auto expected = expected_pods(budget.spec, pods.size(), [&] { return expected_scale(pods, unmanaged); });
   if (!expected.ok()) {

@@ -43,11 +43,10 @@ EndpointSliceController::EndpointSliceController(const ControllerContext& contex
   services_.add_handler(
       [this](const auto& before, const auto& after) { enqueue(client::key_of((after ? after : before)->metadata)); });
   follow_pods(pods_, services_, [this](std::string key) { enqueue(std::move(key)); });
-  nodes_.add_handler([this](const auto& before, const auto& after) {
+  const client::Subset<Service> hinted(services_, "wants-hints", wants_topology_hints);
+  nodes_.add_handler([this, hinted](const auto& before, const auto& after) {
     if (before && after && same_capacity(*before, *after)) return;
-    for (const auto& service : services_.list()) {
-      if (wants_topology_hints(*service)) enqueue(client::key_of(service->metadata));
-    }
+    for (const auto& service : hinted.list()) enqueue(client::key_of(service->metadata));
   });
   slices_.add_handler([this](const auto& before, const auto& after) {
     for (const auto& slice : {before, after}) {
@@ -89,6 +88,7 @@ Result<Outcome> EndpointSliceController::reconcile(const std::string& key) {
   }
   const auto present = slices_.by_index(kByService, key);
   const std::vector<PodPointer> pods = pods_of(*service, pods_);
+  batch_changes(key, pods.size());
   std::vector<SliceGroup> wanted = slice_groups(*service, pods, zone_of_node);
   const std::vector<HintNotice> notices = add_hints(key, *service, present, wanted);
   const api::Time triggered = present.empty() ? service->metadata.creation_timestamp

@@ -6,6 +6,7 @@
 
 #include "controllers/endpoints/service_pods.h"
 #include "controllers/runtime/controller.h"
+#include "controllers/support/replaced_versions.h"
 
 namespace trireme::controllers {
 
@@ -31,6 +32,7 @@ class EndpointsController final : public Controller {
   client::Informer<api::corev1::Pod>& pods_;
   client::Informer<api::corev1::Endpoints>& endpoints_;
   client::EventRecorder events_;
+  ReplacedVersions replaced_{clock()};
 };
 
 }  // namespace trireme::controllers

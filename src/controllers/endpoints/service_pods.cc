@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "api/selectors.h"
+#include "api/pod_selectors.h"
 
 namespace trireme::controllers {
 
@@ -94,27 +94,24 @@ bool selects_pods(const Service& service) {
 }
 
 std::vector<PodPointer> pods_of(const Service& service, const client::Informer<Pod>& pods) {
-  const auto selector = api::LabelSelector::from_map(service.spec.selector);
-  std::vector<PodPointer> out;
-  for (PodPointer& pod : pods.list(service.metadata.namespace_)) {
-    if (selector.matches(pod->metadata.labels)) out.push_back(std::move(pod));
-  }
-  return out;
+  return pods.select(service.metadata.namespace_, api::service_selector(service));
 }
 
 void follow_pods(client::Informer<Pod>& pods, client::Informer<Service>& services,
                  std::function<void(std::string)> enqueue) {
+  services.index_selectors(api::service_selector);
   pods.add_handler([&services, enqueue = std::move(enqueue)](const PodPointer& before, const PodPointer& after) {
+    const auto is_listed = [](const PodPointer& pod) { return pod && has_endpoint(*pod, /*with_terminating=*/true); };
+    if (after && !is_listed(before) && !is_listed(after)) return;
     const bool relabelled = before && after && before->metadata.labels != after->metadata.labels;
     if (before && after && !relabelled && !endpoint_changed(*before, *after)) return;
-    const Pod& any = after ? *after : *before;
-    for (const ServicePointer& service : services.list(any.metadata.namespace_)) {
-      if (!selects_pods(*service)) continue;
-      const auto selector = api::LabelSelector::from_map(service->spec.selector);
-      if (selector.matches(any.metadata.labels) || (relabelled && selector.matches(before->metadata.labels))) {
-        enqueue(client::key_of(service->metadata));
+    const auto enqueue_services_of = [&](const Pod& pod) {
+      for (const ServicePointer& service : services.selecting(pod.metadata.namespace_, pod.metadata.labels)) {
+        if (selects_pods(*service)) enqueue(client::key_of(service->metadata));
       }
-    }
+    };
+    enqueue_services_of(after ? *after : *before);
+    if (relabelled) enqueue_services_of(*before);
   });
 }
 

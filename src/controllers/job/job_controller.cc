@@ -45,6 +45,7 @@ JobController::JobController(const ControllerContext& context)
       backlog_(context),
       parallel_(!context.single_threaded) {
   index_by_controller(pods_);
+  jobs_.index_selectors(selector_of);
   jobs_.add_handler([this](const JobPointer& before, const JobPointer& after) { on_job(before, after); });
   pods_.add_handler([this](const PodPointer& before, const PodPointer& after) { on_pod(before, after); });
 }
@@ -95,8 +96,8 @@ void JobController::on_pod(const PodPointer& before, const PodPointer& after) {
   }
   enqueue_pod(*after);
   if (before && !moved && before->metadata.labels == after->metadata.labels) return;
-  for (const JobPointer& job : jobs_.list(after->metadata.namespace_)) {
-    if (selector_of(*job).matches(after->metadata.labels)) enqueue(client::key_of(job->metadata));
+  for (const JobPointer& job : jobs_.selecting(after->metadata.namespace_, after->metadata.labels)) {
+    enqueue(client::key_of(job->metadata));
   }
 }
 
@@ -203,7 +204,9 @@ Result<std::vector<JobPod>> JobController::claim(const Job& job, JobMemory& memo
   std::vector<JobPod> mine;
   Status failure;
   std::optional<Status> confirmed;
-  for (PodPointer& pod : memory.newest(owned_or_orphaned(pods_, job.metadata.uid, job.metadata.namespace_), version)) {
+  std::vector<PodPointer> candidates = owned_or_orphaned(pods_, job.metadata, selector);
+  batch_changes(client::key_of(job.metadata), candidates.size());
+  for (PodPointer& pod : memory.newest(std::move(candidates), version)) {
     switch (claim_of(job.metadata.uid, deleting, selector, pod->metadata)) {
       case Claim::kIgnore:
         break;

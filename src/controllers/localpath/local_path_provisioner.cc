@@ -138,11 +138,10 @@ LocalPathProvisioner::LocalPathProvisioner(const ControllerContext& context)
     // Somebody has rescued it, or it has gone: what its node was asked to do no longer holds.
     enqueue(kNodeKey(before->metadata.annotations.get(api::kLocalPathNode)));
   });
-  nodes_.add_handler([this](const NodePointer& before, const NodePointer& after) {
+  const client::Subset<Volume> doomed(volumes_, "local-path-to-be-deleted", to_be_deleted);
+  nodes_.add_handler([this, doomed](const NodePointer& before, const NodePointer& after) {
     if (!after) {  // Whatever stood on it is gone with it.
-      for (const VolumePointer& volume : volumes_.list()) {
-        if (to_be_deleted(*volume)) enqueue(kVolumeKey(volume->metadata.name));
-      }
+      for (const VolumePointer& volume : doomed.list()) enqueue(kVolumeKey(volume->metadata.name));
       return;
     }
     if (before && before->metadata.annotations == after->metadata.annotations) return;

@@ -16,6 +16,16 @@ namespace v1 = api::corev1;
 
 namespace {
 
+constexpr std::string_view kReadyByZone = "ready-by-zone";
+constexpr std::string_view kUnreadyByZone = "unready-by-zone";
+
+void index_by_zone(client::Informer<Node>& nodes, std::string_view index, bool ready) {
+  nodes.add_index(std::string(index), [ready](const Node& node) -> std::vector<std::string> {
+    if ((ready_status(node) == v1::kConditionTrue) != ready) return {};
+    return {zone_of(node)};
+  });
+}
+
 client::Scope node_leases() {
   client::Scope scope;
   scope.ns = "kube-node-lease";
@@ -49,6 +59,8 @@ NodeLifecycleController::NodeLifecycleController(const ControllerContext& contex
                        "Duration in seconds for NodeController to update the health of a single node.", {},
                        metrics::exponential_bounds(0.001, 4, 8)) {
   index_by_node(pods_);
+  index_by_zone(nodes_, kReadyByZone, true);
+  index_by_zone(nodes_, kUnreadyByZone, false);
   nodes_.add_handler([this](const NodePointer& before, const NodePointer& after) {
     const std::string& name = (after ? after : before)->metadata.name;
     if (!after) {
@@ -95,10 +107,8 @@ Duration NodeLifecycleController::silence_left(const Node& node) {
 
 std::map<std::string, ZoneHealth> NodeLifecycleController::zones() const {
   std::map<std::string, ZoneHealth> out;
-  for (const NodePointer& node : nodes_.list()) {
-    ZoneHealth& zone = out[zone_of(*node)];
-    ++(ready_status(*node) == v1::kConditionTrue ? zone.ready : zone.not_ready);
-  }
+  for (const auto& [zone, nodes] : nodes_.counts(kReadyByZone)) out[zone].ready = static_cast<int>(nodes);
+  for (const auto& [zone, nodes] : nodes_.counts(kUnreadyByZone)) out[zone].not_ready = static_cast<int>(nodes);
   return out;
 }
 
@@ -118,8 +128,10 @@ void NodeLifecycleController::note_readiness(const NodePointer& node) {
 }
 
 void NodeLifecycleController::enqueue_unready_but(const std::string& node) {
-  for (const NodePointer& other : nodes_.list()) {
-    if (other->metadata.name != node && ready_status(*other) != v1::kConditionTrue) enqueue(other->metadata.name);
+  for (const auto& [zone, count] : nodes_.counts(kUnreadyByZone)) {
+    for (const NodePointer& other : nodes_.by_index(kUnreadyByZone, zone)) {
+      if (other->metadata.name != node) enqueue(other->metadata.name);
+    }
   }
 }
 

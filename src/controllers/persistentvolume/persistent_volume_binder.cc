@@ -7,6 +7,7 @@
 
 #include "api/local_path.h"
 #include "base/log.h"
+#include "client/volume_index.h"
 #include "controllers/support/key_kind.h"
 
 namespace trireme::controllers {
@@ -78,6 +79,7 @@ PersistentVolumeBinder::PersistentVolumeBinder(const ControllerContext& context)
           "retroactive_storageclass_errors_total",
           "Total number of failed retroactive StorageClass assignments to persistent volume claim") {
   index_by_claim(pods_);
+  client::index_claimable_volumes(volume_cache_);
   claim_cache_.add_index(std::string(kUnboundClaims), [](const Claim& claim) -> std::vector<std::string> {
     if (bind_completed(claim)) return {};
     return {api::class_of(claim)};
@@ -153,7 +155,8 @@ Status PersistentVolumeBinder::sync_unbound_claim(const Claim& claim) {
   if (!claim.spec.volume_name.empty()) return sync_requested_volume(claim);
   const ClassPointer storage_class = classes_.get("", api::class_of(claim));
   const bool delayed = storage_class && api::delays_binding(*storage_class);
-  Result<VolumePointer> found = api::best_match(claim, volumes_.list(), delayed);
+  Result<VolumePointer> found =
+      api::best_match(claim, volumes_.refresh(client::claimable_volumes(volume_cache_, claim)), delayed);
   if (!found.ok()) return found.status();
   return *found ? bind(**found, claim) : sync_without_volume(claim, delayed);
 }

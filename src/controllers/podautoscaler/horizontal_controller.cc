@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/codec.h"
 #include "api/conditions.h"
@@ -120,20 +121,17 @@ Status HorizontalController::select_pods(Pass& pass, const std::string& key) {
                               selector.status().message()));
   }
   pass.selector = *selector;
-  pass.pods = pods_.list(pass.hpa.metadata.namespace_);
-  std::erase_if(pass.pods, [&](const PodPointer& pod) { return !selector->matches(pod->metadata.labels); });
+  const api::metav1::ObjectMeta& own = pass.hpa.metadata;
+  pass.pods = pods_.select(own.namespace_, *selector);
 
-  std::vector<std::string> sharing;
+  std::set<std::string> sharing = {key};
   {
     const std::scoped_lock lock(mutex_);
-    selectors_.insert_or_assign(key, *selector);
-    const std::string prefix = pass.hpa.metadata.namespace_ + "/";
-    for (const auto& [other, others] : selectors_) {
-      if (!other.starts_with(prefix)) continue;
-      const bool shares = other == key || std::ranges::any_of(pass.pods, [&others = others](const PodPointer& pod) {
-                            return others.matches(pod->metadata.labels);
-                          });
-      if (shares) sharing.push_back(other);
+    selectors_.set(own.namespace_, own.name, *selector);
+    for (const PodPointer& pod : pass.pods) {
+      for (const std::string& name : selectors_.matching(own.namespace_, pod->metadata.labels)) {
+        sharing.insert(own.namespace_ + "/" + name);
+      }
     }
   }
   if (sharing.size() > 1) {
@@ -425,7 +423,8 @@ Result<Outcome> HorizontalController::reconcile(const std::string& key) {
   if (!stored) {
     const std::scoped_lock lock(mutex_);
     histories_.erase(key);
-    selectors_.erase(key);
+    const auto [ns, name] = client::split_key(key);
+    selectors_.erase(ns, name);
     return Outcome::done();
   }
   Pass pass;

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "api/selector_index.h"
 #include "api/selectors.h"
 #include "api/types/autoscalingv1.h"
 #include "api/types/autoscalingv2.h"
@@ -84,8 +85,8 @@ class HorizontalController final : public Controller, public metrics::Source {
   CalculatorOptions calculator_;
   AutoscalerMetrics measured_;
   std::mutex mutex_;
-  std::map<std::string, ScalingHistory> histories_;      ///< By key. A key has one worker at a time.
-  std::map<std::string, api::LabelSelector> selectors_;  ///< By key: which pods each autoscaler is about.
+  std::map<std::string, ScalingHistory> histories_;  ///< By key. A key has one worker at a time.
+  api::SelectorIndex selectors_;                     ///< Which pods each autoscaler is about.
 };
 
 }  // namespace trireme::controllers

@@ -116,9 +116,10 @@ Status PodGcController::collect_ending(const std::string& key) {
 
 Status PodGcController::collect_finished() {
   const int threshold = context().options.terminated_pod_gc_threshold;
-  if (threshold <= 0) return {};
+  if (threshold <= 0 || pods_.count(kFinishedIndex, "yes") <= static_cast<size_t>(threshold)) return {};
   Status failure;
   std::vector<PodPointer> finished = pods_.by_index(kFinishedIndex, "yes");
+  batch_changes(std::string(kFinishedKey), finished.size());
   for (const PodPointer& pod : surplus_finished(std::move(finished), static_cast<size_t>(threshold))) {
     client::DeleteOptions options;
     options.uid = pod->metadata.uid;

@@ -105,11 +105,14 @@ std::vector<PodPointer> ReplicaController<T>::related(const T& object) const {
 template <typename T>
 Result<Outcome> ReplicaController<T>::reconcile(const std::string& key) {
   const Pointer object = owners_.get(key);
+  if (replaced_.contains(key, object ? &object->metadata : nullptr))
+    return Outcome::again_after(ReplacedVersions::kPatience);
   if (!object) return Outcome::done();
   const ReplicaOwner owner = owner_of(*object);
   // Read before the candidates: a version read after them could claim more than they show.
   const uint64_t cache_version = pods_.version();
-  std::vector<PodPointer> candidates = owned_or_orphaned(pods_, object->metadata.uid, object->metadata.namespace_);
+  std::vector<PodPointer> candidates = owned_or_orphaned(pods_, object->metadata, owner.selector);
+  this->batch_changes(key, candidates.size());
   const std::vector<PodPointer> refused = refused_pods(object->metadata.uid, candidates);
   const auto terminating = std::ranges::count_if(candidates, [&](const PodPointer& pod) {
     return pod->metadata.deletion_timestamp && !is_finished(*pod) && controller_of(pod->metadata) != nullptr;
@@ -145,6 +148,7 @@ Status ReplicaController<T>::write_status(T object, const ReplicaCounts& counts,
   set_failure_condition(object, scaling, this->clock().now());
   if (api::validation::semantic_equal(before, object.status)) return {};
   const auto written = this->client().update_status(object);
+  if (written.ok()) replaced_.note(written->metadata);
   if (written.ok() || written.status().is(Reason::kNotFound)) return {};
   return written.status();
 }

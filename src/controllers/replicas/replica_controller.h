@@ -5,6 +5,7 @@
 #include "controllers/replicas/replica_manager.h"
 #include "controllers/runtime/controller.h"
 #include "controllers/support/owned_pods.h"
+#include "controllers/support/replaced_versions.h"
 
 namespace trireme::controllers {
 
@@ -30,6 +31,7 @@ class ReplicaController final : public Controller, public metrics::Source {
   client::Informer<T>& owners_;
   client::Informer<api::corev1::Pod>& pods_;
   const OwnerFinder<T> finder_;
+  ReplacedVersions replaced_{this->clock()};
   ReplicaManager manager_;
 };
 

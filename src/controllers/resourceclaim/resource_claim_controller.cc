@@ -59,9 +59,18 @@ ResourceClaimController::ResourceClaimController(const ControllerContext& contex
     if (after) enqueue(std::string(kClaimItself) + key);
     for (const PodPointer& pod : pods_.by_index(kPodsByResourceClaim, key)) on_pod(*pod, false);
   });
+  static constexpr std::string_view kByTemplate = "claim-template";
+  pods_.add_index(std::string(kByTemplate), [](const Pod& pod) {
+    std::vector<std::string> keys;
+    for (const auto& entry : pod.spec.resource_claims) {
+      const auto& name = entry.resource_claim_template_name;
+      if (name) keys.push_back(pod.metadata.namespace_ + "/" + *name);
+    }
+    return keys;
+  });
   templates_.add_handler([this](const auto& before, const auto& after) {
     if (before) return;
-    for (const PodPointer& pod : pods_.list(after->metadata.namespace_)) on_pod(*pod, false);
+    for (const PodPointer& pod : pods_.by_index(kByTemplate, client::key_of(after->metadata))) on_pod(*pod, false);
   });
 }
 

@@ -145,7 +145,8 @@ void ResourceQuotaController::on_object(const Counted& counted, const void* befo
   }
 }
 
-ResourceList ResourceQuotaController::count(const ResourceQuota& quota, WallTime now, Duration& due) const {
+ResourceList ResourceQuotaController::count(const ResourceQuota& quota, WallTime now, Duration& due,
+                                            size_t& objects) const {
   std::vector<std::shared_ptr<Counted>> all;
   {
     const std::lock_guard lock(mutex_);
@@ -162,6 +163,7 @@ ResourceList ResourceQuotaController::count(const ResourceQuota& quota, WallTime
     }
     for (const std::string& name : names) used.emplace(name);
     for (const client::AnyPointer& object : counted->objects->cache().list(quota.metadata.namespace_)) {
+      ++objects;
       if (!counted->evaluator.in_scopes(quota.spec, object.get())) continue;
       api::add_resources(used, quota::only(counted->evaluator.usage(object.get(), now), names));
       if (!counted->pods) continue;
@@ -179,7 +181,9 @@ Result<Outcome> ResourceQuotaController::reconcile(const std::string& key) {
   const auto stored = quotas_.get(key);
   if (!stored) return Outcome::done();
   Duration due = context().options.resource_quota_sync_period;
-  ResourceList used = count(*stored, clock().now(), due);
+  size_t objects = 0;
+  ResourceList used = count(*stored, clock().now(), due, objects);
+  batch_changes(key, objects);
   // Usage that nothing here can count stays as whoever counts it wrote it.
   for (const auto& [name, limit] : stored->spec.hard) {
     const auto known = stored->status.used.find(name);

@@ -41,7 +41,7 @@ class ResourceQuotaController final : public Controller {
                 const std::shared_ptr<const api::corev1::ResourceQuota>& after);
   void on_object(const Counted& counted, const void* before, const void* after, const std::string& ns);
   /// Adds up what `quota` counts now; `due` is lowered to when that changes by time alone.
-  api::ResourceList count(const api::corev1::ResourceQuota& quota, WallTime now, Duration& due) const;
+  api::ResourceList count(const api::corev1::ResourceQuota& quota, WallTime now, Duration& due, size_t& objects) const;
 
   client::Informer<api::corev1::ResourceQuota>& quotas_;
   mutable std::mutex mutex_;

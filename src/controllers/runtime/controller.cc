@@ -14,6 +14,11 @@ namespace {
 bool is_away(const Status& status) { return status.is(Reason::kServiceUnavailable) || status.is(Reason::kTimeout); }
 constexpr Duration kLongestWhileAway = std::chrono::seconds(30);
 
+constexpr size_t kUnbatchedObjects = 100;
+/// Some fifty times what a pass spends on an object.
+constexpr Duration kPausePerObject = std::chrono::microseconds(100);
+constexpr Duration kLongestPause = std::chrono::seconds(1);
+
 }  // namespace
 
 Controller::Controller(const ControllerContext& context, std::string name, int workers, client::RateLimit limit)
@@ -51,6 +56,12 @@ bool Controller::step() {
   process(*key);
   queue_.done(*key);
   return true;
+}
+
+void Controller::batch_changes(const std::string& key, size_t objects) {
+  // A caller of `step` decides the batches itself.
+  if (objects <= kUnbatchedObjects || context_.single_threaded) return;
+  queue_.pause(key, std::min(kPausePerObject * static_cast<int64_t>(objects), kLongestPause));
 }
 
 void Controller::process(const std::string& key) {

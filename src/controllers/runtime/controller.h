@@ -57,6 +57,10 @@ class Controller {
   /// For reads that upstream's controller makes from an informer, and its role therefore does not allow.
   client::Client& shared_client() { return context_.shared_client ? *context_.shared_client : context_.client; }
   Clock& clock() { return *context_.clock; }
+  /// Called in `reconcile` by a pass that looks at `objects` objects. If these are many, the next pass of the key waits
+  /// in proportion, at most a second, so that it takes up many changes at once and a large owner uses a bounded share
+  /// of a core.
+  void batch_changes(const std::string& key, size_t objects);
   const ControllerContext& context() const { return context_; }
 
  private:

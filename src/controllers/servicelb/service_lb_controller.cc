@@ -104,6 +104,7 @@ bool gives_up(const Service& before, const Service& after) {
 ServiceLbController::ServiceLbController(const ControllerContext& context)
     : Controller(context, "service-lb-controller"),
       services_(context.informers->informer<Service>()),
+      balancers_(services_, "wants-balancer", wants_balancer),
       nodes_(context.informers->informer<Node>()),
       slices_(context.informers->informer<EndpointSlice>()),
       events_(context.events->recorder("service-controller")) {
@@ -139,9 +140,7 @@ ServiceLbController::ServiceLbController(const ControllerContext& context)
 }
 
 void ServiceLbController::enqueue_all() {
-  for (const auto& service : services_.list()) {
-    if (wants_balancer(*service)) enqueue(client::key_of(service->metadata));
-  }
+  for (const auto& service : balancers_.list()) enqueue(client::key_of(service->metadata));
 }
 
 Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const Service& service,
@@ -156,9 +155,9 @@ Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const S
     }
   }
   // Of two services with the same port, the one that has it keeps it.
-  for (const auto& other : services_.list()) {
+  for (const auto& other : balancers_.list()) {
     std::string other_key = client::key_of(other->metadata);
-    if (other_key == key || !wants_balancer(*other)) continue;
+    if (other_key == key) continue;
     auto given = given_.find(other_key);
     std::vector<std::string> theirs =
         listeners(*other, given == given_.end() ? status_addresses(*other) : given->second);
@@ -175,8 +174,7 @@ Result<std::vector<std::string>> ServiceLbController::addresses_for(const Servic
   TRY(bad_ranges_);
   if (ranges_.empty()) return addresses_of_nodes(service, key);
   std::map<std::string, std::string> taken;
-  for (const auto& other : services_.list()) {
-    if (!wants_balancer(*other)) continue;
+  for (const auto& other : balancers_.list()) {
     std::string other_key = client::key_of(other->metadata);
     if (auto given = given_.find(other_key); given != given_.end()) {
       for (const std::string& address : given->second) taken[address] = other_key;

@@ -31,6 +31,7 @@ class ServiceLbController final : public Controller {
   Result<std::optional<Duration>> must_yield(const Service& service);
 
   client::Informer<Service>& services_;
+  const client::Subset<api::corev1::Service> balancers_;
   client::Informer<api::corev1::Node>& nodes_;
   client::Informer<api::discoveryv1::EndpointSlice>& slices_;
   client::EventRecorder events_;

@@ -14,10 +14,6 @@ using api::metav1::OwnerReference;
 
 namespace {
 
-std::string claim_prefix(const StatefulSet& set, const PersistentVolumeClaim& claim_template) {
-  return claim_template.metadata.name + "-" + set.metadata.name + "-";
-}
-
 bool retains(const std::string& policy) {
   return policy != api::appsv1::kDeletePersistentVolumeClaimRetentionPolicyType;
 }
@@ -120,9 +116,8 @@ std::vector<PersistentVolumeClaim> make_claims(const StatefulSet& set, int32_t o
   return claims;
 }
 
-bool is_claim_of(const StatefulSet& set, std::string_view name) {
-  return std::ranges::any_of(set.spec.volume_claim_templates,
-                             [&](const auto& each) { return name.starts_with(claim_prefix(set, each)); });
+std::string claim_prefix(const StatefulSet& set, const PersistentVolumeClaim& claim_template) {
+  return claim_template.metadata.name + "-" + set.metadata.name + "-";
 }
 
 bool apply_retention(const StatefulSet& set, const Pod* pod, int32_t ordinal, PersistentVolumeClaim& claim) {

@@ -36,8 +36,8 @@ bool restore_identity(Pod& pod, int32_t ordinal);
 std::string claim_name(const StatefulSet& set, const PersistentVolumeClaim& claim_template, int32_t ordinal);
 /// The claims of an ordinal, as they are first made.
 std::vector<PersistentVolumeClaim> make_claims(const StatefulSet& set, int32_t ordinal);
-/// Whether `name` can be a claim of the set's.
-bool is_claim_of(const StatefulSet& set, std::string_view name);
+/// The names of the set's claims from this template are this prefix and an ordinal.
+std::string claim_prefix(const StatefulSet& set, const PersistentVolumeClaim& claim_template);
 
 /// Sets the claim's owners as the retention policy asks: the set, or the pod of an ordinal that was scaled away, or
 /// neither. Leaves claims alone that somebody else controls. False when nothing changed.

@@ -139,24 +139,24 @@ Status StatefulSetController::Pass::leave_claims() {
 Status StatefulSetController::Pass::claim() {
   const auto& metadata = set_.metadata;
   std::vector<PodPointer> candidates;
-  for (PodPointer& pod : owned_or_orphaned(controller_.pods_, metadata.uid, metadata.namespace_)) {
+  for (PodPointer& pod : owned_or_orphaned(controller_.pods_, metadata, selector_of(set_))) {
     // A pod that only has the labels is not a member; a member's name says so.
     if (ordinal_of(set_, pod->metadata.name)) candidates.push_back(std::move(pod));
   }
   TRY_ASSIGN(const auto mine, claim_objects<Pod>(client_, client::reference_to(set_),
                                                  metadata.deletion_timestamp.has_value(), selector_of(set_),
                                                  std::move(candidates), [&] { return confirm_alive(client_, set_); }));
+  controller_.batch_changes(client::key_of(metadata), mine.size());
   members_ = sort_out(set_, mine);
   return {};
 }
 
 Status StatefulSetController::Pass::find_revisions() {
   const auto& metadata = set_.metadata;
-  TRY_ASSIGN(revisions_,
-             claim_objects<ControllerRevision>(
-                 client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(), selector_of(set_),
-                 owned_or_orphaned(controller_.revisions_, metadata.uid, metadata.namespace_),
-                 [&] { return confirm_alive(client_, set_); }));
+  TRY_ASSIGN(revisions_, claim_objects<ControllerRevision>(
+                             client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(),
+                             selector_of(set_), owned_or_orphaned(controller_.revisions_, metadata, selector_of(set_)),
+                             [&] { return confirm_alive(client_, set_); }));
   history::sort_revisions(revisions_);
   const std::string data = history::template_patch(set_.spec.template_);
   // It is part of the names, and of every status.
@@ -299,6 +299,14 @@ StatefulSetController::StatefulSetController(const ControllerContext& context)
       backlog_(context) {
   index_by_controller(pods_);
   index_by_controller(revisions_);
+  static constexpr std::string_view kByClaimPrefix = "claim-prefix";
+  sets_.add_index(std::string(kByClaimPrefix), [](const StatefulSet& set) {
+    std::vector<std::string> prefixes;
+    for (const auto& claim : set.spec.volume_claim_templates) {
+      prefixes.push_back(set.metadata.namespace_ + "/" + claim_prefix(set, claim));
+    }
+    return prefixes;
+  });
   sets_.add_handler([this](const auto& before, const auto& after) {
     if (!after) fences_.forget(before->metadata.uid);
     enqueue(client::key_of((after ? after : before)->metadata));
@@ -314,8 +322,10 @@ StatefulSetController::StatefulSetController(const ControllerContext& context)
   claims_.add_handler([this](const auto& before, const auto& after) {
     // A pod may wait for a claim of its predecessor to go.
     if (after) return;
-    for (const SetPointer& set : sets_.list(before->metadata.namespace_)) {
-      if (is_claim_of(*set, before->metadata.name)) enqueue(client::key_of(set->metadata));
+    // The name of a claim is a prefix that ends with a dash, and an ordinal.
+    const std::string claim = client::key_of(before->metadata);
+    for (const SetPointer& set : sets_.by_index(kByClaimPrefix, claim.substr(0, claim.rfind('-') + 1))) {
+      enqueue(client::key_of(set->metadata));
     }
   });
 }

@@ -27,9 +27,8 @@ class Newest {
   }
   /// Null when there is none.
   Pointer get(const std::string& key) { return newer_of(key, informer_.get(key)); }
-  /// What the cache holds, each object as new as it is known. Objects that only this controller knows are left out.
-  std::vector<Pointer> list(std::string_view ns = {}) {
-    std::vector<Pointer> all = informer_.list(ns);
+  /// Objects of the cache, each as new as it is known.
+  std::vector<Pointer> refresh(std::vector<Pointer> all) {
     for (Pointer& each : all) {
       const std::string key = client::key_of(each->metadata);
       each = newer_of(key, each);

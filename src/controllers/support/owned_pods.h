@@ -22,7 +22,9 @@ class OwnerFinder {
 
   /// `owners` must outlive it.
   OwnerFinder(client::Informer<T>& owners, Selector selector, Enqueue enqueue)
-      : owners_(owners), selector_(std::move(selector)), enqueue_(std::move(enqueue)) {}
+      : owners_(owners), enqueue_(std::move(enqueue)) {
+    owners.index_selectors(std::move(selector));
+  }
 
   void on_pod(const PodPointer& before, const PodPointer& after) const {
     const auto* old_owner = before ? controller_of(before->metadata) : nullptr;
@@ -47,13 +49,12 @@ class OwnerFinder {
 
  private:
   void matching(const api::corev1::Pod& pod) const {
-    for (const auto& owner : owners_.list(pod.metadata.namespace_)) {
-      if (selector_(*owner).matches(pod.metadata.labels)) enqueue_(client::key_of(owner->metadata));
+    for (const auto& owner : owners_.selecting(pod.metadata.namespace_, pod.metadata.labels)) {
+      enqueue_(client::key_of(owner->metadata));
     }
   }
 
   client::Informer<T>& owners_;
-  Selector selector_;
   Enqueue enqueue_;
 };
 

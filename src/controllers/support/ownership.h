@@ -30,12 +30,16 @@ void index_by_controller(client::Informer<T>& informer) {
   });
 }
 
-/// What is controlled by `uid`, and what in `ns` is nobody's: all that an owner's selector may be asked about.
+/// The objects that `owner` controls, and those without a controller that `selector` matches.
 template <typename T>
-std::vector<std::shared_ptr<const T>> owned_or_orphaned(const client::Informer<T>& informer, std::string_view uid,
-                                                        std::string_view ns) {
-  auto out = informer.by_index(kByController, uid);
-  for (auto& orphan : informer.by_index(kByController, orphans_of(ns))) out.push_back(std::move(orphan));
+std::vector<std::shared_ptr<const T>> owned_or_orphaned(const client::Informer<T>& informer,
+                                                        const api::metav1::ObjectMeta& owner,
+                                                        const api::LabelSelector& selector) {
+  auto out = informer.by_index(kByController, owner.uid);
+  if (informer.count(kByController, orphans_of(owner.namespace_)) == 0) return out;
+  for (auto& object : informer.select(owner.namespace_, selector)) {
+    if (controller_of(object->metadata) == nullptr) out.push_back(std::move(object));
+  }
   return out;
 }
 

@@ -230,8 +230,12 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   };
   std::map<std::string, std::string> service_variables;
   if (node.services != nullptr) {
-    service_variables = service_environment(node.services->list(), pod.metadata.namespace_,
-                                            pod.spec.enable_service_links.value_or(true));
+    const std::string& ns = pod.metadata.namespace_;
+    auto services = node.services->list(ns);
+    if (auto master = node.services->get("default", "kubernetes"); master && ns != "default") {
+      services.insert(services.begin(), std::move(master));
+    }
+    service_variables = service_environment(services, ns, pod.spec.enable_service_links.value_or(true));
   }
   auto environment = make_environment(pod, container, service_variables, downward_context(node, pod, request.pod_ips),
                                       remembering(std::move(sources)), node.options.max_environment_size);
