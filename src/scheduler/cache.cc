@@ -101,6 +101,7 @@ void Cache::place(const PodInfoPointer& pod, const std::string& node, bool assum
   for (const auto& each : tallies_) each.value->add_pod(*pod, info);
   note_affinity(info);
   changed(info);
+  labels_.add(*pod);
   pods_[pod->uid()] = {pod, &info, assumed};
 }
 
@@ -123,12 +124,28 @@ const Topology& Cache::topology(const std::string& key) const {
   return *topology;
 }
 
+void Cache::fill(Tally& tally) const {
+  std::unordered_set<const PodInfo*> selected;
+  for (const api::LabelSelector& selector : tally.rule().selectors) {
+    const auto pods = labels_.candidates(selector, tally.rule().ns);
+    if (!pods) {
+      for (const NodeInfo* node : nodes()) tally.add_node(*node);
+      return;
+    }
+    selected.insert(pods->begin(), pods->end());
+  }
+  for (const NodeInfo* node : nodes()) tally.add_scope_of(*node);
+  for (const PodInfo* pod : selected) {
+    if (!tally.in_scope(*pod)) tally.add_pod(*pod, *node_of(pod->uid()));
+  }
+}
+
 std::shared_ptr<const Tally> Cache::tally(const std::string& key, const std::function<Tally::Rule()>& make) const {
   const auto found = find_kept(tallies_, key);
   if (found != tallies_.end()) return found->value;
   auto tally =
       std::make_shared<Tally>(make(), [this](const std::string& name) -> const Topology& { return topology(name); });
-  for (const NodeInfo* node : nodes()) tally->add_node(*node);
+  fill(*tally);
   tallies_.push_front({key, tally});
   if (tallies_.size() > kMaxKept) tallies_.pop_back();
   return tally;
@@ -154,6 +171,7 @@ PodInfoPointer Cache::remove_pod(const std::string& uid) {
   if (found == pods_.end()) return nullptr;
   const PlacedPod placed = std::move(found->second);
   pods_.erase(found);
+  labels_.remove(*placed.info);
   for (const auto& each : tallies_) each.value->remove_pod(*placed.info, *placed.node);
   placed.node->remove_pod(uid);
   changed(*placed.node);

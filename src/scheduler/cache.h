@@ -13,6 +13,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "scheduler/label_index.h"
 #include "scheduler/node_info.h"
 #include "scheduler/topology.h"
 
@@ -102,9 +103,12 @@ class Cache {
   void count_images(const NodeInfo& node, int64_t by);
   void drop_if_empty(NodeInfo& node);
   void order_nodes() const;
+  /// Adds all nodes and pods to a new tally.
+  void fill(Tally& tally) const;
 
   std::unordered_map<std::string, std::unique_ptr<NodeInfo>> nodes_;
   std::unordered_map<std::string_view, PlacedPod> pods_;  ///< By UID, which stands in the pod itself.
+  LabelIndex labels_;
   std::unordered_map<std::string, Labels> namespaces_;
   std::unordered_map<std::string, int64_t> image_nodes_;
   std::unordered_set<const NodeInfo*> with_affinity_;

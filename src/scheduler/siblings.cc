@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "api/pod_selectors.h"
+
 namespace trireme::scheduler {
 namespace {
 
@@ -25,26 +27,20 @@ void add(api::metav1::LabelSelector& into, const api::metav1::LabelSelector& fro
                                 from.match_expressions.end());
 }
 
-bool selects(const api::Map<std::string>& selector, const api::Map<std::string>& labels) {
-  return !selector.empty() && std::ranges::all_of(selector, [&](const auto& wanted) {
-    const auto label = labels.find(wanted.first);
-    return label != labels.end() && label->second == wanted.second;
-  });
-}
-
 }  // namespace
 
 SiblingFinder::SiblingFinder(client::InformerFactory& informers)
     : services_(informers.informer<api::corev1::Service>()),
       controllers_(informers.informer<api::corev1::ReplicationController>()),
       replica_sets_(informers.informer<api::appsv1::ReplicaSet>()),
-      stateful_sets_(informers.informer<api::appsv1::StatefulSet>()) {}
+      stateful_sets_(informers.informer<api::appsv1::StatefulSet>()) {
+  services_.index_selectors(api::service_selector);
+}
 
 api::LabelSelector SiblingFinder::find(const Pod& pod) const {
   const std::string& ns = pod.metadata.namespace_;
   api::metav1::LabelSelector merged;
-  for (const auto& service : services_.list(ns)) {
-    if (!selects(service->spec.selector, pod.metadata.labels)) continue;
+  for (const auto& service : services_.selecting(ns, pod.metadata.labels)) {
     for (const auto& [key, value] : service->spec.selector) merged.match_labels.insert_or_assign(key, value);
   }
   if (const auto* owner = controller_of(pod)) {

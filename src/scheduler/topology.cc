@@ -69,11 +69,11 @@ Tally::Counts& Tally::find_or_make(const std::string& key) {
 bool Tally::in_scope(const PodInfo& pod) const {
   if (rule_.scope == Scope::kPodsWithAffinity) return pod.has_affinity();
   if (rule_.scope == Scope::kPodsWithRequiredAntiAffinity) return !pod.required_anti_affinity().empty();
-  return true;
+  return false;
 }
 
 void Tally::change_pod(const PodInfo& pod, const NodeInfo& node, int by) {
-  if (!node.node || !in_scope(pod) || !includes(node)) return;
+  if (!node.node || !may_weigh(pod) || !includes(node)) return;
   rule_.weigh(pod, [&](const std::string& key, int64_t weight) {
     Counts& counts = find_or_make(key);
     const int32_t domain = counts.topology().domain_of(node);
@@ -81,7 +81,14 @@ void Tally::change_pod(const PodInfo& pod, const NodeInfo& node, int by) {
   });
 }
 
-void Tally::change_node(const NodeInfo& node, int by) {
+void Tally::add_scope_of(const NodeInfo& node) {
+  std::span<const PodInfoPointer> pods;
+  if (rule_.scope == Scope::kPodsWithAffinity) pods = node.pods_with_affinity;
+  if (rule_.scope == Scope::kPodsWithRequiredAntiAffinity) pods = node.pods_with_required_anti_affinity;
+  change_node(node, pods, 1);
+}
+
+void Tally::change_node(const NodeInfo& node, std::span<const PodInfoPointer> pods, int by) {
   if (!node.node || !includes(node)) return;
   const auto count = [&] {
     for (size_t i = 0; i < rule_.keys.size(); ++i) {
@@ -90,15 +97,12 @@ void Tally::change_node(const NodeInfo& node, int by) {
     }
   };
   if (by > 0) count();
-  const auto& pods = rule_.scope == Scope::kAllPods            ? node.pods
-                     : rule_.scope == Scope::kPodsWithAffinity ? node.pods_with_affinity
-                                                               : node.pods_with_required_anti_affinity;
   for (const PodInfoPointer& pod : pods) change_pod(*pod, node, by);
   if (by < 0) count();
 }
 
 void TrialTally::change(const PodInfo& pod, const NodeInfo& node, int by) {
-  if (!node.node || !tally_->includes(node) || !tally_->in_scope(pod)) return;
+  if (!node.node || !tally_->includes(node) || !tally_->may_weigh(pod)) return;
   tally_->rule().weigh(pod, [&](const std::string& key, int64_t weight) {
     const Topology& topology = tally_->topology(key);
     const int32_t domain = topology.domain_of(node);

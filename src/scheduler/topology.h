@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -65,13 +66,16 @@ class NodeSet {
 class Tally {
  public:
   using Add = std::function<void(const std::string& topology_key, int64_t weight)>;
-  enum class Scope : uint8_t { kAllPods, kPodsWithAffinity, kPodsWithRequiredAntiAffinity };
+  enum class Scope : uint8_t { kNoPods, kPodsWithAffinity, kPodsWithRequiredAntiAffinity };
   struct Rule {
     /// Adds what the pod weighs. Must depend on the pod and what it holds itself only; namespaces' labels excepted.
     std::function<void(const PodInfo& pod, const Add& add)> weigh;
     std::function<bool(const NodeInfo& node)> includes;  ///< Null: all nodes. Reads nothing but the node object.
-    Scope scope = Scope::kAllPods;                       ///< Other pods weigh nothing.
+    Scope scope = Scope::kNoPods;                        ///< These pods may weigh something whatever their labels are.
     std::vector<std::string> keys;                       ///< Whose domains count though no pod weighs anything in them.
+    /// Other pods weigh something only if one of `selectors` matches them, and only in `ns` unless that is empty.
+    std::vector<api::LabelSelector> selectors;
+    std::string ns;
   };
   /// The counts of one topology.
   class Counts {
@@ -114,15 +118,18 @@ class Tally {
   const Rule& rule() const { return rule_; }
   const Topology& topology(const std::string& key) const { return topologies_(key); }
   bool in_scope(const PodInfo& pod) const;
+  bool may_weigh(const PodInfo& pod) const { return !rule_.selectors.empty() || in_scope(pod); }
   bool includes(const NodeInfo& node) const { return !rule_.includes || rule_.includes(node); }
 
-  void add_node(const NodeInfo& node) { change_node(node, 1); }
-  void remove_node(const NodeInfo& node) { change_node(node, -1); }
+  void add_node(const NodeInfo& node) { change_node(node, node.pods, 1); }
+  void remove_node(const NodeInfo& node) { change_node(node, node.pods, -1); }
+  /// Adds the node with only its pods that are in scope. The caller adds those that the selectors match.
+  void add_scope_of(const NodeInfo& node);
   void add_pod(const PodInfo& pod, const NodeInfo& node) { change_pod(pod, node, 1); }
   void remove_pod(const PodInfo& pod, const NodeInfo& node) { change_pod(pod, node, -1); }
 
  private:
-  void change_node(const NodeInfo& node, int by);
+  void change_node(const NodeInfo& node, std::span<const PodInfoPointer> pods, int by);
   void change_pod(const PodInfo& pod, const NodeInfo& node, int by);
   Counts& find_or_make(const std::string& key);
 

@@ -21,6 +21,10 @@ const Labels* namespace_of(const PodInfo& pod, const Cache& cache) {
   return cache.namespace_labels(pod.pod->metadata.namespace_);
 }
 
+void add_selectors(const std::vector<AffinityTerm>& terms, Tally::Rule& rule) {
+  for (const AffinityTerm& term : terms) rule.selectors.push_back(term.selector());
+}
+
 /// Whether the pod can be the first of the group that it wants to be with.
 bool can_be_first(const PodInfo& pod, const Cache& cache) {
   return matches_all(pod.required_affinity(), *pod.pod, namespace_of(pod, cache));
@@ -45,6 +49,7 @@ std::shared_ptr<const Tally> tally_repelling(const PodInfo& pod, const Cache& ca
 std::shared_ptr<const Tally> tally_wanted(const PodInfo& pod, const Cache& cache) {
   return cache.tally("wanted\n" + pod.affinity_key(), [&] {
     Tally::Rule rule;
+    add_selectors(pod.required_affinity(), rule);
     rule.weigh = [terms = pod.required_affinity(), &cache](const PodInfo& other, const Tally::Add& add) {
       if (!matches_all(terms, *other.pod, namespace_of(other, cache))) return;
       for (const AffinityTerm& term : terms) add(term.topology_key(), 1);
@@ -57,6 +62,7 @@ std::shared_ptr<const Tally> tally_wanted(const PodInfo& pod, const Cache& cache
 std::shared_ptr<const Tally> tally_unwanted(const PodInfo& pod, const Cache& cache) {
   return cache.tally("unwanted\n" + pod.affinity_key(), [&] {
     Tally::Rule rule;
+    add_selectors(pod.required_anti_affinity(), rule);
     rule.weigh = [terms = pod.required_anti_affinity(), &cache](const PodInfo& other, const Tally::Add& add) {
       for (const AffinityTerm& term : terms) {
         if (term.matches(*other.pod, namespace_of(other, cache))) add(term.topology_key(), 1);
@@ -163,7 +169,7 @@ class InterPodAffinity final : public Plugin {
                                          std::span<const NodeInfo* const>) const override {
     const bool own = !pod.preferred_affinity().empty() || !pod.preferred_anti_affinity().empty();
     if (!own && (args_.ignore_preferred_terms_of_existing_pods || cache.nodes_with_affinity().empty())) return nullptr;
-    auto weights = weigh(pod, cache, own);
+    auto weights = weigh(pod, cache);
     if (weights->all().empty()) return nullptr;
     return std::make_unique<InterPodAffinityScorer>(std::move(weights));
   }
@@ -222,11 +228,13 @@ class InterPodAffinity final : public Plugin {
 
   /// What draws the pod to domains, or keeps it away: its own preferences and those of the pods that are there.
   /// Required affinity of pods that are there draws it, too.
-  std::shared_ptr<const Tally> weigh(const PodInfo& pod, const Cache& cache, bool own) const {
-    const std::string key = fmt::format("drawing\n{}\n{}\n{}", args_.hard_pod_affinity_weight, own, pod.affinity_key());
+  std::shared_ptr<const Tally> weigh(const PodInfo& pod, const Cache& cache) const {
+    const std::string key = fmt::format("drawing\n{}\n{}", args_.hard_pod_affinity_weight, pod.affinity_key());
     return cache.tally(key, [&] {
       Tally::Rule rule;
-      rule.scope = own ? Tally::Scope::kAllPods : Tally::Scope::kPodsWithAffinity;
+      rule.scope = Tally::Scope::kPodsWithAffinity;
+      add_selectors(pod.preferred_affinity(), rule);
+      add_selectors(pod.preferred_anti_affinity(), rule);
       rule.weigh = [object = pod.pod, towards = pod.preferred_affinity(), away = pod.preferred_anti_affinity(),
                     hard = int64_t{args_.hard_pod_affinity_weight},
                     &cache](const PodInfo& other, const Tally::Add& add) {

@@ -78,6 +78,8 @@ std::shared_ptr<const Tally> count_pods(const Constraint& constraint, const std:
       if (counts(selector, ns, *other.pod)) add(key, 1);
     };
     rule.keys = {key};
+    rule.selectors = {constraint.selector};
+    rule.ns = ns;
     if (any_node) return rule;
     rule.includes = [needed_keys, pod = pod.pod, affinity = constraint.honor_affinity && !pod.placement.empty(),
                      taints = constraint.honor_taints](const NodeInfo& node) {

@@ -8,6 +8,7 @@
 #include "api/node_matching.h"
 #include "api/version_number.h"
 #include "client/event_recorder.h"
+#include "client/volume_index.h"
 #include "scheduler/plugins/plugins.h"
 #include "scheduler/plugins/volumes.h"
 
@@ -118,9 +119,7 @@ class VolumeBinding final : public Plugin {
         nodes_(context.informers->informer<Node>()),
         drivers_(context.informers->informer<CSIDriver>()),
         capacities_(context.informers->informer<CSIStorageCapacity>()) {
-    caches_.volumes.add_index(std::string(kByClass), [](const PersistentVolume& volume) -> std::vector<std::string> {
-      return {api::class_of(volume)};
-    });
+    client::index_claimable_volumes(caches_.volumes);
     capacities_.add_index(std::string(kByClass), [](const CSIStorageCapacity& each) -> std::vector<std::string> {
       return {each.storage_class_name};
     });
@@ -221,7 +220,8 @@ std::string VolumeBinding::check_claim(const Pod& pod, const api::corev1::Volume
 
 void VolumeBinding::find_candidates(PodClaims::Delayed& delayed) const {
   const std::string key = client::key_of(delayed.claim->metadata);
-  for (VolumePointer& volume : caches_.volumes.by_index(kByClass, delayed.storage_class->metadata.name)) {
+  for (VolumePointer& volume : client::claimable_volumes(caches_.volumes, *delayed.claim)) {
+    if (api::class_of(*volume) != delayed.storage_class->metadata.name) continue;
     const auto taken = set_aside_.find(volume->metadata.name);
     if (taken == set_aside_.end()) {
       delayed.candidates.push_back(std::move(volume));
