@@ -13,6 +13,7 @@
 #include "config/last_start.h"
 #include "kubecfg/kubecfg.h"
 #include "linux/crash_report.h"
+#include "linux/process.h"
 
 namespace trireme::cmd {
 namespace {
@@ -122,7 +123,7 @@ int dispatch(const std::vector<std::string>& words) {
 
 int main(int argc, char** argv) {
   // Many threads each with a heap of its own would keep megabytes that nobody uses.
-  mallopt(M_ARENA_MAX, 2);
+  mallopt(M_ARENA_MAX, std::max(2, trireme::linux::usable_cores() / 2));
   std::signal(SIGPIPE, SIG_IGN);
   trireme::linux::report_crashes("trireme " + trireme::config::program_version());
   return trireme::cmd::dispatch({argv, argv + argc});

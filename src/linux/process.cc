@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -202,6 +203,11 @@ void terminate_process(pid_t pid, Duration grace) {
     wait_for_end(pidfd.get(), std::chrono::seconds(10));
   }
   ::waitpid(pid, nullptr, WNOHANG);  // in case it was a child
+}
+
+int usable_cores() {
+  cpu_set_t allowed;
+  return ::sched_getaffinity(0, sizeof allowed, &allowed) == 0 ? std::max(CPU_COUNT(&allowed), 1) : 1;
 }
 
 std::vector<pid_t> all_processes() {

@@ -44,6 +44,9 @@ class ChildProcess {
 /// Ends any process (also one that is not a child) and waits until it has gone: SIGTERM, then SIGKILL after `grace`.
 void terminate_process(pid_t pid, Duration grace);
 
+/// How many processors this process may run on; at least 1.
+int usable_cores();
+
 /// The ids of all processes that this one sees.
 std::vector<pid_t> all_processes();
 

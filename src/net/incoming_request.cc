@@ -18,7 +18,10 @@ constexpr size_t kFieldOverhead = 2 * sizeof(std::string);
 IncomingRequest::IncomingRequest(SessionHost& host, int32_t stream)
     : host_(host),
       stream_(stream),
-      share_(std::make_unique<RequestBudget::Share>(host.budget(), [this] { refuse(429); })) {
+      share_(std::make_unique<RequestBudget::Share>(host.budget(), [waker = host.waker(), stream] {
+        // The request that evicts this one may be another loop's. `poll` refuses this one on its own loop.
+        if (const auto connection = waker.lock()) connection->wake(stream);
+      })) {
   count(kRequestOverhead);
 }
 
@@ -77,6 +80,7 @@ void IncomingRequest::discard(std::shared_ptr<ServerExchange> answer) {
 }
 
 std::shared_ptr<ServerExchange> IncomingRequest::poll() {
+  if (share_ && share_->evicted()) refuse(429);
   if (!screen_ || !screen_->answered()) return refusal_;
   std::shared_ptr<ServerExchange> screen = std::exchange(screen_, nullptr);
   passed_ = !screen->passed_for().empty();

@@ -59,6 +59,11 @@ bool RequestBudget::Share::assign(const std::string& caller) {
   return grow(bytes);
 }
 
+bool RequestBudget::Share::evicted() const {
+  const std::lock_guard lock(budget_->mutex_);
+  return !counted_;
+}
+
 void RequestBudget::Share::on_eviction(std::function<void()> evict) {
   const std::lock_guard lock(budget_->mutex_);
   evict_ = std::move(evict);

@@ -34,6 +34,8 @@ class RequestBudget {
     bool grow(size_t bytes);
     /// Moves the share to the account of `caller`, which is not empty. Fails as `grow` does.
     bool assign(const std::string& caller);
+    /// Whether the budget has taken the share's memory back.
+    bool evicted() const;
     /// Replaces `evict`. With null the share stays until its destruction.
     void on_eviction(std::function<void()> evict);
 

@@ -60,7 +60,7 @@ TEST(Screening, AKnownCallersBodyArrivesWholeAndTheConnectionGoesOn) {
 
 TEST(Screening, SmallUnfinishedBodiesShareOneBudget) {
   NamedCallers handler;
-  const auto server = start_server(handler, {.max_buffered_bytes = 8 << 20});
+  const auto server = start_server(handler, {.loops = 4, .connections_per_loop = 1, .max_buffered_bytes = 8 << 20});
   std::vector<std::unique_ptr<RawClient>> stalled;
   for (int i = 0; i < 60; ++i) {
     stalled.push_back(std::make_unique<RawClient>(server->port()));
@@ -72,7 +72,7 @@ TEST(Screening, SmallUnfinishedBodiesShareOneBudget) {
 
 TEST(Screening, TheOldestAnonymousConnectionMakesRoom) {
   NamedCallers handler;
-  const auto server = start_server(handler, {.max_anonymous_connections = 2});
+  const auto server = start_server(handler, {.loops = 4, .connections_per_loop = 1, .max_anonymous_connections = 2});
   RawClient known(server->port());
   known.send(upload_head(0, "Authorization: a\r\n"));
   known.read_until("0;");

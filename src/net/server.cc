@@ -4,10 +4,12 @@
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ip/v6_only.hpp>
@@ -68,11 +70,18 @@ void set_patience(int descriptor, bool limited) {
 
 class Connection;
 
-/// The event loop and what all connections share. Outlives the server for as long as a connection is referred to.
+/// What the loops of one server share.
+struct Shared {
+  const ServerOptions options;
+  const std::shared_ptr<RequestBudget> budget = std::make_shared<RequestBudget>(budget_bytes(options));
+  std::unique_ptr<TlsServerContext> tls = nullptr;  // null without TLS
+};
+
+/// An event loop and what its connections share. Outlives the server for as long as a connection is referred to.
 class Loop {
  public:
-  Loop(ServerOptions server_options, WorkerPool& workers)
-      : options(std::move(server_options)), timer_(io), workers_(workers) {}
+  Loop(std::shared_ptr<Shared> server, WorkerPool& workers)
+      : shared(std::move(server)), timer_(io), workers_(workers) {}
 
   // On any thread.
   void enqueue_wake(Connection& connection, int32_t stream);
@@ -100,9 +109,8 @@ class Loop {
   void schedule(Connection& connection, Steady::time_point when);
   void unschedule(Connection& connection);
 
-  const ServerOptions options;
-  const std::shared_ptr<RequestBudget> budget = std::make_shared<RequestBudget>(budget_bytes(options));
-  std::unique_ptr<TlsServerContext> tls;  // null without TLS
+  const std::shared_ptr<Shared> shared;
+  const ServerOptions& options = shared->options;
   asio::io_context io{1};
   std::array<char, kReadBuffer> read_buffer;
 
@@ -124,8 +132,8 @@ class Loop {
   WorkerPool& workers_;  // the server's: alive while the loop runs
 };
 
-/// One accepted connection: its socket, TLS and session. Lives on the loop; only the calls of Waker may come from
-/// elsewhere.
+/// One accepted connection: its socket, TLS and session. Lives on the loop; only `post` and the calls of Waker may
+/// come from elsewhere.
 class Connection final : public Waker, public SessionHost, public std::enable_shared_from_this<Connection> {
  public:
   Connection(std::shared_ptr<Loop> loop, tcp::socket socket, ssl_st* tls, Peer peer, std::function<void()> on_gone)
@@ -135,6 +143,11 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
         peer_(std::move(peer)),
         on_gone_(std::move(on_gone)),
         established_(tls == nullptr) {}
+
+  /// Calls `method` on the connection's loop. For any thread.
+  void post(void (Connection::*method)()) {
+    loop_->post([self = shared_from_this(), method] { (*self.*method)(); });
+  }
 
   void begin() {
     set_deadline(Steady::now() + loop_->options.header_timeout);
@@ -149,7 +162,7 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
     allow_pauses(false);  // that was for the answer before
     loop_->dispatch(std::move(exchange));
   }
-  std::shared_ptr<RequestBudget> budget() const override { return loop_->budget; }
+  std::shared_ptr<RequestBudget> budget() const override { return loop_->shared->budget; }
   bool authenticated() const override { return authenticated_; }
   void screen(std::shared_ptr<ServerExchange> head) override { loop_->screen(std::move(head)); }
   void note_authenticated() override { authenticated_ = true; }
@@ -267,17 +280,17 @@ class Connection final : public Waker, public SessionHost, public std::enable_sh
   /// Whether the last verification of the client's certificate still holds: the certificate has not expired, and the
   /// server's authorities are the same.
   bool is_trust_current() {
-    return !trust_ ||
-           (loop_->tls->generation() == trust_->generation && std::chrono::system_clock::now() <= trust_->until);
+    return !trust_ || (loop_->shared->tls->generation() == trust_->generation &&
+                       std::chrono::system_clock::now() <= trust_->until);
   }
 
   /// Verifies the client's certificate as that of a user and of a proxy. False if it counted before and no longer does.
   bool verify_client() {
-    const TlsServerContext& tls = *loop_->tls;
-    const uint64_t generation = loop_->tls->generation();
+    const uint64_t generation = loop_->shared->tls->generation();
+    const TlsServerContext::Authorities authorities = loop_->shared->tls->authorities();
     const bool was_trusted = peer_.certificate || is_proxy_;
-    const auto user = stream_.verify_peer(tls.client_authorities());
-    const auto proxy = stream_.verify_peer(options().on_proxy_certificate ? tls.proxy_authorities() : nullptr);
+    const auto user = stream_.verify_peer(authorities.clients.get());
+    const auto proxy = stream_.verify_peer(options().on_proxy_certificate ? authorities.proxies.get() : nullptr);
     trust_ = {generation, user || proxy ? WallTime::max() : std::chrono::system_clock::now() + kVerifyRejectedAgain};
     if (user) trust_->until = user->not_after;
     if (proxy) trust_->until = std::min(trust_->until, proxy->not_after);
@@ -544,13 +557,16 @@ void Loop::run_deadlines() {
   arm_timer();
 }
 
+/// The first loop also accepts the connections and keeps the lists of them.
 class HttpServer final : public Server {
  public:
   HttpServer(ServerOptions options, Handler& handler)
       : workers_(options.workers, handler),
-        loop_(std::make_shared<Loop>(std::move(options), workers_)),
+        loop_(std::make_shared<Loop>(std::make_shared<Shared>(Shared{std::move(options)}), workers_)),
         acceptor_(loop_->io),
-        accept_pause_(loop_->io) {}
+        accept_pause_(loop_->io) {
+    runners_.push_back({loop_});
+  }
 
   Status listen() {
     const ServerOptions& options = loop_->options;
@@ -558,7 +574,7 @@ class HttpServer final : public Server {
     const auto address = asio::ip::make_address(options.address, error);
     if (error) return Status::bad_request("invalid listen address " + options.address);
     if (options.tls) {
-      TRY_ASSIGN(loop_->tls, TlsServerContext::load(*options.tls, options.proxy_ca_file));
+      TRY_ASSIGN(loop_->shared->tls, TlsServerContext::load(*options.tls, options.proxy_ca_file));
     }
     const tcp::endpoint endpoint(address, options.port);
     acceptor_.open(endpoint.protocol(), error);
@@ -570,22 +586,25 @@ class HttpServer final : public Server {
     if (!error) port_ = acceptor_.local_endpoint(error).port();
     if (error) return Status::unavailable("cannot listen on " + options.address + ": " + error.message());
     accept();
-    thread_ = named_thread("http-loop", [loop = loop_] { loop->io.run(); });
+    runners_.front().start();
+    running_ = true;
     return {};
   }
 
   ~HttpServer() override {
-    if (thread_.joinable()) {
-      shutdown(Duration::zero());
-      loop_->stop();
-      thread_.join();
+    if (running_) shutdown(Duration::zero());
+    for (Runner& runner : runners_) {
+      runner.loop->stop();
+      if (runner.thread.joinable()) runner.thread.join();
     }
     // What was posted before the stop refers to closed connections: run it to release them.
     error_code ignored;
     acceptor_.close(ignored);
     accept_pause_.cancel();
-    loop_->io.restart();
-    loop_->io.poll();
+    for (const Runner& runner : runners_) {
+      runner.loop->io.restart();
+      runner.loop->io.poll();
+    }
   }
 
   uint16_t port() const override { return port_; }
@@ -595,25 +614,46 @@ class HttpServer final : public Server {
       stopping_ = true;
       error_code ignored;
       acceptor_.close(ignored);
-      for (const auto& connection : present()) connection->shut_down();
+      for (const auto& [id, connection] : connections_) connection->post(&Connection::shut_down);
       count();
     });
     std::unique_lock lock(mutex_);
     if (grace > Duration::zero()) gone_.wait_for(lock, grace, [&] { return stopping_ && open_ == 0; });
     lock.unlock();
     loop_->post([this] {
-      for (const auto& connection : present()) connection->close();
+      for (const auto& [id, connection] : connections_) connection->post(&Connection::close);
     });
     lock.lock();
     gone_.wait(lock, [&] { return stopping_ && open_ == 0; });
   }
 
  private:
-  std::vector<std::shared_ptr<Connection>> present() const {
-    std::vector<std::shared_ptr<Connection>> all;
-    all.reserve(connections_.size());
-    for (const auto& [address, connection] : connections_) all.push_back(connection);
-    return all;
+  struct Runner {
+    std::shared_ptr<Loop> loop;
+    size_t connections = 0;
+    std::jthread thread = {};
+
+    void start() {
+      thread = named_thread("http-loop", [running = loop] {
+        const auto even_without_work = asio::make_work_guard(running->io);
+        running->io.run();
+      });
+    }
+  };
+
+  /// The loop with the fewest connections, or a new one.
+  Runner& choose_loop() {
+    Runner& fewest = *std::ranges::min_element(runners_, {}, &Runner::connections);
+    const ServerOptions& options = loop_->options;
+    if (fewest.connections < options.connections_per_loop || std::ssize(runners_) >= options.loops) return fewest;
+    try {
+      Runner added{std::make_shared<Loop>(loop_->shared, workers_)};
+      added.start();
+      return runners_.emplace_back(std::move(added));
+    } catch (const std::exception& error) {
+      log::warning("Cannot start another event loop", {{"error", error.what()}});
+      return fewest;
+    }
   }
 
   void accept() {
@@ -652,14 +692,28 @@ class HttpServer final : public Server {
   void close_oldest_anonymous() {
     while (anonymous_.size() > loop_->options.max_anonymous_connections) {
       Connection* oldest = anonymous_.extract(anonymous_.begin()).mapped().connection;
-      if (!oldest->authenticated()) oldest->close();
+      if (!oldest->authenticated()) oldest->post(&Connection::close);
     }
+  }
+
+  /// False, with the socket closed, if the loop cannot take it.
+  static bool move_to(Loop& loop, const tcp& protocol, tcp::socket& socket) {
+    error_code error;
+    const int descriptor = socket.release(error);
+    if (error) return false;
+    socket = tcp::socket(loop.io);
+    socket.assign(protocol, descriptor, error);
+    if (error) ::close(descriptor);
+    return !error;
   }
 
   void admit(tcp::socket socket) {
     error_code error;
     const tcp::endpoint remote = socket.remote_endpoint(error);
-    if (!error) socket.non_blocking(true, error);
+    if (error) return;
+    Runner& runner = choose_loop();
+    if (runner.loop != loop_ && !move_to(*runner.loop, remote.protocol(), socket)) return;
+    socket.non_blocking(true, error);
     if (error) return;
     const int descriptor = socket.native_handle();
     const int on = 1;
@@ -674,17 +728,19 @@ class HttpServer final : public Server {
     ::setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 
     ssl_st* tls = nullptr;
-    if (loop_->tls) {
-      tls = loop_->tls->accept(descriptor);
+    if (loop_->shared->tls) {
+      tls = loop_->shared->tls->accept(descriptor);
       if (tls == nullptr) return;
     }
     const uint64_t id = ++last_id_;
-    auto connection = std::make_shared<Connection>(loop_, std::move(socket), tls, Peer{text_of(remote), std::nullopt},
-                                                   [this, id] { remove(id); });
+    const auto on_gone = [this, id, &runner] { loop_->post([this, id, &runner] { remove(id, runner); }); };
+    auto connection =
+        std::make_shared<Connection>(runner.loop, std::move(socket), tls, Peer{text_of(remote), std::nullopt}, on_gone);
+    ++runner.connections;
     connections_.emplace(id, connection);
     anonymous_.emplace(id, Anonymous{connection.get(), Steady::now()});
     count();
-    connection->begin();
+    connection->post(&Connection::begin);
     close_oldest_anonymous();
   }
 
@@ -696,7 +752,8 @@ class HttpServer final : public Server {
     return host_port(address.to_string(), endpoint.port());
   }
 
-  void remove(uint64_t id) {
+  void remove(uint64_t id, Runner& runner) {
+    --runner.connections;
     anonymous_.erase(id);
     connections_.erase(id);
     count();
@@ -730,7 +787,8 @@ class HttpServer final : public Server {
   std::mutex mutex_;
   std::condition_variable gone_;
   size_t open_ = 0;
-  std::jthread thread_;
+  bool running_ = false;
+  std::deque<Runner> runners_;  // `loop_` first
 };
 
 }  // namespace

@@ -20,10 +20,13 @@ struct ServerOptions {
   uint16_t port = 0;                  ///< 0: any free port; see Server::port.
   std::optional<TlsServerOptions> tls;
   int workers = 4;  ///< Threads that run handlers.
+  /// The most event loops. A further one starts when each that runs has `connections_per_loop` connections.
+  int loops = 1;
+  size_t connections_per_loop = 16;
   /// Whether the handler answers a request within microseconds and without waiting. The event loop then calls the
   /// handler itself, which spares two changes of threads. Null: there are no such requests.
   std::function<bool(const Request& request)> is_quick;
-  /// Told on the event loop of each connection whose client certificate was verified, before its first request, and
+  /// Told on its event loop of each connection whose client certificate was verified, before its first request, and
   /// again with null when it has ended. `address` is Peer::address. May be null.
   std::function<void(const std::string& address, const CertificateInfo* certificate)> on_client_certificate;
   /// The authority of proxies, besides that of clients. Its certificates never reach Peer. Empty: none.
@@ -43,7 +46,7 @@ struct ServerOptions {
   Duration idle_timeout = std::chrono::seconds(120);
 };
 
-/// Serves HTTP/1.1 and HTTP/2 (ALPN h2; prior knowledge on plain text) with one event loop and a pool of workers.
+/// Serves HTTP/1.1 and HTTP/2 (ALPN h2; prior knowledge on plain text) with event loops and a pool of workers.
 /// Destruction stops accepting, closes every connection and joins the threads.
 class Server {
  public:

@@ -1,6 +1,9 @@
 #include "net/server.h"
 
+#include <unistd.h>
+
 #include <atomic>
+#include <set>
 #include <thread>
 
 #include "net/test_support.h"
@@ -67,6 +70,28 @@ TEST(Http1Server, QuickRequestsNeedNoWorker) {
   }
   released.set();
   EXPECT_TRUE(slow.read_until("GET /slow ").ends_with("GET /slow "));
+}
+
+TEST(Http1Server, FurtherLoopsStartWithMoreConnections) {
+  // A quick request is answered on the loop of its connection.
+  FunctionHandler handler([](const std::shared_ptr<Exchange>& exchange) {
+    exchange->respond(200, {}, "<" + std::to_string(::gettid()) + ">");
+  });
+  const auto server =
+      start_server(handler, {.loops = 3, .connections_per_loop = 2, .is_quick = [](const Request&) { return true; }});
+  std::vector<std::unique_ptr<RawClient>> clients;
+  std::set<std::string> threads;
+  std::vector<size_t> loops;
+  for (int i = 0; i < 9; ++i) {
+    RawClient& client = *clients.emplace_back(std::make_unique<RawClient>(server->port()));
+    client.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
+    client.read_until("<");
+    threads.insert(client.read_until(">"));
+    loops.push_back(threads.size());
+  }
+  EXPECT_EQ(loops, (std::vector<size_t>{1, 1, 2, 2, 3, 3, 3, 3, 3}));
+  server->shutdown(kPatience);
+  for (const auto& client : clients) EXPECT_EQ(client->read_all(), "");
 }
 
 TEST(Http1Server, MalformedInput) {

@@ -191,8 +191,8 @@ Result<std::unique_ptr<TlsServerContext>> TlsServerContext::load(TlsServerOption
 Status TlsServerContext::read_files() {
   TRY_ASSIGN(SslContextPtr context, server_context(options_));
   TRY_ASSIGN(StorePtr clients, ask_for_certificates(context.get(), options_.client_ca_file));
-  TRY_ASSIGN(proxy_authorities_, ask_for_certificates(context.get(), proxy_ca_file_));
-  client_authorities_ = std::move(clients);
+  TRY_ASSIGN(StorePtr proxies, ask_for_certificates(context.get(), proxy_ca_file_));
+  authorities_ = {std::move(clients), std::move(proxies)};
   ++generation_;
   SSL_CTX_free(context_);
   context_ = context.release();
@@ -217,7 +217,8 @@ TlsServerContext::Stamps TlsServerContext::stamps() const {
 
 void TlsServerContext::reload_if_changed() {
   const auto now = std::chrono::steady_clock::now();
-  if (now < next_look_) return;
+  if (now < next_look_.load()) return;
+  const std::lock_guard lock(mutex_);
   next_look_ = now + std::chrono::seconds(1);
   const Stamps present = stamps();
   if (present == loaded_) return;
@@ -236,8 +237,14 @@ uint64_t TlsServerContext::generation() {
   return generation_;
 }
 
+TlsServerContext::Authorities TlsServerContext::authorities() const {
+  const std::lock_guard lock(mutex_);
+  return authorities_;
+}
+
 ssl_st* TlsServerContext::accept(int descriptor) {
   reload_if_changed();
+  const std::lock_guard lock(mutex_);
   SslPtr tls = new_session(context_, descriptor);
   if (!tls) return nullptr;
   SSL_set_accept_state(tls.get());

@@ -1,9 +1,11 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <ctime>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "base/result.h"
@@ -16,7 +18,7 @@ struct ssl_st;         // OpenSSL's SSL
 /// TLS settings of this folder's server and client: TLS 1.2 and newer, no renegotiation, no session tickets.
 namespace trireme::net {
 
-/// A server's certificate and trust, read again when the files change. Used by one thread.
+/// A server's certificate and trust, read again when the files change. Thread-safe.
 class TlsServerContext {
  public:
   static Result<std::unique_ptr<TlsServerContext>> load(TlsServerOptions options, std::string proxy_ca_file = {});
@@ -30,9 +32,12 @@ class TlsServerContext {
   ssl_st* accept(int descriptor);
   /// Changes whenever the files have been read again. Looks at the files as `accept` does.
   uint64_t generation();
-  /// Null without such a file. Valid until the next `accept` or `generation`.
-  x509_store_st* client_authorities() const { return client_authorities_.get(); }
-  x509_store_st* proxy_authorities() const { return proxy_authorities_.get(); }
+  /// Each is null without its file.
+  struct Authorities {
+    std::shared_ptr<x509_store_st> clients;
+    std::shared_ptr<x509_store_st> proxies;
+  };
+  Authorities authorities() const;
 
  private:
   struct Stamp {
@@ -51,12 +56,12 @@ class TlsServerContext {
 
   const TlsServerOptions options_;
   const std::string proxy_ca_file_;
-  std::shared_ptr<x509_store_st> client_authorities_;
-  std::shared_ptr<x509_store_st> proxy_authorities_;
-  uint64_t generation_ = 0;
+  std::atomic<uint64_t> generation_ = 0;
+  std::atomic<std::chrono::steady_clock::time_point> next_look_{};
+  mutable std::mutex mutex_;  ///< Guards the rest.
+  Authorities authorities_;
   ssl_ctx_st* context_ = nullptr;
   Stamps loaded_{};
-  std::chrono::steady_clock::time_point next_look_{};
 };
 
 /// A client's trust and certificate; shared by its connections. Thread-safe.
