@@ -1,5 +1,7 @@
 #include "api/compact.h"
 
+#include <malloc.h>
+
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -20,10 +22,18 @@
 
 #ifdef TRIREME_PLAIN_COPIES
 
+#include "api/codec.h"
+
 namespace trireme::api {
 
 CompactObject::CompactObject(const Object& object) : object_(object.clone()) {}
 CompactObject::~CompactObject() { object_.~Object(); }
+
+size_t CompactObject::size() const {
+  std::string json;
+  append_json(object_.type(), object_.data(), json);
+  return json.size();
+}
 
 }  // namespace trireme::api
 
@@ -108,6 +118,8 @@ CompactObject::CompactObject(const Object& object) {
 
 // The object itself was the first part, so that it stands where the block begins.
 CompactObject::~CompactObject() { std::free(object_.data()); }
+
+size_t CompactObject::size() const { return ::malloc_usable_size(const_cast<void*>(object_.data())); }
 
 }  // namespace trireme::api
 

@@ -18,6 +18,8 @@ class CompactObject {
   CompactObject& operator=(const CompactObject&) = delete;
 
   const Object& get() const { return object_; }
+  /// The memory that it takes, in bytes.
+  size_t size() const;
 
  private:
   union {

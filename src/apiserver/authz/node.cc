@@ -29,12 +29,21 @@ bool is_one_of(std::string_view value, std::initializer_list<std::string_view> v
 
 bool reads(const Attributes& attributes) { return is_one_of(attributes.verb, {"get", "list", "watch"}); }
 
-std::string placement_term(std::string_view ns, std::string_view node) { return fmt::format("{}/{}", ns, node); }
+std::string namespaced_term(std::string_view ns, std::string_view name) { return fmt::format("{}/{}", ns, name); }
 
+/// "namespace/node", and for a pod with claims the node alone, whose name has no slash.
 std::vector<std::string> placement_terms(const api::Object& object) {
   const Pod& pod = *object.as<Pod>();
   if (pod.spec.node_name.empty()) return {};
-  return {placement_term(pod.metadata.namespace_, pod.spec.node_name)};
+  std::vector<std::string> terms = {namespaced_term(pod.metadata.namespace_, pod.spec.node_name)};
+  if (!claims_used_by(pod).empty()) terms.push_back(pod.spec.node_name);
+  return terms;
+}
+
+std::vector<std::string> claim_terms(const api::Object& object) {
+  const auto& claim = object.as<PersistentVolume>()->spec.claim_ref;
+  if (!claim) return {};
+  return {namespaced_term(claim->namespace_, claim->name)};
 }
 
 bool selects_node(const Attributes& attributes, const std::string& node) {
@@ -113,11 +122,12 @@ NodeAuthorizer::NodeAuthorizer(std::shared_ptr<Caches> caches, api::Level level)
     : level_(level),
       caches_(std::move(caches)),
       pods_(caches_, api::resource_of<Pod>(), placement_terms),
+      volumes_(caches_, api::resource_of<PersistentVolume>(), claim_terms),
       rules_(node_rules(level)) {}
 
 template <typename Uses>
-bool NodeAuthorizer::any_pod(const std::string& node, std::string_view ns, Uses uses) {
-  const auto pods = pods_.find(placement_term(ns, node));
+bool NodeAuthorizer::any_pod(const std::string& node, std::optional<std::string_view> ns, Uses uses) {
+  const auto pods = pods_.find(ns ? namespaced_term(*ns, node) : node);
   return pods.ok() && std::ranges::any_of(*pods, [&](const CachedPointer& each) {
            const Pod& pod = *each->object().as<Pod>();
            // Mirror pods are a node's own work: they must not open anything to it.
@@ -141,11 +151,14 @@ bool NodeAuthorizer::uses_volume(const std::string& node, std::string_view name)
 
 bool NodeAuthorizer::uses_secret(const std::string& node, std::string_view ns, std::string_view name) {
   if (any_pod(node, ns, [&](const Pod& pod) { return pod_uses_secret(pod, name); })) return true;
-  const auto volumes = caches_->list<PersistentVolume>();
-  return volumes.ok() && std::ranges::any_of(*volumes, [&](const auto& volume) {
-           const auto& claim = volume->spec.claim_ref;
-           return claim && volume_uses_secret(*volume, ns, name) && uses_claim(node, claim->namespace_, claim->name);
-         });
+  return any_pod(node, std::nullopt, [&](const Pod& pod) {
+    return std::ranges::any_of(claims_used_by(pod), [&](const std::string& claim) {
+      const auto volumes = volumes_.find(namespaced_term(pod.metadata.namespace_, claim));
+      return volumes.ok() && std::ranges::any_of(*volumes, [&](const CachedPointer& volume) {
+               return volume_uses_secret(*volume->object().as<PersistentVolume>(), ns, name);
+             });
+    });
+  });
 }
 
 bool NodeAuthorizer::related(const std::string& node, const Attributes& attributes) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,9 +30,9 @@ class NodeAuthorizer final : public Authorizer {
   UserRules rules_for(const authn::UserInfo& user, std::string_view ns) override;
 
  private:
-  /// Whether one of the node's pods is such that `uses(pod)`.
+  /// Whether one of the node's pods in `ns` is such that `uses(pod)`. Without `ns`: one of its pods with claims.
   template <typename Uses>
-  bool any_pod(const std::string& node, std::string_view ns, Uses uses);
+  bool any_pod(const std::string& node, std::optional<std::string_view> ns, Uses uses);
   bool uses_claim(const std::string& node, std::string_view ns, std::string_view name);
   bool uses_secret(const std::string& node, std::string_view ns, std::string_view name);
   bool uses_volume(const std::string& node, std::string_view name);
@@ -43,7 +44,8 @@ class NodeAuthorizer final : public Authorizer {
 
   const api::Level level_;
   std::shared_ptr<Caches> caches_;
-  ObjectIndex pods_;  ///< By namespace and node.
+  ObjectIndex pods_;     ///< By namespace and node.
+  ObjectIndex volumes_;  ///< By claim.
   const std::vector<api::rbacv1::PolicyRule> rules_;
 };
 

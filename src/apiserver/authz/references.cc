@@ -109,6 +109,15 @@ bool pod_uses_secret(const Pod& pod, std::string_view name) { return any_secret(
 bool pod_uses_config_map(const Pod& pod, std::string_view name) { return any_config_map(pod, equals(name)); }
 bool pod_uses_claim(const Pod& pod, std::string_view name) { return any_claim(pod, equals(name)); }
 
+std::vector<std::string> claims_used_by(const Pod& pod) {
+  std::vector<std::string> names;
+  any_claim(pod, [&](std::string_view name) {
+    names.emplace_back(name);
+    return false;
+  });
+  return names;
+}
+
 std::string_view object_used_by(const Pod& pod) {
   const auto any = [](std::string_view name) { return !name.empty(); };
   if (!pod.spec.service_account_name.empty()) return "a service account";

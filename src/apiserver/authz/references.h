@@ -1,6 +1,8 @@
 #pragma once
 
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/types/corev1.h"
 
@@ -11,6 +13,7 @@ bool pod_uses_secret(const api::corev1::Pod& pod, std::string_view name);
 bool pod_uses_config_map(const api::corev1::Pod& pod, std::string_view name);
 /// Claims made for ephemeral volumes included.
 bool pod_uses_claim(const api::corev1::Pod& pod, std::string_view name);
+std::vector<std::string> claims_used_by(const api::corev1::Pod& pod);
 
 /// Whether a kubelet that mounts the volume needs the secret. Those that only controllers use (to attach it, to make it
 /// larger) do not count.

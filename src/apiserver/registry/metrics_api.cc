@@ -133,7 +133,7 @@ Result<std::vector<CachedPointer>> MetricsApi::measure_pods(const RequestContext
     pods.push_back(std::move(pod));
   } else {
     TRY_ASSIGN(const Selection selection, Selection::parse(resource, context.info.ns, context.query, "/"));
-    TRY_ASSIGN(const auto all, caches_->list(api::resource_of<Pod>(), context.info.ns));
+    TRY_ASSIGN(const auto all, caches_->list(api::resource_of<Pod>(), context.info.ns, selection.labels()));
     for (const CachedPointer& each : all) {
       if (selection.matches(each->object())) pods.emplace_back(each, each->object().as<Pod>());
     }

@@ -172,12 +172,7 @@ void Registry::bind(const Context& context) {
 
 Result<Registry::BudgetVerdict> Registry::check_disruption(const CachedPointer& pod, bool dry_run) {
   const auto& typed = *pod->object().as<corev1::Pod>();
-  TRY_ASSIGN(auto budgets, options_.caches->list<PodDisruptionBudget>(typed.metadata.namespace_));
-  std::erase_if(budgets, [&](const auto& budget) {
-    if (!budget->spec.selector) return true;
-    const auto selector = api::LabelSelector::from(*budget->spec.selector);
-    return !selector.ok() || !selector->matches(typed.metadata.labels);
-  });
+  TRY_ASSIGN(const auto budgets, budgets_.budgets_of(typed.metadata));
   if (budgets.empty()) return BudgetVerdict{};
   if (budgets.size() > 1) {
     return Status(Reason::kUnknown,

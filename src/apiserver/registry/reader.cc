@@ -153,8 +153,9 @@ void Reader::get(RequestContext& context, const api::ResourceInfo& resource) {
 
 Result<ResourceCache::Snapshot> Reader::read_store(const api::ResourceInfo& resource, const Selection& selection,
                                                    store::Revision revision) {
+  TRY_ASSIGN(const auto cache, caches_->of(resource));
   TRY_ASSIGN(store::RangeResult range,
-             caches_->options().store->range(selection.start(), selection.end(), {.revision = revision}));
+             cache->store().range(selection.start(), selection.end(), {.revision = revision}));
   ResourceCache::Snapshot snapshot;
   snapshot.revision = revision;
   for (store::KeyValue& entry : range.entries) {
@@ -254,9 +255,29 @@ void Reader::list(RequestContext& context, const api::ResourceInfo& resource) {
   context.respond_kind(page.status().code(), status);
 }
 
+namespace {
+
+/// `snapshot`, or a newer one without most of the objects that `selection` does not select.
+ResourceCache::Snapshot narrowed(ResourceCache::Snapshot snapshot, ResourceCache& cache, const Selection& selection) {
+  if (selection.needs_conversion()) return snapshot;
+  const auto candidates = cache.candidates(selection.conditions(), selection.start(), selection.end());
+  if (!candidates) return snapshot;
+  // Adding an object to a tree costs as much as passing over dozens.
+  constexpr size_t kCostOfAdding = 32;
+  if (candidates->objects.size() * kCostOfAdding > snapshot.tree.count(selection.start(), selection.end())) {
+    return snapshot;
+  }
+  ObjectTree tree;
+  for (const CachedPointer& object : candidates->objects) tree = tree.with(object);
+  return {std::move(tree), candidates->snapshot.revision};
+}
+
+}  // namespace
+
 Result<std::vector<CachedPointer>> Reader::select(const api::ResourceInfo& resource, const Selection& selection) {
   TRY_ASSIGN(auto cache, caches_->of(resource));
   TRY_ASSIGN(auto snapshot, cache->current());
+  snapshot = narrowed(std::move(snapshot), *cache, selection);
   return selection.pick(ObjectTree::Cursor(snapshot.tree, selection.start(), selection.end()), /*limit=*/0);
 }
 
@@ -292,9 +313,7 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
       options.convert = [selection](CachedPointer& object) { return selection.convert({&object, 1}); };
     }
     if (!selection.selects_all()) {
-      options.selects = [selection = std::move(selection)](const api::Object& object) {
-        return selection.matches(object);
-      };
+      options.selects = [selection](const api::Object& object) { return selection.matches(object); };
     }
 
     const std::string& version = query.get("resourceVersion");
@@ -306,6 +325,7 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
                                                  : revision == 0 ? Result(cache->latest())
                                                                  : cache->not_older_than(revision);
       TRY(snapshot.status());
+      snapshot = narrowed(std::move(*snapshot), *cache, selection);
       options.initial = snapshot->tree;
       options.after = snapshot->revision;
       options.bookmark_after_initial = send_initial && options.bookmarks;

@@ -13,6 +13,7 @@
 #include "apiserver/http/context.h"
 #include "apiserver/http/metrics.h"
 #include "apiserver/registry/api_services.h"
+#include "apiserver/registry/budget_index.h"
 #include "apiserver/registry/cluster_objects.h"
 #include "apiserver/registry/components.h"
 #include "apiserver/registry/definition_lifecycle.h"
@@ -109,6 +110,7 @@ class Registry {
   std::unique_ptr<extensions::ApiServices> api_services_;
   MetricsApi usage_;
   Components components_;
+  BudgetIndex budgets_{options_.caches};
   std::mutex cleaning_mutex_;
   std::map<std::string, bool> cleaning_;  ///< Definitions whose objects are being deleted; whether to look once more.
   Streams streams_;                       ///< Of users, who may open so many that the next ones are refused.

@@ -88,15 +88,9 @@ std::string Selection::end() const {
 }
 
 std::vector<IndexedCondition> Selection::conditions() const {
-  std::vector<IndexedCondition> conditions;
-  if (!scope_.key.empty()) return conditions;
-  if (scope_.node) conditions.push_back({"", {*scope_.node}});
-  for (const api::LabelRequirement& requirement : labels_.requirements()) {
-    const bool indexed = requirement.op == api::SelectorOperator::kEquals ||
-                         requirement.op == api::SelectorOperator::kDoubleEquals ||
-                         requirement.op == api::SelectorOperator::kIn;
-    if (indexed) conditions.push_back({requirement.key, requirement.values});
-  }
+  if (!scope_.key.empty()) return {};
+  std::vector<IndexedCondition> conditions = indexed_conditions(labels_);
+  if (scope_.node) conditions.insert(conditions.begin(), {"", {*scope_.node}});
   return conditions;
 }
 

@@ -35,6 +35,7 @@ class Selection {
   /// fails.
   Result<std::vector<CachedPointer>> pick(ObjectTree::Cursor cursor, size_t limit) const;
   bool selects_all() const { return labels_.empty() && fields_.empty(); }
+  const api::LabelSelector& labels() const { return labels_; }
   const WatchScope& scope() const { return scope_; }
   /// The keys that can match: [start, end).
   std::string start() const;

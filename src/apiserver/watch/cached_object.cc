@@ -60,6 +60,15 @@ CachedObject::CachedObject(const CachedObject& packed, const api::Object& whole)
 
 CachedObject::~CachedObject() = default;
 
+size_t CachedObject::size() const { return sizeof *this + object_.size() + (packed_ ? packed_->compressed.size() : 0); }
+
+void CachedObject::Body::set(const SharedBytes& bytes) {
+  // Large objects are mostly long strings, which are encoded about as fast as they are copied.
+  constexpr size_t kLargeBytes = 32 * 1024;
+  small_ = bytes->size() < kLargeBytes ? bytes : nullptr;
+  large_ = small_ ? nullptr : bytes;
+}
+
 CachedPointer CachedObject::unpacked(CachedPointer cached) {
   if (!cached->packed_) return cached;
   return CachedPointer(new CachedObject(*cached, cached->decode_whole()));  // the constructor is private
@@ -102,26 +111,21 @@ Result<SharedBytes> CachedObject::body(const api::TypeInfo& type, Encoding encod
     if (uses < 2) ++uses;
     if (uses == 1 && !fresh_) return encode_body(object(), encoding);
     if (!encodings_) encodings_ = std::make_unique<Encodings>();
-    SharedBytes& kept = encoding == Encoding::kJson ? encodings_->json : encodings_->proto;
-    if (!kept) kept = encode_body(object(), encoding);
-    return kept;
+    Body& kept = encoding == Encoding::kJson ? encodings_->json : encodings_->proto;
+    SharedBytes body = kept.get();
+    if (!body) kept.set(body = encode_body(object(), encoding));
+    return body;
   }
-  if (encodings_ && encodings_->other_type == &type && encodings_->other_encoding == encoding) return encodings_->other;
+  if (encodings_ && encodings_->other_type == &type && encodings_->other_encoding == encoding) {
+    if (SharedBytes kept = encodings_->other.get()) return kept;
+  }
   TRY_ASSIGN(api::Object converted, api::convert(object(), type));
   SharedBytes body = encode_body(converted, encoding);
   if (!encodings_) encodings_ = std::make_unique<Encodings>();
   encodings_->other_type = &type;
   encodings_->other_encoding = encoding;
-  encodings_->other = body;
+  encodings_->other.set(body);
   return body;
-}
-
-void CachedObject::age() const {
-  std::scoped_lock lock(mutex_of(this));
-  fresh_ = false;
-  if (!encodings_) return;
-  if (json_uses_ < 2) encodings_->json.reset();
-  if (proto_uses_ < 2) encodings_->proto.reset();
 }
 
 void CachedObject::drop_encodings() const {

@@ -18,14 +18,15 @@ enum class Encoding : uint8_t { kJson, kProto };
 
 /// One stored object, decoded once and shared by every reader. An encoding is kept from the second use on, since most
 /// objects are read once at most; of an object that was written lately from the first, since its writer's answer is
-/// often followed by reads. Immutable to the outside; thread-safe.
+/// often followed by reads. A large encoding is shared only while it is being sent. Immutable to the outside;
+/// thread-safe.
 ///
 /// A CustomResourceDefinition is kept packed: compressed, beside an outline without schemas. Decoded, its schemas are
 /// fifty times as large.
 class CachedObject {
  public:
   /// `object` is in its storage version and carries `revision` as its resourceVersion. `fresh`: it is being written,
-  /// and somebody will call `age`.
+  /// and its cache will call `drop_encodings`.
   CachedObject(std::string key, store::Revision revision, const api::Object& object, bool fresh = false);
   ~CachedObject();
   CachedObject(const CachedObject&) = delete;
@@ -38,6 +39,8 @@ class CachedObject {
   /// The object; of a packed one all but the schemas.
   const api::Object& outline() const { return object_.get(); }
   const api::metav1::ObjectMeta& metadata() const { return outline().metadata(); }
+  /// The memory that it takes without its encodings, in bytes.
+  size_t size() const;
   /// `cached` itself, or a decoded copy of a packed one.
   static std::shared_ptr<const CachedObject> unpacked(std::shared_ptr<const CachedObject> cached);
 
@@ -47,22 +50,31 @@ class CachedObject {
   /// are converted.
   Result<SharedBytes> body(const api::TypeInfo& type, Encoding encoding) const;
 
-  /// The object is fresh no more: forgets what `body` kept for it and that was used once only.
-  void age() const;
-  /// Forgets what `body` kept, when the object has been replaced.
+  /// Forgets what `body` kept, when the object has been replaced or is fresh no more. Its writer's answer and the
+  /// watch events of its write do not show that it will be read again.
   void drop_encodings() const;
 
   /// The object in version `type`: a reference to the stored one, or a converted or unpacked copy in `converted`.
   Result<const api::Object*> as_version(const api::TypeInfo& type, api::Object& converted) const;
 
  private:
+  class Body {
+   public:
+    /// Null when there is none, or no more.
+    SharedBytes get() const { return small_ ? small_ : large_.lock(); }
+    void set(const SharedBytes& bytes);
+
+   private:
+    SharedBytes small_;
+    std::weak_ptr<const std::string> large_;
+  };
   /// Made with the first body that is kept.
   struct Encodings {
-    SharedBytes json;
-    SharedBytes proto;
+    Body json;
+    Body proto;
     const api::TypeInfo* other_type = nullptr;  ///< The last other version asked for.
     Encoding other_encoding{};
-    SharedBytes other;
+    Body other;
   };
 
   struct Packed;

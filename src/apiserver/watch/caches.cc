@@ -80,6 +80,7 @@ Result<std::shared_ptr<ResourceCache>> Caches::of(const api::ResourceInfo& resou
       std::scoped_lock options_lock(mutex_);
       options = options_;
     }
+    if (options.event_store && api::is_event(resource)) options.store = options.event_store;
     TRY_ASSIGN(slot->cache, ResourceCache::start(options, stored != nullptr ? *stored : resource,
                                                  key_prefix(options_.prefix, resource)));
   }
@@ -109,14 +110,21 @@ void Caches::await(const api::ResourceInfo& resource, std::string_view ns, std::
   if (cache.ok()) (*cache)->await(object_key((*cache)->prefix(), resource, ns, name), limit);
 }
 
-Result<std::vector<CachedPointer>> Caches::list(const api::ResourceInfo& resource, std::string_view ns) {
+Result<std::vector<CachedPointer>> Caches::list(const api::ResourceInfo& resource, std::string_view ns,
+                                                const api::LabelSelector& selector) {
   TRY_ASSIGN(auto cache, of(resource));
   TRY_ASSIGN(auto snapshot, cache->recent());
   std::string start = cache->prefix();
   if (!ns.empty()) start.append(ns) += '/';
+  const std::string end = store::prefix_end(start);
   std::vector<CachedPointer> found;
-  ObjectTree::Cursor cursor(snapshot.tree, start, store::prefix_end(start));
-  while (const CachedPointer* each = cursor.next()) found.push_back(*each);
+  if (auto candidates = cache->candidates(indexed_conditions(selector), start, end)) {
+    found = std::move(candidates->objects);
+  } else {
+    ObjectTree::Cursor cursor(snapshot.tree, start, end);
+    while (const CachedPointer* each = cursor.next()) found.push_back(*each);
+  }
+  std::erase_if(found, [&](const CachedPointer& each) { return !selector.matches(each->metadata().labels); });
   return found;
 }
 

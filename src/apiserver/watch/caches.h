@@ -13,6 +13,7 @@
 
 #include "api/object.h"
 #include "api/scheme.h"
+#include "api/selectors.h"
 #include "apiserver/watch/cached_object.h"
 #include "base/clock.h"
 #include "base/result.h"
@@ -32,6 +33,8 @@ struct CachesOptions {
   bool sole_writer = true;
   /// See Caches::set_refine.
   std::function<void(const api::ResourceInfo& resource, api::Object& object)> refine = nullptr;
+  /// Where events are kept, with revisions of its own. Null: in `store`.
+  std::shared_ptr<store::Store> event_store = nullptr;
 };
 
 /// The watch caches of all resources: the server's shared, decoded view of the store. A resource's cache starts with
@@ -56,8 +59,9 @@ class Caches {
   /// Waits until there is such an object, up to `limit` of real time.
   void await(const api::ResourceInfo& resource, std::string_view ns, std::string_view name,
              std::chrono::milliseconds limit);
-  /// All objects in `ns` ("" for all), in their storage version.
-  Result<std::vector<CachedPointer>> list(const api::ResourceInfo& resource, std::string_view ns = {});
+  /// The objects in `ns` ("" for all) whose labels match, in their storage version.
+  Result<std::vector<CachedPointer>> list(const api::ResourceInfo& resource, std::string_view ns = {},
+                                          const api::LabelSelector& selector = {});
 
   /// `get` of a type that is its resource's storage version: roles, secrets, namespaces, pods, …
   template <typename T>
@@ -67,8 +71,9 @@ class Caches {
     return std::shared_ptr<const T>(*found, (*found)->object().template as<T>());
   }
   template <typename T>
-  Result<std::vector<std::shared_ptr<const T>>> list(std::string_view ns = {}) {
-    auto found = list(api::resource_of<T>(), ns);
+  Result<std::vector<std::shared_ptr<const T>>> list(std::string_view ns = {},
+                                                     const api::LabelSelector& selector = {}) {
+    auto found = list(api::resource_of<T>(), ns, selector);
     if (!found.ok()) return found.status();
     std::vector<std::shared_ptr<const T>> typed;
     typed.reserve(found->size());

@@ -2,29 +2,20 @@
 
 #include <algorithm>
 
-#include "apiserver/watch/resource_cache.h"
-
 namespace trireme::apiserver {
 
-Result<std::vector<CachedPointer>> ObjectIndex::find(const std::string& term) {
-  TRY_ASSIGN(const auto cache, caches_->of(resource_));
-  TRY(cache->recent().status());
-  const std::lock_guard lock(mutex_);
-  const bool is_followed = followed_.lock() == cache;
-  const ResourceCache::Delta delta = cache->since(is_followed ? std::optional(indexed_) : std::nullopt);
-  if (delta.changes) {
-    for (const ChangePointer& change : *delta.changes) apply(change->before, change->after);
-  } else {
-    keys_.clear();
-    ObjectTree::Cursor cursor(delta.snapshot.tree, "", "");
-    while (const CachedPointer* object = cursor.next()) apply(nullptr, *object);
-    followed_ = cache;
-  }
-  indexed_ = delta.snapshot.revision;
+ObjectIndex::ObjectIndex(std::shared_ptr<Caches> caches, const api::ResourceInfo& resource, TermsOf terms_of)
+    : terms_of_(std::move(terms_of)),
+      follower_(
+          std::move(caches), resource, [this] { keys_.clear(); }, std::bind_front(&ObjectIndex::apply, this)) {}
 
+Result<std::vector<CachedPointer>> ObjectIndex::find(const std::string& term) {
+  TRY_ASSIGN(const auto cache, follower_.recent_cache());
+  const std::lock_guard lock(mutex_);
+  const ObjectTree tree = follower_.catch_up(cache);
   std::vector<CachedPointer> objects;
   if (const auto keys = keys_.find(term); keys != keys_.end()) {
-    for (const std::string& key : keys->second) objects.push_back(delta.snapshot.tree.find(key));
+    for (const std::string& key : keys->second) objects.push_back(tree.find(key));
   }
   return objects;
 }

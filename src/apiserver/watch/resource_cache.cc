@@ -1,6 +1,7 @@
 #include "apiserver/watch/resource_cache.h"
 
 #include <fmt/format.h>
+#include <malloc.h>
 
 #include <algorithm>
 #include <chrono>
@@ -20,19 +21,19 @@ using namespace std::chrono_literals;
 
 /// How much of the past is remembered for watches that resume: all of the last minutes, within these bounds. Clients
 /// that are only slow need what is fresh, whatever it costs up to a point.
-constexpr size_t kRecentMost = 4000;
+constexpr size_t kRecentMost = 4000;  ///< Or an eighth of the objects, so that rebuilding an index is rare.
 constexpr size_t kRecentLeast = 100;
-constexpr size_t kRecentBytes = 16 << 20;
-constexpr size_t kFreshBytes = 100 << 20;
-/// What a remembered change costs: the change itself and the object it replaced, which is several times its encoding.
+constexpr size_t kRecentBytes = 4 << 20;
+constexpr size_t kFreshBytes = 24 << 20;
+constexpr size_t kFreshBytesPerObject = 512;  ///< Counts instead where that is more.
+/// What a remembered change costs besides the object that it replaced.
 constexpr size_t kChangeBytes = 200;
-constexpr size_t kBytesDecoded = 5;
-constexpr size_t kTypicalObject = 500;
 constexpr size_t kKeptSnapshots = 4;
 /// From this many objects on, lists with a selector use an index.
 constexpr size_t kIndexedObjects = 64;
 constexpr Duration kRecentAge = 5min;
 constexpr Duration kFreshAge = 75s;
+constexpr Duration kTrimInterval = 15s;
 constexpr Duration kBookmarkInterval = 1min;
 /// Real time: a safety net against a store that never answers, not part of the model's time.
 constexpr auto kWaitForStore = 3s;
@@ -48,12 +49,9 @@ const std::string& node_of(const api::Object& object) {
 }
 
 CachedPointer Change::tombstone() const {
-  std::call_once(made_, [this] {
-    api::Object last = CachedObject::unpacked(before)->object().clone();
-    last.metadata().resource_version = std::to_string(revision);
-    tombstone_ = std::make_shared<const CachedObject>(before->key(), revision, last);
-  });
-  return tombstone_;
+  api::Object last = CachedObject::unpacked(before)->object().clone();
+  last.metadata().resource_version = std::to_string(revision);
+  return std::make_shared<const CachedObject>(before->key(), revision, last);
 }
 
 class ResourceCache::PendingWrite {
@@ -149,13 +147,14 @@ Result<std::shared_ptr<ResourceCache>> ResourceCache::start(const CachesOptions&
 Status ResourceCache::load() {
   std::string end = store::prefix_end(prefix_);
   TRY_ASSIGN(store::RangeResult range, options_.store->range(prefix_, end, {}));
-  for (const store::KeyValue& entry : range.entries) {
+  for (store::KeyValue& entry : range.entries) {
     // A list without it would make controllers act as if the object had been deleted.
     if (entry.value->starts_with(store::kEncryptedMarker)) {
       return Status::internal(entry.key +
                               " is encrypted, and --encryption-provider-config has no key that decrypts it");
     }
     if (CachedPointer object = decode(entry)) tree_ = tree_.with(std::move(object));
+    entry.value.reset();  // The next objects use its memory.
   }
   revision_ = changed_ = forgotten_ = range.revision;
   TRY_ASSIGN(watch_, options_.store->watch(prefix_, end, range.revision, sink_));
@@ -196,9 +195,7 @@ std::shared_ptr<Change> ResourceCache::make_change(store::Event& event, const Ob
   if (event.type == store::Event::Type::kPut) {
     change->after = decode(event.entry);
   }
-  if (change->before) {
-    change->bytes += kBytesDecoded * (change->after ? event.entry.value->size() : kTypicalObject);
-  }
+  if (change->before) change->bytes += change->before->size();
   change->at = options_.clock->monotonic();
   return change;
 }
@@ -239,6 +236,7 @@ void ResourceCache::apply(std::span<store::Event> events) {
     previous = std::move(change);
   }
   store::Revision forgotten = 0;
+  std::vector<ChangePointer> old;  // released after the lock
   {
     std::scoped_lock lock(mutex_);
     std::swap(tree_, tree);  // the old one goes after the lock
@@ -254,17 +252,13 @@ void ResourceCache::apply(std::span<store::Event> events) {
       remember(change);
       concerned = watchers_of(*change);
     }
-    if (!changes.empty()) forgotten = forgotten_;
-  }
-  advanced_.notify_all();
-  if (indexed_ < forgotten) {
-    // No list has used the index for long: it lets go of the objects. A list that holds the lock brings it up to date.
-    std::unique_lock lock(index_mutex_, std::try_to_lock);
-    if (lock.owns_lock()) {
-      index_.clear();
-      indexed_ = forgotten;
+    if (!changes.empty()) {
+      old = forget_old(changes.back().first->at);
+      forgotten = forgotten_;
     }
+    wake_waiting();
   }
+  release_index(forgotten);
   for (const auto& [change, concerned] : changes) {
     FrameCache frames;
     for (const auto& watcher : concerned) watcher->deliver(change, frames, *this);
@@ -274,21 +268,59 @@ void ResourceCache::apply(std::span<store::Event> events) {
 void ResourceCache::remember(ChangePointer change) {
   if (change->before) change->before->drop_encodings();
   recent_bytes_ += change->bytes;
-  const Duration now = change->at;
   recent_.push_back(std::move(change));
+}
+
+std::vector<ChangePointer> ResourceCache::forget_old(Duration now) {
   const auto too_much = [&] {
-    if (recent_bytes_ > kFreshBytes || recent_.size() > kRecentMost) return true;
-    if (recent_.size() <= kRecentLeast) return false;
+    if (recent_.empty()) return false;
+    if (recent_bytes_ > std::max(kFreshBytes, tree_.size() * kFreshBytesPerObject)) return true;
+    if (recent_.size() > std::max(kRecentMost, tree_.size() / 8)) return true;
     const Duration age = now - recent_.front()->at;
-    return age > kRecentAge || (age > kFreshAge && recent_bytes_ > kRecentBytes);
+    return (age > kRecentAge && recent_.size() > kRecentLeast) || (age >= kFreshAge && recent_bytes_ > kRecentBytes);
   };
+  std::vector<ChangePointer> old;
   while (too_much()) {
     forgotten_ = recent_.front()->revision;
     recent_bytes_ -= recent_.front()->bytes;
-    if (recent_.front()->after) recent_.front()->after->age();
+    if (recent_.front()->after) recent_.front()->after->drop_encodings();
+    old.push_back(std::move(recent_.front()));
     recent_.pop_front();
   }
   std::erase_if(asked_, [&](const Snapshot& each) { return each.revision < forgotten_; });
+  if (recent_bytes_ > kRecentBytes && !trim_timer_ && !broken_) arm_trim();
+  return old;
+}
+
+void ResourceCache::release_index(store::Revision forgotten) {
+  if (indexed_ >= forgotten) return;
+  // A list that holds the lock brings the index up to date.
+  const std::unique_lock lock(index_mutex_, std::try_to_lock);
+  if (!lock.owns_lock()) return;
+  index_.clear();
+  indexed_ = forgotten;
+}
+
+/// The timer frees deleted objects when no further change comes.
+void ResourceCache::arm_trim() {
+  const Duration due = recent_.front()->at + kFreshAge - options_.clock->monotonic();
+  trim_timer_ = options_.clock->call_after(std::max(due, kTrimInterval), [weak = weak_from_this()] {
+    if (auto self = weak.lock()) self->on_trim_timer();
+  });
+}
+
+void ResourceCache::on_trim_timer() {
+  std::unique_lock lock(mutex_);
+  // The timer is taken here, because another thread that destroys it would wait for this call with the lock held.
+  const std::unique_ptr<Clock::Timer> ended = std::move(trim_timer_);
+  const size_t before = recent_bytes_;
+  std::vector<ChangePointer> old = forget_old(options_.clock->monotonic());
+  const bool frees_much = before - recent_bytes_ > kRecentBytes;
+  const store::Revision forgotten = forgotten_;
+  lock.unlock();
+  old.clear();
+  release_index(forgotten);
+  if (frees_much) ::malloc_trim(0);
 }
 
 void ResourceCache::progress(store::Revision revision) {
@@ -298,10 +330,12 @@ void ResourceCache::progress(store::Revision revision) {
     std::scoped_lock lock(mutex_);
     revision_ = std::max(revision_, revision);
     bookmark = std::exchange(bookmarks_due_, false);
-    const bool expiries = std::exchange(expiries_due_, false);
-    if (bookmark || expiries) told = watchers_->all();
+    if (bookmark) told = watchers_->all();
+    for (const auto& each : std::exchange(expiring_, {})) {
+      if (auto watcher = each.lock(); watcher && !bookmark) told.push_back(std::move(watcher));
+    }
+    wake_waiting();
   }
-  advanced_.notify_all();
   for (const auto& watcher : told) watcher->deliver_progress(revision, bookmark);
 }
 
@@ -312,25 +346,28 @@ void ResourceCache::ended(const Status& status) {
     std::scoped_lock lock(mutex_);
     broken_ = true;
     watchers = watchers_->all();
+    wake_waiting();
   }
-  advanced_.notify_all();
   for (const auto& watcher : watchers) watcher->close();
 }
 
 void ResourceCache::stop() {
   std::unique_ptr<store::Watch> watch;
   std::unique_ptr<Clock::Timer> timer;
+  std::unique_ptr<Clock::Timer> trim_timer;
   WatcherIndex::List watchers;
   {
     std::scoped_lock lock(watch_mutex_, mutex_);
     broken_ = true;
     watch = std::move(watch_);
     timer = std::move(bookmark_timer_);
+    trim_timer = std::move(trim_timer_);
     watchers = watchers_->all();
+    wake_waiting();
   }
-  advanced_.notify_all();
   watch.reset();
   timer.reset();
+  trim_timer.reset();
   for (const auto& watcher : watchers) watcher->close();
 }
 
@@ -356,11 +393,25 @@ store::Revision ResourceCache::changed_at() const {
   return changed_;
 }
 
+bool ResourceCache::wait_until(std::unique_lock<std::mutex>& lock, store::Revision revision,
+                               std::chrono::steady_clock::time_point deadline) {
+  std::condition_variable reached;
+  const auto entry = waiting_.emplace(revision, &reached);
+  reached.wait_until(lock, deadline, [&] { return broken_ || revision_ >= revision; });
+  waiting_.erase(entry);
+  return revision_ >= revision;
+}
+
+void ResourceCache::wake_waiting() {
+  for (const auto& [revision, reached] : waiting_) {
+    if (!broken_ && revision > revision_) return;
+    reached->notify_one();
+  }
+}
+
 Result<ResourceCache::Snapshot> ResourceCache::wait_for(store::Revision revision, std::chrono::milliseconds limit) {
   std::unique_lock lock(mutex_);
-  bool reached =
-      advanced_.wait_for(lock, limit, [&] { return broken_ || revision_ >= revision; }) && revision_ >= revision;
-  if (reached) return Snapshot{tree_, revision_};
+  if (wait_until(lock, revision, std::chrono::steady_clock::now() + limit)) return Snapshot{tree_, revision_};
   if (broken_) return Status::unavailable("the watch cache is being rebuilt");
   return Status(Reason::kTimeout,
                 fmt::format("Timeout: Too large resource version: {}, current: {}", revision, revision_),
@@ -426,8 +477,11 @@ Result<ResourceCache::Snapshot> ResourceCache::not_older_than(store::Revision re
 
 CachedPointer ResourceCache::await(const std::string& key, std::chrono::milliseconds limit) {
   std::unique_lock lock(mutex_);
-  CachedPointer found;
-  advanced_.wait_for(lock, limit, [&] { return broken_ || (found = tree_.find(key)) != nullptr; });
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  CachedPointer found = tree_.find(key);
+  while (!found && std::chrono::steady_clock::now() < deadline && wait_until(lock, revision_ + 1, deadline)) {
+    found = tree_.find(key);
+  }
   return found;
 }
 
@@ -593,10 +647,10 @@ void ResourceCache::request_bookmarks() {
   request_progress();
 }
 
-void ResourceCache::request_expiries() {
+void ResourceCache::request_expiry(std::weak_ptr<Watcher> watcher) {
   {
     std::scoped_lock lock(mutex_);
-    expiries_due_ = true;
+    expiring_.push_back(std::move(watcher));
   }
   request_progress();
 }

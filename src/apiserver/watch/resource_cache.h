@@ -5,6 +5,7 @@
 #include <condition_variable>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -33,12 +34,8 @@ struct Change {
   bool last = true;      ///< Of its revision: etcd deletes all objects of an expired lease with one.
 
   const std::string& key() const { return after ? after->key() : before->key(); }
-  /// The object as it was, at the revision of the change: what a DELETED event shows. Made at first need.
+  /// The object as it was, at the revision of the change: what a DELETED event shows. A copy, made at each call.
   CachedPointer tombstone() const;
-
- private:
-  mutable std::once_flag made_;
-  mutable CachedPointer tombstone_;
 };
 using ChangePointer = std::shared_ptr<const Change>;
 
@@ -66,6 +63,7 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   ~ResourceCache();
 
   const std::string& prefix() const { return prefix_; }
+  store::Store& store() const { return *options_.store; }
   /// The resource in its storage version.
   const api::ResourceInfo& resource() const { return resource_; }
 
@@ -130,8 +128,8 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   void pause_watcher(Watcher& watcher);
   /// Asks the store for a progress mark; when it comes, live watchers that are due send their bookmarks.
   void request_bookmarks();
-  /// The same for watchers whose time is up: only they are sent one.
-  void request_expiries();
+  /// The same for one watcher, whose time is up.
+  void request_expiry(std::weak_ptr<Watcher> watcher);
 
   /// The watch on the store has ended; the cache must be replaced.
   bool broken() const;
@@ -158,12 +156,22 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   CachedPointer decode(const store::KeyValue& entry);
   std::shared_ptr<Change> make_change(store::Event& event, const ObjectTree& tree);
   void remember(ChangePointer change);
+  /// Called with `mutex_` locked. Returns the changes that are no longer remembered.
+  std::vector<ChangePointer> forget_old(Duration now);
+  /// Lets the index of selections release the objects that only it would keep.
+  void release_index(store::Revision forgotten);
+  void arm_trim();
+  void on_trim_timer();
   /// The watchers that a change may concern.
   std::vector<std::shared_ptr<Watcher>> watchers_of(const Change& change) const;
   std::deque<ChangePointer>::const_iterator first_after(store::Revision revision) const;
   void arm_bookmarks();
   void on_bookmark_timer();
   void request_progress();
+  /// Called with `mutex_` locked, as is `wake_waiting`. False if the cache breaks or `deadline` passes first.
+  bool wait_until(std::unique_lock<std::mutex>& lock, store::Revision revision,
+                  std::chrono::steady_clock::time_point deadline);
+  void wake_waiting();
   Result<Snapshot> wait_for(store::Revision revision, std::chrono::milliseconds limit);
 
   const CachesOptions options_;
@@ -172,7 +180,9 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   const bool by_node_;  ///< Pods: index watchers by spec.nodeName.
 
   mutable std::mutex mutex_;
-  std::condition_variable advanced_;
+  /// Threads that wait for a revision. Each is woken once, because waking all for every change would cost more than
+  /// the change.
+  std::multimap<store::Revision, std::condition_variable*> waiting_;
   ObjectTree tree_;
   store::Revision revision_ = 0;      ///< Everything up to here is in the tree.
   store::Revision changed_ = 0;       ///< The last change.
@@ -191,9 +201,10 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   std::unordered_map<std::string, Written> acknowledged_;
   std::unique_ptr<WatcherIndex> watchers_;
   bool bookmarks_due_ = false;
-  bool expiries_due_ = false;
+  std::vector<std::weak_ptr<Watcher>> expiring_;
   bool bookmark_timer_armed_ = false;
   std::unique_ptr<Clock::Timer> bookmark_timer_;
+  std::unique_ptr<Clock::Timer> trim_timer_;
   std::shared_ptr<Sink> sink_;
 
   /// Brought up to date by the lists that use it, so that it costs writes nothing. It holds no object that neither the

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "api/types/apiextensionsv1.h"
@@ -175,14 +176,21 @@ TEST(CachedObjectTest, EncodingsAreKeptForThoseWhoMayComeBack) {
   const CachedObject fresh("k", 2, object, /*fresh=*/true);
   std::weak_ptr<const std::string> kept = json(fresh);
   EXPECT_FALSE(kept.expired());
-  fresh.age();
-  EXPECT_TRUE(kept.expired()) << "used once only";
+  EXPECT_EQ(json(fresh), kept.lock());
+  fresh.drop_encodings();
+  EXPECT_TRUE(kept.expired());
+}
 
-  const CachedObject popular("k", 2, object, /*fresh=*/true);
-  kept = json(popular);
-  EXPECT_EQ(json(popular), kept.lock());
-  popular.age();
-  EXPECT_FALSE(kept.expired());
+TEST(CachedObjectTest, ALargeEncodingIsSharedOnlyWhileItIsInUse) {
+  ConfigMap map;
+  map.data["k"] = std::string(100'000, 'x');
+  const CachedObject large("k", 2, api::Object::of(std::move(map)), /*fresh=*/true);
+  const auto json = [&] { return *large.body(large.object().type(), Encoding::kJson); };
+  SharedBytes sending = json();
+  EXPECT_EQ(json(), sending);
+  const std::weak_ptr<const std::string> sent = std::exchange(sending, nullptr);
+  EXPECT_TRUE(sent.expired());
+  EXPECT_GT(json()->size(), 100'000U);
 }
 
 TEST(ResourceCacheTest, ATimerThatFiresAtTheEndFindsNothing) {
@@ -287,6 +295,44 @@ TEST(ResourceCacheTest, TheEndOfOneWatchIsNoNewsToOthers) {
   EXPECT_EQ(ending.next().type, "");
   server.post(kMaps, config_map("a"));
   EXPECT_EQ(other.next().type, "ADDED");
+}
+
+TEST(ResourceCacheTest, DeletedLargeObjectsAreFreedWithoutAFurtherChange) {
+  TestApiServer server;
+  const std::string data = R"("data":{"k":")" + std::string(1'000'000, 'x') + R"("})";
+  std::vector<std::weak_ptr<const ConfigMap>> objects;
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_EQ(server.post(kMaps, config_map("m", data)).status, 201);
+    objects.push_back(server.server().caches().list<ConfigMap>("default")->at(0));
+    ASSERT_EQ(server.remove(test::map_path("m")).status, 200);
+  }
+  ASSERT_EQ(server.get(kMaps).status, 200);  // until the cache has the changes
+  const auto held = [&] { return std::ranges::count_if(objects, [](const auto& each) { return !each.expired(); }); };
+  EXPECT_EQ(held(), 20) << "for watches that resume";
+  server.clock().advance(76s);
+  EXPECT_LE(held(), 4);
+}
+
+TEST(ResourceCacheTest, WatchesAndDeletionsBySelectorAreTheSameWithAnIndex) {
+  TestApiServer server;
+  for (int i = 100; i < 200; ++i) {
+    const std::string node = i % 50 == 0 ? "a" : "b";
+    const std::string pod =
+        test::pod("p" + std::to_string(i), R"("on":")" + node + '"', R"("nodeName":")" + node + '"');
+    ASSERT_EQ(server.post(test::kPods, pod).status, 201);
+  }
+  // The index is built for the second request.
+  for (int i = 0; i < 3; ++i) {
+    for (const char* selector : {"labelSelector=on%3Da", "fieldSelector=spec.nodeName%3Da"}) {
+      TestWatch watch = server.watch(std::string(test::kPods) + "?watch=1&sendInitialEvents=true&" + selector +
+                                     "&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true");
+      EXPECT_EQ(watch.next().name(), "p100");
+      EXPECT_EQ(watch.next().name(), "p150");
+      EXPECT_EQ(watch.next().type, "BOOKMARK");
+    }
+  }
+  ASSERT_EQ(server.remove(std::string(test::kPods) + "?labelSelector=on%3Da&gracePeriodSeconds=0").status, 200);
+  EXPECT_EQ(server.get(test::kPods).names().size(), 98U);
 }
 
 TEST(ResourceCacheTest, FreshChangesOfLargeObjectsAreRemembered) {

@@ -22,6 +22,14 @@ auto place_of(Objects& objects, std::string_view key) {
 
 }  // namespace
 
+std::vector<IndexedCondition> indexed_conditions(const api::LabelSelector& selector) {
+  std::vector<IndexedCondition> conditions;
+  for (const api::LabelRequirement& requirement : selector.requirements()) {
+    if (requirement.names_values()) conditions.push_back({requirement.key, requirement.values});
+  }
+  return conditions;
+}
+
 /// Null when the object has no such label.
 const std::string* SelectionIndex::Table::value_of(const CachedPointer& object) const {
   if (!object) return nullptr;

@@ -8,6 +8,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "api/selectors.h"
 #include "apiserver/watch/cached_object.h"
 #include "apiserver/watch/object_tree.h"
 
@@ -19,6 +20,9 @@ struct IndexedCondition {
   std::string label;
   std::vector<std::string> values;
 };
+
+/// The requirements of `selector` that an index can answer.
+std::vector<IndexedCondition> indexed_conditions(const api::LabelSelector& selector);
 
 /// Finds the objects of one resource by the value of a label, without looking at all the others.
 ///

@@ -13,9 +13,9 @@ constexpr int kLeaseObjects = 1000;
 
 /// After a conflict: waits until the cache holds what the write collided with. Otherwise whoever tries again would read
 /// the same old state, as often as it likes.
-void catch_up(ResourceCache& cache, store::Store& store, const Status& status) {
+void catch_up(ResourceCache& cache, const Status& status) {
   if (!status.is(Reason::kConflict)) return;
-  if (auto newest = store.current_revision(); newest.ok()) (void)cache.not_older_than(*newest);
+  if (auto newest = cache.store().current_revision(); newest.ok()) (void)cache.not_older_than(*newest);
 }
 
 }  // namespace
@@ -47,11 +47,11 @@ Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Objec
   }
   store::LeaseId lease = 0;
   if (api::is_event(resource)) {
-    TRY_ASSIGN(lease, event_lease());
+    TRY_ASSIGN(lease, event_lease(cache->store()));
   }
   SharedBytes value = share(encode_stored(object));
   auto write = cache->begin_write(key, value, std::move(object));
-  auto revision = caches_->options().store->put(key, value, expected, lease);
+  auto revision = cache->store().put(key, value, expected, lease);
   if (!revision.ok()) {
     cache->abandon_write(write);
     if (lease != 0 && revision.status().is(Reason::kNotFound)) {
@@ -59,7 +59,7 @@ Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Objec
       const std::scoped_lock lock(lease_mutex_);
       if (lease_ == lease) lease_ = 0;
     }
-    catch_up(*cache, *caches_->options().store, revision.status());
+    catch_up(*cache, revision.status());
     return revision.status();
   }
   return cache->finish_write(write, *revision);
@@ -68,21 +68,21 @@ Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Objec
 Status Storage::remove(const api::ResourceInfo& resource, const CachedObject& object, bool dry_run) {
   if (dry_run) return {};
   TRY_ASSIGN(auto cache, caches_->of(resource));
-  auto revision = caches_->options().store->remove(object.key(), object.revision());
+  auto revision = cache->store().remove(object.key(), object.revision());
   if (!revision.ok()) {
-    catch_up(*cache, *caches_->options().store, revision.status());
+    catch_up(*cache, revision.status());
     return revision.status();
   }
   cache->finish_removal(object.key(), *revision);
   return {};
 }
 
-Result<store::LeaseId> Storage::event_lease() {
+Result<store::LeaseId> Storage::event_lease(store::Store& store) {
   std::scoped_lock lock(lease_mutex_);
   Duration now = clock_->monotonic();
   if (lease_ == 0 || now - lease_since_ > kLeaseSharing || lease_uses_ >= kLeaseObjects) {
     auto seconds = std::chrono::duration_cast<std::chrono::seconds>(event_ttl_ + kLeaseSharing).count();
-    TRY_ASSIGN(lease_, caches_->options().store->grant_lease(seconds));
+    TRY_ASSIGN(lease_, store.grant_lease(seconds));
     lease_since_ = now;
     lease_uses_ = 0;
   }

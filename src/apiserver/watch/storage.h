@@ -36,7 +36,7 @@ class Storage {
 
  private:
   /// A lease that events written within a minute share, so that there are few of them.
-  Result<store::LeaseId> event_lease();
+  Result<store::LeaseId> event_lease(store::Store& store);
 
   std::shared_ptr<Caches> caches_;
   std::shared_ptr<Clock> clock_;

@@ -15,6 +15,11 @@ void FrameCache::add(std::string_view format, std::string_view event, Frame fram
   entries_.push_back({format, event, std::move(frame)});
 }
 
+const CachedPointer& FrameCache::tombstone(const Change& change) {
+  if (!tombstone_) tombstone_ = change.tombstone();
+  return tombstone_;
+}
+
 Watcher::Watcher(WatcherOptions options) : options_(std::move(options)), position_(options_.after) {
   if (options_.initial) {
     const WatchScope& scope = options_.scope;
@@ -97,7 +102,7 @@ void Watcher::send_change(const Change& change, FrameCache& frames) {
       return;
     }
   }
-  CachedPointer shown = is ? **after : change.tombstone();
+  CachedPointer shown = is ? **after : frames.tombstone(change);
   if (!is && options_.convert) {
     if (Status status = options_.convert(shown); !status.ok()) return close(status);
   }
@@ -140,7 +145,7 @@ void Watcher::expire() {
   expiring_ = true;
   auto cache = cache_.lock();
   if (cache && !cache->broken()) {
-    cache->request_expiries();
+    cache->request_expiry(weak_from_this());
   } else {
     close();
   }

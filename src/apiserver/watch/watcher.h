@@ -46,6 +46,7 @@ class FrameCache {
  public:
   const Frame* find(std::string_view format, std::string_view event) const;
   void add(std::string_view format, std::string_view event, Frame frame);
+  const CachedPointer& tombstone(const Change& change);
 
  private:
   struct Entry {
@@ -54,6 +55,7 @@ class FrameCache {
     Frame frame;
   };
   std::vector<Entry> entries_;
+  CachedPointer tombstone_;
 };
 
 struct WatcherOptions {

@@ -41,10 +41,11 @@ Result<std::string> Client::locate(const Target& target) {
   if (port == spec.ports.end()) {
     return Status::bad_request(fmt::format("no service port {} found for service \"{}\"", target.port, target.service));
   }
-  TRY_ASSIGN(const auto slices, caches_->list<api::discoveryv1::EndpointSlice>(target.ns));
+  const api::Map<std::string> labels = {{std::string(api::discoveryv1::kLabelServiceName), target.service}};
+  TRY_ASSIGN(const auto slices,
+             caches_->list<api::discoveryv1::EndpointSlice>(target.ns, api::LabelSelector::from_map(labels)));
   std::vector<std::string> ready;
   for (const auto& slice : slices) {
-    if (slice->metadata.labels.get(api::discoveryv1::kLabelServiceName) != target.service) continue;
     // Only the addresses of these types have been validated: they are neither loopback nor link-local.
     if (slice->address_type == api::discoveryv1::kAddressTypeFQDN) continue;
     if (!spec.ip_families.empty() && slice->address_type != spec.ip_families.front()) continue;

@@ -56,9 +56,7 @@ Result<std::vector<CachedPointer>> PolicyInputs::find_objects(const registration
     return std::vector{*one};
   }
   TRY_ASSIGN(const auto selector, api::LabelSelector::from(*reference.selector));
-  TRY_ASSIGN(auto all, caches_->list(resource, ns));
-  std::erase_if(all, [&](const CachedPointer& each) { return !selector.matches(each->metadata().labels); });
-  return all;
+  return caches_->list(resource, ns, selector);
 }
 
 Result<std::vector<api::Value>> PolicyInputs::parameters(const Box<registration::ParamRef>& reference) const {

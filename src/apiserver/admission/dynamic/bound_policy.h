@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -102,23 +103,44 @@ struct BoundPolicy {
   std::vector<Bound> bindings;
 };
 
-/// The policies that have a binding, in the order of their names. `Compiled` is made from its base, a BoundPolicy.
 template <typename Compiled>
-Result<std::vector<Compiled>> list_policies(Caches& caches) {
-  using Base = BoundPolicy<typename Compiled::PolicyKind, typename Compiled::BindingKind>;
-  TRY_ASSIGN(const auto policies, caches.list<typename Compiled::PolicyKind>());
-  std::vector<Compiled> compiled;
-  TRY_ASSIGN(const auto bindings, caches.list<typename Compiled::BindingKind>());
-  for (const auto& policy : policies) {
-    std::vector<typename Base::Bound> own;
-    for (const auto& binding : bindings) {
-      if (binding->spec.policy_name != policy->metadata.name) continue;
-      own.push_back({binding, Matcher(binding->spec.match_resources.value_or(registration::MatchResources()),
-                                      /*all_without_rules=*/true)});
+using CompiledPolicies = std::vector<std::shared_ptr<const Compiled>>;
+
+/// Lists the policies that have a binding, in the order of their names. It compiles only those that have changed since
+/// the last call. `Compiled` is made from its base, a BoundPolicy.
+template <typename Compiled>
+class PolicyLister {
+ public:
+  Result<CompiledPolicies<Compiled>> operator()(Caches& caches) {
+    using Binding = typename Compiled::BindingKind;
+    using Base = BoundPolicy<typename Compiled::PolicyKind, Binding>;
+    TRY_ASSIGN(const auto policies, caches.list<typename Compiled::PolicyKind>());
+    TRY_ASSIGN(const auto bindings, caches.list<Binding>());
+    std::unordered_map<std::string_view, std::vector<std::shared_ptr<const Binding>>> by_policy;
+    for (const auto& binding : bindings) by_policy[binding->spec.policy_name].push_back(binding);
+    CompiledPolicies<Compiled> compiled;
+    auto known = last_.begin();
+    for (const auto& policy : policies) {
+      const auto own = by_policy.find(policy->metadata.name);
+      if (own == by_policy.end()) continue;
+      while (known != last_.end() && (*known)->object->metadata.name < policy->metadata.name) ++known;
+      if (known != last_.end() && (*known)->object == policy &&
+          std::ranges::equal((*known)->bindings, own->second, {}, &Base::Bound::object)) {
+        compiled.push_back(*known);
+        continue;
+      }
+      std::vector<typename Base::Bound> bound;
+      for (const auto& binding : own->second) {
+        bound.push_back({binding, Matcher(binding->spec.match_resources.value_or(registration::MatchResources()),
+                                          /*all_without_rules=*/true)});
+      }
+      compiled.push_back(std::make_shared<const Compiled>(Base(policy, std::move(bound))));
     }
-    if (!own.empty()) compiled.emplace_back(Base(policy, std::move(own)));
+    return last_ = std::move(compiled);
   }
-  return compiled;
-}
+
+ private:
+  CompiledPolicies<Compiled> last_;
+};
 
 }  // namespace trireme::apiserver::admission

@@ -89,10 +89,11 @@ class MutationRun {
   MutationRun(Attributes& attributes, Caches& caches, authz::Authorizer& authorizer)
       : attributes_(attributes), caches_(caches), authorizer_(authorizer), reviews_(attributes) {}
 
-  Status run(const std::vector<MutatingPolicy>& policies) {
+  Status run(const CompiledPolicies<MutatingPolicy>& policies) {
     Reinvocation& again = attributes_.reinvocation;
     again.begin(again.policies, attributes_.object);
-    for (const MutatingPolicy& policy : policies) {
+    for (const auto& each : policies) {
+      const MutatingPolicy& policy = *each;
       policy.invoke(
           attributes_, caches_,
           [&](const MutatingBinding* binding, const std::string& why) {
@@ -209,7 +210,7 @@ class MutatingPolicies final : public Plugin {
       : caches_(std::move(caches)),
         authorizer_(std::move(authorizer)),
         policies_(caches_, {&api::resource_of<MutatingPolicy::PolicyKind>(), &api::resource_of<MutatingBinding>()},
-                  list_policies<MutatingPolicy>) {}
+                  PolicyLister<MutatingPolicy>()) {}
 
   std::string_view name() const override { return "MutatingAdmissionPolicy"; }
   bool sees_connections() const override { return true; }
@@ -223,7 +224,7 @@ class MutatingPolicies final : public Plugin {
  private:
   const std::shared_ptr<Caches> caches_;
   const std::shared_ptr<authz::Authorizer> authorizer_;
-  Derived<std::vector<MutatingPolicy>> policies_;
+  Derived<CompiledPolicies<MutatingPolicy>> policies_;
 };
 
 }  // namespace

@@ -139,7 +139,7 @@ class ValidatingPolicies final : public Plugin {
       : caches_(std::move(caches)),
         authorizer_(std::move(authorizer)),
         policies_(caches_, {&api::resource_of<PolicyObject>(), &api::resource_of<BindingObject>()},
-                  list_policies<CompiledPolicy>) {}
+                  PolicyLister<CompiledPolicy>()) {}
 
   std::string_view name() const override { return "ValidatingAdmissionPolicy"; }
   bool sees_connections() const override { return true; }
@@ -149,8 +149,8 @@ class ValidatingPolicies final : public Plugin {
     TRY_ASSIGN(const auto policies, policies_.get());
     Reviews reviews(attributes);
     Status first;
-    for (const CompiledPolicy& policy : *policies) {
-      const Status verdict = PolicyRun(policy, attributes, reviews, *caches_, *authorizer_).run();
+    for (const auto& policy : *policies) {
+      const Status verdict = PolicyRun(*policy, attributes, reviews, *caches_, *authorizer_).run();
       if (first.ok()) first = verdict;
     }
     return first;
@@ -159,7 +159,7 @@ class ValidatingPolicies final : public Plugin {
  private:
   const std::shared_ptr<Caches> caches_;
   const std::shared_ptr<authz::Authorizer> authorizer_;
-  Derived<std::vector<CompiledPolicy>> policies_;
+  Derived<CompiledPolicies<CompiledPolicy>> policies_;
 };
 
 }  // namespace
