@@ -25,6 +25,7 @@ namespace {
 struct ServerFlags {
   controlplane::ApiSettings settings;
   store::EtcdOptions etcd = {.servers = {}};
+  std::vector<std::string> etcd_overrides;
   int port = 6443;
   std::string cert_dir = "/var/run/kubernetes";
   std::string front_proxy_certificate_file;
@@ -49,6 +50,8 @@ FlagSet server_flags(ServerFlags& given) {
   FlagSet flags("kube-apiserver --etcd-servers URL[,URL] [flags]");
   flags.add("v", &given.common.verbosity, "verbosity of the log; 2 and more show debugging lines");
   controlplane::add_etcd_flags(flags, given.etcd);
+  flags.add("etcd-servers-overrides", &given.etcd_overrides,
+            "an etcd for events alone, with the same credentials: /events#URL[;URL]");
   flags.section("Serving");
   flags.add("bind-address", &settings.bind_address, "address the server listens on");
   flags.add("secure-port", &given.port, "its HTTPS port");
@@ -191,6 +194,7 @@ int kube_apiserver(const std::vector<std::string>& words) {
   const Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
     TRY(complete(given, *clock));
     if (given.etcd.servers.empty()) return Status::bad_request("flag --etcd-servers is needed: URLs of etcd's members");
+    TRY_ASSIGN(given.settings.event_store, controlplane::open_event_store(given.etcd_overrides, given.etcd, clock));
     TRY_ASSIGN(given.settings.store, controlplane::open_etcd(given.etcd, clock));
     given.settings.store_traits = {.etcd_prefix = given.etcd.prefix,
                                    .may_compact = given.etcd.compaction_interval > Duration::zero()};

@@ -206,6 +206,8 @@ FlagSet cluster_flags(std::string usage, ClusterOptions& options) {
       "keep the cluster's objects in an etcd that runs here (Debian: etcd-server), which lets other servers join");
   flags.add("etcd-servers", &options.etcd_servers,
             "URLs of an etcd that runs elsewhere and keeps the cluster's objects (default: a file in the data folder)");
+  flags.add("etcd-servers-overrides", &options.etcd_servers_overrides,
+            "an etcd for events alone, with the same credentials: /events#URL[;URL]");
   flags.add("etcd-cafile", &options.etcd_ca_file, "authority of that etcd's certificates");
   flags.add("etcd-certfile", &options.etcd_certificate_file, "client certificate for it");
   flags.add("etcd-keyfile", &options.etcd_key_file, "its key");

@@ -52,6 +52,7 @@ struct ClusterOptions : DataFolder {
   std::string sandbox_image = "registry.k8s.io/pause:3.10";
   bool etcd = false;                      ///< A member of the cluster's own etcd runs on this machine.
   std::vector<std::string> etcd_servers;  ///< Where the store is; empty: in `database_file`.
+  std::vector<std::string> etcd_servers_overrides;
   std::string etcd_ca_file;
   std::string etcd_certificate_file;
   std::string etcd_key_file;

@@ -234,6 +234,9 @@ class InProcessControlPlane final : public ControlPlane {
   }
 
   Status open_file(ApiSettings& settings) const {
+    if (!options_.etcd_servers_overrides.empty()) {
+      return Status::bad_request("flag --etcd-servers-overrides needs --etcd or --etcd-servers for the other objects");
+    }
     TRY_ASSIGN(const int64_t quota, config::store_quota_bytes(options_, kDefaultStoreQuota));
     TRY_ASSIGN(OpenedStore opened,
                open_embedded(options_.database_file(), quota, options_.security.encryption_config, clock_));
@@ -252,6 +255,7 @@ class InProcessControlPlane final : public ControlPlane {
     etcd.ca_file = options_.etcd_ca_file;
     etcd.certificate_file = options_.etcd_certificate_file;
     etcd.key_file = options_.etcd_key_file;
+    TRY_ASSIGN(settings.event_store, open_event_store(options_.etcd_servers_overrides, etcd, clock_));
     TRY_ASSIGN(settings.store, open_etcd(std::move(etcd), clock_));
     return {};
   }

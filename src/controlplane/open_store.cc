@@ -1,9 +1,12 @@
 #include "controlplane/open_store.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "api/value.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "controlplane/quick_store.h"
 #include "net/transport.h"
 #include "store/memory_store.h"
@@ -50,6 +53,27 @@ Result<std::shared_ptr<store::Store>> open_etcd(store::EtcdOptions options, std:
   options.clock = std::move(clock);
   TRY_ASSIGN(auto opened, store::etcd_store(options));
   return quick_to_refuse(std::move(opened));
+}
+
+Result<std::shared_ptr<store::Store>> open_event_store(const std::vector<std::string>& overrides,
+                                                       store::EtcdOptions main, std::shared_ptr<Clock> clock) {
+  if (overrides.empty()) return std::shared_ptr<store::Store>();
+  for (const std::string& each : overrides) {
+    const std::vector<std::string_view> parts = split(each, '#');
+    const bool is_events = parts.size() == 2 && (parts[0] == "/events" || parts[0] == "events.k8s.io/events");
+    const auto urls = is_events ? split_list(parts[1], ';') : std::vector<std::string_view>();
+    if (urls.empty()) {
+      return Status::bad_request(fmt::format(
+          R"(flag --etcd-servers-overrides: "{}" is not /events#URL[;URL]; only events can have an etcd of their own)",
+          each));
+    }
+    const std::vector<std::string> servers(urls.begin(), urls.end());
+    if (&each != &overrides.front() && servers != main.servers) {
+      return Status::bad_request("flag --etcd-servers-overrides: events are stored once, so name one etcd for them");
+    }
+    main.servers = servers;
+  }
+  return open_etcd(std::move(main), std::move(clock));
 }
 
 }  // namespace trireme::controlplane

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/flags.h"
@@ -11,6 +13,11 @@ namespace trireme::controlplane {
 
 /// Binds upstream's flags about etcd.
 void add_etcd_flags(FlagSet& flags, store::EtcdOptions& options);
+
+/// The etcd that --etcd-servers-overrides names for events, reached with the credentials of `main`. Null without the
+/// flag; BadRequest for other resources.
+Result<std::shared_ptr<store::Store>> open_event_store(const std::vector<std::string>& overrides,
+                                                       store::EtcdOptions main, std::shared_ptr<Clock> clock);
 
 /// What `trireme etcd` answers at /version in place of a version of etcd.
 inline constexpr const char* kMemoryStore = "trireme-memory";

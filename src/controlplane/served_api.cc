@@ -27,11 +27,13 @@
 #include "base/thread_name.h"
 #include "controlplane/security.h"
 #include "linux/file.h"
+#include "linux/process.h"
 #include "net/transport.h"
 
 namespace trireme::controlplane {
 namespace {
 
+constexpr int kMostLoops = 16;
 constexpr int kMostSeats = 1'000'000;
 constexpr Duration kUpkeepInterval = std::chrono::minutes(5);
 
@@ -80,7 +82,9 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
   options.tls = settings_.tls;
   apply_restrictions(settings_.security, options);
   // A worker waits while its write is committed, and one commit takes in all that wait.
-  options.workers = 16;
+  const int cores = linux::usable_cores();
+  options.workers = std::max(16, 4 * cores);
+  options.loops = std::min(cores, kMostLoops);
   options.on_client_certificate = [seen = client_certificates_](const auto& address, const auto* certificate) {
     seen->note(address, certificate);
   };
@@ -248,8 +252,15 @@ Status ServedApi::create_server(uint16_t port) {
   TRY_ASSIGN(layers_, StoreLayers::create(settings_.store, settings_.store_traits, settings_.security.encryption_config,
                                           clock_));
   settings_.store = layers_->top();
-  caches_ = std::make_shared<apiserver::Caches>(
-      apiserver::CachesOptions{.store = settings_.store, .clock = clock_, .sole_writer = settings_.sole_writer});
+  if (settings_.event_store) {
+    TRY_ASSIGN(event_layers_, StoreLayers::create(settings_.event_store, settings_.store_traits,
+                                                  settings_.security.encryption_config, clock_));
+    settings_.event_store = event_layers_->top();
+  }
+  caches_ = std::make_shared<apiserver::Caches>(apiserver::CachesOptions{.store = settings_.store,
+                                                                         .clock = clock_,
+                                                                         .sole_writer = settings_.sole_writer,
+                                                                         .event_store = settings_.event_store});
   settings_.tokens.clock = clock_;
   const ApiCredentials& credentials = settings_.credentials;
   TRY_ASSIGN(settings_.tokens.keys,
@@ -308,6 +319,11 @@ void ServedApi::add_checks() {
   const auto add = [this](const char* name, const std::atomic<bool>& done, const char* why) {
     api_->add_check(name, [&done, why] { return done ? Status() : Status::unavailable(why); });
   };
+  if (settings_.event_store) {
+    const auto store_answers = [store = settings_.event_store] { return store->current_revision().status(); };
+    api_->add_check("etcd-override-0", store_answers);
+    api_->add_readiness_check("etcd-override-readiness-0", store_answers);
+  }
   add("poststarthook/rbac/bootstrap-roles", roles_ready_, "the default roles are being written");
   add("poststarthook/start-cluster-authentication-info-controller", authorities_published_,
       "the authorities of clients are not published");
@@ -349,6 +365,7 @@ void ServedApi::run_background(const std::stop_token& stop) {
   settle_roles();
   track_tokens();
   layers_->rewrite_encrypted(stop);
+  if (event_layers_) event_layers_->rewrite_encrypted(stop);
   if (settings_.sole_writer) reencode(stop);
   const bool compacts = settings_.compaction_interval > Duration::zero();
   const Duration interval = compacts ? settings_.compaction_interval : kUpkeepInterval;

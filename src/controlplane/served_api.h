@@ -41,6 +41,7 @@ struct ApiCredentials {
 /// How an API server is set up: `trireme up` fills this from its data folder, kube-apiserver from upstream's flags.
 struct ApiSettings {
   std::shared_ptr<store::Store> store;
+  std::shared_ptr<store::Store> event_store;  ///< An etcd for events alone. Null: they are in `store`.
   StoreTraits store_traits;
   bool sole_writer = true;  ///< No other server writes to the store.
 
@@ -115,6 +116,7 @@ class ServedApi {
   const std::shared_ptr<apiserver::authn::ClientCertificates> client_certificates_ =
       std::make_shared<apiserver::authn::ClientCertificates>();
   std::unique_ptr<StoreLayers> layers_;
+  std::unique_ptr<StoreLayers> event_layers_;                              ///< Null without an event store.
   std::shared_ptr<apiserver::authn::RequestHeaderAuthenticator> proxies_;  ///< Null without an authenticating proxy.
   bool asks_others_ = false;  ///< Authentication, authorization or audit may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;

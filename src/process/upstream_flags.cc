@@ -56,7 +56,6 @@ constexpr Group kGroups[] = {
     {"kube-apiserver", false, "requests are not forwarded to peers",
      "peer-advertise-ip peer-advertise-port peer-ca-file"},
     {"kube-apiserver", true, "use --enable-admission-plugins and --disable-admission-plugins", "admission-control"},
-    {"kube-apiserver", true, "all resources are stored in --etcd-servers", "etcd-servers-overrides"},
     {"kube-apiserver", true, "connections to nodes and webhooks are direct", "egress-selector-config-file"},
     {"kube-apiserver", true, "browsers of other origins are not answered", "cors-allowed-origins"},
     {"kube-apiserver", false, "connections are not ended at random", "goaway-chance"},
