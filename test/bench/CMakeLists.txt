@@ -2,6 +2,7 @@
 #   trireme_bench(NAME_bench DEPS trireme_... )
 # They measure and print; `ninja bench` builds them all. They are not tests and not built by default.
 add_custom_target(bench)
+pkg_check_modules(BENCH_NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 
 function(trireme_bench name)
   cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})

@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -39,12 +40,13 @@ struct Server {
     started().push_back(process->pid());
     processes.push_back(std::move(*process));
   }
-  void stop() {
+  void stop(Duration grace = std::chrono::seconds(30)) {
     while (!processes.empty()) {  // the API server before its etcd
       std::erase(started(), processes.back().pid());
-      processes.back().terminate(std::chrono::seconds(30));
+      processes.back().terminate(grace);
       processes.pop_back();
     }
+    ids.clear();
   }
 };
 
@@ -74,6 +76,44 @@ inline void await_ready(Server& server, const std::string& dir) {
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
   fail("not ready in a minute; see the logs in " + dir);
+}
+
+/// One of upstream's programs, from where the differential tests take them.
+inline std::string upstream_program(const std::string& name) {
+  if (const char* folder = std::getenv("TRIREME_UPSTREAM_DIR")) return std::string(folder) + "/" + name;
+  if (auto found = linux::find_program(name)) return *found;
+  // This program is in build/PRESET/bin of the checkout.
+  const std::string source = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "../../..";
+  const std::string folder =
+      must(linux::run_program({source + "/tools/fetch_upstream_programs.sh", source + "/build/upstream-programs"}));
+  return folder.substr(0, folder.find('\n')) + "/" + name;
+}
+
+/// An etcd of one member, from PATH, on `port` and the next one.
+inline std::vector<std::string> etcd_command(const std::string& dir, int port) {
+  const std::string client = fmt::format("http://127.0.0.1:{}", port);
+  const std::string peer = fmt::format("http://127.0.0.1:{}", port + 1);
+  return {"etcd",
+          "--data-dir=" + dir + "/etcd",
+          "--listen-client-urls=" + client,
+          "--advertise-client-urls=" + client,
+          "--listen-peer-urls=" + peer,
+          "--initial-advertise-peer-urls=" + peer,
+          "--initial-cluster=default=" + peer,
+          "--quota-backend-bytes=8589934592"};
+}
+
+/// Flags of kube-apiserver. `dir` has the file accounts.key.
+inline std::vector<std::string> api_server_flags(const std::string& dir, int etcd_port) {
+  return {fmt::format("--etcd-servers=http://127.0.0.1:{}", etcd_port),
+          "--advertise-address=127.0.0.1",
+          "--authorization-mode=Node,RBAC",
+          "--service-account-issuer=https://kubernetes.default.svc",
+          "--service-account-key-file=" + dir + "/accounts.key",
+          "--service-account-signing-key-file=" + dir + "/accounts.key",
+          "--service-cluster-ip-range=10.96.0.0/16",
+          "--enable-admission-plugins=NodeRestriction",
+          "--endpoint-reconciler-type=none"};
 }
 
 inline void write_token_file(const std::string& dir) {

@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/flags.h"
 #include "linux/file.h"
 #include "net/transport.h"
 
@@ -26,6 +27,29 @@ namespace trireme::bench {
 [[noreturn]] inline void fail(const std::string& message) {
   fmt::print(stderr, "{}\n", message);
   std::exit(1);
+}
+
+template <typename T>
+T must(Result<T> result) {
+  if (!result.ok()) fail(result.status().message());
+  return std::move(*result);
+}
+
+/// The `count` words of the command line that are no flags.
+inline std::vector<std::string> parse_arguments(FlagSet& flags, int argc, char** argv, size_t count) {
+  std::vector<std::string> words = must(flags.parse({argv + 1, argv + argc}));
+  if (words.size() != count) fail(flags.help());
+  return words;
+}
+
+/// Ends the program if `holds` does not become true within `limit`.
+inline void await(const std::function<bool()>& holds, std::string_view what,
+                  std::chrono::seconds limit = std::chrono::minutes(5)) {
+  const auto end = std::chrono::steady_clock::now() + limit;
+  while (!holds()) {
+    if (std::chrono::steady_clock::now() > end) fail(fmt::format("waited {} s for {}", limit.count(), what));
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
 }
 
 inline double milliseconds_since(std::chrono::steady_clock::time_point start) {
@@ -41,6 +65,7 @@ inline double median(std::vector<double> values) {
 struct Usage {
   double cpu_seconds = 0;
   double resident_mb = 0;
+  double peak_mb = 0;  ///< The sum of each process's highest resident memory.
   long written_bytes = 0;
 };
 
@@ -60,6 +85,7 @@ inline Usage usage_of(std::span<const pid_t> processes) {
       usage.cpu_seconds += static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) / 1e9;
     }
     usage.resident_mb += static_cast<double>(number_after(fmt::format("/proc/{}/status", pid), "VmRSS:")) / 1024;
+    usage.peak_mb += static_cast<double>(number_after(fmt::format("/proc/{}/status", pid), "VmHWM:")) / 1024;
     usage.written_bytes += number_after(fmt::format("/proc/{}/io", pid), "write_bytes:");
   }
   return usage;
@@ -97,6 +123,10 @@ inline void expect(net::Transport& transport, const net::Request& request, int e
   const auto response = transport.round_trip(request);
   if (!response.ok()) fail("a request failed: " + response.status().message());
   if (response->status != expected) fail(fmt::format("answered {}: {}", response->status, response->body));
+}
+
+inline void create(net::Transport& transport, std::string path, std::string body) {
+  expect(transport, request("POST", std::move(path), std::move(body)), 201);
 }
 
 /// Makes `total` calls on `clients` threads.

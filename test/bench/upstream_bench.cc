@@ -79,25 +79,14 @@ Server start_trireme(const Settings& settings, const std::string& dir) {
 }
 
 Server start_upstream(const Settings& settings, const std::string& dir) {
-  const std::string etcd = fmt::format("http://127.0.0.1:{}", settings.port + 2);
-  const std::string peer = fmt::format("http://127.0.0.1:{}", settings.port + 3);
-  auto key = net::generate_rsa_key();
-  if (!key.ok()) fail(key.status().message());
-  write(dir + "/accounts.key", *key);
-
+  write(dir + "/accounts.key", must(net::generate_rsa_key()));
   Server server;
-  server.start(
-      {settings.etcd, "--data-dir=" + dir + "/etcd", "--listen-client-urls=" + etcd, "--advertise-client-urls=" + etcd,
-       "--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer, "--initial-cluster=default=" + peer},
-      dir + "/etcd.log");
-  server.start(
-      {settings.kube_apiserver, "--etcd-servers=" + etcd, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-       fmt::format("--secure-port={}", settings.port + 1), "--cert-dir=" + dir + "/certificates",
-       "--token-auth-file=" + dir + "/tokens.csv", "--authorization-mode=Node,RBAC",
-       "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=" + dir + "/accounts.key",
-       "--service-account-signing-key-file=" + dir + "/accounts.key", "--service-cluster-ip-range=10.96.0.0/16",
-       "--enable-admission-plugins=NodeRestriction", "--endpoint-reconciler-type=none"},
-      dir + "/kube-apiserver.log");
+  server.start(etcd_command(dir, settings.port + 2), dir + "/etcd.log");
+  std::vector<std::string> words = api_server_flags(dir, settings.port + 2);
+  words.insert(words.begin(),
+               {settings.kube_apiserver, "--bind-address=127.0.0.1", fmt::format("--secure-port={}", settings.port + 1),
+                "--cert-dir=" + dir + "/certificates", "--token-auth-file=" + dir + "/tokens.csv"});
+  server.start(std::move(words), dir + "/kube-apiserver.log");
   return server;
 }
 
@@ -227,17 +216,6 @@ Figures measure(const Settings& settings, const std::string& dir, int port,
   return figures;
 }
 
-/// Upstream's API server: where the differential tests find it, too.
-std::string find_kube_apiserver() {
-  const std::string name = "kube-apiserver";
-  if (const char* folder = std::getenv("TRIREME_UPSTREAM_DIR")) return std::string(folder) + "/" + name;
-  if (auto found = linux::find_program(name)) return *found;
-  const std::string source = TRIREME_SOURCE_DIR;
-  auto folder = linux::run_program({source + "/tools/fetch_upstream_programs.sh", source + "/build/upstream-programs"});
-  if (!folder.ok()) fail("no kube-apiserver: " + folder.status().message());
-  return folder->substr(0, folder->find('\n')) + "/" + name;
-}
-
 double median_of(const std::vector<Figures>& rounds, double Figures::*figure) {
   std::vector<double> values;
   for (const Figures& round : rounds) values.push_back(round.*figure);
@@ -267,7 +245,7 @@ Settings parse(int argc, char** argv) {
 int run(int argc, char** argv) {
   Settings settings = parse(argc, argv);
   if (!settings.alone) {
-    settings.kube_apiserver = find_kube_apiserver();
+    settings.kube_apiserver = upstream_program("kube-apiserver");
     settings.etcd = linux::find_program("etcd").value_or("");
     if (settings.etcd.empty()) fail("no etcd on PATH");
   }

@@ -3,18 +3,14 @@
 //   watch_bench TRIREME DIR
 //
 // The watchers are streams of HTTP/2 connections, as client-go's are. Client and server share the machine.
-#include <arpa/inet.h>
-#include <fcntl.h>
-#include <nghttp2/nghttp2.h>
-#include <openssl/ssl.h>
 #include <poll.h>
-#include <unistd.h>
 
 #include <array>
 #include <filesystem>
 #include <list>
 
 #include "bench/api_server.h"
+#include "bench/http2_connection.h"
 
 namespace trireme::bench {
 namespace {
@@ -34,93 +30,20 @@ struct Timeline {
   int answered = 0;  ///< Watches.
 };
 
-/// A watch that sees every `stride`th change.
-struct Watch {
-  size_t next_change;
-  size_t stride;
-};
-
-class Connection {
- public:
-  Connection(SSL_CTX* context, Timeline& timeline)
-      : descriptor_(::socket(AF_INET, SOCK_STREAM, 0)), tls_(SSL_new(context)) {
-    const sockaddr_in address{.sin_family = AF_INET, .sin_port = htons(kPort), .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    if (::connect(descriptor_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-        SSL_set_fd(tls_, descriptor_) != 1 || SSL_connect(tls_) != 1) {
-      fail("cannot connect");
-    }
-    nghttp2_session_callbacks* callbacks = nullptr;
-    nghttp2_session_callbacks_new(&callbacks);
-    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
-    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks,
-                                                            [](nghttp2_session*, const nghttp2_frame*, void* user) {
-                                                              ++static_cast<Timeline*>(user)->answered;
-                                                              return 0;
-                                                            });
-    nghttp2_session_client_new(&session_, callbacks, &timeline);
-    nghttp2_session_callbacks_del(callbacks);
-    // client-go's windows.
-    const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 4 << 20};
-    nghttp2_submit_settings(session_, 0, &window, 1);
-    nghttp2_session_set_local_window_size(session_, 0, 0, 1 << 30);
-    ::fcntl(descriptor_, F_SETFL, O_NONBLOCK);
-  }
-  ~Connection() {
-    nghttp2_session_del(session_);
-    SSL_free(tls_);
-    ::close(descriptor_);
-  }
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
-
-  int descriptor() const { return descriptor_; }
-
-  void watch(std::string path, Watch watch) {
-    std::array<std::pair<std::string, std::string>, 5> fields = {{{":method", "GET"},
-                                                                  {":scheme", "https"},
-                                                                  {":authority", "a"},
-                                                                  {":path", std::move(path)},
-                                                                  {"authorization", fmt::format("Bearer {}", kToken)}}};
-    std::vector<nghttp2_nv> headers;
-    headers.reserve(fields.size());
-    for (auto& [name, value] : fields) {
-      headers.push_back({reinterpret_cast<uint8_t*>(name.data()), reinterpret_cast<uint8_t*>(value.data()), name.size(),
-                         value.size(), 0});
-    }
-    nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(), nullptr, &watches_.emplace_back(watch));
-    exchange();
-  }
-
-  /// Reads what has come, and sends what is due.
-  void exchange() {
-    std::array<uint8_t, 16'384> buffer;
-    for (int size = 0; (size = SSL_read(tls_, buffer.data(), buffer.size())) > 0;) {
-      nghttp2_session_mem_recv(session_, buffer.data(), static_cast<size_t>(size));
-    }
-    const uint8_t* data = nullptr;
-    for (ssize_t size = 0; (size = nghttp2_session_mem_send(session_, &data)) > 0;) {
-      if (SSL_write(tls_, data, static_cast<int>(size)) != size) fail("the server does not read");
-    }
-  }
-
- private:
-  /// Each event is one line.
-  static int on_data(nghttp2_session* session, uint8_t, int32_t stream, const uint8_t* data, size_t size, void* user) {
-    Timeline& timeline = *static_cast<Timeline*>(user);
-    Watch& watch = *static_cast<Watch*>(nghttp2_session_get_stream_user_data(session, stream));
-    const std::string_view text(reinterpret_cast<const char*>(data), size);
+/// A watch of `path` that sees the change `first`, and every `stride`th after it.
+Http2Connection::Call watch(std::string path, Timeline& timeline, size_t first, size_t stride) {
+  const auto on_data = [&timeline, next = first, stride](std::string_view text) mutable {
+    // Each event is one line.
     for (size_t end = text.find('\n'); end != std::string_view::npos; end = text.find('\n', end + 1)) {
-      timeline.delays_ms.push_back(static_cast<float>(milliseconds_since(timeline.sent.at(watch.next_change))));
-      watch.next_change += watch.stride;
+      timeline.delays_ms.push_back(static_cast<float>(milliseconds_since(timeline.sent.at(next))));
+      next += stride;
     }
-    return 0;
-  }
-
-  const int descriptor_;
-  SSL* const tls_;
-  nghttp2_session* session_ = nullptr;
-  std::list<Watch> watches_;
-};
+  };
+  return {.path = std::move(path),
+          .headers = {{"authorization", fmt::format("Bearer {}", kToken)}},
+          .on_status = [&timeline](int) { ++timeline.answered; },
+          .on_data = on_data};
+}
 
 Server start(const std::string& program, const std::string& dir) {
   std::filesystem::remove_all(dir);
@@ -140,29 +63,32 @@ Server start(const std::string& program, const std::string& dir) {
 void measure_watchers(Server server, size_t groups) {
   constexpr std::string_view kLeases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  SSL_CTX_set_alpn_protos(context.get(), reinterpret_cast<const unsigned char*>("\x02h2"), 3);
   Timeline timeline;
   const size_t events = size_t{kWatchers} / groups * kChanges;
   timeline.delays_ms.reserve(events);
   const double idle_mb = usage_of(server.ids).resident_mb;
-  std::list<Connection> connections;
+  std::list<Http2Connection> connections;
   std::vector<pollfd> descriptors;
-  for (size_t i = 0; i < kWatchers; ++i) {
-    if (i % kStreamsOfConnection == 0)
-      descriptors.push_back({connections.emplace_back(context.get(), timeline).descriptor(), POLLIN, 0});
-    connections.back().watch(fmt::format("{}?watch=1&labelSelector=group%3D{}", kLeases, i % groups),
-                             {i % groups, groups});
-  }
   const auto receive_until = [&](const auto& done) {
     while (!done()) {
       if (::poll(descriptors.data(), descriptors.size(), 30'000) <= 0) fail("events are missing");
       auto descriptor = descriptors.begin();
-      for (Connection& connection : connections) {
-        if ((descriptor++)->revents != 0) connection.exchange();
+      for (Http2Connection& connection : connections) {
+        if ((descriptor++)->revents != 0 && !connection.exchange()) fail("a connection broke");
       }
     }
   };
-  receive_until([&] { return timeline.answered == kWatchers; });
+  for (size_t opened = 0; opened < kWatchers;) {
+    Http2Connection& connection = connections.emplace_back(SSL_new(context.get()), kPort);
+    descriptors.push_back({connection.descriptor(), POLLIN, 0});
+    for (int i = 0; i < kStreamsOfConnection; ++i) {
+      const size_t group = opened++ % groups;
+      connection.start(
+          watch(fmt::format("{}?watch=1&labelSelector=group%3D{}", kLeases, group), timeline, group, groups));
+    }
+    if (!connection.exchange()) fail("cannot connect");
+    receive_until([&] { return std::cmp_equal(timeline.answered, opened); });
+  }
   const Usage before = usage_of(server.ids);
   const auto begun = Steady::now();
   // A change counts from when it is due, also when its writer is late.

@@ -30,8 +30,9 @@ IDLE_SECONDS = 30
 class Pods:
     """Creates pods on one node, and follows them."""
 
-    def __init__(self, node):
+    def __init__(self, node, spec=None):
         self.node = node
+        self.spec = spec or {}
         self.count = 0
         self.changes = queue.Queue()
         watch = Api().connection
@@ -60,7 +61,7 @@ class Pods:
             self.count += 1
             names.add(name := f"{self.node}-{self.count}")
             Api()("POST", PODS, {"metadata": {"name": name}, "spec": {
-                "nodeName": self.node, "terminationGracePeriodSeconds": 1,
+                **self.spec, "nodeName": self.node, "terminationGracePeriodSeconds": 1,
                 "containers": [{"name": "main", "image": "busybox:latest", "imagePullPolicy": "IfNotPresent",
                                 "command": ["sleep", str(90000 + self.count)]}]}})
         return self.seconds_until(names, lambda status: status["phase"] == "Running", began)

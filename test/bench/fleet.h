@@ -1,0 +1,326 @@
+#pragma once
+
+#include <openssl/pem.h>
+#include <sys/epoll.h>
+
+#include <atomic>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <random>
+#include <set>
+
+#include "api/codec.h"
+#include "api/types/coordinationv1.h"
+#include "api/types/corev1.h"
+#include "bench/cluster.h"
+#include "bench/http2_connection.h"
+#include "bench/objects.h"
+#include "client/watch_frames.h"
+
+/// Kubelets as an API server sees them, all on one thread. Each has its own certificate and HTTP/2 connection. It
+/// registers its node, renews its lease every ten seconds and reports its status every five minutes. It watches its
+/// node, its pods, all Services, and the authority's ConfigMap in each namespace of its pods. It reports each pod as
+/// running once, and removes deleted ones. It asks for no tokens and sends no events.
+namespace trireme::bench::fleet {
+
+using Steady = std::chrono::steady_clock;
+using std::chrono::seconds;
+
+/// What the kubelets have seen. Thread-safe.
+struct Tally {
+  std::atomic<int> connected = 0;  ///< Kubelets that have renewed their lease and listed their pods on this connection.
+  std::atomic<int> started = 0;    ///< Pods.
+  std::atomic<int> removed = 0;
+  std::atomic<int> lost = 0;    ///< Nodes that were seen as not ready.
+  std::atomic<int> failed = 0;  ///< Answers of 429 or 5xx.
+
+  void note_latency(double milliseconds) {
+    const std::lock_guard lock(mutex_);
+    latencies_.push_back(milliseconds);
+  }
+  /// Of the single requests since the last call, sorted.
+  std::vector<double> take_latencies() {
+    std::unique_lock lock(mutex_);
+    std::vector<double> taken = std::exchange(latencies_, {});
+    lock.unlock();
+    std::ranges::sort(taken);
+    return taken;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::vector<double> latencies_;
+};
+
+/// What the kubelets share. Only the thread of the fleet uses it, apart from the tally.
+struct Loop {
+  const std::unique_ptr<SSL_CTX, void (*)(SSL_CTX*)> tls{SSL_CTX_new(TLS_client_method()), SSL_CTX_free};
+  const Descriptor epoll{::epoll_create1(EPOLL_CLOEXEC)};
+  std::multimap<Steady::time_point, std::function<void()>> timers;
+  std::minstd_rand random{std::random_device()()};
+  Tally tally;
+
+  /// Between `least` and `most`.
+  Steady::duration between(Steady::duration least, Steady::duration most) {
+    return Steady::duration(std::uniform_int_distribution<int64_t>(least.count(), most.count())(random));
+  }
+};
+
+template <typename T>
+std::shared_ptr<T> read_pem(const std::string& pem, T* (*read)(BIO*, T**, pem_password_cb*, void*),
+                            void (*release)(T*)) {
+  const std::unique_ptr<BIO, int (*)(BIO*)> text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
+  return {read(text.get(), nullptr, nullptr, nullptr), release};
+}
+
+class Kubelet {
+ public:
+  Kubelet(Loop& loop, int number, int port, const net::CertifiedKey& identity)
+      : loop_(loop),
+        number_(number),
+        port_(port),
+        name_(node_name(number)),
+        certificate_(read_pem(identity.certificate_pem, PEM_read_bio_X509, X509_free)),
+        key_(read_pem(identity.key_pem, PEM_read_bio_PrivateKey, EVP_PKEY_free)) {}
+
+  void connect() {
+    SSL* tls = SSL_new(loop_.tls.get());
+    SSL_use_certificate(tls, certificate_.get());
+    SSL_use_PrivateKey(tls, key_.get());
+    connection_.emplace(tls, port_);
+    epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data = {.ptr = this}};
+    ::epoll_ctl(loop_.epoll.get(), EPOLL_CTL_ADD, connection_->descriptor(), &event);
+    if (is_registered_) return begin();
+    send("POST", "/api/v1/nodes", node_json(number_, now()), [this](int, const std::string&) {
+      is_registered_ = true;
+      begin();
+    });
+  }
+
+  void exchange() {
+    if (!connection_ || connection_->exchange()) return;
+    connection_.reset();
+    if (has_lease_ && has_pods_) --loop_.tally.connected;
+    has_lease_ = has_pods_ = false;
+    namespaces_.clear();
+    busy_.clear();
+    ++connections_;
+    after(loop_.between(seconds(1), seconds(2)), [this] { connect(); });
+  }
+
+ private:
+  using Answer = std::function<void(int status, const std::string& body)>;
+  static constexpr const char* kProtobuf = "application/vnd.kubernetes.protobuf";
+  static constexpr const char* kLeases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+
+  static std::string now() { return api::Time(real_clock()->now()).to_string(); }
+
+  /// Unless the connection breaks before.
+  void after(Steady::duration delay, std::function<void()> action) {
+    loop_.timers.emplace(Steady::now() + delay, [this, connections = connections_, action = std::move(action)] {
+      if (connections != connections_) return;
+      action();
+      exchange();
+    });
+  }
+
+  void begin() {
+    renew_lease();
+    after(loop_.between(seconds(0), seconds(300)), [this] { report_status(); });
+    watch("/api/v1/pods?fieldSelector=spec.nodeName%3D" + name_ + "&", [this](const auto& event) { on_pod(event); });
+    watch("/api/v1/nodes?fieldSelector=metadata.name%3D" + name_ + "&", [this](const auto& event) { on_node(event); });
+    watch("/api/v1/services?fieldSelector=spec.clusterIP!%3DNone&", nullptr);
+  }
+
+  /// Sends the request again after a second while the server is overloaded.
+  void send(std::string method, std::string path, std::string body, Answer answer) {
+    struct Pending {
+      Steady::time_point begun = Steady::now();
+      int status = 0;
+      std::string body;
+    };
+    const auto pending = std::make_shared<Pending>();
+    const char* type = method == "PATCH"       ? "application/strategic-merge-patch+json"
+                       : body.starts_with('{') ? "application/json"
+                                               : kProtobuf;
+    Http2Connection::Call call{
+        method, path, {{"accept", kProtobuf}, {"content-type", type}, {"user-agent", "kubelet"}}, body};
+    call.on_status = [pending](int status) { pending->status = status; };
+    call.on_data = [pending](std::string_view bytes) { pending->body += bytes; };
+    call.on_end = [this, pending, method = std::move(method), path = std::move(path), body = std::move(body),
+                   answer = std::move(answer)] {
+      loop_.tally.note_latency(milliseconds_since(pending->begun));
+      const int status = pending->status;
+      if (status == 0 || status == 429 || status >= 500) {
+        ++loop_.tally.failed;
+        return after(seconds(1), [=, this] { send(method, path, body, answer); });
+      }
+      if (status == 400 || status == 422) fail(fmt::format("{} {}: {}", method, path, pending->body));
+      answer(status, pending->body);
+    };
+    connection_->start(std::move(call));
+  }
+
+  /// Each watch begins with all objects, also after a reconnection.
+  void watch(const std::string& path, const std::function<void(const client::RawWatchEvent&)>& on_event) {
+    Http2Connection::Call call{
+        .path = fmt::format(
+            "{}watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true", path),
+        .headers = {{"accept", kProtobuf}, {"user-agent", "kubelet"}}};
+    const auto is_open = std::make_shared<bool>();
+    call.on_status = [is_open](int status) { *is_open = status == 200; };
+    call.on_data = [is_open, on_event, frames = client::WatchFrames(client::WatchFrames::Format::kProtobuf)](
+                       std::string_view bytes) mutable {
+      if (!*is_open || !on_event) return;
+      frames.append(bytes);
+      while (const auto event = must(frames.next())) {
+        if (event->type != "ERROR") on_event(*event);
+      }
+    };
+    call.on_end = [=, this] { after(seconds(1), [=, this] { watch(path, on_event); }); };
+    connection_->start(std::move(call));
+  }
+
+  void note_progress(bool& step) {
+    if (!std::exchange(step, true) && has_lease_ && has_pods_) ++loop_.tally.connected;
+  }
+
+  void renew_lease() {
+    lease_.metadata.name = name_;
+    lease_.spec.holder_identity = name_;
+    lease_.spec.lease_duration_seconds = 40;
+    lease_.spec.renew_time = api::MicroTime(real_clock()->now());
+    const std::string own = fmt::format("{}/{}", kLeases, name_);
+    const bool is_new = lease_.metadata.resource_version.empty();
+    send(is_new ? "POST" : "PUT", is_new ? kLeases : own, api::encode_proto(lease_),
+         [=, this](int status, const std::string& body) {
+           if (status >= 300) {
+             return send("GET", own, "", [this](int read, const std::string& stored) {
+               if (read == 200) lease_ = must(api::decode_proto<api::coordinationv1::Lease>(stored));
+               after(std::chrono::milliseconds(200), [this] { renew_lease(); });
+             });
+           }
+           lease_ = must(api::decode_proto<api::coordinationv1::Lease>(body));
+           lease_.metadata.managed_fields.clear();
+           note_progress(has_lease_);
+           after(loop_.between(seconds(10), std::chrono::milliseconds(10'400)), [this] { renew_lease(); });
+         });
+  }
+
+  void report_status() {
+    send("PATCH", fmt::format("/api/v1/nodes/{}/status", name_),
+         fmt::format(R"({{"status":{{{}}}}})", node_conditions(now())),
+         [this](int, const std::string&) { after(seconds(300), [this] { report_status(); }); });
+  }
+
+  void on_node(const client::RawWatchEvent& event) {
+    for (const auto& condition : must(api::decode_proto<api::corev1::Node>(event.object)).status.conditions) {
+      if (condition.type == "Ready" && condition.status != "True" && !std::exchange(was_lost_, true))
+        ++loop_.tally.lost;
+    }
+  }
+
+  void on_pod(const client::RawWatchEvent& event) {
+    if (event.type == "BOOKMARK") return note_progress(has_pods_);
+    const auto pod = must(api::decode_proto<api::corev1::Pod>(event.object));
+    const auto& metadata = pod.metadata;
+    if (event.type == "DELETED") {
+      ++loop_.tally.removed;
+      return;
+    }
+    if (namespaces_.insert(metadata.namespace_).second) {
+      watch(fmt::format("/api/v1/namespaces/{}/configmaps?fieldSelector=metadata.name%3Dkube-root-ca.crt&",
+                        metadata.namespace_),
+            nullptr);
+    }
+    const std::string path = fmt::format("/api/v1/namespaces/{}/pods/{}", metadata.namespace_, metadata.name);
+    if (metadata.deletion_timestamp) {
+      if (metadata.deletion_grace_period_seconds != 0)
+        send("DELETE", path, R"({"gracePeriodSeconds":0})", [](int, const std::string&) {});
+    } else if (pod.status.phase != "Running" && busy_.insert(path).second) {
+      send("PATCH", path + "/status", running_status(pod), [this, path](int status, const std::string& body) {
+        if (status != 200) fail(fmt::format("{}: {}", path, body));
+        ++loop_.tally.started;
+      });
+    }
+  }
+
+  std::string running_status(const api::corev1::Pod& pod) {
+    std::string conditions;
+    for (const char* type : {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"}) {
+      conditions += fmt::format(R"({}{{"type":"{}","status":"True","lastTransitionTime":"{}"}})",
+                                conditions.empty() ? "" : ",", type, now());
+    }
+    return fmt::format(R"({{"status":{{"phase":"Running","startTime":"{0}","conditions":[{1}],"hostIP":"{2}",
+        "hostIPs":[{{"ip":"{2}"}}],"podIP":"{3}","podIPs":[{{"ip":"{3}"}}],"containerStatuses":[{{"name":"main",
+        "ready":true,"started":true,"restartCount":0,"image":"{4}","imageID":"{4}","containerID":"containerd://{5}",
+        "state":{{"running":{{"startedAt":"{0}"}}}}}}]}}}})",
+                       now(), conditions, node_address(number_),
+                       fmt::format("10.{}.{}.{}", 128 + number_ / 256, number_ % 256, 1 + addresses_++ % 250),
+                       pod.spec.containers[0].image, pod.metadata.uid);
+  }
+
+  Loop& loop_;
+  const int number_;
+  const int port_;
+  const std::string name_;
+  const std::shared_ptr<X509> certificate_;
+  const std::shared_ptr<EVP_PKEY> key_;
+  std::optional<Http2Connection> connection_;
+  int connections_ = 0;
+  int addresses_ = 0;
+  api::coordinationv1::Lease lease_;
+  std::set<std::string> namespaces_;  ///< Whose ConfigMap is watched.
+  std::set<std::string> busy_;        ///< Pods whose status was sent.
+  bool is_registered_ = false;
+  bool has_lease_ = false;
+  bool has_pods_ = false;
+  bool was_lost_ = false;
+};
+
+class Fleet {
+ public:
+  /// Issues the certificates. The kubelets take turns among the API servers.
+  Fleet(const Cluster& cluster, int nodes) : kubelets_(static_cast<size_t>(nodes)) {
+    SSL_CTX_set1_groups_list(loop_.tls.get(), "X25519:P-256");  // as a kubelet, whose TLS is Go's
+    SSL_CTX_set_verify(loop_.tls.get(), SSL_VERIFY_PEER, nullptr);
+    X509_STORE_add_cert(SSL_CTX_get_cert_store(loop_.tls.get()),
+                        read_pem(cluster.authority(), PEM_read_bio_X509, X509_free).get());
+    X509_VERIFY_PARAM_set1_ip_asc(SSL_CTX_get0_param(loop_.tls.get()), "127.0.0.1");
+    const std::vector<int> ports = cluster.ports();
+    load({}, 2, nodes, [&](int i) {
+      const auto index = static_cast<size_t>(i);
+      kubelets_[index].emplace(loop_, i, ports[index % ports.size()],
+                               cluster.certificate("system:node:" + node_name(i), "system:nodes"));
+    });
+  }
+
+  /// The kubelets connect, evenly spread over `period`.
+  void start(Steady::duration period) {
+    for (auto& kubelet : kubelets_) {
+      loop_.timers.emplace(Steady::now() + loop_.between(seconds(0), period), [&kubelet] { kubelet->connect(); });
+    }
+    thread_ = std::jthread([this](const std::stop_token& stop) {
+      while (!stop.stop_requested()) step();
+    });
+  }
+
+  Tally& tally() { return loop_.tally; }
+
+ private:
+  void step() {
+    std::array<epoll_event, 256> events;
+    const int ready = ::epoll_wait(loop_.epoll.get(), events.data(), events.size(), /*timeout=*/5);
+    for (int i = 0; i < ready; ++i) static_cast<Kubelet*>(events[static_cast<size_t>(i)].data.ptr)->exchange();
+    const Steady::time_point now = Steady::now();
+    while (!loop_.timers.empty() && loop_.timers.begin()->first <= now)
+      loop_.timers.extract(loop_.timers.begin()).mapped()();
+  }
+
+  Loop loop_;
+  std::vector<std::optional<Kubelet>> kubelets_;
+  std::jthread thread_;
+};
+
+}  // namespace trireme::bench::fleet

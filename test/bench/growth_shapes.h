@@ -1,0 +1,211 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "api/codec.h"
+#include "api/types/metav1.h"
+#include "bench/objects.h"
+#include "bench/server_process.h"
+
+/// The loads of growth_bench.
+namespace trireme::bench::growth {
+
+/// One way in which a cluster fills.
+struct Shape {
+  std::string name;
+  std::string unit;  ///< What `add` does, in words.
+  int count = 0;
+  std::function<void(net::Transport&, int number)> add;
+  /// Whether the controllers have done their part of the first `units`. Null: they have none.
+  std::function<bool(net::Transport&, int units)> is_done = nullptr;
+  std::function<void(net::Transport&)> prepare = nullptr;
+};
+
+inline constexpr std::string_view kTime = "2026-01-01T00:00:00Z";
+
+inline std::string path_of(std::string_view api, std::string_view resource) {
+  return fmt::format("{}/namespaces/default/{}", api, resource);
+}
+
+inline int count_objects(net::Transport& api, const std::string& path) {
+  net::Request list = request("GET", path + "?limit=1");
+  list.headers.set("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1");
+  const auto page = must(api::decode_json<api::metav1::PartialObjectMetadataList>(must(api.round_trip(list)).body));
+  return static_cast<int>(std::ssize(page.items) + page.metadata.remaining_item_count.value_or(0));
+}
+
+inline auto has_each(std::string path, int per_unit) {
+  return [path = std::move(path), per_unit](net::Transport& api, int units) {
+    return count_objects(api, path) >= units * per_unit;
+  };
+}
+
+/// Sends a request as another user, again while it is forbidden: upstream's authorizers learn of objects with a delay.
+inline void send_as(net::Transport& api, net::Request sent, const std::string& user, const std::string& group) {
+  sent.headers.set("Impersonate-User", user);
+  sent.headers.set("Impersonate-Group", group);
+  await([&] { return must(api.round_trip(sent)).status == 200; }, sent.target, std::chrono::seconds(60));
+}
+
+inline net::Request patch(std::string path, std::string_view type, std::string body) {
+  net::Request result = request("PATCH", std::move(path), std::move(body));
+  result.headers.set("Content-Type", fmt::format("application/{}", type));
+  return result;
+}
+
+inline void add_nodes(net::Transport& api) {
+  for (int i = 0; i < 50; ++i) create(api, "/api/v1/nodes", node_json(i, kTime));
+}
+
+inline std::string add_deployment(net::Transport& api, int number) {
+  std::string app = fmt::format("app-{}", number);
+  create(api, path_of("/apis/apps/v1", "deployments"), deployment_json(app, 2));
+  return app;
+}
+
+inline void add_definition(net::Transport& api, int number) {
+  create(api, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+         fmt::format(R"({{"metadata":{{"name":"w{0}s.g{1}.example.com"}},"spec":{{"group":"g{1}.example.com",
+      "scope":"Namespaced","names":{{"plural":"w{0}s","kind":"W{0}"}},"versions":[{{"name":"v1","served":true,
+      "storage":true,"schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"spec":{{"type":"object",
+      "properties":{{"items":{{"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["name"],
+      "items":{{"type":"object","required":["name"],
+      "properties":{{"name":{{"type":"string"}},"value":{{"type":"integer"}}}}}}}}}}}}}}}}}}}}]}}}})",
+                     number, number / 10));
+  const auto list = request("GET", fmt::format("/apis/g{}.example.com/v1/w{}s", number / 10, number));
+  if (number % 10 == 0) await([&] { return must(api.round_trip(list)).status == 200; }, list.target);
+}
+
+inline void add_tenant(net::Transport& api, int number) {
+  const std::string name = fmt::format("tenant-{}", number);
+  create(api, "/api/v1/namespaces", named_json(name));
+  create(api, fmt::format("/apis/rbac.authorization.k8s.io/v1/namespaces/{}/rolebindings", name),
+         fmt::format(R"({{"metadata":{{"name":"a"}},"subjects":[{{"kind":"User","name":"{}"}}],
+      "roleRef":{{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole","name":"view"}}}})",
+                     name));
+  send_as(api, request("GET", fmt::format("/api/v1/namespaces/{}/pods", name)), name, "tenants");
+}
+
+inline void add_working_node(net::Transport& api, int number) {
+  const std::string node = node_name(number);
+  const auto as_node = [&](net::Request sent) { send_as(api, std::move(sent), "system:node:" + node, "system:nodes"); };
+  create(api, "/api/v1/nodes", node_json(number, kTime));
+  for (int i = 0; i < 5; ++i) {
+    create(api, path_of("/api/v1", "pods"),
+           fmt::format(R"({{"metadata":{{"name":"{0}-{1}"}},"spec":{{"nodeName":"{0}",
+        "imagePullSecrets":[{{"name":"login"}}],"containers":[{{"name":"main","image":"app"}}]}}}})",
+                       node, i));
+    as_node(request("GET", path_of("/api/v1", "secrets/login")));
+  }
+  as_node(patch(fmt::format("/api/v1/nodes/{}/status", node), "strategic-merge-patch+json",
+                fmt::format(R"({{"status":{{{}}}}})", node_conditions("2026-01-01T00:01:00Z"))));
+  as_node(request("GET", "/api/v1/pods?fieldSelector=spec.nodeName%3D" + node));
+}
+
+inline void apply_twice(net::Transport& api, int number) {
+  for (const int value : {1, 2}) {
+    std::string items;
+    for (int i = 0; i < 60; ++i) items += fmt::format(R"({}{{"name":"i{}","value":{}}})", i > 0 ? "," : "", i, value);
+    expect(
+        api,
+        patch(path_of("/apis/g0.example.com/v1", fmt::format("w0s/w{}?fieldManager=bench", number)), "apply-patch+yaml",
+              fmt::format(R"({{"apiVersion":"g0.example.com/v1","kind":"W0","metadata":{{"name":"w{}"}},
+          "spec":{{"items":[{}]}}}})",
+                          number, items)),
+        value == 1 ? 201 : 200);
+  }
+}
+
+inline void add_budget(net::Transport& api, int number) {
+  const std::string app = add_deployment(api, number);
+  create(api, path_of("/apis/policy/v1", "poddisruptionbudgets"),
+         fmt::format(R"({{"metadata":{{"name":"{}"}},"spec":{{"maxUnavailable":1,"selector":{{"matchLabels":{}}}}}}})",
+                     app, app_labels(app)));
+}
+
+inline void add_autoscaler(net::Transport& api, int number) {
+  const std::string app = add_deployment(api, number);
+  create(api, path_of("/apis/autoscaling/v2", "horizontalpodautoscalers"),
+         fmt::format(R"({{"metadata":{{"name":"{0}"}},"spec":{{"minReplicas":3,"maxReplicas":5,
+      "scaleTargetRef":{{"apiVersion":"apps/v1","kind":"Deployment","name":"{0}"}}}}}})",
+                     app));
+}
+
+inline void add_policy(net::Transport& api, int number) {
+  constexpr std::string_view kPolicies = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic";
+  create(api, fmt::format("{}ies", kPolicies),
+         fmt::format(R"cel({{"metadata":{{"name":"p{0}"}},"spec":{{
+      "matchConstraints":{{"objectSelector":{{"matchLabels":{{"policy":"p{0}"}}}},"resourceRules":[{{"apiGroups":[""],
+      "apiVersions":["v1"],"operations":["CREATE"],"resources":["configmaps"]}}]}},
+      "validations":[{{"expression":"object.metadata.name.startsWith('c{0}')"}}]}}}})cel",
+                     number));
+  create(api, fmt::format("{}ybindings", kPolicies),
+         fmt::format(R"({{"metadata":{{"name":"p{0}"}},"spec":{{"policyName":"p{0}","validationActions":["Deny"]}}}})",
+                     number));
+  create(api, path_of("/api/v1", "configmaps"),
+         fmt::format(R"({{"metadata":{{"name":"c{0}","labels":{{"policy":"p{0}"}}}}}})", number));
+}
+
+inline void add_daemon_sets(net::Transport& api) {
+  for (const std::string_view app : {"logs", "network", "storage"}) {
+    create(api, path_of("/apis/apps/v1", "daemonsets"),
+           fmt::format(R"({{"metadata":{{"name":"{}"}},"spec":{{{}}}}})", app, pod_template(app)));
+  }
+}
+
+inline void add_event(net::Transport& api, int number) {
+  const std::string events = path_of("/api/v1", "events");
+  create(api, events,
+         fmt::format(R"({{"metadata":{{"name":"e{0}"}},"reason":"Pulled","type":"Normal","count":1,
+      "message":"The image is present","involvedObject":{{"kind":"Pod","namespace":"default","name":"p{0}"}}}})",
+                     number));
+  expect(api, patch(fmt::format("{}/e{}", events, number), "strategic-merge-patch+json", R"({"count":2})"), 200);
+}
+
+inline void add_and_delete_namespace(net::Transport& api, int number) {
+  const std::string name = fmt::format("brief-{}", number);
+  create(api, "/api/v1/namespaces", named_json(name));
+  create(api, fmt::format("/api/v1/namespaces/{}/configmaps", name), named_json("a"));
+  expect(api, request("DELETE", "/api/v1/namespaces/" + name), 200);
+}
+
+inline std::vector<Shape> shapes() {
+  const std::string pods = path_of("/api/v1", "pods");
+  return {
+      {"tenants", "a namespace, a RoleBinding, one request of its user", 3000, add_tenant,
+       has_each("/api/v1/configmaps", 1)},
+      {"services", "a Deployment of two with its Service, all in one namespace", 2000,
+       [](net::Transport& api, int i) {
+         create(api, path_of("/api/v1", "services"), service_json(add_deployment(api, i)));
+       },
+       has_each(pods, 2), add_nodes},
+      {"nodes", "a node that gets five pods, reads their secret, reports its status, lists its pods", 2000,
+       add_working_node, nullptr,
+       [](net::Transport& api) { create(api, path_of("/api/v1", "secrets"), secret_json("login", 100)); }},
+      {"secrets", "a Secret of 100 KB", 1000,
+       [](net::Transport& api, int i) {
+         create(api, path_of("/api/v1", "secrets"), secret_json(fmt::format("s{}", i), 100'000));
+       }},
+      {"applies", "two applies of a custom resource with 60 keyed items", 3000, apply_twice, nullptr,
+       [](net::Transport& api) { add_definition(api, 0); }},
+      {"budgets", "a Deployment of two with its disruption budget", 1000, add_budget, has_each(pods, 2), add_nodes},
+      {"autoscalers", "a Deployment of two that its autoscaler raises to three", 500, add_autoscaler, has_each(pods, 3),
+       add_nodes},
+      {"policies", "an admission policy, its binding, and an object that it checks", 300, add_policy},
+      {"daemonsets", "a node that gets the pods of three DaemonSets", 1000,
+       [](net::Transport& api, int i) { create(api, "/api/v1/nodes", node_json(i, kTime)); }, has_each(pods, 3),
+       add_daemon_sets},
+      {"events", "an event that is repeated once", 10'000, add_event},
+      {"namespaces", "a namespace that is deleted, among 500 definitions", 30, add_and_delete_namespace,
+       [](net::Transport& api, int) { return count_objects(api, "/api/v1/namespaces") == 4; },
+       [](net::Transport& api) {
+         for (int i = 0; i < 500; ++i) add_definition(api, i);
+         // The first deletion makes a server open the storage of every kind.
+         add_and_delete_namespace(api, -1);
+       }},
+  };
+}
+
+}  // namespace trireme::bench::growth

@@ -1,0 +1,1 @@
+trireme_bench(large_objects_bench DEPS trireme_client trireme_linux)
