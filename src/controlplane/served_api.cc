@@ -84,7 +84,8 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
   // A worker waits while its write is committed, and one commit takes in all that wait.
   const int cores = linux::usable_cores();
   options.workers = std::max(16, 4 * cores);
-  options.loops = std::min(cores, kMostLoops);
+  // Half of the cores, because more loops starve the one thread that dispatches watch events.
+  options.loops = std::clamp(cores / 2, 1, kMostLoops);
   options.on_client_certificate = [seen = client_certificates_](const auto& address, const auto* certificate) {
     seen->note(address, certificate);
   };
