@@ -67,7 +67,7 @@ inline void write(const std::string& path, std::string_view text) {
 
 inline void await_ready(Server& server, const std::string& dir) {
   const auto begun = std::chrono::steady_clock::now();
-  while (milliseconds_since(begun) < 60'000) {
+  while (milliseconds_since(begun) < 300'000) {
     auto answer = server.transport->round_trip(request("GET", "/readyz"));
     if (answer.ok() && answer->status == 200) return;
     for (linux::ChildProcess& process : server.processes) {
@@ -75,13 +75,15 @@ inline void await_ready(Server& server, const std::string& dir) {
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
-  fail("not ready in a minute; see the logs in " + dir);
+  fail("not ready in five minutes; see the logs in " + dir);
 }
 
 /// One of upstream's programs, from where the differential tests take them.
 inline std::string upstream_program(const std::string& name) {
   if (const char* folder = std::getenv("TRIREME_UPSTREAM_DIR")) return std::string(folder) + "/" + name;
-  if (auto found = linux::find_program(name)) return *found;
+  // Trireme has links with the same names.
+  const auto found = linux::find_program(name);
+  if (found && std::filesystem::canonical(*found).filename() != "trireme") return *found;
   // This program is in build/PRESET/bin of the checkout.
   const std::string source = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "../../..";
   const std::string folder =

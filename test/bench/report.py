@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the benchmarks that docs/performance.md names, and writes their output into that page.
 
-    report.py [--only TEXT]
+    report.py [--only REGEX]
 
 The page is the list of benchmarks: the output of COMMAND replaces what is between `<!-- run: COMMAND -->` and
 `<!-- end -->`. It needs root, upstream's programs, and a machine that does nothing else. etcd is taken from PATH.
@@ -42,24 +42,28 @@ def measure(command: str, upstream: str) -> str | None:
     # The folder is on the disk of the checkout, because /tmp may be in memory.
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:
         environment = {**os.environ, "PATH": f"{ROOT}/build/release/bin:{ROOT}/test/scripts:{os.environ['PATH']}",
-                       "TRIREME": f"{ROOT}/build/release/bin/trireme", "IMAGES": f"{ROOT}/build/images", "UPSTREAM": upstream, "DIR": folder}
-        done = subprocess.run(["bash", "-c", command], cwd=ROOT, env=environment, check=False, stdout=subprocess.PIPE, text=True)
-    text = done.stdout.strip("\n")
-    print(text, flush=True)
-    if done.returncode != 0:
+                       "TRIREME": f"{ROOT}/build/release/bin/trireme", "IMAGES": f"{ROOT}/build/images", "DIR": folder,
+                       "UPSTREAM": upstream, "TRIREME_UPSTREAM_DIR": upstream}
+        lines = []
+        with subprocess.Popen(["bash", "-c", command], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True) as running:
+            for line in running.stdout or ():
+                print(line, end="", flush=True)
+                lines.append(line)
+    text = "".join(lines).strip("\n").replace(folder, "$DIR")
+    if running.returncode != 0:
         return None
     return f"`{command}`\n\n{text}" if text.startswith("|") else f"```text\n$ {command}\n{text}\n```"
 
 
 def main() -> int:
     parser = argparse.ArgumentParser()
-    parser.add_argument("--only", default="", help="run only the commands that contain this text")
+    parser.add_argument("--only", default="", help="run only the commands that this regular expression finds")
     only = parser.parse_args().only
     output_of("tools/build.sh", "release", "trireme", "bench")
     upstream = os.environ.get("TRIREME_UPSTREAM_DIR") or output_of("tools/fetch_upstream_programs.sh", "build/upstream-programs")
     failed = []
     for command in BLOCK.findall(PAGE.read_text()):
-        if only not in command:
+        if not re.search(only, command):
             continue
         print(f"$ {command}", flush=True)
         text = measure(command, upstream)
