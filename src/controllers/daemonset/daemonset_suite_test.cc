@@ -289,6 +289,7 @@ TEST_F(DaemonSetSuite, OnDeleteWaitsForAPerson) {
   set.spec.update_strategy.type = "OnDelete";
   create(set);
   ASSERT_TRUE(until_complete(1));
+  ASSERT_TRUE(until_ready("a=agent:1 "));  // The test's cache of pods may be behind its cache of sets.
   edit([](DaemonSet& each) { each.spec.template_.spec.containers[0].image = "agent:2"; });
   ASSERT_TRUE(sets_->until([&] { return now()->status.updated_number_scheduled == 0; }));
   EXPECT_EQ(ready_pods(), "a=agent:1 ");
@@ -301,6 +302,7 @@ TEST_F(DaemonSetSuite, FailedPodsAreKilledEverMoreSlowly) {
   create(node("a"));
   create(agent());
   ASSERT_TRUE(until_complete(1));
+  ASSERT_TRUE(until_ready("a=agent:1 "));
   const auto fail = [&] {
     const std::string name = pods_->list("default")[0]->metadata.name;
     change<Pod>(
