@@ -196,7 +196,7 @@ int main(int argc, char** argv) {
              times[times.size() / 2], times.back(), (cpu_ms() - cpu) / 40);
   begin = Steady::now();
   must((*applier)->replace(planner));
-  fmt::print("  taking over what stands already: {:.0f} ms\n", ms_since(begin));
+  fmt::print("  taking over installed rules: {:.0f} ms\n", ms_since(begin));
 
   fmt::print("connections from outside, one after the other, {} each\n", connections);
   print("direct, without any rules", direct_before);
