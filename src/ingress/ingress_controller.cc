@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "api/endpoint_slices.h"
+#include "api/ingress_backends.h"
 #include "api/ingress_guards.h"
 #include "api/ingress_source.h"
 #include "base/descriptor.h"
@@ -225,7 +226,7 @@ class IngressControllerImpl final : public IngressController {
     for (const auto& ingress : inputs.ingresses) {
       if (!is_ours(*ingress, inputs.classes)) continue;
       const std::string& ns = ingress->metadata.namespace_;
-      for_each_backend_service(*ingress, [&](const std::string& name) { used.insert(ns + "/" + name); });
+      for (const auto* backend : api::service_backends(*ingress)) used.insert(ns + "/" + backend->name);
     }
     {
       // Before they are read: a change after that wakes us.

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "api/ingress_backends.h"
 #include "api/ingress_guards.h"
 #include "base/host_port.h"
 #include "base/text.h"
@@ -160,7 +161,7 @@ class Planner {
   /// Those of the Ingress itself, or else those of a backend's service.
   std::vector<std::string> guards_of(const Ingress& ingress, std::vector<std::string> guards) const {
     std::set<std::string_view> services;
-    for_each_backend_service(ingress, [&](const std::string& name) { services.insert(name); });
+    for (const auto* backend : api::service_backends(ingress)) services.insert(backend->name);
     for (const std::string_view name : services) {
       const auto service = inputs_.services.find({ingress.metadata.namespace_, std::string(name)});
       if (!guards.empty() || service == inputs_.services.end()) continue;
@@ -514,17 +515,6 @@ class Planner {
 
 bool is_ours(const Ingress& ingress, const std::vector<std::shared_ptr<const IngressClass>>& classes) {
   return api::is_own_ingress(ingress, classes);
-}
-
-void for_each_backend_service(const Ingress& ingress, const std::function<void(const std::string& name)>& visit) {
-  const auto of = [&](const IngressBackend& backend) {
-    if (backend.service) visit(backend.service->name);
-  };
-  if (ingress.spec.default_backend) of(*ingress.spec.default_backend);
-  for (const auto& rule : ingress.spec.rules) {
-    if (!rule.ingress_rule_value.http) continue;
-    for (const auto& path : rule.ingress_rule_value.http->paths) of(path.backend);
-  }
 }
 
 std::set<SecretKey> wanted_secrets(const Inputs& inputs) {

@@ -145,10 +145,6 @@ struct Plan {
 bool is_ours(const Inputs::Ingress& ingress,
              const std::vector<std::shared_ptr<const api::networkingv1::IngressClass>>& classes);
 
-/// Calls `visit` with the name of each backend's service, in the Ingress's namespace.
-void for_each_backend_service(const Inputs::Ingress& ingress,
-                              const std::function<void(const std::string& name)>& visit);
-
 /// The secrets that our Ingresses name.
 std::set<SecretKey> wanted_secrets(const Inputs& inputs);
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/containers.h"
 #include "api/pod_resources.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/spec/priority.h"
@@ -61,7 +62,7 @@ std::optional<PodFailure> over_disk_limit(const Pod& pod, const DiskUse& use) {
         fmt::format("Pod ephemeral local storage usage exceeds the total limit of containers {}. ", limit.to_string())};
   }
   for (const auto& [name, bytes] : use.containers) {
-    const api::corev1::Container* container = find_container(pod, name);
+    const api::corev1::Container* container = api::find_container(pod, name);
     if (container == nullptr) continue;
     const Quantity limit = container->resources.limits.get(kStorage);
     if (!exceeds(bytes, limit)) continue;

@@ -4,6 +4,7 @@
 
 #include <tuple>
 
+#include "api/containers.h"
 #include "api/pod_resources.h"
 #include "kubelet/spec/environment.h"
 #include "kubelet/spec/priority.h"
@@ -34,7 +35,7 @@ std::string eviction_message(const Breach& breach, const Consumer& victim) {
   std::string message = fmt::format("The node was low on resource: {}. Threshold quantity: {}, available: {}. ",
                                     resource, text(breach.threshold), text(breach.available));
   for (const auto& [name, usage] : victim.containers) {
-    const api::corev1::Container* container = find_container(*victim.pod, name);
+    const api::corev1::Container* container = api::find_container(*victim.pod, name);
     const Quantity request = container == nullptr ? Quantity() : container->resources.requests.get(resource);
     if (std::cmp_less_equal(usage, request.value())) continue;
     message += fmt::format("Container {} was using {}, request is {}, has larger consumption of {}. ", name,

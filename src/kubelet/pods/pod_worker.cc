@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/codec.h"
+#include "api/containers.h"
 #include "api/pod_phase.h"
 #include "base/doubling.h"
 #include "base/log.h"
@@ -347,7 +348,7 @@ void PodWorker::read_termination_messages(const Pod& pod, const RuntimePod& runt
 }
 
 void PodWorker::announce_oom_kill(const Pod& pod, const cri::ContainerStatus& container) {
-  const Container* spec = find_container(pod, container.name);
+  const Container* spec = api::find_container(pod, container.name);
   // Without a group that this process has made, the kill is from before its start, and has been announced.
   if (spec == nullptr || !cgroup_limits_) return;
   const auto text = [](uint64_t bytes) { return fmt::format("{}Mi", (bytes + (1 << 19)) >> 20); };

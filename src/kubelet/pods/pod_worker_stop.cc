@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/containers.h"
 #include "base/log.h"
 #include "kubelet/pods/pod_worker.h"
 #include "kubelet/resources/resource_claims.h"
@@ -30,7 +31,7 @@ Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>&
     group.post([&, i] {
       const PodActions::Kill& kill = kills[i];
       const seconds grace = kill.grace ? seconds(*kill.grace) : grace_of(pod);
-      const Container* container = find_container(pod, kill.name);
+      const Container* container = api::find_container(pod, kill.name);
       if (kill.without_hook) node_.events->normal(container_reference(pod, *container), "Killing", kill.message);
       results[i] = kill_container(node_, &pod, kill.without_hook ? nullptr : container, kill.container_id, grace,
                                   kill.message, runtime.ips());

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "api/containers.h"
 #include "base/metrics.h"
 #include "kubelet/images/image_manager.h"
 #include "kubelet/probes/handlers.h"
@@ -107,7 +108,7 @@ void ProbeManager::sync(const std::shared_ptr<const Pod>& pod, const RuntimePod&
       }
       Probe probe;
       probe.pod = pod;
-      probe.container = find_container(*pod, container.name);
+      probe.container = api::find_container(*pod, container.name);
       probe.spec = spec_of(*probe.container, kind);
       probe.container_id = status->id;
       probe.host = host;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 
+#include "api/containers.h"
 #include "api/status_convert.h"
 #include "base/host_port.h"
 #include "kubelet/spec/env_file.h"
@@ -100,7 +101,7 @@ Result<std::optional<std::string>> referenced_value(const Pod& pod, const Contai
   }
   if (from.resource_field_ref) {
     const std::string& name = from.resource_field_ref->container_name;
-    const Container* target = name.empty() ? &container : find_container(pod, name);
+    const Container* target = name.empty() ? &container : api::find_container(pod, name);
     if (target == nullptr) return Status::not_found(fmt::format("container {} not found", name));
     TRY_ASSIGN(std::string value, resource_value(*target, *from.resource_field_ref, context));
     return std::optional(std::move(value));
@@ -254,15 +255,6 @@ EnvironmentSources remembering(EnvironmentSources sources) {
   return {asked_once(std::move(sources.config_map)), asked_once(std::move(sources.secret)), std::move(sources.file)};
 }
 
-const Container* find_container(const Pod& pod, std::string_view name) {
-  for (const auto* list : {&pod.spec.containers, &pod.spec.init_containers}) {
-    for (const Container& container : *list) {
-      if (container.name == name) return &container;
-    }
-  }
-  return nullptr;
-}
-
 Container as_container(const api::corev1::EphemeralContainer& ephemeral) {
   const auto& common = ephemeral.ephemeral_container_common;
   Container container;
@@ -286,7 +278,7 @@ Container as_container(const api::corev1::EphemeralContainer& ephemeral) {
 }
 
 std::optional<Container> find_any_container(const Pod& pod, std::string_view name) {
-  if (const Container* container = find_container(pod, name)) return *container;
+  if (const Container* container = api::find_container(pod, name)) return *container;
   for (const auto& ephemeral : pod.spec.ephemeral_containers) {
     if (ephemeral.ephemeral_container_common.name == name) return as_container(ephemeral);
   }

@@ -45,8 +45,6 @@ Result<std::string> field_value(const Pod& pod, std::string_view path, const Dow
 /// The value of a container's `limits.cpu`, `requests.memory`, … divided by the selector's divisor, rounded up.
 Result<std::string> resource_value(const Container& container, const api::corev1::ResourceFieldSelector& selector,
                                    const DownwardContext& context);
-/// The container (init containers included) called `name`; null when there is none.
-const Container* find_container(const Pod& pod, std::string_view name);
 /// An ephemeral container as if it were one of the others, without what it must not have (probes, hooks, resources).
 Container as_container(const api::corev1::EphemeralContainer& ephemeral);
 /// A copy of the container called `name`, ephemeral ones included.

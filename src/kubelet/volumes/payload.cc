@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "api/containers.h"
+
 namespace trireme::kubelet {
 namespace {
 
@@ -39,7 +41,7 @@ class PayloadMaker {
       if (item.field_ref) {
         TRY_ASSIGN(data, field_value(pod_, item.field_ref->field_path, sources_.downward));
       } else if (item.resource_field_ref) {
-        const auto* container = find_container(pod_, item.resource_field_ref->container_name);
+        const auto* container = api::find_container(pod_, item.resource_field_ref->container_name);
         if (container == nullptr) {
           return Status::not_found("no container " + item.resource_field_ref->container_name);
         }
