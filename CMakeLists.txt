@@ -7,14 +7,14 @@ include(TriremeGrpc)
 
 # One folder, one module. The order is the dependency order of ARCHITECTURE.md;
 # tools/check_layers.py enforces what each may include.
-foreach(module base linux net api cel store client apiserver controllers scheduler kubelet proxy policy overlay dns ingress addons kubecfg simulator process config pki join backup controlplane recovery node diagnosis machine setup cmd)
+foreach(module base linux net api cel store client apiserver controllers scheduler kubelet proxy policy overlay dns ingress addons kubecfg simulator process config pki join backup explain history console controlplane recovery node diagnosis machine setup cmd)
   if(EXISTS "${CMAKE_SOURCE_DIR}/src/${module}/CMakeLists.txt")
     add_subdirectory(src/${module})
   endif()
 endforeach()
 
 if(TRIREME_TESTS)
-  foreach(suite support integration e2e scripts manual packages booted memory security differential robustness bench fuzz)
+  foreach(suite support integration e2e scripts console manual packages booted memory security differential robustness bench fuzz)
     if(EXISTS "${CMAKE_SOURCE_DIR}/test/${suite}/CMakeLists.txt")
       add_subdirectory(test/${suite})
     endif()

@@ -9,6 +9,7 @@
 #include "api/custom_resource.h"
 #include "api/types/apidiscoveryv2.h"
 #include "api/value.h"
+#include "base/text.h"
 #include "client/escape.h"
 
 namespace trireme::client {
@@ -16,6 +17,19 @@ namespace {
 
 constexpr std::string_view kAccept =
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json";
+
+bool is_called(const api::ResourceInfo& resource, std::string_view given) {
+  const std::size_t dot = given.find('.');
+  const std::string_view word = given.substr(0, dot);
+  const std::string_view group = dot == std::string_view::npos ? std::string_view() : given.substr(dot + 1);
+  const auto equals = [&](const std::string& name) { return same_ignoring_case(name, word); };
+  if (!equals(resource.resource) && !equals(resource.singular) && !equals(resource.kind) &&
+      std::ranges::none_of(resource.short_names, equals)) {
+    return false;
+  }
+  return group.empty() || group == resource.group || group == resource.version ||
+         group == resource.version + "." + resource.group;
+}
 
 void add(std::vector<api::ResourceInfo>& out, api::ResourceInfo info) {
   if (const auto* known = api::find_resource(info.group, info.version, info.resource)) {
@@ -174,6 +188,21 @@ std::string scale_path(const api::ResourceInfo& resource, std::string_view ns, s
   return fmt::format("{}{}/namespaces/{}/{}/{}/scale",
                      resource.group.empty() ? "/api/" : "/apis/" + resource.group + "/", resource.version, ns,
                      resource.resource, escaped(name));
+}
+
+Result<api::ResourceInfo> resource_called(std::string_view given, RawClient* server) {
+  for (const api::ResourceInfo& each : api::resources()) {
+    if (each.list_type != nullptr && is_called(each, given)) return each;
+  }
+  const Status unknown = Status::not_found(fmt::format("there is no kind \"{}\"", given));
+  if (server == nullptr) {
+    return unknown.with_context("the API server does not answer, so only built-in kinds are known");
+  }
+  TRY_ASSIGN(const DiscoveredResources served, discover(*server));
+  for (const api::ResourceInfo& each : served.resources) {
+    if (is_called(each, given)) return each;
+  }
+  return unknown;
 }
 
 }  // namespace trireme::client

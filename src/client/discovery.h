@@ -41,6 +41,9 @@ Result<const api::ResourceInfo*> resource_of_kind(RawClient& client, const std::
 /// does as well.
 Result<const api::ResourceInfo*> resource_of_group_kind(RawClient& client, const std::string& api_version,
                                                         const std::string& kind, std::stop_token stop = {});
+/// By any name that kubectl takes: plural, singular and short ones, the kind itself, and with a group
+/// ("deployments.apps"). Kinds that are not built in are asked of `server`, which may be null.
+Result<api::ResourceInfo> resource_called(std::string_view given, RawClient* server);
 /// The path of a namespaced object's scale subresource.
 std::string scale_path(const api::ResourceInfo& resource, std::string_view ns, std::string_view name);
 

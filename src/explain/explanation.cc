@@ -1,0 +1,49 @@
+#include "explain/explanation.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+
+namespace trireme::explain {
+
+Explanation healthy(std::string cause, std::string remedy) {
+  return {Health::kHealthy, std::move(cause), std::move(remedy)};
+}
+
+Explanation progressing(std::string cause, std::string remedy) {
+  return {Health::kProgressing, std::move(cause), std::move(remedy)};
+}
+
+Explanation trouble(std::string cause, std::string remedy) {
+  return {Health::kTrouble, std::move(cause), std::move(remedy)};
+}
+
+Explanation caused_by(ObjectName culprit, Explanation inner, const std::string& lead) {
+  inner.culprit = std::move(culprit);
+  if (!lead.empty()) inner.cause = lead + " " + inner.cause;
+  return inner;
+}
+
+std::string clause(std::string_view message) {
+  std::string text(trimmed(message));
+  std::replace_if(
+      text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }, ' ');
+  while (text.ends_with('.') || text.ends_with(':')) text.pop_back();
+  return text + ".";
+}
+
+api::Value as_value(const ObjectName& name) {
+  return api::Value::Map{{"resource", name.resource}, {"kind", name.kind}, {"namespace", name.ns}, {"name", name.name}};
+}
+
+api::Value as_value(const Explanation& explanation) {
+  constexpr const char* kNames[] = {"healthy", "unknown", "progressing", "trouble"};
+  api::Value value = api::Value::Map{{"healthy", explanation.healthy()},
+                                     {"health", kNames[static_cast<size_t>(explanation.health)]},
+                                     {"cause", explanation.cause},
+                                     {"remedy", explanation.remedy}};
+  if (explanation.culprit) value["culprit"] = as_value(*explanation.culprit);
+  return value;
+}
+
+}  // namespace trireme::explain

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "api/scheme.h"
+#include "api/value.h"
+
+/// Why an object does not work, and what to do: the engine of `trireme why` and of the console.
+namespace trireme::explain {
+
+struct ObjectName {
+  std::string resource;  ///< As kubectl takes it: "deployments.apps".
+  std::string kind;
+  std::string ns;
+  std::string name;
+};
+
+template <typename T>
+ObjectName name_of(const T& object) {
+  const api::ResourceInfo& info = api::resource_of<T>();
+  return {info.group.empty() ? info.resource : info.resource + "." + info.group, info.kind, object.metadata.namespace_,
+          object.metadata.name};
+}
+
+/// kUnknown: there is nothing to judge by, or the user may not read it. That does not count against the object.
+enum class Health : uint8_t { kHealthy, kUnknown, kProgressing, kTrouble };
+
+struct Explanation {
+  Health health = Health::kTrouble;
+  std::string cause;        ///< Whole sentences.
+  std::string remedy = {};  ///< Likewise; may be empty.
+  /// The other object in which the cause lies: a workload's pod, a pod's node or claim.
+  std::optional<ObjectName> culprit = {};
+
+  bool healthy() const { return health == Health::kHealthy || health == Health::kUnknown; }
+  bool is_trouble() const { return health == Health::kTrouble; }
+  std::string paragraph() const { return remedy.empty() ? cause : cause + " " + remedy; }
+};
+
+Explanation healthy(std::string cause, std::string remedy = {});
+Explanation progressing(std::string cause, std::string remedy = {});
+Explanation trouble(std::string cause, std::string remedy = {});
+/// `inner`, which explains `culprit`, as the explanation of another object. `lead` is a sentence to put first.
+Explanation caused_by(ObjectName culprit, Explanation inner, const std::string& lead = {});
+
+/// A message as the end of a sentence. Pods write some messages, so control characters are removed.
+std::string clause(std::string_view message);
+
+api::Value as_value(const ObjectName& name);
+api::Value as_value(const Explanation& explanation);
+
+}  // namespace trireme::explain

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "api/types/networkingv1.h"
+#include "explain/explanation.h"
+#include "explain/reader.h"
+
+namespace trireme::explain {
+
+/// A Secret or ConfigMap that a pod needs.
+struct MissingReference {
+  std::string kind;
+  std::string name;
+  std::string key;  ///< Empty when the whole object is missing.
+};
+
+/// What the API says about a pod and its surroundings.
+struct PodFacts {
+  const api::corev1::Pod& pod;
+  WallTime now;
+  Events events = {};
+  std::optional<Explanation> node_trouble = {};
+  std::optional<Explanation> claim_trouble = {};
+  std::optional<MissingReference> missing = {};
+  std::string missing_pull_secret = {};
+  Objects<api::networkingv1::NetworkPolicy> policies = {};  ///< Of the pod's namespace.
+};
+
+/// Whether the pod has completed, or is ready and not in a loop of restarts.
+bool is_well(const api::corev1::Pod& pod, WallTime now);
+
+/// Follows a pod's life from scheduling to readiness, and names the first step that fails. Pure.
+Explanation explain_pod(const PodFacts& facts);
+
+}  // namespace trireme::explain

@@ -1,0 +1,158 @@
+#include "explain/pods.h"
+
+#include <fmt/format.h>
+
+#include "api/conditions.h"
+#include "api/containers.h"
+#include "api/pod_phase.h"
+#include "api/volumes.h"
+#include "explain/claims.h"
+#include "explain/nodes.h"
+#include "explain/pod_explanation.h"
+
+namespace trireme::explain {
+namespace {
+
+namespace corev1 = api::corev1;
+
+/// Of one workload. Each costs several requests.
+constexpr int kMostPodsExamined = 3;
+
+/// Looks up the Secrets and ConfigMaps that a pod needs, and keeps the first that is missing or lacks a key.
+class ReferenceCheck {
+ public:
+  ReferenceCheck(Reader& reader, std::string ns) : reader_(reader), ns_(std::move(ns)) {}
+
+  std::optional<MissingReference> run(const corev1::PodSpec& spec) {
+    for (const corev1::Volume& volume : spec.volumes) check_volume(volume.volume_source);
+    api::each_container(spec, [&](const auto& container) {
+      for (const corev1::EnvFromSource& source : container.env_from) {
+        check_reference<corev1::Secret>(source.secret_ref);
+        check_reference<corev1::ConfigMap>(source.config_map_ref);
+      }
+      for (const corev1::EnvVar& variable : container.env) {
+        if (!variable.value_from) continue;
+        check_reference<corev1::Secret>(variable.value_from->secret_key_ref);
+        check_reference<corev1::ConfigMap>(variable.value_from->config_map_key_ref);
+      }
+    });
+    return missing_;
+  }
+
+ private:
+  void check_volume(const corev1::VolumeSource& source) {
+    check_reference<corev1::Secret>(source.secret);
+    check_reference<corev1::ConfigMap>(source.config_map);
+    if (!source.projected) return;
+    for (const corev1::VolumeProjection& projection : source.projected->sources) {
+      check_reference<corev1::Secret>(projection.secret);
+      check_reference<corev1::ConfigMap>(projection.config_map);
+    }
+  }
+
+  template <typename T, typename Reference>
+  void check_reference(const Box<Reference>& reference) {
+    if (missing_ || !reference || reference->optional.value_or(false)) return;
+    std::vector<std::string> keys;
+    if constexpr (requires { reference->key; }) keys.push_back(reference->key);
+    if constexpr (requires { reference->items; }) {
+      for (const corev1::KeyToPath& item : reference->items) keys.push_back(item.key);
+    }
+    if constexpr (requires { reference->secret_name; }) {
+      check_object<T>(reference->secret_name, keys);
+    } else {
+      check_object<T>(reference->local_object_reference.name, keys);
+    }
+  }
+
+  template <typename T>
+  void check_object(const std::string& name, const std::vector<std::string>& keys) {
+    const std::string& kind = api::resource_of<T>().kind;
+    const auto object = reader_.get<T>(ns_, name);
+    if (object.status().is(Reason::kNotFound)) missing_ = {kind, name, {}};
+    if (!object.ok()) return;
+    for (const std::string& key : keys) {
+      bool has_key = object->data.contains(key);
+      if constexpr (requires { object->binary_data; }) has_key = has_key || object->binary_data.contains(key);
+      if (!has_key) missing_ = {kind, name, key};
+    }
+  }
+
+  Reader& reader_;
+  const std::string ns_;
+  std::optional<MissingReference> missing_;
+};
+
+std::optional<Explanation> claim_trouble(Reader& reader, const corev1::Pod& pod) {
+  const std::string lead = fmt::format("Pod {} waits for a volume.", pod.metadata.name);
+  for (const corev1::Volume& volume : pod.spec.volumes) {
+    const std::string name = api::claim_name(pod, volume);
+    if (name.empty()) continue;
+    const auto claim = reader.get<corev1::PersistentVolumeClaim>(pod.metadata.namespace_, name);
+    if (claim.status().is(Reason::kNotFound) && !volume.volume_source.ephemeral) {
+      return trouble(fmt::format("{} Claim {} does not exist.", lead, name),
+                     "Create the claim, or correct its name in the pod's volumes.");
+    }
+    if (!claim.ok()) continue;
+    Explanation explanation = explain_object(reader, *claim);
+    if (explanation.is_trouble()) return caused_by(name_of(*claim), std::move(explanation), lead);
+  }
+  return std::nullopt;
+}
+
+std::optional<Explanation> node_trouble(Reader& reader, const corev1::Pod& pod) {
+  const std::string& name = pod.spec.node_name;
+  if (name.empty()) return std::nullopt;
+  const auto node = reader.get<corev1::Node>("", name);
+  if (node.status().is(Reason::kNotFound)) {
+    return trouble(fmt::format("Pod {} is bound to node {}, which does not exist.", pod.metadata.name, name),
+                   "Correct spec.nodeName, or leave it to the scheduler.");
+  }
+  if (!node.ok() || api::is_condition_true(node->status.conditions, corev1::kNodeReady)) return std::nullopt;
+  return caused_by(name_of(*node), explain_object(reader, *node),
+                   fmt::format("Pod {} is on a node that is not ready.", pod.metadata.name));
+}
+
+}  // namespace
+
+Explanation explain_object(Reader& reader, const corev1::Pod& pod) {
+  const std::string& ns = pod.metadata.namespace_;
+  PodFacts facts{pod, reader.now()};
+  // The events of a static pod name the uid that it has on its node.
+  facts.events = reader.events(ns, pod.metadata.annotations.get(corev1::kMirrorPodAnnotationKey, pod.metadata.uid));
+  facts.node_trouble = node_trouble(reader, pod);
+  if (is_well(pod, reader.now())) {
+    facts.policies =
+        reader.list<api::networkingv1::NetworkPolicy, api::networkingv1::NetworkPolicyList>(ns).value_or({});
+  } else if (!api::is_finished(pod)) {
+    if (pod.status.phase == corev1::kPodPending) facts.claim_trouble = claim_trouble(reader, pod);
+    facts.missing = ReferenceCheck(reader, ns).run(pod.spec);
+    for (const auto& secret : pod.spec.image_pull_secrets) {
+      if (reader.is_missing<corev1::Secret>(ns, secret.name)) facts.missing_pull_secret = secret.name;
+    }
+  }
+  return explain_pod(facts);
+}
+
+std::optional<Explanation> explain_unwell_pod(Reader& reader, const Objects<corev1::Pod>& pods,
+                                              const std::string& lead) {
+  Objects<corev1::Pod> unwell;
+  for (const auto& pod : pods) {
+    if (!api::is_finished(*pod) && !pod->metadata.deletion_timestamp && !is_well(*pod, reader.now()))
+      unwell.push_back(pod);
+  }
+  // The oldest pods first, because new ones are not ready for ordinary reasons.
+  std::stable_sort(unwell.begin(), unwell.end(), [](const auto& a, const auto& b) {
+    return a->metadata.creation_timestamp < b->metadata.creation_timestamp;
+  });
+  unwell.resize(std::min<size_t>(unwell.size(), kMostPodsExamined));
+  std::optional<Explanation> found;
+  for (const auto& pod : unwell) {
+    Explanation explanation = caused_by(name_of(*pod), explain_object(reader, *pod), lead);
+    if (explanation.is_trouble()) return explanation;
+    if (!found && !explanation.healthy()) found = std::move(explanation);
+  }
+  return found;
+}
+
+}  // namespace trireme::explain

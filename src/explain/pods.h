@@ -1,0 +1,18 @@
+#pragma once
+
+#include <optional>
+
+#include "explain/explanation.h"
+#include "explain/reader.h"
+
+namespace trireme::explain {
+
+/// Reads the pod's surroundings, and explains it with them.
+Explanation explain_object(Reader& reader, const api::corev1::Pod& pod);
+
+/// The explanation of one pod that is not well, by preference one with trouble. Finished pods and pods that are being
+/// deleted do not count. `lead` is the first sentence.
+std::optional<Explanation> explain_unwell_pod(Reader& reader, const Objects<api::corev1::Pod>& pods,
+                                              const std::string& lead = {});
+
+}  // namespace trireme::explain

@@ -1,0 +1,16 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+/// The scheduler and admission state their reasons only as text. These functions compare the fixed opening of each
+/// reason, so that a word inside a name never decides.
+namespace trireme::explain {
+
+/// For "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable." Empty for unknown reasons.
+std::string scheduling_remedy(std::string_view message);
+
+/// For the API server's refusal of a pod: `pods "web-1" is forbidden: exceeded quota: …`.
+std::string refusal_remedy(std::string_view message);
+
+}  // namespace trireme::explain

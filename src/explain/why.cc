@@ -1,0 +1,214 @@
+#include "explain/why.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include "api/conditions.h"
+#include "api/endpoint_slices.h"
+#include "api/ingress_backends.h"
+#include "base/text.h"
+#include "explain/claims.h"
+#include "explain/deletions.h"
+#include "explain/nodes.h"
+#include "explain/pod_explanation.h"
+#include "explain/pods.h"
+#include "explain/services.h"
+#include "explain/workloads.h"
+
+namespace trireme::explain {
+namespace {
+
+namespace appsv1 = api::appsv1;
+namespace batchv1 = api::batchv1;
+namespace corev1 = api::corev1;
+namespace networkingv1 = api::networkingv1;
+
+constexpr size_t kMostTroubles = 50;
+constexpr int kMostSuspects = 300;
+
+template <typename T>
+Explanation explain_known(Reader& reader, const T& object) {
+  constexpr bool kExplainsDeletion = std::is_same_v<T, corev1::Pod> || std::is_same_v<T, corev1::Namespace> ||
+                                     std::is_same_v<T, corev1::PersistentVolumeClaim>;
+  if (!kExplainsDeletion && object.metadata.deletion_timestamp)
+    return explain_deletion(api::resource_of<T>().kind, object.metadata, reader.now());
+  return explain_object(reader, object);
+}
+
+Result<Explanation> explain_other(Reader& reader, const api::ResourceInfo& resource, const std::string& ns,
+                                  const std::string& name) {
+  TRY_ASSIGN(const std::string json, reader.raw().get(resource, ns, name));
+  TRY_ASSIGN(api::Value object, api::parse_value(json));
+  TRY_ASSIGN(const auto metadata, api::decode_json<api::metav1::ObjectMeta>(api::to_json(object["metadata"])));
+  if (metadata.deletion_timestamp) return explain_deletion(resource.kind, metadata, reader.now());
+  const std::string subject = fmt::format("{} {}", resource.kind, name);
+  const api::Value* conditions = object.at_path({"status", "conditions"});
+  if (conditions != nullptr && conditions->is_array()) {
+    for (const api::Value& condition : conditions->as_array()) {
+      const std::string_view type = condition.text_at({"type"});
+      if (type != "Ready" && type != "Available") continue;
+      const std::string_view status = condition.text_at({"status"});
+      if (status == "True") return healthy(fmt::format("{} is {}.", subject, lowered(type)));
+      const std::string_view message = condition.text_at({"message"});
+      return Explanation{status == "False" ? Health::kTrouble : Health::kProgressing,
+                         fmt::format("{} is not {}: {}", subject, lowered(type),
+                                     clause(message.empty() ? condition.text_at({"reason"}) : message))};
+    }
+  }
+  return Explanation{Health::kUnknown, subject + " is not being deleted, and has no condition Ready or Available."};
+}
+
+template <typename T, typename... Others>
+Result<Explanation> explain_as(Reader& reader, const api::ResourceInfo& resource, const std::string& ns,
+                               const std::string& name) {
+  if (resource.type == &api::type_info<T>()) {
+    TRY_ASSIGN(const T object, reader.get<T>(ns, name));
+    return explain_known(reader, object);
+  }
+  if constexpr (sizeof...(Others) > 0) {
+    return explain_as<Others...>(reader, resource, ns, name);
+  } else {
+    return explain_other(reader, resource, ns, name);
+  }
+}
+
+/// Reads each kind with one list, and explains only the objects that look suspect in it.
+class TroubleSearch {
+ public:
+  TroubleSearch(Reader& reader, std::string ns) : reader_(reader), ns_(std::move(ns)) {}
+
+  Result<Troubles> run() {
+    TRY_ASSIGN(const Objects<corev1::Pod> pods, reader_.pods(ns_));
+    for (const auto& event : list<corev1::Event, corev1::EventList>({.field_selector = "type=Warning"}))
+      suspects_.insert(event->involved_object.uid);
+    if (ns_.empty()) {
+      examine(list<corev1::Node, corev1::NodeList>(), [&](const auto& node) { return is_unwell(node); });
+      examine(list<corev1::Namespace, corev1::NamespaceList>(), [](const auto&) { return false; });
+    }
+    examine_workloads(pods);
+    examine(list<corev1::PersistentVolumeClaim, corev1::PersistentVolumeClaimList>(),
+            [](const auto& claim) { return claim.status.phase != corev1::kClaimBound; });
+    examine_services();
+    return std::move(troubles_);
+  }
+
+ private:
+  template <typename T, typename List>
+  Objects<T> list(const client::ListOptions& options = {}) {
+    return reader_.list<T, List>(ns_, options).value_or({});
+  }
+
+  bool is_unwell(const corev1::Node& node) { return !explain_object(reader_, node).healthy(); }
+
+  /// Null unless the object's controller is a workload, whose explanation then covers the object.
+  static const api::metav1::OwnerReference* workload_of(const api::metav1::ObjectMeta& metadata) {
+    for (const auto& owner : metadata.owner_references) {
+      const bool is_workload = owner.api_version == "apps/v1" || owner.api_version == "batch/v1" ||
+                               (owner.api_version == "v1" && owner.kind == "ReplicationController");
+      if (is_workload && owner.controller.value_or(false)) return &owner;
+    }
+    return nullptr;
+  }
+
+  template <typename T, typename IsSuspect>
+  void examine(const Objects<T>& objects, IsSuspect is_suspect) {
+    for (const auto& object : objects) {
+      const api::metav1::ObjectMeta& metadata = object->metadata;
+      if (metadata.deletion_timestamp) {
+        if (is_overdue(metadata, reader_.now())) add(*object);
+        continue;
+      }
+      if (!is_suspect(*object)) continue;
+      if (const auto* owner = workload_of(metadata)) {
+        suspects_.insert(owner->uid);
+      } else {
+        add(*object);
+      }
+    }
+  }
+
+  template <typename T>
+  void add(const T& object) {
+    if (troubles_.entries.size() >= kMostTroubles || ++examined_ > kMostSuspects) {
+      ++troubles_.unexamined;
+      return;
+    }
+    Explanation explanation = explain_known(reader_, object);
+    constexpr bool kPassesOn = std::is_same_v<T, corev1::Service> || std::is_same_v<T, networkingv1::Ingress>;
+    // The pod or Service behind it has an entry of its own.
+    if (!explanation.is_trouble() || (kPassesOn && explanation.culprit)) return;
+    troubles_.entries.push_back({name_of(object), std::move(explanation)});
+  }
+
+  template <typename T>
+  bool is_marked(const T& object) const {
+    return suspects_.contains(object.metadata.uid);
+  }
+
+  /// From the pods upwards, because each level marks its owners.
+  void examine_workloads(const Objects<corev1::Pod>& pods) {
+    const auto lacks_pods = [&](const auto& workload) {
+      const Replicas replicas = replicas_of(workload);
+      return replicas.ready < replicas.wanted || is_marked(workload);
+    };
+    examine(pods, [&](const auto& pod) { return !is_well(pod, reader_.now()); });
+    examine(list<corev1::ReplicationController, corev1::ReplicationControllerList>(), lacks_pods);
+    examine(list<appsv1::ReplicaSet, appsv1::ReplicaSetList>(), lacks_pods);
+    examine(list<appsv1::Deployment, appsv1::DeploymentList>(), lacks_pods);
+    examine(list<appsv1::StatefulSet, appsv1::StatefulSetList>(), lacks_pods);
+    examine(list<appsv1::DaemonSet, appsv1::DaemonSetList>(), lacks_pods);
+    examine(list<batchv1::Job, batchv1::JobList>(), [&](const auto& job) {
+      return !job.status.completion_time && (is_marked(job) || api::is_condition_true(job.status.conditions, "Failed"));
+    });
+    examine(list<batchv1::CronJob, batchv1::CronJobList>(), [&](const auto& each) { return is_marked(each); });
+  }
+
+  void examine_services() {
+    std::set<std::string> served;
+    for (const auto& slice : list<api::discoveryv1::EndpointSlice, api::discoveryv1::EndpointSliceList>()) {
+      if (!slice->endpoints.empty() && !slice->ports.empty()) served.insert(api::service_key(*slice));
+    }
+    examine(list<corev1::Service, corev1::ServiceList>(), [&](const corev1::Service& service) {
+      return !served.contains(service.metadata.namespace_ + "/" + service.metadata.name) ||
+             (service.spec.type == corev1::kServiceTypeLoadBalancer && service.status.load_balancer.ingress.empty());
+    });
+    examine(list<networkingv1::Ingress, networkingv1::IngressList>(), [&](const networkingv1::Ingress& ingress) {
+      const auto is_served = [&](const auto* backend) {
+        return served.contains(ingress.metadata.namespace_ + "/" + backend->name);
+      };
+      return is_marked(ingress) || ingress.status.load_balancer.ingress.empty() ||
+             !std::ranges::all_of(api::service_backends(ingress), is_served);
+    });
+  }
+
+  Reader& reader_;
+  const std::string ns_;
+  std::set<std::string> suspects_;  ///< The uids of objects with a warning, or with a suspect dependent.
+  int examined_ = 0;
+  Troubles troubles_;
+};
+
+}  // namespace
+
+Result<Explanation> why(Reader& reader, const api::ResourceInfo& resource, const std::string& ns,
+                        const std::string& name) {
+  return explain_as<corev1::Pod, corev1::ReplicationController, appsv1::Deployment, appsv1::ReplicaSet,
+                    appsv1::StatefulSet, appsv1::DaemonSet, batchv1::Job, batchv1::CronJob, corev1::Service,
+                    networkingv1::Ingress, corev1::PersistentVolumeClaim, corev1::Node, corev1::Namespace>(
+      reader, resource, ns, name);
+}
+
+Result<Troubles> find_troubles(Reader& reader, const std::string& ns) { return TroubleSearch(reader, ns).run(); }
+
+api::Value as_value(const Troubles& troubles) {
+  api::Value entries = api::Value::array();
+  for (const auto& [object, explanation] : troubles.entries) {
+    api::Value entry = as_value(explanation);
+    entry["object"] = as_value(object);
+    entries.push_back(std::move(entry));
+  }
+  return api::Value::Map{{"troubles", std::move(entries)}, {"unexamined", troubles.unexamined}};
+}
+
+}  // namespace trireme::explain

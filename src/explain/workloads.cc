@@ -1,0 +1,163 @@
+#include "explain/workloads.h"
+
+#include <fmt/format.h>
+
+#include "api/conditions.h"
+#include "api/selectors.h"
+#include "explain/pods.h"
+#include "explain/remedies.h"
+
+namespace trireme::explain {
+namespace {
+
+namespace appsv1 = api::appsv1;
+namespace batchv1 = api::batchv1;
+using api::corev1::Pod;
+using api::corev1::ReplicationController;
+
+template <typename Workload>
+std::string subject_of(const Workload& workload) {
+  return fmt::format("{} {}", api::resource_of<Workload>().kind, workload.metadata.name);
+}
+
+template <typename Workload>
+Objects<Pod> pods_of(Reader& reader, const Workload& workload) {
+  if (!workload.spec.selector) return {};
+  const auto selector = api::LabelSelector::from(*workload.spec.selector);
+  return selector.ok() ? reader.pods(workload.metadata.namespace_, selector->to_string()).value_or({}) : Objects<Pod>();
+}
+
+Objects<Pod> pods_of(Reader& reader, const ReplicationController& controller) {
+  const std::string selector = api::LabelSelector::from_map(controller.spec.selector).to_string();
+  return reader.pods(controller.metadata.namespace_, selector).value_or({});
+}
+
+/// Why the controller's last attempt to create a pod failed, if it did.
+template <typename Workload>
+std::optional<Explanation> refusal_of(Reader& reader, const Workload& workload) {
+  std::string message;
+  if constexpr (std::is_same_v<Workload, appsv1::Deployment> || std::is_same_v<Workload, appsv1::ReplicaSet> ||
+                std::is_same_v<Workload, ReplicationController>) {
+    if (const auto* failure = api::find_condition(workload.status.conditions, "ReplicaFailure"))
+      message = failure->message;
+  } else {
+    const Events events = reader.events(workload.metadata.namespace_, workload.metadata.uid);
+    const auto* attempt = events.newest_of({"FailedCreate", "SuccessfulCreate"});
+    if (attempt != nullptr && attempt->reason == "FailedCreate") message = attempt->message;
+  }
+  if (message.empty()) return std::nullopt;
+  return trouble(fmt::format("{} cannot create pods: {}", subject_of(workload), clause(message)),
+                 refusal_remedy(message));
+}
+
+std::optional<Explanation> newest_failed_pod(Reader& reader, const Objects<Pod>& pods, const std::string& lead = {}) {
+  const Pod* newest = nullptr;
+  for (const auto& pod : pods) {
+    if (pod->status.phase != api::corev1::kPodFailed || pod->metadata.deletion_timestamp) continue;
+    if (newest == nullptr || pod->metadata.creation_timestamp > newest->metadata.creation_timestamp) newest = pod.get();
+  }
+  if (newest == nullptr) return std::nullopt;
+  return caused_by(name_of(*newest), explain_object(reader, *newest), lead);
+}
+
+/// `remedy_without_pods` is for a workload that wants none.
+template <typename Workload>
+Explanation explain_replicas(Reader& reader, const Workload& workload, const char* remedy_without_pods) {
+  const auto [wanted, ready] = replicas_of(workload);
+  const std::string subject = subject_of(workload);
+  if (wanted == 0) return healthy(subject + " wants no pods.", remedy_without_pods);
+  // A Deployment's condition is current. The events of other kinds outlast their cause.
+  if (ready < wanted || std::is_same_v<Workload, appsv1::Deployment>) {
+    if (auto refusal = refusal_of(reader, workload)) return *refusal;
+  }
+  const Objects<Pod> pods = pods_of(reader, workload);
+  if (auto pod = explain_unwell_pod(reader, pods)) return *pod;
+  if (ready >= wanted) {
+    return healthy(wanted == 1 ? subject + " is healthy: its pod is ready."
+                               : fmt::format("{} is healthy: all of its {} pods are ready.", subject, wanted));
+  }
+  if (auto pod = newest_failed_pod(reader, pods)) return *pod;
+  return progressing(fmt::format("{} has {} of {} pods ready.", subject, ready, wanted));
+}
+
+constexpr const char* kScaleUp = "Raise its replicas to run it.";
+
+Explanation failed_job(Reader& reader, const batchv1::Job& job, const batchv1::JobCondition& failure) {
+  const std::string cause =
+      fmt::format("{} has failed ({}): {}", subject_of(job), failure.reason, clause(failure.message));
+  if (failure.reason == "DeadlineExceeded")
+    return trouble(cause, "Raise activeDeadlineSeconds or find out what took so long, and create the Job again.");
+  return newest_failed_pod(reader, pods_of(reader, job), cause)
+      .value_or(trouble(cause,
+                        "Its pods are deleted. With restartPolicy Never, the failed pods of a new Job keep "
+                        "their logs."));
+}
+
+}  // namespace
+
+Explanation explain_object(Reader& reader, const appsv1::Deployment& deployment) {
+  Explanation explanation = explain_replicas(reader, deployment, kScaleUp);
+  if (explanation.is_trouble()) return explanation;
+  if (deployment.spec.paused) {
+    explanation.remedy = "It is paused: changes of its template take effect after `kubectl rollout resume`.";
+  } else if (const auto* progress = api::find_condition(deployment.status.conditions, "Progressing");
+             !explanation.healthy() && progress != nullptr && progress->reason == "ProgressDeadlineExceeded") {
+    explanation.health = Health::kTrouble;
+    explanation.cause += " The rollout has passed its deadline.";
+  }
+  return explanation;
+}
+
+Explanation explain_object(Reader& reader, const ReplicationController& controller) {
+  return explain_replicas(reader, controller, kScaleUp);
+}
+
+Explanation explain_object(Reader& reader, const appsv1::ReplicaSet& set) {
+  return explain_replicas(reader, set, kScaleUp);
+}
+
+Explanation explain_object(Reader& reader, const appsv1::StatefulSet& set) {
+  return explain_replicas(reader, set, kScaleUp);
+}
+
+Explanation explain_object(Reader& reader, const appsv1::DaemonSet& set) {
+  return explain_replicas(reader, set, "No node matches its nodeSelector, affinity and tolerations.");
+}
+
+Explanation explain_object(Reader& reader, const batchv1::Job& job) {
+  const std::string subject = subject_of(job);
+  for (const batchv1::JobCondition& condition : job.status.conditions) {
+    if (condition.status != "True") continue;
+    if (condition.type == "Failed" || condition.type == "FailureTarget") return failed_job(reader, job, condition);
+    if (condition.type == "Complete") return healthy(subject + " has completed.");
+  }
+  if (job.spec.suspend.value_or(false)) return healthy(subject + " is suspended.", "Set suspend to false to run it.");
+  if (auto refusal = refusal_of(reader, job)) return *refusal;
+  const Objects<Pod> pods = pods_of(reader, job);
+  if (auto pod = explain_unwell_pod(reader, pods)) return *pod;
+  if (job.status.active > 0) return healthy(subject + " is running.");
+  return newest_failed_pod(reader, pods, subject + " will try again.")
+      .value_or(progressing(subject + " has no running pod at the moment."));
+}
+
+Explanation explain_object(Reader& reader, const batchv1::CronJob& cron_job) {
+  const std::string subject = subject_of(cron_job);
+  if (cron_job.spec.suspend.value_or(false))
+    return healthy(subject + " is suspended.", "Set suspend to false to run it.");
+  const Events events = reader.events(cron_job.metadata.namespace_, cron_job.metadata.uid);
+  const auto* attempt = events.newest_of({"FailedCreate", "SuccessfulCreate"});
+  if (attempt != nullptr && attempt->reason == "FailedCreate") {
+    return trouble(fmt::format("{} cannot create Jobs: {}", subject, clause(attempt->message)),
+                   "Change the Job template, or the policy that the message names.");
+  }
+  std::shared_ptr<const batchv1::Job> newest;
+  for (const auto& job : reader.list<batchv1::Job, batchv1::JobList>(cron_job.metadata.namespace_).value_or({})) {
+    const auto is_owner = [&](const auto& owner) { return owner.uid == cron_job.metadata.uid; };
+    if (std::ranges::none_of(job->metadata.owner_references, is_owner)) continue;
+    if (!newest || job->metadata.creation_timestamp >= newest->metadata.creation_timestamp) newest = job;
+  }
+  if (!newest) return healthy(subject + " waits for its next scheduled time.");
+  return caused_by(name_of(*newest), explain_object(reader, *newest));
+}
+
+}  // namespace trireme::explain
