@@ -3,29 +3,19 @@
 #include <fmt/format.h>
 
 #include "api/time.h"
+#include "history/text_diff.h"
 #include "process/table.h"
 #include "recovery/cluster_state.h"
 #include "recovery/object_arguments.h"
-#include "recovery/object_versions.h"
 #include "recovery/state_keys.h"
-#include "recovery/text_diff.h"
 
 namespace trireme::recovery {
 namespace {
 
-constexpr int64_t kVersionsShown = 200;
+using history::ObjectChange;
+using history::readable_yaml;
 
-std::string_view what(const ObjectChange& change) {
-  switch (change.kind) {
-    case ObjectChange::Kind::kCreated:
-      return "created";
-    case ObjectChange::Kind::kChanged:
-      return "changed";
-    case ObjectChange::Kind::kDeleted:
-      return "deleted";
-  }
-  return "";
-}
+constexpr int64_t kVersionsShown = 200;
 
 std::string when(const ObjectChange& change) {
   return change.time == 0 ? "unknown" : api::Time::from_unix(change.time).to_string();
@@ -34,7 +24,7 @@ std::string when(const ObjectChange& change) {
 std::string diff_of(const ObjectChange& change) {
   const std::string before = change.before.is_null() ? "" : readable_yaml(change.before);
   const std::string after = change.kind == ObjectChange::Kind::kDeleted ? "" : readable_yaml(change.object);
-  const std::string diff = text_diff(before, after);
+  const std::string diff = history::text_diff(before, after);
   return diff.empty() ? "(only managedFields or nothing)\n" : diff;
 }
 
@@ -44,26 +34,27 @@ Status print_history(const config::ClusterOptions& data, const std::vector<std::
                      const HistoryOptions& options) {
   TRY(check_embedded(data));
   const auto server = connect_as_administrator(data, options.access);
-  TRY_ASSIGN(const ObjectArgument object,
+  TRY_ASSIGN(const history::ObjectName object,
              object_argument(arguments, options.ns, server.ok() ? server->get() : nullptr));
-  TRY_ASSIGN(const auto versions, readable_versions(data, object.key(), kVersionsShown));
+  TRY_ASSIGN(const auto versions, past_of(data).versions(object.key(), kVersionsShown));
   if (versions.empty()) {
     return Status::not_found(fmt::format(
         "nothing is known of {}{}: versions are kept for a day, and `trireme undelete` lists what was deleted",
         object.text(), object.ns.empty() ? "" : " in the namespace " + object.ns));
   }
-  TRY_ASSIGN(const std::vector<ObjectChange> changes, object_changes(versions));
+  TRY_ASSIGN(const std::vector<ObjectChange> changes, history::object_changes(versions));
   std::vector<std::string> headings = {"REVISION", "TIME", "CHANGE", "BY"};
   if (options.diff || options.revision != 0) headings.emplace_back(options.diff ? "DIFF" : "OBJECT");
   process::Table table(std::move(headings));
   std::string details;
   for (const ObjectChange& change : changes) {
     if (options.revision != 0 && change.revision != options.revision) continue;
-    api::Value::Array row = {change.revision, when(change), what(change), change.by};
+    api::Value::Array row = {change.revision, when(change), history::to_string(change.kind), change.by};
     if (options.diff) {
       row.emplace_back(diff_of(change));
-      details += fmt::format("revision {}, {}, {}{}\n{}", change.revision, when(change), what(change),
-                             change.by.empty() ? "" : " by " + change.by, row.back().as_string());
+      details +=
+          fmt::format("revision {}, {}, {}{}\n{}", change.revision, when(change), history::to_string(change.kind),
+                      change.by.empty() ? "" : " by " + change.by, row.back().as_string());
     } else if (options.revision != 0) {
       row.push_back(change.object);
       details += readable_yaml(change.object);

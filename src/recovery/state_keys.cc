@@ -128,30 +128,6 @@ Result<CheckedKeys> choose_keys(const EntrySource& source, std::vector<KeyCandid
   return checked;
 }
 
-/// Decrypts old versions with the keys of the last start, which it reads at first need.
-class PastKeys {
- public:
-  explicit PastKeys(const config::ClusterOptions& data) : config_(last_config(data)) {}
-
-  /// False when no key decrypts the version.
-  Result<bool> decrypt(store::PastVersion& version) {
-    if (!is_encrypted(version.value)) return true;
-    if (config_.empty()) return false;
-    if (!keys_) {
-      TRY_ASSIGN(keys_, read_keyring({config_, {}}, ""));
-    }
-    auto plain = keys_->decrypt(*version.value, version.key);
-    if (plain.status().is(Reason::kNotFound)) return false;
-    TRY(plain.status());
-    version.value = share(std::move(plain->value));
-    return true;
-  }
-
- private:
-  const std::string config_;
-  std::optional<Keyring> keys_;
-};
-
 }  // namespace
 
 void add_key_flags(FlagSet& flags, KeyOptions& options) {
@@ -199,32 +175,14 @@ Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefi
   return choose_keys(source, {{last_config(data), {}}}, options, "", prefix, /*rebind=*/true);
 }
 
-Result<std::vector<store::PastVersion>> readable_versions(const config::ClusterOptions& data, std::string_view key,
-                                                          int64_t limit) {
-  TRY_ASSIGN(std::vector<store::PastVersion> all, store::past_versions(data.database_file(), key, limit));
-  PastKeys keys(data);
-  std::vector<store::PastVersion> readable;
-  for (store::PastVersion& version : all) {
-    TRY_ASSIGN(const bool decrypted, keys.decrypt(version));
-    if (decrypted) readable.push_back(std::move(version));
-  }
-  if (all.empty() || !readable.empty()) return readable;
-  return Status::bad_request(fmt::format(
-      "{} is encrypted, and the control plane's --encryption-provider-config has no key that decrypts it", key));
-}
-
-Result<std::vector<std::string>> readable_deletions(const config::ClusterOptions& data,
-                                                    const std::function<void(const store::PastVersion&)>& visit) {
-  PastKeys keys(data);
-  std::vector<std::string> unreadable;
-  TRY(store::deleted_keys(data.database_file(), "/registry/", [&](store::PastVersion version) {
-    if (keys.decrypt(version).value_or(false)) {
-      visit(version);
-    } else {
-      unreadable.push_back(version.key);
-    }
-  }));
-  return unreadable;
+history::Past past_of(const config::ClusterOptions& data) {
+  const auto keys = std::make_shared<std::optional<Keyring>>();
+  return {data.database_file(), [keys, config = last_config(data)]() -> Result<const Keyring*> {
+            if (!config.empty() && !*keys) {
+              TRY_ASSIGN(*keys, read_keyring({config, {}}, ""));
+            }
+            return *keys ? &**keys : nullptr;
+          }};
 }
 
 }  // namespace trireme::recovery

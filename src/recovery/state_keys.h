@@ -1,15 +1,12 @@
 #pragma once
 
-#include <functional>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "backup/restore.h"
 #include "base/flags.h"
 #include "base/result.h"
 #include "config/cluster_options.h"
-#include "store/sqlite_past.h"
+#include "history/past.h"
 
 /// The keys of encrypted objects, for the commands that work on the state itself. No backup holds them.
 namespace trireme::recovery {
@@ -40,12 +37,7 @@ Result<CheckedKeys> check_backup_keys(const std::string& file, const config::Clu
 Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::ClusterOptions& data,
                                     const KeyOptions& options);
 
-/// store::past_versions of the control plane in `data`, decrypted with the keys of its last start. Versions without a
-/// key are left out; BadRequest when that leaves none.
-Result<std::vector<store::PastVersion>> readable_versions(const config::ClusterOptions& data, std::string_view key,
-                                                          int64_t limit);
-/// The same for store::deleted_keys of all objects. Returns the keys of those that could not be decrypted.
-Result<std::vector<std::string>> readable_deletions(const config::ClusterOptions& data,
-                                                    const std::function<void(const store::PastVersion&)>& visit);
+/// The past of the control plane in `data`, with the keys of its last start, which are read at first need.
+history::Past past_of(const config::ClusterOptions& data);
 
 }  // namespace trireme::recovery

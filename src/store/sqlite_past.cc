@@ -44,21 +44,21 @@ PastVersion version_of(const Statement& row, std::string_view key) {
   return version;
 }
 
-}  // namespace
-
-Result<std::vector<PastVersion>> past_versions(const std::string& path, std::string_view key, int64_t limit) {
-  TRY_ASSIGN(const auto db, open_past(path));
+Result<Statement> prepare_versions(Connection& db) {
   // A version is in `history` until compaction moves it to `past`; what ended it is the next row of its key.
-  TRY_ASSIGN(Statement rows,
-             db->prepare("SELECT * FROM ("
-                         "  SELECT rev, written, ended, ended_at, deleted, value FROM past WHERE key = ?1"
-                         "  UNION ALL"
-                         "  SELECT h.rev, h.written, ifnull(n.rev, 0), ifnull(n.written, 0), n.create_rev IS 0, h.value"
-                         "  FROM history h LEFT JOIN history n ON n.rev = (SELECT min(rev) FROM history"
-                         "                                                 WHERE key = ?1 AND rev > h.rev)"
-                         "  WHERE h.key = ?1 AND h.create_rev <> 0"
-                         ") ORDER BY rev DESC LIMIT ?2"));
-  rows.bind(1, key).bind(2, limit);
+  return db.prepare(
+      "SELECT * FROM ("
+      "  SELECT rev, written, ended, ended_at, deleted, value FROM past WHERE key = ?1 AND rev <= ?3"
+      "  UNION ALL"
+      "  SELECT h.rev, h.written, ifnull(n.rev, 0), ifnull(n.written, 0), n.create_rev IS 0, h.value"
+      "  FROM history h LEFT JOIN history n ON n.rev = (SELECT min(rev) FROM history WHERE key = ?1 AND rev > h.rev)"
+      "  WHERE h.key = ?1 AND h.create_rev <> 0 AND h.rev <= ?3"
+      ") ORDER BY rev DESC LIMIT ?2");
+}
+
+Result<std::vector<PastVersion>> read_versions(Statement& rows, std::string_view key, int64_t limit, Revision newest) {
+  const ResetAtExit reset(rows);
+  rows.bind(1, key).bind(2, limit).bind(3, newest);
   std::vector<PastVersion> versions;
   while (true) {
     TRY_ASSIGN(const bool row, rows.step());
@@ -67,6 +67,35 @@ Result<std::vector<PastVersion>> past_versions(const std::string& path, std::str
   }
   std::ranges::reverse(versions);
   return versions;
+}
+
+}  // namespace
+
+Result<std::vector<PastVersion>> past_versions(const std::string& path, std::string_view key, int64_t limit) {
+  TRY_ASSIGN(const auto db, open_past(path));
+  TRY_ASSIGN(Statement rows, prepare_versions(*db));
+  return read_versions(rows, key, limit, std::numeric_limits<Revision>::max());
+}
+
+Status past_writes(const std::string& path, const WriteRange& range,
+                   const std::function<bool(Revision, std::vector<PastVersion>)>& visit) {
+  TRY_ASSIGN(const auto db, open_past(path));
+  // The plus signs keep SQLite on the indexes of keys, because a walk by revision would read the rows of all keys.
+  TRY_ASSIGN(
+      Statement writes,
+      db->prepare("SELECT DISTINCT rev, key FROM ("
+                  "  SELECT +rev AS rev, key FROM history WHERE key >= ?1 AND key < ?2"
+                  "  UNION ALL SELECT rev, key FROM past WHERE key >= ?1 AND key < ?2 AND +ended > ?3"
+                  "  UNION ALL SELECT +ended, key FROM past WHERE key >= ?1 AND key < ?2 AND +ended > ?3 AND deleted"
+                  ") WHERE rev > ?3 AND rev < ?4 ORDER BY rev DESC LIMIT ?5"));
+  TRY_ASSIGN(Statement rows, prepare_versions(*db));
+  writes.bind(1, range.start).bind(2, range.end).bind(3, range.after).bind(4, range.before).bind(5, range.limit);
+  while (true) {
+    TRY_ASSIGN(const bool row, writes.step());
+    if (!row) return {};
+    TRY_ASSIGN(std::vector<PastVersion> versions, read_versions(rows, writes.blob(1), 2, writes.number(0)));
+    if (!visit(writes.number(0), std::move(versions))) return {};
+  }
 }
 
 Status deleted_keys(const std::string& path, std::string_view prefix, const std::function<void(PastVersion)>& visit) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,5 +32,19 @@ Result<std::vector<PastVersion>> past_versions(const std::string& path, std::str
 
 /// The last version of every key with `prefix` that does not exist any more, in the order of the keys.
 Status deleted_keys(const std::string& path, std::string_view prefix, const std::function<void(PastVersion)>& visit);
+
+/// The writes to the keys from `start` to before `end`, between two revisions that do not belong to it.
+struct WriteRange {
+  std::string start;
+  std::string end;
+  Revision after = 0;
+  Revision before = std::numeric_limits<Revision>::max();
+  int64_t limit = 100;
+};
+
+/// The newest writes and deletions of `range`, newest first, until `visit` returns false. Each comes with the last two
+/// versions that its key had up to its revision, oldest first.
+Status past_writes(const std::string& path, const WriteRange& range,
+                   const std::function<bool(Revision, std::vector<PastVersion>)>& visit);
 
 }  // namespace trireme::store

@@ -67,6 +67,33 @@ class SqlitePastTest : public ::testing::Test {
   std::unique_ptr<Store> store_;
 };
 
+TEST_F(SqlitePastTest, WritesComeNewestFirstOnBothSidesOfACompaction) {
+  const auto writes = [&](const WriteRange& range) {
+    std::vector<std::string> texts;
+    const Status status = past_writes(path_, range, [&](Revision revision, const std::vector<PastVersion>& found) {
+      texts.push_back(std::to_string(revision) + ":");
+      for (const PastVersion& each : found)
+        texts.back() += " " + *each.value + (each.ended == revision && each.deleted ? "!" : "");
+      return true;
+    });
+    EXPECT_TRUE(status.ok()) << status.to_string();
+    return texts;
+  };
+  open();
+  put("/a/1", "x");
+  put("/a/1", "y");
+  put("/b/1", "other");
+  remove("/a/1");
+  put("/a/2", "z");
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_THAT(writes({"/a/", "/a0"}), ElementsAre("6: z", "5: x y!", "3: x y", "2: x"));
+    EXPECT_THAT(writes({.start = "/a/", .end = "/a0", .after = 2, .before = 6}), ElementsAre("5: x y!", "3: x y"));
+    EXPECT_THAT(writes({.start = "/", .end = "0", .limit = 3}), ElementsAre("6: z", "5: x y!", "4: other"));
+    compact();
+    open();
+  }
+}
+
 TEST_F(SqlitePastTest, OldVersionsOutliveCompaction) {
   ASSERT_NO_FATAL_FAILURE(open());
   put("/a", "one");

@@ -1,13 +1,13 @@
-#include "recovery/object_versions.h"
+#include "history/object_versions.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "api/codec.h"
 #include "api/types/corev1.h"
-#include "recovery/text_diff.h"
+#include "history/text_diff.h"
 
-namespace trireme::recovery {
+namespace trireme::history {
 namespace {
 
 using api::Value;
@@ -146,5 +146,24 @@ TEST(TextDiff, ShowsOnlyWhatChanged) {
             "@@\n-a\n+A\n 1\n 2\n 3\n@@\n 6\n 7\n 8\n-b\n+B\n");
 }
 
+TEST(ChangedFields, NamesLeavesAndSkipsBookkeeping) {
+  const Value before = json(R"({"metadata":{"generation":1},"spec":{"replicas":1,"list":[{"a":1}]},"status":{"a":1}})");
+  const Value after = json(R"({"metadata":{"generation":2,"annotations":{"deployment.kubernetes.io/revision":"2"}},
+                               "spec":{"replicas":2,"list":[{"a":2}],"empty":{}},"status":{"a":2}})");
+  EXPECT_THAT(changed_fields(before, after, 5), ElementsAre("spec.empty", "spec.list[0].a", "spec.replicas"));
+  EXPECT_THAT(changed_fields(before, after, 1), ElementsAre("spec.empty"));
+  EXPECT_THAT(changed_fields(before, before, 5), ElementsAre());
+}
+
+TEST(HideSecretValues, ShowsOnlyWhichValuesChanged) {
+  Value before = json(R"({"metadata":{"annotations":{"copy":"b2xk"}},"data":{"same":"eA==","other":"b2xk"}})");
+  Value after = json(R"({"metadata":{"annotations":{"copy":"bmV3"}},"data":{"same":"eA==","other":"bmV3"}})");
+  hide_secret_values(before, after);
+  EXPECT_EQ(before, json(R"j({"metadata":{"annotations":{"copy":"(hidden)"}},
+                              "data":{"same":"(hidden)","other":"(hidden)"}})j"));
+  EXPECT_EQ(after, json(R"j({"metadata":{"annotations":{"copy":"(hidden, changed)"}},
+                             "data":{"same":"(hidden)","other":"(hidden, changed)"}})j"));
+}
+
 }  // namespace
-}  // namespace trireme::recovery
+}  // namespace trireme::history

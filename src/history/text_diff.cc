@@ -1,4 +1,4 @@
-#include "recovery/text_diff.h"
+#include "history/text_diff.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 
-namespace trireme::recovery {
+namespace trireme::history {
 namespace {
 
 constexpr std::size_t kContext = 3;
@@ -93,4 +93,4 @@ std::string text_diff(std::string_view before, std::string_view after) {
   return out;
 }
 
-}  // namespace trireme::recovery
+}  // namespace trireme::history

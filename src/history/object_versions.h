@@ -10,7 +10,7 @@
 #include "store/sqlite_past.h"
 
 /// Objects as they were before: what the store keeps of them, read as Kubernetes objects.
-namespace trireme::recovery {
+namespace trireme::history {
 
 /// One thing that happened to an object.
 struct ObjectChange {
@@ -23,8 +23,18 @@ struct ObjectChange {
   api::Value before;  ///< Null for creations, and where the version before is forgotten.
 };
 
+/// "created", "changed" or "deleted".
+std::string_view to_string(ObjectChange::Kind kind);
+
 /// `versions` as past_versions returns them.
 Result<std::vector<ObjectChange>> object_changes(const std::vector<store::PastVersion>& versions);
+
+/// The paths of the fields that differ, such as "spec.replicas"; at most `most`. The status and what the API server and
+/// controllers count in the metadata are left out.
+std::vector<std::string> changed_fields(const api::Value& before, const api::Value& after, size_t most);
+
+/// Replaces the values of two versions of a Secret by marks that only show which have changed. Either may be null.
+void hide_secret_values(api::Value& before, api::Value& after);
 
 /// The object as YAML, without managedFields and resourceVersion: what people compare.
 std::string readable_yaml(api::Value object);
@@ -45,4 +55,4 @@ bool had_finished(const api::Value& object);
 /// endpoints, events, the configmap kube-root-ca.crt.
 bool returns_by_itself(const api::Value& object);
 
-}  // namespace trireme::recovery
+}  // namespace trireme::history

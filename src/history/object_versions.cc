@@ -1,15 +1,16 @@
-#include "recovery/object_versions.h"
+#include "history/object_versions.h"
 
 #include <array>
 #include <cstdlib>
 #include <utility>
+#include <set>
 
 #include "api/scheme.h"
 #include "api/time.h"
 #include "api/yaml.h"
 #include "backup/stored_object.h"
 
-namespace trireme::recovery {
+namespace trireme::history {
 namespace {
 
 using api::Value;
@@ -64,7 +65,54 @@ bool has_account_settings(const Value& account) {
          account.at_path({"metadata", "labels"}) != nullptr;
 }
 
+bool is_bookkeeping(std::string_view path) {
+  constexpr std::array<std::string_view, 5> kPaths = {"status", "metadata.managedFields", "metadata.resourceVersion",
+                                                      "metadata.generation",
+                                                      "metadata.annotations.deployment.kubernetes.io/revision"};
+  return std::ranges::find(kPaths, path) != kPaths.end();
+}
+
+void add_differences(const Value& before, const Value& after, const std::string& path, size_t most,
+                     std::vector<std::string>& paths) {
+  static const Value kAbsent;
+  if (paths.size() >= most || is_bookkeeping(path) || before == after) return;
+  const auto is_map = [](const Value& value) { return value.is_object() || value.is_null(); };
+  if (before.is_array() && after.is_array() && before.as_array().size() == after.as_array().size()) {
+    for (size_t i = 0; i < after.as_array().size(); ++i)
+      add_differences(before.as_array()[i], after.as_array()[i], path + "[" + std::to_string(i) + "]", most, paths);
+  } else if (is_map(before) && is_map(after)) {
+    std::set<std::string> names;
+    for (const Value* side : {&before, &after}) {
+      if (side->is_null()) continue;
+      for (const auto& entry : side->as_object()) names.insert(entry.first);
+    }
+    // An empty map may have a meaning, as in `emptyDir: {}`.
+    if (names.empty()) paths.push_back(path);
+    const std::string prefix = path.empty() ? "" : path + ".";
+    for (const std::string& name : names) {
+      const Value* old_member = before.find(name);
+      const Value* new_member = after.find(name);
+      add_differences(old_member != nullptr ? *old_member : kAbsent, new_member != nullptr ? *new_member : kAbsent,
+                      prefix + name, most, paths);
+    }
+  } else {
+    paths.push_back(path);
+  }
+}
+
 }  // namespace
+
+std::string_view to_string(ObjectChange::Kind kind) {
+  switch (kind) {
+    case ObjectChange::Kind::kCreated:
+      return "created";
+    case ObjectChange::Kind::kChanged:
+      return "changed";
+    case ObjectChange::Kind::kDeleted:
+      return "deleted";
+  }
+  return "";
+}
 
 Result<std::vector<ObjectChange>> object_changes(const std::vector<store::PastVersion>& versions) {
   std::vector<ObjectChange> changes;
@@ -87,6 +135,28 @@ Result<std::vector<ObjectChange>> object_changes(const std::vector<store::PastVe
     previous = &version;
   }
   return changes;
+}
+
+std::vector<std::string> changed_fields(const Value& before, const Value& after, size_t most) {
+  std::vector<std::string> paths;
+  add_differences(before, after, "", most, paths);
+  return paths;
+}
+
+void hide_secret_values(Value& before, Value& after) {
+  const auto hide = [](Value* old_values, Value* new_values) {
+    if (new_values != nullptr) {
+      for (auto& [key, value] : new_values->as_object()) {
+        const Value* old_value = old_values == nullptr ? nullptr : old_values->find(key);
+        value = old_value == nullptr || *old_value == value ? "(hidden)" : "(hidden, changed)";
+      }
+    }
+    if (old_values == nullptr) return;
+    for (auto& entry : old_values->as_object()) entry.second = "(hidden)";
+  };
+  hide(member(before, {"data"}), member(after, {"data"}));
+  // kubectl and other tools copy the whole Secret into an annotation.
+  hide(member(before, {"metadata", "annotations"}), member(after, {"metadata", "annotations"}));
 }
 
 std::string readable_yaml(Value object) {
@@ -182,4 +252,4 @@ bool returns_by_itself(const Value& object) {
   });
 }
 
-}  // namespace trireme::recovery
+}  // namespace trireme::history

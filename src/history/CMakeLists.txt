@@ -1,0 +1,1 @@
+trireme_module(history SMALL DEPS trireme_apiserver trireme_backup)
