@@ -28,6 +28,7 @@ Housekeeper::Housekeeper(NodeServices& node, PodManager& pods, CsiVolumes& csi_v
       evictions_(node, pods, images_, std::move(on_pressure)) {
   images_.collect(node.clock->now());
   evictions_.check();
+  record_usage();
   thread_ = named_thread("housekeeper", [this](const std::stop_token& stop) { run(stop); });
 }
 
@@ -44,6 +45,7 @@ void Housekeeper::run(const std::stop_token& stop) {
       node_.allocator->update_shared_cpus();
     }
     share_burstable_cpu();
+    record_usage();
     if ((csi_volumes_.has_abandoned() || !csi_drivers_.empty()) && driver_calls_.waiting() == 0) {
       driver_calls_.post([this] {
         csi_volumes_.retry_unstaging();
@@ -54,6 +56,11 @@ void Housekeeper::run(const std::stop_token& stop) {
     if (round % kRoundsPerImageCollection == 0) images_.collect(clock.now());
     next_round = clock.monotonic() + kRound;
   }
+}
+
+void Housekeeper::record_usage() {
+  if (!node_.cgroups) return;
+  if (const auto usage = node_.cgroups->usage("/"); usage.ok()) node_.usage_history->record(node_.clock->now(), *usage);
 }
 
 /// The burstable pods together weigh as much as they request.

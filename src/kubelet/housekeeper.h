@@ -21,6 +21,7 @@ class Housekeeper {
 
  private:
   void run(const std::stop_token& stop);
+  void record_usage();
   void share_burstable_cpu();
 
   NodeServices& node_;

@@ -18,6 +18,7 @@
 #include "kubelet/images/image_manager.h"
 #include "kubelet/metrics.h"
 #include "kubelet/network_hooks.h"
+#include "kubelet/node/usage_history.h"
 #include "kubelet/options.h"
 #include "kubelet/pods/status_manager.h"
 #include "kubelet/pods/volume_manager.h"
@@ -80,6 +81,7 @@ struct NodeServices {
   client::Client* client = nullptr;                         ///< For runtime classes; null: there are none.
   cri::RuntimeFeatures features = {};
   std::shared_ptr<KubeletMetrics> metrics = std::make_shared<KubeletMetrics>();
+  std::shared_ptr<UsageHistory> usage_history = std::make_shared<UsageHistory>();
   // Null in tests that need none:
   Allocator* allocator = nullptr;
   ResourceClaims* claims = nullptr;

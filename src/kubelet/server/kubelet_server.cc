@@ -142,6 +142,7 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     if (path == "metrics/slis") return respond_generated(exchange, kMetricsType, health_.text());
     if (path == "metrics/probes") return respond_generated(exchange, kMetricsType, node_.probes.metrics_text());
     if (path == "metrics/resource") return respond_generated(exchange, kMetricsType, resource_metrics(node_, pods_));
+    if (path == "stats/history") return respond_generated(exchange, kJsonType, node_.usage_history->json());
     if (path != "stats/summary") return respond_text(exchange, 404, "404 page not found\n");
     const bool only_cpu_and_memory = net::Query(exchange.request().query()).flag("only_cpu_and_memory");
     respond_generated(exchange, kJsonType, stats_.summary(only_cpu_and_memory, stopped_.get_token()));
