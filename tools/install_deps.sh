@@ -22,7 +22,7 @@ SANITIZE=(clang libclang-rt-dev)
 PACKAGE=(debhelper dpkg-dev)
 BOOTED=(qemu-system-x86 qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 TEST=(clang-format clang-tidy python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server etcd-client mmdebstrap
-  systemd e2fsprogs shellcheck mypy strace zsh fish groff-base)
+  systemd e2fsprogs shellcheck mypy strace zsh fish groff-base chromium libnss3-tools)
 
 first_known() { # first_known PACKAGE... : the first that is installed or that apt knows
   local candidate
@@ -46,6 +46,8 @@ for group in "$@"; do
         boost=$(first_known "${BUILD_ANY[@]}") || true
       fi
       [ -z "$boost" ] || wanted+=("$boost")
+      # For the console. Node.js's own packages bring an npm, and conflict with Debian's.
+      command -v npm >/dev/null || wanted+=(nodejs npm)
       ;;
     run)
       wanted+=("${RUN[@]}")

@@ -19,6 +19,7 @@ mkdir "$folder/common-licenses"
 grep -ohE '/usr/share/common-licenses/[A-Za-z]+(-[0-9](\.[0-9])?)?' "$folder"/*_* | sort -u | while read -r text; do
   [ ! -f "$text" ] || cp "$text" "$folder/common-licenses/"
 done
+cp "$build/src/console/bundle.licences" "$folder/console"
 cat >"$folder/README" <<TEXT
 Trireme's own source is under the Apache License 2.0, and so are the API's types and descriptions, which come from
 Kubernetes (Copyright The Kubernetes Authors). The program contains code of these Debian source packages:
@@ -26,6 +27,7 @@ Kubernetes (Copyright The Kubernetes Authors). The program contains code of thes
 $sources
 
 Each has its copyright file here. "apt-get source NAME=VERSION" fetches its source.
+The file "console" has the licences of the web console's libraries.
 libnftnl is under the GPL, version 2 or later. If you pass the program on, the terms of the GPL, version 3, apply to it as
 a whole: pass on Trireme's source and the sources above with it.
 TEXT

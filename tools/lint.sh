@@ -2,12 +2,12 @@
 # Checks the format of all C++ files, and lints the files that were added after the commits below. Older files get no pass
 # of their own. Each linter prints one closing line: that it found nothing, failed, or was skipped and why.
 #
-#   tools/lint.sh BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy]...     BUILD_DIR holds the generated headers
+#   tools/lint.sh BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy|console]...     BUILD_DIR holds the generated headers
 set -euo pipefail
 cd "$(dirname "$0")/.."
 build=$1
 shift
-[ $# -gt 0 ] || set -- format ruff mypy shellcheck clang-tidy
+[ $# -gt 0 ] || set -- format ruff mypy shellcheck console clang-tidy
 sources_since=${TRIREME_LINT_SINCE:-46ec0ad2d8}
 others_since=${TRIREME_LINT_SINCE:-8c3618ad1a}
 formatter=14 # Each major version of clang-format has its own idea of the same style.
@@ -80,8 +80,16 @@ for linter in "$@"; do
       ;;
     mypy) lint mypy "$(added "$others_since" 'tools/*.py')" mypy --no-error-summary ;;
     shellcheck) lint shellcheck "$(new_shell_scripts)" shellcheck --external-sources ;;
+    console)
+      if [ -x console/node_modules/.bin/biome ]; then
+        verdict biome "nothing found in the console" npm run --silent --prefix console lint
+        verdict tsc "no type error in the console" npm run --silent --prefix console typecheck
+      else
+        echo "console: skipped, because its packages are not installed"
+      fi
+      ;;
     clang-tidy) lint clang-tidy "$(new_cpp_files)" tools/tidy.py "$build" ;;
-    *) echo "usage: $0 BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy]..." >&2; exit 2 ;;
+    *) echo "usage: $0 BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy|console]..." >&2; exit 2 ;;
   esac
 done
 exit "$failed"

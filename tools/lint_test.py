@@ -82,6 +82,16 @@ class Lint(unittest.TestCase):
         self.write("src/heavy.h", heavy)
         self.expect("clang-tidy", "performance-unnecessary-value-param")
 
+    def test_console_is_linted_and_type_checked(self) -> None:
+        (self.folder / "console/src").mkdir(parents=True)
+        for name in ("package.json", "biome.json", "tsconfig.json"):
+            shutil.copy(ROOT / "console" / name, self.folder / "console")
+        (self.folder / "console/node_modules").symlink_to(ROOT / "console/node_modules")
+        self.write("console/src/new.ts", 'export const size: number = "large";\n')
+        self.expect("console", "tsc: FAILED")
+        self.write("console/src/new.ts", "export const size: any = 1;\n")
+        self.expect("console", "biome: FAILED")
+
     def test_format_checks_every_file(self) -> None:
         self.write("src/old.h", "int  spaces;\n")
         self.expect("format", "clang-format-violations")

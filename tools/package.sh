@@ -57,6 +57,7 @@ if [ -z "$program" ]; then
   tools/install_deps.sh build "${cross[@]}" >&2
   tools/build.sh "$preset" portable >&2
   program=build/$preset/portable/trireme
+  [ -s "build/$preset/src/console/bundle" ] || { echo "A package needs the console: see build/$preset/src/console/bundle.log" >&2; exit 1; }
 fi
 
 commit_time=$(git log -1 --format=%ct 2>/dev/null || stat -c %Y CMakeLists.txt)
@@ -73,7 +74,7 @@ trap 'rm -rf "$work"' EXIT
 source=$work/trireme
 cp -r packaging "$source"
 mkdir "$source/docs" "$source/examples"
-cp docs/*.md "$source/docs/"
+cp docs/*.md docs/*.png docs/*.svg "$source/docs/"
 cp deploy/examples/* "$source/examples/"
 cp "$program" "$source/trireme"
 ${cross:+qemu-aarch64} "$program" manual "$source/share"

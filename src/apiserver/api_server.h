@@ -49,7 +49,9 @@ struct Options {
   /// In lower case: the headers in which an authenticating proxy names a user. They are never passed on.
   std::vector<std::string> identity_headers;
   std::vector<std::string> identity_header_prefixes;
-  std::string strict_transport_security;           ///< The value of that header; empty: none.
+  std::string strict_transport_security;  ///< The value of that header; empty: none.
+  /// Pages of pods, nodes and aggregated servers get an origin of their own in a browser, apart from the console's.
+  bool sandbox_foreign_pages = false;
   Duration max_token_lifetime = Duration::zero();  ///< Of service account tokens. 0: no limit.
   bool extend_pod_tokens = true;                   ///< Whether pods' tokens stay valid after they are due for renewal.
 

@@ -56,8 +56,11 @@ int token(const std::vector<std::string>& words);
 /// `trireme certs`: what certificates and keys there are, and their renewal.
 int certs(const std::vector<std::string>& words);
 
-/// `trireme why`: the cause of a pod's trouble, and its remedy. `trireme doctor`: the same of this machine. Both return
-/// 1 when they find trouble.
+/// `trireme console`: a login link for the web console.
+int console_command(const std::vector<std::string>& words);
+
+/// `trireme why`: the cause of an object's trouble, and its remedy. `trireme doctor`: the same of this machine. Both
+/// return 1 when they find trouble.
 int why(const std::vector<std::string>& words);
 int doctor(const std::vector<std::string>& words);
 

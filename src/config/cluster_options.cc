@@ -31,7 +31,8 @@ std::string default_node_name() {
 }
 
 /// By BuiltIn: the name, and k3s's.
-constexpr std::pair<std::string_view, std::string_view> kBuiltInNames[] = {{"dns", "coredns"},
+constexpr std::pair<std::string_view, std::string_view> kBuiltInNames[] = {{"console", "console"},
+                                                                           {"dns", "coredns"},
                                                                            {"ingress", "traefik"},
                                                                            {"load-balancer", "servicelb"},
                                                                            {"local-path", "local-storage"},
@@ -180,9 +181,10 @@ FlagSet node_flags(std::string usage, ClusterOptions& options) {
   flags.add(
       "dns-host", &options.dns_hosts,
       "NAME=ADDRESS or *.DOMAIN=ADDRESS: what pods get for this name; may be repeated; nodes follow their server");
-  flags.add("disable", &options.disabled,
-            "built-in add-ons that do not run: dns, ingress, load-balancer, local-path, metrics, network-policy, "
-            "overlay, proxy; nodes follow their server");
+  flags.add(
+      "disable", &options.disabled,
+      "built-in add-ons that do not run: console, dns, ingress, load-balancer, local-path, metrics, network-policy, "
+      "overlay, proxy; nodes follow their server");
   flags.add("ingress", &options.ingress, "serve Ingresses on this node, with nginx");
   flags.add("ingress-http-port", &options.ingress_http_port, "port of the ingress for HTTP");
   flags.add("ingress-https-port", &options.ingress_https_port, "port of the ingress for HTTPS");

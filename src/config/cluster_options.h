@@ -15,7 +15,17 @@
 namespace trireme::config {
 
 /// The add-ons that Trireme has built in, each of which --disable switches off.
-enum class BuiltIn : uint8_t { kDns, kIngress, kLoadBalancer, kLocalPath, kMetrics, kNetworkPolicy, kOverlay, kProxy };
+enum class BuiltIn : uint8_t {
+  kConsole,
+  kDns,
+  kIngress,
+  kLoadBalancer,
+  kLocalPath,
+  kMetrics,
+  kNetworkPolicy,
+  kOverlay,
+  kProxy
+};
 
 inline constexpr const char* kUsualCniConfigFolder = "/etc/cni/net.d";
 /// The image that the program carries (src/node/pause). Its host cannot exist, so it is never pulled.
@@ -103,6 +113,7 @@ struct ClusterOptions : DataFolder {
   std::string log_format = "text";
   std::vector<std::string> config_files;
 
+  std::string scheduled_snapshot_folder() const { return snapshot_dir.empty() ? snapshot_folder() : snapshot_dir; }
   std::vector<std::string> node_addresses() const;
   bool runs(BuiltIn part) const;
   /// Whether this installation uses the machine's usual places for CNI and containerd, where add-ons look for them. One

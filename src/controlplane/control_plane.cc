@@ -27,6 +27,7 @@
 #include "controlplane/open_store.h"
 #include "controlplane/security_digests.h"
 #include "controlplane/served_api.h"
+#include "controlplane/server_facts.h"
 #include "controlplane/standby_source.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
@@ -82,6 +83,10 @@ class InProcessControlPlane final : public ControlPlane {
       TRY(settings.level.apply_runtime_config({"metrics.k8s.io/v1beta1=false"}));
     api::Level::log_fixed_gates(options_.feature_gates);
     settings.service_cidr = options_.service_cidr;
+    if (options_.runs(config::BuiltIn::kConsole)) {
+      settings.console = {shares_store() ? "" : options_.database_file(),
+                          [this, store = settings.store] { return server_facts(options_, *store, clock_->now()); }};
+    }
     if (shares_store()) {
       TRY_ASSIGN(security_, security_digests(options_));
     }
@@ -221,7 +226,7 @@ class InProcessControlPlane final : public ControlPlane {
         folder, open, [this](const std::string& url) { return announce_standby(url); }, clock_);
     TRY(standbys_->check_not_replaced());
     TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, options_.security.encryption_config));
-    const std::string snapshots = options_.snapshot_dir.empty() ? folder.snapshot_folder() : options_.snapshot_dir;
+    const std::string snapshots = options_.scheduled_snapshot_folder();
     TRY_ASSIGN(snapshots_, backup::SnapshotSchedule::create({snapshots, options_.snapshot_schedule,
                                                              options_.snapshot_retention, options_.snapshot_command},
                                                             folder, std::move(open), clock_));

@@ -25,6 +25,7 @@
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "console/console.h"
 #include "controlplane/security.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -208,6 +209,7 @@ Status ServedApi::set_authentication(apiserver::Options& options) {
   if (settings_.bootstrap_tokens) {
     all.push_back(std::make_shared<apiserver::authn::BootstrapTokenAuthenticator>(caches_, clock_));
   }
+  if (settings_.console) all.push_back(sessions_ = std::make_shared<console::Sessions>(settings_.tokens.keys, clock_));
   const size_t local = all.size();
   const config::SecurityOptions& security = settings_.security;
   TRY_ASSIGN(auto configuration, authentication_of(security));
@@ -302,7 +304,9 @@ Status ServedApi::create_server(uint16_t port) {
     const std::lock_guard lock(credentials_mutex_);
     return settings_.credentials.front_proxy_client;
   };
-  TRY_ASSIGN(api_, apiserver::ApiServer::create(std::move(options)));
+  options.sandbox_foreign_pages = settings_.console.has_value();
+  TRY_ASSIGN(api_, apiserver::ApiServer::create(options));
+  if (settings_.console) add_console(options);
   const auto legacy = apiserver::legacy::make_handler(*api_);
   api_->add_path("/api/v1beta1", legacy, /*authorize=*/false);
   api_->add_path("/api/v1beta2", legacy, /*authorize=*/false);
@@ -314,6 +318,19 @@ Status ServedApi::create_server(uint16_t port) {
   api_->add_metrics(apiserver::authn::print_key_fetch_metrics);
   add_checks();
   return {};
+}
+
+void ServedApi::add_console(const apiserver::Options& server) {
+  console::Options options{.clock = clock_,
+                           .store = settings_.store,
+                           .sessions = sessions_,
+                           .certificates = client_certificates_,
+                           .describe_server = settings_.console->describe_server,
+                           .allows_anonymous = server.anonymous && server.anonymous_paths.empty(),
+                           .strict_transport_security = server.strict_transport_security};
+  if (const std::string& file = settings_.console->database_file; !file.empty())
+    options.past.emplace(file, [this] { return &layers_->keys(); });
+  console::add_console(*api_, std::move(options));
 }
 
 void ServedApi::add_checks() {

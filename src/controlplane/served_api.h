@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -19,6 +20,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/security_options.h"
+#include "console/sessions.h"
 #include "controlplane/store_layers.h"
 #include "net/server.h"
 #include "net/tls.h"
@@ -36,6 +38,11 @@ struct ApiCredentials {
   std::string kubelet_authority_pem;        ///< Of the kubelets' serving certificates.
   net::CertifiedKey kubelet_client;         ///< By which kubelets know this server.
   net::CertifiedKey front_proxy_client;     ///< By which extension API servers know it.
+};
+
+struct ConsoleSettings {
+  std::string database_file;  ///< Of the embedded store; empty with etcd.
+  std::function<api::Value()> describe_server;
 };
 
 /// How an API server is set up: `trireme up` fills this from its data folder, kube-apiserver from upstream's flags.
@@ -60,6 +67,7 @@ struct ApiSettings {
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
   config::SecurityOptions security;
+  std::optional<ConsoleSettings> console;  ///< Absent: the console is not served.
 
   api::Level level;
   std::string service_cidr = "10.96.0.0/16";
@@ -101,6 +109,7 @@ class ServedApi {
   Result<std::shared_ptr<apiserver::authz::Authorizer>> authorizer();
   Result<std::unique_ptr<net::Transport>> connect_to_kubelet(const std::string& base_url);
   bool write_defaults(const std::stop_token& stop);
+  void add_console(const apiserver::Options& server);
   void add_checks();
   void run_background(const std::stop_token& stop);
   void reencode(const std::stop_token& stop);
@@ -118,6 +127,7 @@ class ServedApi {
   std::unique_ptr<StoreLayers> layers_;
   std::unique_ptr<StoreLayers> event_layers_;                              ///< Null without an event store.
   std::shared_ptr<apiserver::authn::RequestHeaderAuthenticator> proxies_;  ///< Null without an authenticating proxy.
+  std::shared_ptr<console::Sessions> sessions_;                            ///< Null without the console.
   bool asks_others_ = false;  ///< Authentication, authorization or audit may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;
   std::unique_ptr<apiserver::ApiServer> api_;

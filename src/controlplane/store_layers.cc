@@ -69,6 +69,8 @@ Result<std::unique_ptr<StoreLayers>> StoreLayers::create(std::shared_ptr<store::
   return layers;
 }
 
+const encryption::Keyring& StoreLayers::keys() const { return encrypted_->keys(); }
+
 void StoreLayers::add_to(apiserver::ApiServer& api) const {
   if (encrypts_) api.add_readiness_check("kms-providers", [store = encrypted_] { return store->check(); });
   // The check that fails in upstream's server, whose informers cannot list such a resource.

@@ -15,7 +15,8 @@ class SpaceLedger;
 }
 namespace trireme::apiserver::encryption {
 class EncryptedStore;
-}
+class Keyring;
+}  // namespace trireme::apiserver::encryption
 
 namespace trireme::controlplane {
 
@@ -47,6 +48,7 @@ class StoreLayers {
 
   /// The store as the API server uses it.
   const std::shared_ptr<store::Store>& top() const { return top_; }
+  const apiserver::encryption::Keyring& keys() const;
   /// Adds the layers' checks and metrics. /readyz fails while the store has an object that no key decrypts.
   void add_to(apiserver::ApiServer& api) const;
   /// Rewrites the objects that are not under the first key, drops their old versions, and logs the outcome.

@@ -29,7 +29,7 @@ void add_server(StatusReport& report, const config::ClusterOptions& options, con
            start.etcd.empty() ? fmt::format("embedded, {:.1f} MB",
                                             static_cast<double>(linux::tree_usage(options.store_folder()).bytes) / 1e6)
                               : "etcd");
-  const std::string folder = options.snapshot_dir.empty() ? options.snapshot_folder() : options.snapshot_dir;
+  const std::string folder = options.scheduled_snapshot_folder();
   const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
   if (!snapshots.empty()) report.facts["machine"]["lastSnapshot"] = snapshots.front().info.created.to_string();
   add_line(report, "Last snapshot", snapshots.empty() ? "none yet" : snapshots.front().info.created.to_string());

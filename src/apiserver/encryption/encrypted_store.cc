@@ -111,6 +111,8 @@ Result<std::unique_ptr<store::Watch>> EncryptedStore::watch(std::string_view sta
   return inner_->watch(start, end, after, std::make_shared<Sink>(std::move(sink), decrypter_));
 }
 
+const Keyring& EncryptedStore::keys() const { return decrypter_->keys; }
+
 Status EncryptedStore::check() const {
   for (const Scope& scope : decrypter_->keys.scopes()) {
     for (const Key& key : scope.keys) {

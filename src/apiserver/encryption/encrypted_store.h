@@ -15,6 +15,7 @@ class EncryptedStore final : public store::ForwardingStore {
  public:
   EncryptedStore(std::shared_ptr<store::Store> inner, Keyring keys);
 
+  const Keyring& keys() const;
   /// Fails while a KMS plugin is not healthy.
   Status check() const;
   /// Fails while the store has a value that this server has met and cannot decrypt.

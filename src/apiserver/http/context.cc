@@ -12,6 +12,7 @@
 #include "apiserver/http/compression.h"
 #include "apiserver/http/metrics.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "net/own_body.h"
 
 namespace trireme::apiserver {
@@ -20,6 +21,15 @@ namespace {
 
 constexpr size_t kMaxAuditId = 256;
 constexpr int kDeepestIndentation = 32;  ///< Or the spaces of a deep object would be hundreds of times its size.
+
+constexpr const char* kSandbox = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts";
+
+/// Whether `kubectl proxy` on the browser's machine has forwarded the request. The page's origin is then that proxy's,
+/// where the console stores no login. A browser cannot set these headers when it navigates.
+bool is_from_local_proxy(const net::Request& request) {
+  const std::string_view client = split(request.headers.get("X-Forwarded-For"), ',').front();
+  return (client == "127.0.0.1" || client == "::1") && request.headers.get("X-Forwarded-Proto") != "https";
+}
 
 }  // namespace
 
@@ -168,6 +178,10 @@ void RequestContext::respond_object(int code, const api::TypeInfo& type, const v
 net::Headers RequestContext::begin(int code, net::Headers headers) {
   observe(code);
   if (audit) audit->start(code, annotations);
+  if (sandbox_foreign_pages && !is_from_local_proxy(request())) {
+    headers.add("Content-Security-Policy", kSandbox);
+    headers.remove("Service-Worker-Allowed");
+  }
   return common_headers("", std::move(headers));
 }
 

@@ -61,6 +61,8 @@ class RequestContext {
   size_t max_values = 0;
   /// Sent as a header, unless it is empty. Lives as long as the server.
   std::string_view strict_transport_security;
+  /// See Options::sandbox_foreign_pages. Applies to `begin`.
+  bool sandbox_foreign_pages = false;
 
   /// Sent as headers; empty without priority and fairness.
   std::string flow_schema_uid;

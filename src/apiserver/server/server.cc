@@ -130,6 +130,7 @@ std::shared_ptr<RequestContext> Server::make_context(std::shared_ptr<net::Exchan
   context->query = Query(request.query());
   context->max_values = options_.max_body_values;
   context->strict_transport_security = options_.strict_transport_security;
+  context->sandbox_foreign_pages = options_.sandbox_foreign_pages;
   context->accepted.pretty = context->query.has("pretty") ? context->query.flag("pretty")
                                                           : is_read_by_people(request.headers.get("User-Agent"));
   auto info = parse_request_info(request.method, request.path(), context->query);

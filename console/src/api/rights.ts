@@ -1,0 +1,33 @@
+import { useLoad } from "../lib/hooks";
+import { request } from "./client";
+
+interface RulesReview {
+  status: { incomplete: boolean; resourceRules?: { verbs: string[]; apiGroups?: string[]; resources?: string[] }[] };
+}
+
+/** `resource` may have a subresource: "pods/exec". */
+export type Rights = (verb: string, group: string, resource: string) => boolean;
+
+/**
+ * What the user may do in a namespace, to leave out what would only be refused. The server still decides, so in doubt
+ * the answer is yes. Undefined while it is being asked.
+ */
+export function useRights(namespace: string): Rights | undefined {
+  const { data, error } = useLoad(namespace, (signal) =>
+    request<RulesReview>("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", {
+      method: "POST",
+      body: { spec: { namespace: namespace || "default" } },
+      signal,
+    }),
+  );
+  if (error || data?.status.incomplete) return () => true;
+  if (!data) return undefined;
+  const has = (list: string[] = [], ...wanted: string[]) => list.some((each) => each === "*" || wanted.includes(each));
+  return (verb, group, resource) =>
+    (data.status.resourceRules ?? []).some(
+      (rule) =>
+        has(rule.verbs, verb) &&
+        has(rule.apiGroups, group) &&
+        has(rule.resources, resource, `*/${resource.split("/")[1]}`),
+    );
+}

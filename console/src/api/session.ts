@@ -1,0 +1,131 @@
+import { place } from "../lib/router";
+import { Store, useStore } from "../lib/store";
+import { asApiError, connected, pause, refusals, request, send, token } from "./client";
+import { loadKinds } from "./kinds";
+
+export interface User {
+  name: string;
+  /** The namespace to show to a user who may not list namespaces; empty for all others. */
+  home: string;
+}
+
+type Session = { state: "starting" } | { state: "out"; message: string } | { state: "in"; user: User };
+
+export const session = new Store<Session>({ state: "starting" });
+
+interface Saved {
+  token: string;
+  home: string;
+}
+
+// Without TLS the origin is that of `kubectl proxy`, where pods' pages are not sandboxed. Nothing is saved there.
+const isPrivate = location.protocol === "https:";
+const otherTabs = isPrivate ? new BroadcastChannel("trireme-login") : undefined;
+
+function saved(): Saved | undefined {
+  return isPrivate ? (JSON.parse(sessionStorage.getItem("login") ?? "null") ?? undefined) : undefined;
+}
+
+function end(message: string): void {
+  sessionStorage.removeItem("login");
+  token.set("");
+  session.set({ state: "out", message });
+}
+
+/** Empty if the server does not know the caller. */
+async function userName(): Promise<string> {
+  const body = { apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" };
+  try {
+    const review = await request<{ status: { userInfo: { username: string } } }>(
+      "/apis/authentication.k8s.io/v1/selfsubjectreviews",
+      { method: "POST", body },
+    );
+    return review.status.userInfo.username;
+  } catch (thrown) {
+    if (asApiError(thrown).isTemporary) throw thrown;
+    return "";
+  }
+}
+
+/** False if the server does not accept the token. */
+export async function logIn(login: Saved): Promise<boolean> {
+  token.set(login.token);
+  const name = await userName();
+  if (!name) return false;
+  const listsNamespaces = send("/api/v1/namespaces", { query: { limit: 1 } }).then(
+    () => true,
+    (thrown) => asApiError(thrown).code !== 403,
+  );
+  await loadKinds();
+  const ownNamespace = /^system:serviceaccount:([^:]+):/.exec(name)?.[1];
+  const home = (await listsNamespaces) ? "" : login.home || ownNamespace || "default";
+  if (isPrivate && login.token) sessionStorage.setItem("login", JSON.stringify(login));
+  session.set({ state: "in", user: { name, home } });
+  return true;
+}
+
+export function logOut(): void {
+  otherTabs?.postMessage({ loggedOut: token.value });
+  end("");
+}
+
+/** The login is kept for each tab, so a link that opens a new tab asks the others for theirs. */
+async function fromOtherTab(): Promise<Saved | undefined> {
+  if (!otherTabs) return undefined;
+  const answer = new Promise<Saved | undefined>((resolve) => {
+    otherTabs.addEventListener("message", ({ data }) => data.login && resolve(data.login), { once: true });
+  });
+  otherTabs.postMessage({ wantsLogin: true });
+  return Promise.race([answer, pause(200).then(() => undefined)]);
+}
+
+async function begin(): Promise<void> {
+  const link = new URLSearchParams(location.hash.slice(1));
+  const ticket = link.get("ticket");
+  if (ticket) history.replaceState(null, "", location.pathname + location.search);
+  session.set({ state: "starting" });
+  token.set("");
+  try {
+    let login: Saved | undefined;
+    if (ticket) {
+      const answer = await request<{ token: string }>("/console/api/login", { method: "POST", body: { ticket } });
+      login = { token: answer.token, home: link.get("ns") ?? "" };
+    }
+    login ??= saved() ?? (await fromOtherTab());
+    if (!(await logIn(login ?? { token: "", home: "" }))) end(login ? "Your login has expired." : "");
+  } catch (thrown) {
+    session.set({ state: "out", message: asApiError(thrown).message });
+  }
+}
+
+export function startSession(): void {
+  addEventListener("hashchange", () => location.hash.includes("ticket=") && begin());
+  otherTabs?.addEventListener("message", ({ data }) => {
+    if (session.value.state !== "in") return;
+    if (data.wantsLogin && saved()) otherTabs.postMessage({ login: saved() });
+    if (data.loggedOut === token.value) end("");
+  });
+
+  // A kubelet or an aggregated server may answer 401, too. Only the API server's own answer ends the login.
+  let checking = false;
+  refusals.subscribe(async () => {
+    if (checking || session.value.state !== "in") return;
+    checking = true;
+    if ((await userName().catch(() => undefined)) === "") end("Your login has expired.");
+    checking = false;
+  });
+  connected.subscribe(async () => {
+    while (!connected.value) await pause(1000).then(() => send("/version").catch(() => {}));
+  });
+  void begin();
+}
+
+/** In the URL it overrides a user's home namespace. */
+export const ALL_NAMESPACES = "*";
+
+/** The namespace that the screens show; empty for all. */
+export function useNamespace(): string {
+  const current = useStore(session);
+  const chosen = useStore(place).query.get("ns") ?? (current.state === "in" ? current.user.home : "");
+  return chosen === ALL_NAMESPACES ? "" : chosen;
+}

@@ -1,0 +1,46 @@
+import { ApiError, request } from "../api/client";
+import type { ObjectName } from "../api/types";
+import { useLoad } from "../lib/hooks";
+import { Confirm } from "./Confirm";
+import { Await } from "./States";
+
+interface Outcome {
+  notes: string[];
+  complete: boolean;
+}
+
+function undelete({ resource, namespace, name }: ObjectName, dryRun: boolean): Promise<Outcome> {
+  const query = { resource, namespace, name, dryRun: String(dryRun) };
+  return request("/console/api/undelete", { method: "POST", query, body: {} });
+}
+
+export function UndeleteDialog({ name, onClose }: { name: ObjectName; onClose: () => void }) {
+  const trial = useLoad("", () => undelete(name, true));
+  const run = async () => {
+    const { notes, complete } = await undelete(name, false);
+    if (!complete) throw new ApiError(400, notes.join("\n"));
+  };
+  return (
+    <Confirm
+      title={`Undelete ${name.name}?`}
+      action="Undelete"
+      run={trial.data?.notes.length ? run : undefined}
+      onClose={onClose}
+    >
+      <Await value={trial}>
+        {({ notes }) =>
+          notes.length === 0 ? (
+            <p>An object of this name exists again, and is never overwritten.</p>
+          ) : (
+            <>
+              <p>
+                The last version is created as a new object. Data in volumes returns only if the volume was retained.
+              </p>
+              <pre class="notes">{notes.join("\n")}</pre>
+            </>
+          )
+        }
+      </Await>
+    </Confirm>
+  );
+}

@@ -1,0 +1,30 @@
+import type { ComponentChildren } from "preact";
+import type { Explanation } from "../api/types";
+import { objectHref } from "../lib/router";
+
+const TONES = { healthy: "good", unknown: "plain", progressing: "warn", trouble: "bad" } as const;
+
+/** Shows what the server has put between backticks as code. */
+function WithCode({ text }: { text: string }) {
+  return <>{text.split("`").map((part, index) => (index % 2 ? <code key={part}>{part}</code> : part))}</>;
+}
+
+export function Why({ explanation, heading }: { explanation: Explanation; heading?: ComponentChildren }) {
+  const { health, cause, remedy, culprit } = explanation;
+  // The server states the trouble first. After a colon it quotes a message, which may be long.
+  const colon = health === "healthy" ? -1 : cause.indexOf(": ");
+  return (
+    <div class={`why ${TONES[health]}`} data-health={health}>
+      {heading}
+      <p class="cause">
+        {colon < 0 ? cause : cause.slice(0, colon + 2)}
+        {colon >= 0 && <span class="muted">{cause.slice(colon + 2)}</span>}
+      </p>
+      {(remedy || culprit) && (
+        <p class="remedy">
+          <WithCode text={remedy} /> {culprit && <a href={objectHref(culprit)}>Open the {culprit.kind}</a>}
+        </p>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,32 @@
+import { useLayoutEffect, useState } from "preact/hooks";
+
+/** A value that components follow with `useStore`. */
+export class Store<T> {
+  readonly #listeners = new Set<() => void>();
+  #value: T;
+
+  constructor(value: T) {
+    this.#value = value;
+  }
+
+  get value(): T {
+    return this.#value;
+  }
+
+  set(value: T): void {
+    if (Object.is(value, this.#value)) return;
+    this.#value = value;
+    for (const listener of this.#listeners) listener();
+  }
+
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+}
+
+export function useStore<T>(store: Store<T>): T {
+  const [, show] = useState(store.value);
+  useLayoutEffect(() => store.subscribe(() => show(store.value)), [store]);
+  return store.value;
+}

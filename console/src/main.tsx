@@ -1,0 +1,43 @@
+import "./styles/base.css";
+import "./styles/shell.css";
+import "./styles/screens.css";
+import { render } from "preact";
+import { session, startSession } from "./api/session";
+import { Shell } from "./components/Shell";
+import { Loading } from "./components/States";
+import { place, startRouter } from "./lib/router";
+import { useStore } from "./lib/store";
+import { Kinds } from "./screens/Kinds";
+import { List } from "./screens/List";
+import { Login } from "./screens/Login";
+import { Overview } from "./screens/Overview";
+import { ObjectPage } from "./screens/object/ObjectPage";
+import { TimelinePage } from "./screens/Timeline";
+
+function Screen() {
+  const [screen = "", resource = "", namespace = "", name = "", tab = "summary"] = useStore(place).path;
+  if (screen === "") return <Overview />;
+  if (screen === "timeline") return <TimelinePage />;
+  if (screen === "kinds") return <Kinds />;
+  if (screen === "list") return <List key={resource} resource={resource} />;
+  if (screen === "object" && name) {
+    const object = { resource, namespace: namespace === "-" ? "" : namespace, name };
+    return <ObjectPage key={`${resource}/${namespace}/${name}`} name={object} tab={tab} />;
+  }
+  return <h1>The console has no such page</h1>;
+}
+
+function App() {
+  const current = useStore(session);
+  if (current.state === "starting") return <Loading />;
+  if (current.state === "out") return <Login message={current.message} />;
+  return (
+    <Shell user={current.user}>
+      <Screen />
+    </Shell>
+  );
+}
+
+startRouter();
+startSession();
+render(<App />, document.body);

@@ -1,0 +1,67 @@
+import { useState } from "preact/hooks";
+import { request } from "../api/client";
+import { findKind } from "../api/kinds";
+import { asRevert, loadManifest } from "../api/manifest";
+import { Diff } from "../components/Diff";
+import { ReplaceDialog } from "../components/ReplaceDialog";
+import { Await } from "../components/States";
+import { UndeleteDialog } from "../components/UndeleteDialog";
+import { useLoad } from "../lib/hooks";
+import type { Change } from "./Timeline";
+
+interface Versions {
+  before: string;
+  after: string;
+  /** The version in which the object was stored. */
+  apiVersion: string;
+  /** A Secret's values are replaced by marks. */
+  hidden: boolean;
+}
+
+export function ChangeDetails({ change: { object, revision, change } }: { change: Change }) {
+  const [reveal, setReveal] = useState(false);
+  const [confirming, setConfirming] = useState(false);
+  const { resource, namespace, name } = object;
+  const query = { resource, namespace, name, revision, reveal: String(reveal) };
+  const versions = useLoad(String(reveal), (signal) => request<Versions>("/console/api/change", { query, signal }));
+  const close = () => setConfirming(false);
+
+  const prepareRevert = async ({ before, apiVersion }: Versions) => {
+    const kind = { ...(await findKind(resource)), apiVersion };
+    const base = await loadManifest(kind, object);
+    return { kind, name: object, base, text: asRevert(kind, before, base) };
+  };
+
+  return (
+    <div class="details">
+      <Await value={versions}>
+        {(found) => (
+          <>
+            <Diff before={found.before} after={found.after} />
+            <div class="buttons">
+              {found.hidden && (
+                <button type="button" onClick={() => setReveal(true)}>
+                  Show values
+                </button>
+              )}
+              {(change === "deleted" || (change === "changed" && !found.hidden)) && (
+                <button type="button" onClick={() => setConfirming(true)}>
+                  {change === "deleted" ? "Undelete" : "Revert"}
+                </button>
+              )}
+            </div>
+            {confirming && change === "deleted" && <UndeleteDialog name={object} onClose={close} />}
+            {confirming && change === "changed" && (
+              <ReplaceDialog
+                title={`Return ${name} to its state before this change?`}
+                action="Revert"
+                prepare={() => prepareRevert(found)}
+                onClose={close}
+              />
+            )}
+          </>
+        )}
+      </Await>
+    </div>
+  );
+}

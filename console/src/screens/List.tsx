@@ -1,0 +1,131 @@
+import { useMemo } from "preact/hooks";
+import { withQuery } from "../api/client";
+import { type Kind, pathOf, pluralOf, useKind } from "../api/kinds";
+import { useNamespace } from "../api/session";
+import { LAST_SEEN, LiveTable, type Row, sortRows } from "../api/table";
+import type { Column } from "../api/types";
+import { SearchField } from "../components/SearchField";
+import { Await, Empty, Failure, Loading } from "../components/States";
+import { useKeyed, useTask, useTitle } from "../lib/hooks";
+import { useParameter } from "../lib/router";
+import { useStore } from "../lib/store";
+import { Rows, type ShownColumn } from "./Rows";
+
+/** The columns whose values the status filter offers, by preference. */
+const STATUS_COLUMNS = ["Status", "Phase", "Type"];
+
+function shownColumns(columns: Column[], withNamespace: boolean, wide: boolean): ShownColumn[] {
+  const shown = columns.flatMap(({ name, priority, format, description }, index): ShownColumn[] => {
+    if (priority > 0 && !wide) return [];
+    const isAge = name === "Age" || name === LAST_SEEN;
+    return [
+      {
+        name,
+        description,
+        isName: format === "name",
+        isAge,
+        value: isAge ? (row) => -row.time : (row) => row.cells[index] ?? "",
+      },
+    ];
+  });
+  if (withNamespace)
+    shown.splice(shown.at(-1)?.isAge ? -1 : shown.length, 0, { name: "Namespace", value: (row) => row.namespace });
+  return shown;
+}
+
+function matches(row: Row, words: RegExp[]): boolean {
+  return words.every((word) => word.test(row.key) || row.cells.some((cell) => word.test(cell)));
+}
+
+function KindList({ kind }: { kind: Kind }) {
+  const chosen = useNamespace();
+  const namespace = kind.namespaced ? chosen : "";
+  const [search] = useParameter("q");
+  const [labels, setLabels] = useParameter("labels");
+  const [status, setStatus] = useParameter("status");
+  const [chosenSort, setSort] = useParameter("sort");
+  const sort = chosenSort || LAST_SEEN;
+  const [wide, setWide] = useParameter("wide");
+  const title = pluralOf(kind);
+  useTitle(title);
+
+  const path = withQuery(pathOf(kind, namespace), { labelSelector: labels });
+  const table = useKeyed(path, () => new LiveTable(path));
+  useTask(path, (signal) => table.run(kind.verbs.includes("watch"), signal));
+  const { columns, rows, missing, error } = useStore(table);
+
+  const withNamespace = kind.namespaced && !namespace;
+  const shown = useMemo(() => shownColumns(columns, withNamespace, wide !== ""), [columns, withNamespace, wide]);
+  const statusAt =
+    STATUS_COLUMNS.map((name) => columns.findIndex((each) => each.name === name)).find((at) => at >= 0) ?? -1;
+  const statuses = useMemo(
+    () => [...new Set([status, ...rows.map((row) => row.cells[statusAt] ?? "")])].filter(Boolean).sort(),
+    [rows, statusAt, status],
+  );
+  const visible = useMemo(() => {
+    const words = search
+      .split(/\s+/)
+      .filter(Boolean)
+      .map((word) => new RegExp(word.replace(/\W/g, "\\$&"), "i"));
+    const found =
+      words.length || status
+        ? rows.filter((row) => (!status || row.cells[statusAt] === status) && matches(row, words))
+        : rows;
+    const column = shown.find((each) => each.name === sort.replace(/^-/, ""));
+    return column ? sortRows(found, column.value, sort.startsWith("-")) : found;
+  }, [rows, search, status, statusAt, shown, sort]);
+
+  const number = (value: number) => value.toLocaleString("en");
+  const total = rows.length + (missing ?? 0);
+  const body = () => {
+    if (error && rows.length === 0) return <Failure error={error} />;
+    if (missing === undefined) return <Loading />;
+    if (visible.length > 0) return <Rows kind={kind} columns={shown} rows={visible} sort={sort} onSort={setSort} />;
+    if (search || labels || status) return <Empty title={`No ${title} match`}>Change the search or the filters.</Empty>;
+    return (
+      <Empty title={`No ${title}${namespace && ` in namespace ${namespace}`}`}>New ones appear here at once.</Empty>
+    );
+  };
+  return (
+    <>
+      <h1>
+        {title}{" "}
+        {missing !== undefined && (
+          <span class="muted" role="status">
+            {visible.length === total ? number(total) : `${number(visible.length)} of ${number(total)}`}
+            {missing > 0 && ", loading…"}
+          </span>
+        )}
+      </h1>
+      <div class="toolbar">
+        <SearchField hint="Search" />
+        <input
+          key={labels}
+          aria-label="Label selector"
+          placeholder="Labels: app=web"
+          defaultValue={labels}
+          onChange={(event) => setLabels(event.currentTarget.value.trim())}
+        />
+        {statusAt >= 0 && (
+          <select aria-label="Filter" value={status} onChange={(event) => setStatus(event.currentTarget.value)}>
+            <option value="">Any {columns[statusAt]?.name.toLowerCase()}</option>
+            {statuses.map((each) => (
+              <option key={each}>{each}</option>
+            ))}
+          </select>
+        )}
+        {columns.some((each) => each.priority > 0) && (
+          <label>
+            <input type="checkbox" checked={wide !== ""} onChange={() => setWide(wide ? "" : "1")} /> All columns
+          </label>
+        )}
+      </div>
+      {error && rows.length > 0 && <p class="failure">This list is no longer updated: {error.message}</p>}
+      {body()}
+    </>
+  );
+}
+
+export function List({ resource }: { resource: string }) {
+  return <Await value={useKind(resource)}>{(kind) => <KindList kind={kind} />}</Await>;
+}

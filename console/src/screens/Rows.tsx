@@ -1,0 +1,104 @@
+import { useRef } from "preact/hooks";
+import type { Kind } from "../api/kinds";
+import type { Row } from "../api/table";
+import { Age, Status } from "../components/States";
+import { toneOf } from "../lib/format";
+import { objectHref } from "../lib/router";
+import { useVisibleRows } from "../lib/virtual";
+
+export interface ShownColumn {
+  name: string;
+  description?: string;
+  isName?: boolean;
+  isAge?: boolean;
+  /** What is shown and sorted by. */
+  value: (row: Row) => string | number;
+}
+
+interface Props {
+  kind: Kind;
+  columns: ShownColumn[];
+  rows: Row[];
+  /** A column's name, with "-" before it for descending order. */
+  sort: string;
+  onSort: (sort: string) => void;
+}
+
+/** As in the style sheet. */
+const ROW_HEIGHT = 36;
+const ROWS_MEASURED = 300;
+/** Widths are in the unit ch, the width of a zero. */
+const LETTER_WIDTH = 0.88;
+const CELL_SPACE = 5;
+const WIDEST_COLUMN = 56;
+const STEPS: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1 };
+
+function Cell({ column, row }: { column: ShownColumn; row: Row }) {
+  if (column.isAge) return <Age time={row.time} />;
+  const text = String(column.value(row));
+  const hasTone = /^(Status|Phase)$/.test(column.name) || (column.name === "Type" && text === "Warning");
+  if (text && hasTone) return <Status tone={toneOf(text)}>{text}</Status>;
+  return <span class={column.name === "Ready" && toneOf(text) !== "good" ? "unready" : undefined}>{text}</span>;
+}
+
+/** A table that renders only the rows in view. Its columns have fixed widths, so that scrolling does not move them. */
+export function Rows({ kind, columns, rows, sort, onSort }: Props) {
+  const scroller = useRef<HTMLDivElement>(null);
+  const { first, end, above, below } = useVisibleRows(scroller, rows.length, ROW_HEIGHT);
+  const sample = rows.slice(0, ROWS_MEASURED);
+  const widths = columns.map(({ name, isAge, value }) => {
+    const longest = isAge ? 4 : Math.max(...sample.map((row) => String(value(row)).length));
+    return Math.min(WIDEST_COLUMN, Math.max(name.length, longest) * LETTER_WIDTH + CELL_SPACE);
+  });
+  const linked =
+    columns.find((column) => column.isName) ?? columns.find((column) => column.name === "Reason") ?? columns[0];
+
+  const moveFocus = (event: KeyboardEvent) => {
+    const row = event.target instanceof Element ? event.target.closest("tr") : null;
+    const step = STEPS[event.key];
+    if (!row || !step) return;
+    event.preventDefault();
+    (step > 0 ? row.nextElementSibling : row.previousElementSibling)?.querySelector("a")?.focus();
+  };
+
+  return (
+    <div class="rows card" ref={scroller}>
+      <table aria-rowcount={rows.length + 1} style={{ minWidth: `${widths.reduce((a, b) => a + b, 0)}ch` }}>
+        <thead>
+          <tr>
+            {columns.map(({ name, description }, index) => (
+              <th
+                key={name}
+                style={{ width: `${widths[index]}ch` }}
+                aria-sort={sort === name ? "ascending" : sort === `-${name}` ? "descending" : undefined}
+              >
+                <button type="button" title={description} onClick={() => onSort(sort === name ? `-${name}` : name)}>
+                  {name}
+                </button>
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody onKeyDown={moveFocus}>
+          <tr style={{ height: above }} />
+          {rows.slice(first, end).map((row, index) => (
+            <tr key={row.key} aria-rowindex={first + index + 2}>
+              {columns.map((column) => (
+                <td key={column.name} title={column.isAge ? undefined : String(column.value(row))}>
+                  {column === linked ? (
+                    <a href={objectHref({ resource: kind.id, namespace: row.namespace, name: row.name })}>
+                      <Cell column={column} row={row} />
+                    </a>
+                  ) : (
+                    <Cell column={column} row={row} />
+                  )}
+                </td>
+              ))}
+            </tr>
+          ))}
+          <tr style={{ height: below }} />
+        </tbody>
+      </table>
+    </div>
+  );
+}

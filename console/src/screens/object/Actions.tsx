@@ -1,0 +1,38 @@
+import type { FunctionComponent } from "preact";
+import { useState } from "preact/hooks";
+import type { Rights } from "../../api/rights";
+import type { KubeNode } from "../../api/types";
+import { Delete } from "./actions/Delete";
+import { Cordon, Drain } from "./actions/node";
+import { Restart, RollBack, Scale } from "./actions/workload";
+import type { ActionProps, Subject } from "./subject";
+
+const ROLLING = ["deployments.apps", "statefulsets.apps", "daemonsets.apps"];
+
+/** What can be done with the object, as far as the user may do it. */
+function actionsOf({ kind, object }: Subject, may: Rights): [string, FunctionComponent<ActionProps>][] {
+  const mayPatch = may("patch", kind.group, kind.resource);
+  const actions: [boolean, string, FunctionComponent<ActionProps>][] = [
+    [kind.subresources.includes("scale") && may("patch", kind.group, `${kind.resource}/scale`), "Scale", Scale],
+    [ROLLING.includes(kind.id) && mayPatch, "Restart", Restart],
+    [ROLLING.includes(kind.id) && mayPatch, "Roll back", RollBack],
+    [kind.id === "nodes" && mayPatch, (object as KubeNode).spec?.unschedulable ? "Uncordon" : "Cordon", Cordon],
+    [kind.id === "nodes" && mayPatch && may("create", "", "pods/eviction"), "Drain", Drain],
+    [kind.verbs.includes("delete") && may("delete", kind.group, kind.resource), "Delete", Delete],
+  ];
+  return actions.filter(([offered]) => offered).map(([, label, dialog]) => [label, dialog]);
+}
+
+export function Actions({ subject, may }: { subject: Subject; may: Rights }) {
+  const [open, setOpen] = useState<{ Dialog: FunctionComponent<ActionProps> }>();
+  return (
+    <div class="buttons">
+      {actionsOf(subject, may).map(([label, Dialog]) => (
+        <button key={label} type="button" class={Dialog === Delete ? "danger" : ""} onClick={() => setOpen({ Dialog })}>
+          {label}
+        </button>
+      ))}
+      {open && <open.Dialog subject={subject} onClose={() => setOpen(undefined)} />}
+    </div>
+  );
+}

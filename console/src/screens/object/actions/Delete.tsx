@@ -1,0 +1,45 @@
+import { request, send } from "../../../api/client";
+import { controllerOf, isWorkload } from "../../../api/pods";
+import { Confirm } from "../../../components/Confirm";
+import { useLoad } from "../../../lib/hooks";
+import type { ActionProps, Subject } from "../subject";
+
+const CONSEQUENCES: Record<string, string> = {
+  pods: "Its containers are stopped, and no controller replaces it.",
+  namespaces: "Everything in this namespace is deleted, including the data of its volumes unless they are retained.",
+  nodes: "Its pods are deleted without eviction. The machine is not changed.",
+  services: "Its name and address stop working at once.",
+  "ingresses.networking.k8s.io": "Its hosts and paths are no longer served.",
+  "cronjobs.batch": "No more Jobs are started, and its Jobs are deleted with their pods.",
+  persistentvolumeclaims: "The data in its volume is lost for good, unless the volume's reclaim policy is Retain.",
+  persistentvolumes: "Its data may be lost for good.",
+  configmaps: "Pods that need it can no longer start.",
+  secrets: "Pods that need it can no longer start.",
+  "customresourcedefinitions.apiextensions.k8s.io": "All objects of this kind are deleted, in all namespaces.",
+};
+
+function consequenceOf({ kind, object }: Subject): string {
+  const owner = controllerOf(object);
+  if (owner) return `${owner.kind} ${owner.name} controls it and may create a new one.`;
+  if (isWorkload(kind)) return "All of its pods are stopped and deleted.";
+  return CONSEQUENCES[kind.id] ?? "The objects that it owns are deleted with it.";
+}
+
+export function Delete({ subject, onClose }: ActionProps) {
+  const { kind, name, path, object } = subject;
+  const past = useLoad("", (signal) => request("/console/api/timeline", { query: { ...name, before: 1 }, signal }));
+  const body = { propagationPolicy: "Background", preconditions: { uid: object.metadata.uid } };
+  return (
+    <Confirm
+      title={`Delete ${kind.kind} ${name.name}?`}
+      action="Delete"
+      danger
+      run={() => send(path, { method: "DELETE", body })}
+      onClose={onClose}
+    >
+      <p>{consequenceOf(subject)}</p>
+      {past.data !== undefined && <p class="muted">The object can be undeleted for up to a day.</p>}
+      {past.error?.code === 405 && <p>This cannot be undone: {past.error.message}.</p>}
+    </Confirm>
+  );
+}

@@ -1,0 +1,488 @@
+// The console in Chromium, against a real node. With TRIREME_SCREENSHOTS=FOLDER it saves a picture of each screen.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { after, describe, it } from "node:test";
+import { apply, eventually, kubectl, loadedBytes, logIn, newPage, run, server, startBrowser } from "./harness.mjs";
+
+const MARKUP = `<img src=x onerror=alert(1)><b id="planted">`;
+const browser = await startBrowser();
+
+function deployment(name, image, script = "echo ready to serve; httpd -f -p 8080 -h /etc", spec = {}) {
+  const container = { name: "main", image, command: ["sh", "-c", script] };
+  const template = {
+    metadata: { labels: { app: name } },
+    spec: { terminationGracePeriodSeconds: 1, containers: [container], ...spec },
+  };
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name },
+    spec: { replicas: 2, selector: { matchLabels: { app: name } }, template },
+  };
+}
+
+const object = (kind, name, rest, apiVersion = "v1") => ({ apiVersion, kind, metadata: { name }, ...rest });
+const service = (name) =>
+  object("Service", name, { spec: { selector: { app: name }, ports: [{ port: 80, targetPort: 8080 }] } });
+
+/** A test with a tab of its own, in which nothing may go wrong unnoticed. */
+function inTab(name, test, options) {
+  it(name, async () => {
+    const page = await newPage(browser, options);
+    const dialog = page.getByRole("dialog");
+    const shot = (file) =>
+      process.env.TRIREME_SCREENSHOTS &&
+      page.waitForTimeout(700).then(() => page.screenshot({ path: `${process.env.TRIREME_SCREENSHOTS}/${file}.png` }));
+    const tab = {
+      page,
+      dialog,
+      shot,
+      open: (path) => page.goto(`${server}/console/${path}`),
+      see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(),
+      link: (label) => page.getByRole("link", { name: label, exact: true }).first().click(),
+      press: (label) => page.getByRole("button", { name: label, exact: true }).first().click(),
+      confirm: async (label, consequence) => {
+        await dialog.getByText(consequence).first().waitFor();
+        await shot(`confirm-${label}`);
+        await dialog.getByRole("button", { name: label }).click();
+        await dialog.waitFor({ state: "detached" });
+      },
+    };
+    try {
+      await test(tab);
+      assert.deepEqual(page.faults, []);
+    } catch (error) {
+      await shot(`failed-${name.slice(0, 24).replaceAll(" ", "-")}`);
+      console.log(page.url(), page.faults, await page.locator("body").innerText());
+      throw error;
+    } finally {
+      await page.context().close();
+    }
+  });
+}
+
+async function replaceLine({ page }, old, line) {
+  await page.locator(".cm-line", { hasText: old }).last().click();
+  await page.keyboard.press("End");
+  await page.keyboard.press("Shift+Home");
+  await page.keyboard.insertText(line);
+}
+
+/** Finds the broken Deployment, reads why, mends it, opens its logs and a terminal, deletes and undeletes it. */
+async function mendDeployment(tab, namespace) {
+  const { page, see, link, press, confirm, shot } = tab;
+  const trouble = page.locator(".why", { hasText: `Deployment in ${namespace}` });
+  await trouble.getByText("cannot get the image of container main").waitFor();
+  await shot(`overview-${namespace}`);
+  await trouble.getByRole("link", { name: "web", exact: true }).click();
+  await see("Check the image's name and tag");
+  await page.getByRole("region", { name: "Relations" }).getByText("node-1").waitFor();
+  await shot("summary-broken");
+
+  await link("YAML");
+  await replaceLine(tab, "image: busybox:nope", "imagee: busybox");
+  await press("Review changes");
+  await tab.dialog.getByText(/unknown field.*imagee/).waitFor();
+  await press("Cancel");
+  await replaceLine(tab, "imagee: busybox", "image: busybox");
+  await shot("yaml");
+  await press("Review changes");
+  await tab.dialog.locator(".removed", { hasText: "busybox:nope" }).waitFor();
+  assert.equal(kubectl(`get -n ${namespace} deploy/web -o jsonpath={..image}`), "busybox:nope");
+  await confirm("Apply", "dry run");
+  await link("Summary");
+  await see("Deployment web is healthy: all of its 2 pods are ready.");
+  await shot("summary");
+
+  await link("Logs");
+  await eventually(() => page.getByRole("log").getByText("ready to serve").count(), 2);
+  await shot("logs");
+  await link("Terminal");
+  await page.locator(".xterm-rows", { hasText: "#" }).waitFor();
+  await page.keyboard.type("ls /; echo $((6 * 7)) in $(hostname)\n");
+  await see(/42 in web-/);
+  await shot("terminal");
+  await page.keyboard.type("exit\n");
+  await see("The shell has ended.");
+
+  await press("Delete");
+  await confirm("Delete", "All of its pods are stopped");
+  await see("This Deployment was deleted");
+  await shot("deleted");
+  await press("Undelete");
+  await confirm("Undelete", "deployment.apps/web would be undeleted");
+  await link("Summary");
+  await see("Deployment web is healthy");
+  assert.equal(
+    kubectl(
+      `get -n ${namespace} deploy/web -o jsonpath={.metadata.managedFields[?(@.manager=="trireme-console")].operation}`,
+    ),
+    "Update",
+  );
+}
+
+describe("the console", () => {
+  after(() => browser.close());
+
+  inTab("logs in by a link that works once", async ({ page, see, press, shot }) => {
+    const url = run("trireme", ["console"]);
+    await page.goto(url);
+    await see("Nothing in the cluster has trouble.");
+    await page.locator(".chart canvas").first().waitFor();
+    assert.equal(page.url(), `${server}/console/`);
+    const bytes = await loadedBytes(page);
+    assert.ok(bytes > 10_000 && bytes < 200_000, `the first load has ${bytes} bytes`);
+    await see(/embedded, .*iB/);
+
+    const second = await page.context().newPage();
+    await second.goto(`${server}/console/list/nodes`);
+    await second.getByRole("link", { name: "node-1" }).waitFor();
+    await press("Log out");
+    await second.getByRole("button", { name: "Log in" }).waitFor();
+    await page.goto(url);
+    await see("this login link was used or has expired");
+    await page.getByLabel("bearer token").fill("wrong");
+    await press("Log in");
+    await see("The server does not accept this token.");
+    await shot("login");
+  });
+
+  inTab("lets an administrator mend a Deployment", async (tab) => {
+    kubectl("create namespace shop");
+    await logIn(tab.page);
+    const volumes = [{ name: "data", persistentVolumeClaim: { claimName: "uploads" } }];
+    const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } };
+    const rules = [
+      {
+        host: "shop.example",
+        http: {
+          paths: [{ path: "/", pathType: "Prefix", backend: { service: { name: "web", port: { number: 80 } } } }],
+        },
+      },
+    ];
+    apply(
+      "shop",
+      object("PersistentVolumeClaim", "uploads", { spec: claim }),
+      deployment("web", "busybox:nope", undefined, { volumes }),
+      service("web"),
+      object("Ingress", "storefront", { spec: { rules } }, "networking.k8s.io/v1"),
+    );
+    await mendDeployment(tab, "shop");
+    const relations = tab.page.getByRole("region", { name: "Relations" });
+    for (const name of ["storefront", "uploads"]) await relations.getByText(name).waitFor();
+    kubectl("delete -n shop ingress/storefront");
+  });
+
+  inTab("lets the admin of one namespace do the same", async (tab) => {
+    const kubeconfig = `${process.env.HOME}/alice.kubeconfig`;
+    kubectl("create namespace team");
+    kubectl("create rolebinding -n team alice --clusterrole=admin --user=alice");
+    run("trireme", [
+      "kubeconfig",
+      "alice",
+      "-n",
+      "team",
+      "--server",
+      server,
+      "--data-dir",
+      `${process.env.NODES}/node-1/data`,
+      "--output-file",
+      kubeconfig,
+    ]);
+    apply("team", deployment("web", "busybox:nope"));
+    await logIn(tab.page, "--kubeconfig", kubeconfig);
+    await mendDeployment(tab, "team");
+    assert.equal(await tab.page.getByRole("link", { name: "Nodes" }).count(), 0);
+    await tab.link("Pods");
+    await tab.page.getByLabel("Namespace").fill("");
+    await tab.page.keyboard.press("Enter");
+    await tab.see("at the cluster scope");
+    await tab.open("list/pods?ns=shop");
+    await tab.see('User "alice" cannot list resource "pods"');
+    await tab.shot("forbidden");
+    kubectl("delete -n team deployment/web");
+  });
+
+  inTab("shows a viewer with a token no actions", async ({ page, open, see, link, press }) => {
+    kubectl("create serviceaccount -n shop viewer");
+    kubectl("create rolebinding -n shop viewer --clusterrole=view --serviceaccount=shop:viewer");
+    const request = JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest" });
+    const { status } = JSON.parse(
+      kubectl("create --raw /api/v1/namespaces/shop/serviceaccounts/viewer/token -f -", request),
+    );
+    await open("object/deployments.apps/shop/web/yaml");
+    await page.getByLabel("bearer token").fill(status.token);
+    await press("Log in");
+    await see("You may read this object, but not change it.");
+    await page.getByRole("link", { name: "Terminal" }).waitFor({ state: "detached" });
+    assert.equal(await page.getByRole("button", { name: /Delete|Scale|Restart/ }).count(), 0);
+    kubectl("delete serviceaccount -n shop viewer");
+    await link("Pods");
+    await see("Your login has expired.");
+  });
+
+  inTab("scales, restarts, rolls back and reverts", async ({ page, dialog, open, see, link, press, confirm, shot }) => {
+    const field = (path) => kubectl(`get -n shop deploy/web -o jsonpath={${path}}`);
+    await logIn(page);
+    await open("object/deployments.apps/shop/web");
+    await press("Restart");
+    await confirm("Restart", "in a rolling update");
+    assert.match(field(".spec.template.metadata.annotations"), /restartedAt/);
+    kubectl("rollout status -n shop deploy/web");
+    await press("Roll back");
+    await confirm("Roll back", "It gets the pod template of this revision.");
+    assert.equal(field(".spec.template.metadata.annotations"), "");
+    await press("Scale");
+    await dialog.getByLabel("Replicas").fill("1");
+    await confirm("Scale", "This stops 1 pod.");
+    assert.equal(field(".spec.replicas"), "1");
+
+    await link("Timeline");
+    const scaling = page.getByRole("listitem").filter({ hasText: "spec.replicas" }).first();
+    await scaling.getByRole("button", { name: "Diff" }).click();
+    await scaling.locator(".added", { hasText: "replicas: 1" }).waitFor();
+    await shot("timeline");
+    await press("Revert");
+    await confirm("Revert", "replicas: 2");
+    assert.equal(field(".spec.replicas"), "2");
+    kubectl("create configmap -n shop written-meanwhile");
+    await see("written-meanwhile");
+  });
+
+  inTab("refuses an edit of an object that has changed meanwhile", async (tab) => {
+    apply("shop", object("ConfigMap", "settings", { data: { flag: "on", size: "010", text: "a\n  b\n" } }));
+    await logIn(tab.page);
+    await tab.open("object/configmaps/shop/settings/yaml");
+    await replaceLine(tab, /^ {2}size:/, 'size: "011"');
+    await tab.press("Review changes");
+    await tab.confirm("Apply", "dry run");
+    assert.deepEqual(JSON.parse(kubectl("get -n shop cm/settings -o jsonpath={.data}")), {
+      flag: "on",
+      size: "011",
+      text: "a\n  b\n",
+    });
+    await replaceLine(tab, /^ {2}size: "011"/, 'size: "012"');
+    kubectl("label -n shop cm/settings a=b");
+    await tab.press("Review changes");
+    await tab.dialog.getByText("changed by another client").waitFor();
+  });
+
+  inTab("hides the values of a Secret until asked", async ({ page, open, see, link, press }) => {
+    for (const password of ["first", "hunter2"]) apply("shop", object("Secret", "db", { stringData: { password } }));
+    const isHidden = async () => assert.doesNotMatch(await page.content(), /hunter2|aHVudGVyMg/);
+    await logIn(page);
+    await open("object/secrets/shop/db");
+    await see("••••••••");
+    await isHidden();
+    await press("Show values");
+    await see("hunter2");
+    await link("YAML");
+    await see("The YAML of a Secret contains its values");
+    await isHidden();
+    await link("History");
+    await press("Diff");
+    await see("password: (hidden, changed)");
+    await isHidden();
+    await press("Show values");
+    await see("password: aHVudGVyMg==");
+  });
+
+  inTab("lists a custom kind live, with search, filter, sorting and keys", async ({ page, see, press, shot }) => {
+    const columns = [
+      { name: "Size", type: "string", jsonPath: ".spec.size" },
+      { name: "Status", type: "string", jsonPath: ".spec.phase" },
+    ];
+    const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
+    const versions = [{ name: "v1", served: true, storage: true, schema, additionalPrinterColumns: columns }];
+    const spec = {
+      group: "example.com",
+      scope: "Namespaced",
+      names: { plural: "widgets", kind: "Widget", shortNames: ["wd"] },
+      versions,
+    };
+    const widget = (name, size, phase) => object("Widget", name, { spec: { size, phase } }, "example.com/v1");
+    const names = async () => (await page.locator("tbody a").allInnerTexts()).join(" ");
+    await logIn(page);
+    apply("shop", object("CustomResourceDefinition", "widgets.example.com", { spec }, "apiextensions.k8s.io/v1"));
+    kubectl("wait --for=condition=Established crd/widgets.example.com");
+    await page.keyboard.press("/");
+    await page.getByRole("link", { name: "Widgets" }).waitFor();
+    await shot("kinds");
+    await page.keyboard.type("wd\n");
+    await see("No Widgets");
+    apply("shop", widget("a", "2Gi", "Ready"), widget("b", "900Mi", "Failed"), widget("c", "10Gi", "Ready"));
+    await eventually(names, "a b c");
+    await press("Size");
+    await eventually(names, "b a c");
+    await press("Size");
+    await page.getByLabel("Filter").selectOption("Ready");
+    await page.reload();
+    await eventually(names, "c a");
+    await page.getByLabel("Search").fill("2gi");
+    await eventually(names, "a");
+    await page.getByLabel("Search").fill("");
+    await eventually(names, "c a");
+    await page.locator("tbody a").first().focus();
+    await page.keyboard.press("ArrowDown");
+    await page.keyboard.press("Enter");
+    await page.getByRole("heading", { name: "a", exact: true }).waitFor();
+    kubectl("delete -n shop widget/a");
+    await see("This Widget was deleted");
+  });
+
+  inTab("shows markup in every field as text", async ({ page, open, press }) => {
+    const noisy = deployment("noisy", "busybox", `echo '${MARKUP}' | tee /dev/termination-log; exit 1`);
+    noisy.metadata.annotations = { note: MARKUP };
+    noisy.spec.replicas = 1;
+    const involvedObject = { kind: "Deployment", name: "noisy", namespace: "shop" };
+    const status = {
+      conditions: [{ type: "Ready", status: "False", message: MARKUP }, { type: MARKUP, status: { a: MARKUP } }, null],
+    };
+    const roleName = `<b id="planted">`;
+    apply(
+      "shop",
+      noisy,
+      object("Event", "noisy", { involvedObject, type: "Warning", reason: "<b id=planted>", message: MARKUP }),
+      object("ConfigMap", "noisy", { data: { page: MARKUP } }),
+      object("Widget", "noisy", { spec: { size: MARKUP, phase: MARKUP }, status }, "example.com/v1"),
+      object("Role", roleName, {}, "rbac.authorization.k8s.io/v1"),
+    );
+    run("kubectl", ["annotate", "-n", "shop", "cm/noisy", "a=b", `--field-manager=${MARKUP}`]);
+    await logIn(page);
+    const role = `object/roles.rbac.authorization.k8s.io/shop/${encodeURIComponent(roleName)}`;
+    const paths = [
+      "",
+      "timeline",
+      "list/events",
+      "list/widgets.example.com",
+      "object/widgets.example.com/shop/noisy",
+      role,
+    ];
+    paths.push(
+      "object/configmaps/shop/noisy",
+      ...["summary", "yaml", "logs", "history"].map((tab) => `object/deployments.apps/shop/noisy/${tab}`),
+    );
+    for (const path of paths) {
+      await open(path);
+      if (path.endsWith("history")) await press("Diff");
+      await page.locator("main", { hasText: "<b id=" }).waitFor();
+      assert.equal(await page.locator("#planted, img").count(), 0, path);
+    }
+    kubectl("delete -n shop deployment/noisy event/noisy");
+  });
+
+  inTab("keeps its login from a page that a pod serves", async ({ page }) => {
+    // The page reports what it can reach of its own origin.
+    const probe = `<body><script>
+      const attempt = (read) => { try { return String(read()) } catch (error) { return error.name } };
+      const channel = new BroadcastChannel("trireme-login");
+      let heard = "silence";
+      channel.onmessage = () => { heard = "answer" };
+      channel.postMessage({ wantsLogin: true });
+      const other = open("/console/");
+      setTimeout(() => { document.body.textContent = ["result", origin, attempt(() => sessionStorage.login), attempt(() => other.document.title), heard].join(" ") }, 1500);
+    </script>`;
+    const pod = deployment("page", "busybox", `mkdir /www; echo '${probe}' >/www/index.html; httpd -f -p 8080 -h /www`)
+      .spec.template.spec;
+    apply("shop", object("Pod", "page", { spec: pod }));
+    kubectl("create role -n shop proxy --verb=get --resource=pods/proxy");
+    kubectl("create rolebinding -n shop proxy --role=proxy --user=system:anonymous");
+    const path = "/api/v1/namespaces/shop/pods/page:8080/proxy/";
+    await eventually(() => run("sh", ["-c", `kubectl get --raw ${path} >/dev/null 2>&1; echo $?`]), "0");
+    await logIn(page);
+    const other = await page.context().newPage();
+    await other.goto(`${server}/console/`);
+    await other.getByRole("heading", { name: "Overview" }).waitFor();
+    await page.goto(server + path);
+    assert.equal(await page.getByText(/^result/).innerText(), "result null SecurityError SecurityError silence");
+
+    // Behind kubectl proxy, pods' pages keep their origin, and the console needs and saves no login.
+    const proxy = spawn("kubectl", ["proxy", "--port=18001"], { stdio: ["ignore", "pipe", "ignore"] });
+    try {
+      await new Promise((resolve) => proxy.stdout.once("data", resolve));
+      await page.goto("http://127.0.0.1:18001/console/list/pods");
+      await page.getByRole("link", { name: "page" }).waitFor();
+      await page.goto(`http://127.0.0.1:18001${path}`);
+      assert.match(await page.getByText(/^result/).innerText(), /^result http:\S+ undefined .* silence$/);
+    } finally {
+      proxy.kill();
+    }
+  });
+
+  const phone = { viewport: { width: 390, height: 780 }, colorScheme: "dark" };
+  inTab(
+    "fits a phone, in the dark",
+    async ({ page, open, see, link, press, shot }) => {
+      await logIn(page);
+      const screens = {
+        "": "Last snapshot",
+        "list/pods": "Running",
+        "object/deployments.apps/shop/web": "Relations",
+        timeline: "created",
+      };
+      for (const [path, text] of Object.entries(screens)) {
+        await open(path);
+        await page.locator("main", { hasText: text }).waitFor();
+        assert.equal(await page.locator("main").evaluate((main) => main.scrollWidth), 390, path);
+        await shot(`phone-${path.split("/")[0]}`);
+      }
+      const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
+      assert.equal(await background(), "rgb(13, 17, 23)");
+      await press("Menu");
+      await page.getByLabel("Theme").selectOption("Light");
+      await eventually(background, "rgb(245, 246, 248)");
+      await link("Secrets");
+      await see("Opaque");
+    },
+    phone,
+  );
+
+  inTab("recovers from a restart of the server", async ({ page, see, link, shot }) => {
+    await logIn(page);
+    await link("ConfigMaps");
+    await see("settings");
+    run("kill-node", ["node-1"]);
+    await see("Disconnected from the server.");
+    await shot("disconnected");
+    run("start-node", ["node-1"]);
+    await page.getByText("Disconnected from the server.").waitFor({ state: "detached" });
+    kubectl("create configmap -n shop after-restart");
+    await see("after-restart");
+    await link("Pods");
+    await see("Running");
+    await shot("list");
+  });
+
+  inTab(
+    "cordons and drains a node within a disruption budget",
+    async ({ page, dialog, open, see, press, confirm, shot }) => {
+      apply(
+        "shop",
+        object(
+          "PodDisruptionBudget",
+          "web",
+          { spec: { minAvailable: 2, selector: { matchLabels: { app: "web" } } } },
+          "policy/v1",
+        ),
+      );
+      await logIn(page);
+      await open("object/nodes/-/node-1");
+      await see(/of \d+ cores/);
+      await shot("node");
+      await press("Cordon");
+      await confirm("Cordon", "Its pods keep running.");
+      await see("Node node-1 is ready, but cordoned.");
+      await press("Drain");
+      await dialog.getByText("No controller replaces these pods: shop/page.").waitFor();
+      await dialog.getByRole("button", { name: "Drain" }).click();
+      await dialog.getByText(/shop\/web-.*disruption budget/).waitFor();
+      await shot("drain");
+      kubectl("delete -n shop pdb/web");
+      await dialog.waitFor({ state: "detached" });
+      await eventually(() => kubectl("get pods -A -o name --field-selector spec.nodeName=node-1"), "");
+      await press("Uncordon");
+      await confirm("Uncordon", "may put pods on this node again");
+      await see("Node node-1 is ready.");
+    },
+  );
+});

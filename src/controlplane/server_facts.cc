@@ -1,0 +1,40 @@
+#include "controlplane/server_facts.h"
+
+#include "api/time.h"
+#include "backup/snapshots.h"
+#include "base/version.h"
+#include "linux/file.h"
+#include "pki/certificates.h"
+
+namespace trireme::controlplane {
+
+api::Value server_facts(const config::ClusterOptions& options, store::Store& store, WallTime now) {
+  api::Value facts = api::Value::Map{{"version", kRelease},
+                                     {"kubernetesVersion", kVersion},
+                                     {"store", options.etcd_servers.empty() ? "embedded" : "etcd"},
+                                     {"snapshotSchedule", options.snapshot_schedule},
+                                     {"problems", api::Value::array()}};
+  if (const auto size = store.size_bytes(); size.ok()) facts["storeBytes"] = *size;
+
+  const std::string folder = options.scheduled_snapshot_folder();
+  const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
+  if (!snapshots.empty()) facts["lastSnapshot"] = snapshots.front().info.created.to_string();
+  if (const auto failure = linux::read_file(folder + "/" + std::string(backup::kCommandFailure)); failure.ok())
+    facts["problems"].push_back("The snapshot command failed: " + *failure);
+
+  const std::vector<pki::KeptCertificate> certificates = pki::kept_certificates(options.data_dir);
+  const auto first = std::ranges::min_element(certificates, {}, [](const auto& each) { return each.info.not_after; });
+  if (first != certificates.end()) {
+    facts["firstCertificate"] =
+        api::Value::Map{{"name", first->name},
+                        {"expires", api::Time(first->info.not_after).to_string()},
+                        {"renewsItself", first->renewal == pki::KeptCertificate::Renewal::kAutomatic}};
+  }
+  for (const pki::KeptCertificate& each : pki::ending_certificates(certificates, now)) {
+    facts["problems"].push_back("Certificate " + each.name + " ends on " + api::Time(each.info.not_after).to_string() +
+                                ": " + pki::remedy_for(each));
+  }
+  return facts;
+}
+
+}  // namespace trireme::controlplane
