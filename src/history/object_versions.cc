@@ -183,10 +183,10 @@ Value as_new_object(Value object, const std::map<std::string, std::string, std::
   if (!owners.as_array().empty()) (*metadata)["ownerReferences"] = std::move(owners);
 
   const std::string_view kind = object.text_at({"kind"});
+  if (kind == "Namespace") object.erase("spec");
   Value* annotations = member(object, {"metadata", "annotations"});
   Value* spec = member(object, {"spec"});
   if (kind == "Pod") erase_members(spec, {"nodeName"});
-  if (kind == "Namespace") object.erase("spec");
   if (kind == "PersistentVolumeClaim") {
     erase_members(spec, {"volumeName"});
     erase_members(annotations, {"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller",
