@@ -84,7 +84,8 @@ class Reviver {
     const std::string name = text_at(claim, {"spec", "volumeName"});
     if (name.empty()) return false;
     const auto found = server_.get(volumes, "", name);
-    if (found.status().is(Reason::kNotFound)) return false;
+    // The admin of a namespace may not read volumes. The claim then gets a new one, and a retained one stays as it is.
+    if (found.status().is(Reason::kNotFound) || found.status().is(Reason::kForbidden)) return false;
     TRY(found.status());
     TRY_ASSIGN(const Value volume, api::parse_value(*found));
     const auto names_claim = [&](std::string_view field) {
