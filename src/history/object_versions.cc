@@ -2,8 +2,8 @@
 
 #include <array>
 #include <cstdlib>
-#include <utility>
 #include <set>
+#include <utility>
 
 #include "api/scheme.h"
 #include "api/time.h"
