@@ -14,6 +14,7 @@
 #include "api/types/corev1.h"
 #include "api/types/discoveryv1.h"
 #include "api/types/networkingv1.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "ingress/ingress_controller.h"
 #include "ingress/nginx.h"
@@ -295,8 +296,13 @@ TEST_F(IngressRootTest, AReplacedWorkerAsksItsClientsToReconnect) {
     ingress("www", "www.example.com", path("/", "Prefix", "a"));
     const std::string markers = Nginx::workers_folder(folder_ + "/ingress") + "/.replaced-";
     for (const std::string host : {"one.example.com", "two.example.com"}) {
+      const std::string master = linux::read_file(folder_ + "/ingress/nginx.pid").value_or("");
+      const std::string old = linux::run_program({"pgrep", "-P", std::string(trimmed(master))}).value_or("");
       ingress(host, host, path("/", "Prefix", "a"));
       EXPECT_EVENTUALLY("web-a", get(host, "/"));
+      // Old and new workers accept connections side by side for a moment.
+      for (const std::string_view pid : split_list(old, '\n'))
+        EXPECT_EVENTUALLY("ended", std::string(linux::exists(fmt::format("/proc/{}", pid)) ? "runs" : "ended"));
       EXPECT_NE(linux::exists(markers + "0"), linux::exists(markers + "1")) << "nginx has marked its old workers";
     }
     const auto head = [] { return curl({"-i", "-H", "Host: two.example.com", "http://127.0.0.1:8080/"}); };
