@@ -229,7 +229,7 @@ std::optional<WallTime> CronSchedule::next(WallTime after) const {
   if (every_seconds_ > 0) {
     constexpr int64_t kLast = std::chrono::floor<std::chrono::seconds>(WallTime::max().time_since_epoch()).count();
     if (at > kLast - every_seconds_) return std::nullopt;
-    return WallTime(std::chrono::seconds(at + every_seconds_));
+    return WallTime(Seconds(at) + Seconds(every_seconds_));
   }
   // A list without members ("," is accepted) is never met.
   if (minutes_ == 0 || hours_ == 0 || months_ == 0) return std::nullopt;
@@ -280,7 +280,7 @@ std::optional<WallTime> CronSchedule::next(WallTime after) const {
       carried = now.hour != hour;
     }
     if (carried) continue;
-    if (now.second == 0) return WallTime(std::chrono::seconds(at));
+    if (now.second == 0) return WallTime(Seconds(at));
     go_to(at + 60 - now.second);
     moved = true;
     // A new minute is checked from the beginning.

@@ -16,7 +16,7 @@ namespace trireme::api {
 class Time {
  public:
   Time() = default;
-  explicit Time(WallTime at) : seconds_(std::chrono::floor<std::chrono::seconds>(at.time_since_epoch()).count()) {}
+  explicit Time(WallTime at) : seconds_(std::chrono::floor<Seconds>(at.time_since_epoch()).count()) {}
   static Time from_unix(int64_t seconds) {
     Time time;
     time.seconds_ = seconds;
@@ -29,8 +29,8 @@ class Time {
   explicit operator bool() const { return !is_zero(); }
   /// Seconds since 1970 in UTC. Only when set.
   int64_t unix_seconds() const { return seconds_; }
-  /// Only when set and within the years 1678 to 2261.
-  WallTime wall() const { return WallTime(std::chrono::seconds(seconds_)); }
+  /// Saturates outside the years 1678 to 2261; an unset time is the earliest one.
+  WallTime wall() const { return WallTime(Seconds(seconds_)); }
   /// "2025-03-01T12:00:00Z"; empty when unset.
   std::string to_string() const;
 

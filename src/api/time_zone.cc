@@ -47,7 +47,7 @@ TimeZone::Span TimeZone::at(int64_t unix_seconds) const {
   constexpr Span kUtc{std::numeric_limits<int64_t>::min(), std::numeric_limits<int64_t>::max(), 0};
   if (zone_ == nullptr) return kUtc;
   try {
-    const date::sys_seconds at{std::chrono::seconds(unix_seconds)};
+    const date::sys_seconds at{Seconds(unix_seconds)};
     const date::sys_info info = static_cast<const date::time_zone*>(zone_)->get_info(at);
     return {info.begin.time_since_epoch().count(), info.end.time_since_epoch().count(), info.offset.count()};
   } catch (const std::exception&) {  // the zone's file cannot be read

@@ -30,7 +30,7 @@ class RealClock final : public Clock {
     std::mutex mutex;
     std::condition_variable_any stopped;
     std::unique_lock lock(mutex);
-    return !stopped.wait_for(lock, stop, duration, [&] { return stop.stop_requested(); });
+    return !stopped.wait_until(lock, stop, deadline_in(duration), [&] { return stop.stop_requested(); });
   }
 
   std::unique_ptr<Timer> call_after(Duration delay, std::function<void()> callback) override {
@@ -80,7 +80,7 @@ class RealClock final : public Clock {
       }
       Duration wait = due_.begin()->first.first - monotonic();
       if (wait > Duration::zero()) {
-        wake_.wait_for(lock, wait);
+        wake_.wait_until(lock, deadline_in(wait));
         continue;
       }
       running_id_ = due_.begin()->first.second;

@@ -5,10 +5,22 @@
 #include <memory>
 #include <stop_token>
 
+#include "base/saturating.h"
+
 namespace trireme {
 
-using Duration = std::chrono::nanoseconds;
-using WallTime = std::chrono::system_clock::time_point;
+/// Nanoseconds. Arithmetic and conversions from other units saturate at about 292 years, in both directions.
+using Duration = std::chrono::duration<Saturating, std::nano>;
+/// For a number of seconds that is not a constant. Sums of std::chrono::seconds can overflow; sums of these cannot.
+using Seconds = std::chrono::duration<Saturating>;
+/// Saturates in the years 1677 and 2262.
+using WallTime = std::chrono::time_point<std::chrono::system_clock, Duration>;
+
+/// When a wait of `timeout` ends. Use it with `wait_until` unless the timeout is a constant, because the standard
+/// library's `wait_for` overflows.
+inline std::chrono::steady_clock::time_point deadline_in(Duration timeout) {
+  return std::chrono::steady_clock::now() + timeout;
+}
 
 /// The source of time, passed in everywhere so that a whole cluster can run on a virtual clock. Thread-safe.
 class Clock {

@@ -58,5 +58,15 @@ TEST(RealClock, AStopEndsASleep) {
   EXPECT_TRUE(clock->sleep_for(milliseconds(1), {}));
 }
 
+TEST(RealClock, TheLongestDelayNeitherFiresNorStopsOtherTimers) {
+  auto clock = real_clock();
+  const auto never = clock->call_after(Duration::max(), [] { ADD_FAILURE(); });
+  const std::jthread sleeper(
+      [&](const std::stop_token& stop) { EXPECT_FALSE(clock->sleep_for(Duration::max(), stop)); });
+  std::promise<void> fired;
+  const auto soon = clock->call_after(milliseconds(5), [&] { fired.set_value(); });
+  fired.get_future().wait();
+}
+
 }  // namespace
 }  // namespace trireme

@@ -180,7 +180,10 @@ std::string canonical(Int128 nanos, Quantity::Format format) {
   return print(nanos, exponent == 0 ? "" : "e" + std::to_string(exponent));
 }
 
-Int128 saturated(Int128 nanos) { return std::clamp(nanos, -kMaxNanos, kMaxNanos); }
+/// Twice the bound does not fit 128 bits, so the room is checked before the addition.
+Int128 saturated_sum(Int128 a, Int128 b) {
+  return b + (b > 0 ? std::min(a, kMaxNanos - b) : std::max(a, -kMaxNanos - b));
+}
 
 }  // namespace
 
@@ -211,7 +214,7 @@ Quantity Quantity::of_milli(int64_t milli, Format format) {
   return quantity;
 }
 
-int64_t Quantity::scaled(int exponent) const {
+Saturating Quantity::scaled(int exponent) const {
   const Int128 unit = power_of_ten(kNanoDigits + exponent);
   Int128 value = nanos_ / unit;
   if (nanos_ % unit != 0) value += nanos_ > 0 ? 1 : -1;
@@ -224,14 +227,14 @@ std::string Quantity::to_string() const { return spelling_ ? *spelling_ : canoni
 
 Quantity& Quantity::operator+=(const Quantity& other) {
   if (nanos_ == 0) format_ = other.format_;
-  nanos_ = saturated(nanos_ + other.nanos_);
+  nanos_ = saturated_sum(nanos_, other.nanos_);
   spelling_.reset();
   return *this;
 }
 
 Quantity& Quantity::operator-=(const Quantity& other) {
   if (nanos_ == 0) format_ = other.format_;
-  nanos_ = saturated(nanos_ - other.nanos_);
+  nanos_ = saturated_sum(nanos_, -other.nanos_);
   spelling_.reset();
   return *this;
 }

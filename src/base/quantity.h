@@ -7,6 +7,7 @@
 
 #include "base/box.h"
 #include "base/result.h"
+#include "base/saturating.h"
 
 namespace trireme {
 
@@ -30,11 +31,11 @@ class Quantity {
   /// -1, 0 or 1.
   int sign() const { return nanos_ < 0 ? -1 : nanos_ > 0 ? 1 : 0; }
   /// In whole units, rounded up (away from zero); saturates at the bounds of int64.
-  int64_t value() const { return scaled(0); }
+  Saturating value() const { return scaled(0); }
   /// In thousandths, rounded up; saturates.
-  int64_t milli_value() const { return scaled(-3); }
+  Saturating milli_value() const { return scaled(-3); }
   /// In units of 10^`exponent` (-9 to 18), rounded up; saturates.
-  int64_t scaled(int exponent) const;
+  Saturating scaled(int exponent) const;
   double to_double() const;
   /// The canonical text. Like upstream, a parsed quantity that needs no shift of its decimals keeps its spelling.
   std::string to_string() const;

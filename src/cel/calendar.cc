@@ -37,7 +37,7 @@ Result<Calendar> calendar_in(WallTime at, std::string_view zone) {
   }
   TRY_ASSIGN(const api::TimeZone named, api::TimeZone::load(zone));
   const int64_t seconds = std::chrono::floor<std::chrono::seconds>(at.time_since_epoch()).count();
-  return calendar_of(at + std::chrono::seconds(named.at(seconds).offset));
+  return calendar_of(at + Seconds(named.at(seconds).offset));
 }
 
 }  // namespace trireme::cel

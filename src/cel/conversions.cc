@@ -119,7 +119,7 @@ Outcome to_timestamp(const Value& value) {
   if (value.as<Timestamp>() != nullptr) return value;
   if (const auto* seconds = value.as<int64_t>()) {
     if (*seconds > kMostSeconds || *seconds < -kMostSeconds) return Status::bad_request("timestamp overflow");
-    return Timestamp{WallTime(std::chrono::seconds(*seconds))};
+    return Timestamp{WallTime(Seconds(*seconds))};
   }
   if (value.as<std::string>() == nullptr) return no_overload();
   const auto time = Timestamp::parse(*value.as<std::string>());

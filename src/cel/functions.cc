@@ -68,8 +68,8 @@ Outcome arithmetic(const Arguments& a, IntOp checked, DoubleOp real) {
 
 Outcome moved(Duration start, Duration by, bool backwards) {
   int64_t nanos = 0;
-  const bool overflows = backwards ? __builtin_sub_overflow(start.count(), by.count(), &nanos)
-                                   : __builtin_add_overflow(start.count(), by.count(), &nanos);
+  const bool overflows = backwards ? __builtin_sub_overflow(int64_t{start.count()}, int64_t{by.count()}, &nanos)
+                                   : __builtin_add_overflow(int64_t{start.count()}, int64_t{by.count()}, &nanos);
   return overflows ? Outcome(failure("integer overflow")) : Outcome(Duration(nanos));
 }
 
@@ -457,7 +457,7 @@ Outcome as_integer(const Arguments& a) {
   const auto* given = a[0].as<Quantity>();
   if (given == nullptr) return no_overload();
   if (!(Quantity::of(given->value()) == *given)) return failure("cannot convert value to integer");
-  return given->value();
+  return int64_t{given->value()};
 }
 
 template <std::string Url::*Part>

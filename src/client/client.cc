@@ -321,8 +321,7 @@ Result<std::unique_ptr<WatchStream>> RawClient::open_watch(const api::ResourceIn
     }
     return error_of(stream->status(), body);
   }
-  const Duration idle =
-      options.timeout_seconds > 0 ? std::chrono::seconds(options.timeout_seconds) + kGrace : Duration::zero();
+  const Duration idle = options.timeout_seconds > 0 ? Seconds(options.timeout_seconds) + kGrace : Duration::zero();
   return std::make_unique<WatchStream>(std::move(stream), idle);
 }
 

@@ -48,7 +48,7 @@ bool LeaderElector::attempt(Duration give_up_at) {
   } else {
     observe(*found);
     const std::string holder = found->spec.holder_identity.value_or("");
-    const Duration lasts = std::chrono::seconds(found->spec.lease_duration_seconds.value_or(0));
+    const Duration lasts = Seconds(found->spec.lease_duration_seconds.value_or(0));
     if (!holder.empty() && holder != options_.identity && clock_->monotonic() < observed_at_ + lasts) return false;
     const int32_t transitions = found->spec.lease_transitions.value_or(0);
     if (holder == options_.identity) {

@@ -309,7 +309,7 @@ Result<int64_t> store_quota_bytes(const ClusterOptions& options, int64_t otherwi
   constexpr int64_t kSmallest = 1'000'000;
   constexpr int64_t kLargest = int64_t{1} << 60;
   const auto size = Quantity::parse(options.store_quota);
-  if (size.ok() && (size->is_zero() || size->value() >= kSmallest)) return std::min(size->value(), kLargest);
+  if (size.ok() && (size->is_zero() || size->value() >= kSmallest)) return std::min<int64_t>(size->value(), kLargest);
   return Status::bad_request(
       fmt::format("flag --store-quota: \"{}\" is not 0 or a size of at least 1M (example: 4Gi)", options.store_quota));
 }

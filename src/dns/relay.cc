@@ -215,7 +215,7 @@ std::shared_ptr<const Relayed> Cache::find(std::string_view key, Duration now) {
   const auto found = own.entries.find(key);
   if (found == own.entries.end()) return nullptr;
   const auto entry = found->second;
-  if (now >= entry->relayed->received + std::chrono::seconds(entry->relayed->keep_seconds)) {
+  if (now >= entry->relayed->received + Seconds(entry->relayed->keep_seconds)) {
     drop(own, entry);
     return nullptr;
   }

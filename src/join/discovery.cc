@@ -124,7 +124,7 @@ std::optional<Duration> clock_difference(const net::Response& response, WallTime
   // GMT always; the locale is C, as no program of ours sets another.
   if (date.empty() || ::strptime(date.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &fields) == nullptr) return std::nullopt;
   if (fields.tm_year < 70 || fields.tm_year > 300) return std::nullopt;  // beyond what a time point holds
-  return std::chrono::system_clock::from_time_t(::timegm(&fields)) - now;
+  return WallTime(Seconds(::timegm(&fields))) - now;
 }
 
 Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {

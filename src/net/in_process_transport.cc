@@ -170,7 +170,7 @@ class InProcessExchange final : public Exchange {
   Status wait_arrival(std::unique_lock<std::mutex>& lock, std::stop_token stop, Duration idle_timeout) {
     const auto ready = [&] { return !queue_.empty() || !parts_.empty() || closed_; };
     if (idle_timeout > Duration::zero()) {
-      if (!changed_.wait_for(lock, stop, idle_timeout, ready)) return Status::timeout("no data in time");
+      if (!changed_.wait_until(lock, stop, deadline_in(idle_timeout), ready)) return Status::timeout("no data in time");
     } else if (!changed_.wait(lock, stop, ready)) {
       return Status::timeout("request was cancelled");
     }

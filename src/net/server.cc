@@ -618,7 +618,7 @@ class HttpServer final : public Server {
       count();
     });
     std::unique_lock lock(mutex_);
-    if (grace > Duration::zero()) gone_.wait_for(lock, grace, [&] { return stopping_ && open_ == 0; });
+    if (grace > Duration::zero()) gone_.wait_until(lock, deadline_in(grace), [&] { return stopping_ && open_ == 0; });
     lock.unlock();
     loop_->post([this] {
       for (const auto& [id, connection] : connections_) connection->post(&Connection::close);

@@ -190,7 +190,7 @@ std::optional<SocketStream::Verified> SocketStream::verify_peer(X509_STORE* auth
     std::tm expiry{};
     ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &expiry);
     const std::time_t earliest = std::min(::timegm(&expiry), std::chrono::system_clock::to_time_t(verified.not_after));
-    verified.not_after = std::chrono::system_clock::from_time_t(earliest);
+    verified.not_after = WallTime(Seconds(earliest));
   }
   const X509_NAME* name = X509_get_subject_name(certificate);
   if (auto names = name_entries(name, NID_commonName); !names.empty()) {

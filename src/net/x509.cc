@@ -237,7 +237,7 @@ Result<CertificateRequestPtr> request_from_pem(std::string_view pem) {
 WallTime wall_time(const ASN1_TIME* time) {
   std::tm parts{};
   if (ASN1_TIME_to_tm(time, &parts) != 1) return {};
-  return std::chrono::system_clock::from_time_t(timegm(&parts));
+  return WallTime(Seconds(timegm(&parts)));
 }
 
 void read_subject(const X509_NAME* name, CertificateInfo& info) {

@@ -52,7 +52,7 @@ PeerChanges find_peer_changes(const std::vector<linux::WireGuardPeer>& wanted,
     if (const auto found = unwanted.extract(peer.public_key)) {
       const linux::WireGuardPeer& old = found.mapped();
       peer.last_handshake = old.last_handshake;
-      if (now - WallTime(std::chrono::seconds(old.last_handshake)) < kSessionLife) {
+      if (now - WallTime(Seconds(old.last_handshake)) < kSessionLife) {
         peer.address = old.address;
         peer.port = old.port;
       }

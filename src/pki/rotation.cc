@@ -120,7 +120,7 @@ Status drop_earlier_account_keys(Pki& pki) {
 WallTime account_key_signs_since(const Pki& pki) {
   struct stat about {};
   if (::stat(pki.path("sa.key").c_str(), &about) != 0) return {};
-  return std::chrono::system_clock::from_time_t(about.st_mtim.tv_sec);
+  return WallTime(Seconds(about.st_mtim.tv_sec));
 }
 
 RotationStep authority_step(const Pki& pki, const std::string& name) {

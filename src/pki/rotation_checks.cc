@@ -53,7 +53,7 @@ std::string label(std::string_view labels, std::string_view name) {
 WallTime time_in(std::string_view text) {
   int64_t seconds = 0;
   std::from_chars(text.data(), text.data() + text.size(), seconds);
-  return WallTime(std::chrono::seconds(seconds));
+  return WallTime(Seconds(seconds));
 }
 
 std::string clock_text(WallTime time) { return api::Time(time).to_string(); }
@@ -78,7 +78,7 @@ Duration renewal_of_tokens(const Pod& pod) {
     for (const auto& source : volume.volume_source.projected->sources) {
       if (!source.service_account_token) continue;
       const int64_t asked = source.service_account_token->expiration_seconds.value_or(3600);
-      longest = std::max(longest, std::min<Duration>(std::chrono::seconds(asked * 4 / 5), kLongest) + kLate);
+      longest = std::max(longest, std::min<Duration>(Seconds(asked) * 4 / 5, kLongest) + kLate);
     }
   }
   return longest;

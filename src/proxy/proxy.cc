@@ -521,7 +521,7 @@ class RunningProxy final : public Proxy {
         at->second.trigger = *text;
         std::tm parts{};
         if (::strptime(text->c_str(), "%Y-%m-%dT%H:%M:%S", &parts) == nullptr) continue;
-        auto triggered = std::chrono::system_clock::from_time_t(::timegm(&parts));
+        auto triggered = WallTime(Seconds(::timegm(&parts)));
         if (triggered < began_) continue;  // nothing that this proxy took its time for
         if (auto took = clock_->now() - triggered; took.count() > 0) metrics_.programming.observe(took);
       }

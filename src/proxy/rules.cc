@@ -274,7 +274,7 @@ std::string Compiler::affinity_chain(const Way& way) {
     rule.immediate(nft::port_bytes(target.port), next);
   };
   const auto remember = [&](Rule& rule) {
-    rule.dynamic(nft::DynamicOperation::kUpdate, set_of(remembered, ip6_).name, 0, {}, std::chrono::seconds(seconds));
+    rule.dynamic(nft::DynamicOperation::kUpdate, set_of(remembered, ip6_).name, 0, {}, Seconds(seconds));
   };
   const auto go = [&](Rule& rule, const Target& target) {
     rule.immediate(target.address, 0);

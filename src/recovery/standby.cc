@@ -141,7 +141,7 @@ Result<WallTime> check_promotion(const config::ClusterOptions& data, const std::
                               "(--force promotes in any case)",
                               server));
   }
-  return WallTime(std::chrono::seconds(info.st_mtime));
+  return WallTime(Seconds(info.st_mtime));
 }
 
 Result<Promoted> promote(const config::ClusterOptions& data, const std::string& server, const join::ClusterFacts& facts,

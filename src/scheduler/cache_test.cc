@@ -45,5 +45,21 @@ TEST(SchedulerCacheTest, ANewTallyCountsWhatAScanCounts) {
   EXPECT_GT(found, 1000);
 }
 
+TEST(SchedulerCacheTest, AHugePodFillsANodeAndLeavesTheOtherRequestsWhole) {
+  const auto pod_with = [](const char* uid, const char* memory) {
+    api::corev1::Pod pod;
+    pod.metadata.uid = uid;
+    pod.spec.containers.resize(2);
+    for (auto& each : pod.spec.containers) each.resources.requests["memory"] = *Quantity::parse(memory);
+    return PodInfo::make(std::make_shared<const api::corev1::Pod>(pod));
+  };
+  NodeInfo node;
+  node.add_pod(pod_with("small", "1Ki"));
+  node.add_pod(pod_with("huge", "5Ei"));
+  EXPECT_EQ(node.requested.memory, Saturating::kMax);
+  node.remove_pod("huge");
+  EXPECT_EQ(node.requested.memory, 2048);
+}
+
 }  // namespace
 }  // namespace trireme::scheduler

@@ -212,7 +212,7 @@ void read_volume_binding(Reader& reader, VolumeBindingArgs& args) {
     reader.errors().invalid(reader.at("bindTimeoutSeconds"), seconds,
                             "invalid BindTimeoutSeconds, should not be a negative value");
   }
-  args.bind_timeout = std::chrono::seconds(seconds);
+  args.bind_timeout = Seconds(seconds);
   if (reader.take("shape")) {
     reader.errors().forbidden(reader.at("shape"), "only with the feature gate StorageCapacityScoring, which is off");
   }
@@ -415,8 +415,8 @@ void read_backoffs(Reader& reader, Configuration& config) {
     reader.errors().invalid(reader.at("podMaxBackoffSeconds"), maximum,
                             "must be greater than or equal to PodInitialBackoffSeconds");
   }
-  config.pod_initial_backoff = std::chrono::seconds(initial);
-  config.pod_max_backoff = std::chrono::seconds(maximum);
+  config.pod_initial_backoff = Seconds(initial);
+  config.pod_max_backoff = Seconds(maximum);
 }
 
 Configuration read_configuration(const Value& value, ErrorList& errors) {

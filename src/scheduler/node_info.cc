@@ -17,6 +17,31 @@ bool erase_uid(std::vector<PodInfoPointer>& pods, std::string_view uid) {
   return true;
 }
 
+void add_requests(NodeInfo& node, const PodInfo& pod) {
+  node.requested.add(pod.requests);
+  node.non_zero_milli_cpu += pod.non_zero_milli_cpu;
+  node.non_zero_memory += pod.non_zero_memory;
+}
+
+bool has_saturated_sum(const NodeInfo& node) {
+  Saturating largest = std::max({node.non_zero_milli_cpu, node.non_zero_memory, node.requested.ephemeral_storage});
+  for (const auto& [name, amount] : node.requested.scalar) largest = std::max(largest, amount);
+  return largest == Saturating::kMax;
+}
+
+/// `pod` is no longer among the node's pods. A saturated sum has lost the other pods' requests, so it is recomputed.
+void subtract_requests(NodeInfo& node, const PodInfo& pod) {
+  if (has_saturated_sum(node)) {
+    node.requested = {};
+    node.non_zero_milli_cpu = node.non_zero_memory = 0;
+    for (const PodInfoPointer& each : node.pods) add_requests(node, *each);
+    return;
+  }
+  node.requested.subtract(pod.requests);
+  node.non_zero_milli_cpu -= pod.non_zero_milli_cpu;
+  node.non_zero_memory -= pod.non_zero_memory;
+}
+
 }  // namespace
 
 void NodeInfo::set_node(NodePointer new_node) {
@@ -37,9 +62,7 @@ void NodeInfo::set_node(NodePointer new_node) {
 
 void NodeInfo::add_pod(const PodInfoPointer& pod) {
   lowest_priority = std::min(lowest_priority, pod->priority);
-  requested.add(pod->requests);
-  non_zero_milli_cpu += pod->non_zero_milli_cpu;
-  non_zero_memory += pod->non_zero_memory;
+  add_requests(*this, *pod);
   pods.push_back(pod);
   if (pod->has_affinity()) pods_with_affinity.push_back(pod);
   if (!pod->required_anti_affinity().empty()) pods_with_required_anti_affinity.push_back(pod);
@@ -50,10 +73,8 @@ bool NodeInfo::remove_pod(std::string_view uid) {
   const auto found = std::ranges::find_if(pods, [&](const PodInfoPointer& each) { return each->uid() == uid; });
   if (found == pods.end()) return false;
   const PodInfoPointer pod = *found;
-  requested.subtract(pod->requests);
-  non_zero_milli_cpu -= pod->non_zero_milli_cpu;
-  non_zero_memory -= pod->non_zero_memory;
   erase_uid(pods, uid);
+  subtract_requests(*this, *pod);
   if (pod->priority == lowest_priority) {
     lowest_priority = std::numeric_limits<int32_t>::max();
     for (const PodInfoPointer& each : pods) lowest_priority = std::min(lowest_priority, each->priority);

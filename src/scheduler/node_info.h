@@ -17,8 +17,8 @@ namespace trireme::scheduler {
 struct NodeInfo {
   Resources allocatable;
   Resources requested;
-  int64_t non_zero_milli_cpu = 0;  ///< Taken, by the scoring's count (PodInfo).
-  int64_t non_zero_memory = 0;
+  Saturating non_zero_milli_cpu;  ///< Taken, by the scoring's count (PodInfo).
+  Saturating non_zero_memory;
   bool unschedulable = false;
   int32_t lowest_priority = std::numeric_limits<int32_t>::max();  ///< Of the pods on it.
   std::vector<api::corev1::Taint> hard_taints;                    ///< NoSchedule and NoExecute

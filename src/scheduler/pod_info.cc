@@ -26,9 +26,9 @@ bool is_scalar(std::string_view name) {
          name.find('/') != std::string_view::npos;
 }
 
-void raise_all(api::Map<int64_t>& into, const api::Map<int64_t>& from) {
+void raise_all(api::Map<Saturating>& into, const api::Map<Saturating>& from) {
   for (const auto& [name, amount] : from) {
-    int64_t& own = into[name];
+    Saturating& own = into[name];
     own = std::max(own, amount);
   }
 }

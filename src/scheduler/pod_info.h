@@ -20,11 +20,11 @@ using Labels = api::Map<std::string>;
 
 /// Amounts of what nodes have and pods ask for.
 struct Resources {
-  int64_t milli_cpu = 0;
-  int64_t memory = 0;             ///< bytes
-  int64_t ephemeral_storage = 0;  ///< bytes
-  int64_t pods = 0;               ///< How many pods a node takes; 0 in requests.
-  api::Map<int64_t> scalar;       ///< Extended resources and huge pages, by name.
+  Saturating milli_cpu;
+  Saturating memory;             ///< bytes
+  Saturating ephemeral_storage;  ///< bytes
+  Saturating pods;               ///< How many pods a node takes; 0 in requests.
+  api::Map<Saturating> scalar;   ///< Extended resources and huge pages, by name.
 
   void add(const Resources& other);
   void subtract(const Resources& other);
@@ -92,8 +92,8 @@ struct PodInfo {
   PodPointer pod;
   Resources requests;
   /// For scoring: as the requests, but a container that names none counts as 100m and 200 MiB.
-  int64_t non_zero_milli_cpu = 0;
-  int64_t non_zero_memory = 0;
+  Saturating non_zero_milli_cpu;
+  Saturating non_zero_memory;
   int32_t priority = 0;
   std::vector<HostPort> host_ports;
   Box<AffinityTerms> affinity;  ///< Empty when the pod has none, as most pods.

@@ -143,7 +143,7 @@ void HollowNodes::consider(size_t index, const Pod& pod) {
   }
   if (!pod.metadata.deletion_timestamp || running.phase == Phase::kStopping) return;
   running.phase = Phase::kStopping;
-  const Duration grace = std::chrono::seconds(pod.metadata.deletion_grace_period_seconds.value_or(30));
+  const Duration grace = Seconds(pod.metadata.deletion_grace_period_seconds.value_or(30));
   plan(Kind::kStop, index, std::min(grace, random_.between(options_.stop_min, options_.stop_max)), pod.metadata.uid);
 }
 

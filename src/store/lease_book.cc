@@ -27,7 +27,7 @@ void LeaseBook::grant(LeaseId id, int64_t ttl_seconds) {
   std::unique_ptr<Clock::Timer> replaced;
   std::lock_guard lock(mutex_);
   Lease& lease = leases_[id];
-  lease.ttl = std::chrono::seconds(ttl_seconds);
+  lease.ttl = Seconds(ttl_seconds);
   lease.deadline = clock_->monotonic() + lease.ttl;
   replaced = arm(id, lease, lease.ttl);
 }

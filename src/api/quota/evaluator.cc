@@ -328,8 +328,7 @@ bool is_charged(const Pod& pod, WallTime now, WallTime* until) {
   if (is_finished(pod)) return false;
   if (!pod.metadata.deletion_timestamp || !pod.metadata.deletion_grace_period_seconds) return true;
   // A node that is lost must not make its pods' owner pay for ever.
-  const WallTime end =
-      pod.metadata.deletion_timestamp->wall() + std::chrono::seconds(*pod.metadata.deletion_grace_period_seconds);
+  const WallTime end = pod.metadata.deletion_timestamp->wall() + Seconds(*pod.metadata.deletion_grace_period_seconds);
   if (until != nullptr) *until = end;
   return now <= end;
 }

@@ -86,7 +86,7 @@ void check_volume_spec(const corev1::PersistentVolumeSpec& spec, std::string_vie
     }
     for (const auto& [resource, quantity] : spec.capacity) {
       if (quantity.sign() < 0) {
-        errors.invalid(capacity.key(resource), quantity.value(), "must be a valid resource quantity");
+        errors.invalid(capacity.key(resource), int64_t{quantity.value()}, "must be a valid resource quantity");
       }
       check_positive(quantity, capacity.key(resource), errors);
     }
@@ -257,7 +257,7 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   if (updated.spec.access_modes.empty()) errors.required(Path("Spec.accessModes"));
   for (const auto& [name, quantity] : updated.status.capacity) {
     if (quantity.sign() < 0) {
-      errors.invalid(Path("status.capacity").key(name), quantity.value(), "must be a valid resource quantity");
+      errors.invalid(Path("status.capacity").key(name), int64_t{quantity.value()}, "must be a valid resource quantity");
     }
   }
   // Of the resources without a prefix only storage can be resized.
@@ -279,7 +279,8 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   const Path allocated("status.allocatedResources");
   for (const auto& [name, quantity] : updated.status.allocated_resources) {
     if (!check_resized(name, allocated)) continue;
-    if (quantity.sign() < 0) errors.invalid(allocated.key(name), quantity.value(), "must be a valid resource quantity");
+    if (quantity.sign() < 0)
+      errors.invalid(allocated.key(name), int64_t{quantity.value()}, "must be a valid resource quantity");
   }
 }
 

@@ -35,7 +35,7 @@ ImagePolicy read_image_policy(const api::Value& value, const Path& root, ErrorLi
     const auto read_ttl = [&](const std::string& name, Duration& ttl) {
       int32_t seconds = 0;  // the default; -1 turns the cache off
       reader.read(name, seconds);
-      if (seconds != 0) ttl = std::chrono::seconds(seconds);
+      if (seconds != 0) ttl = Seconds(seconds);
     };
     read_ttl("allowTTL", policy.allow_ttl);
     read_ttl("denyTTL", policy.deny_ttl);

@@ -66,7 +66,7 @@ class Issuer final : public TokenIssuer {
   Result<IssuedToken> issue(const TokenParameters& parameters) override {
     WallTime now = options_.clock->now();
     IssuedToken issued;
-    issued.expiration = now + std::chrono::seconds(parameters.expiration_seconds);
+    issued.expiration = now + Seconds(parameters.expiration_seconds);
     issued.audiences = parameters.audiences.empty() ? options_.audiences : parameters.audiences;
 
     Value claims = Value::object();

@@ -83,7 +83,7 @@ class PluginKms final : public Kms {
   Result<Response> ask(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
                        const Request& request) {
     grpc::ClientContext context;
-    context.set_deadline(std::chrono::system_clock::now() + timeout_);
+    context.set_deadline<std::chrono::system_clock::time_point>(std::chrono::system_clock::now() + timeout_);
     context.set_wait_for_ready(true);
     Response response;
     const grpc::Status status = (*plugin_.*method)(&context, request, &response);

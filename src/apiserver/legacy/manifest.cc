@@ -251,10 +251,12 @@ Value legacy_container(const Value& container, Version version) {
     result["volumeMounts"] = legacy_mounts(*mounts, version);
   }
   if (const Value* cpu = container.at_path({"resources", "limits", "cpu"})) {
-    if (auto parsed = Quantity::parse(cpu->string_or_empty()); parsed.ok()) result["cpu"] = parsed->milli_value();
+    if (auto parsed = Quantity::parse(cpu->string_or_empty()); parsed.ok())
+      result["cpu"] = int64_t{parsed->milli_value()};
   }
   if (const Value* memory = container.at_path({"resources", "limits", "memory"})) {
-    if (auto parsed = Quantity::parse(memory->string_or_empty()); parsed.ok()) result["memory"] = parsed->value();
+    if (auto parsed = Quantity::parse(memory->string_or_empty()); parsed.ok())
+      result["memory"] = int64_t{parsed->value()};
   }
   if (const Value* policy = container.find("imagePullPolicy")) {
     result["imagePullPolicy"] = fmt::format("Pull{}", policy->string_or_empty());

@@ -166,7 +166,7 @@ void print_signing_request(const certificatesv1::CertificateSigningRequest& obje
       .age(object.metadata)
       .text_or_none(object.spec.signer_name)
       .text(object.spec.username)
-      .text(seconds ? human_duration(std::chrono::seconds(*seconds)) : "<none>")
+      .text(seconds ? human_duration(Seconds(*seconds)) : "<none>")
       .text(condition);
 }
 

@@ -28,7 +28,7 @@ Status check_lease(Caches& caches, WallTime now, std::string_view name) {
     return Status::unavailable(fmt::format("nobody holds the lease kube-system/{}", name));
   }
   const Duration age = now - spec.renew_time->wall();
-  if (age <= std::chrono::seconds(*spec.lease_duration_seconds)) return {};
+  if (age <= Seconds(*spec.lease_duration_seconds)) return {};
   return Status::unavailable(fmt::format("{} has not renewed the lease kube-system/{} for {} s", *spec.holder_identity,
                                          name, std::chrono::duration_cast<std::chrono::seconds>(age).count()));
 }

@@ -347,7 +347,7 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
                         context->accepted.local ? net::kLocalMediaType : content_type(context->accepted.media, true));
   metrics_->watch_started();
   if (Status status = watcher->start(cache); !status.ok()) return watcher->close(status);
-  watcher->expire_after(*clock_, std::chrono::seconds(timeout_seconds));
+  watcher->expire_after(*clock_, Seconds(timeout_seconds));
 }
 
 }  // namespace trireme::apiserver

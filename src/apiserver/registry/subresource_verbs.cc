@@ -211,7 +211,7 @@ void Registry::issue_token(const Context& context) {
     request.spec.expiration_seconds = seconds;
     request.status.token = std::move(issued.token);
     request.status.expiration_timestamp =
-        api::Time(issued.expiration - std::chrono::seconds(parameters.expiration_seconds - seconds));
+        api::Time(issued.expiration - Seconds(parameters.expiration_seconds - seconds));
     return request;
   };
   auto issued = run();

@@ -103,7 +103,7 @@ Status check_for_signer(const net::CertificateInfo& info, const CertificateSigni
 Validity certificate_validity(const CertificateSigningRequestSpec& spec, Duration longest, WallTime now) {
   Duration lifetime = longest;
   if (spec.expiration_seconds) {
-    const Duration asked = std::chrono::seconds(*spec.expiration_seconds);
+    const Duration asked = Seconds(*spec.expiration_seconds);
     lifetime = std::min(std::max(asked, kShortestCertificate), longest);
   }
   const WallTime begin = now - kBackdate;

@@ -9,7 +9,7 @@ namespace {
 bool is_terminating(const Pod& pod) { return pod.metadata.deletion_timestamp.has_value(); }
 
 bool available(const DaemonSet& set, const Pod& pod, WallTime now, Duration* due = nullptr) {
-  return is_available(pod, std::chrono::seconds(set.spec.min_ready_seconds), now, due);
+  return is_available(pod, Seconds(set.spec.min_ready_seconds), now, due);
 }
 
 /// The order in which a node's pods count: one that waits for the scheduler comes after all that are bound, then the

@@ -55,7 +55,7 @@ bool is_saturated(const Deployment& deployment, const SetPointer& current) {
 }
 
 /// By how much a set's size changes when the whole Deployment's does, by its part of what the whole could be before.
-int32_t share_of(const Deployment& deployment, const ReplicaSet& set) {
+int64_t share_of(const Deployment& deployment, const ReplicaSet& set) {
   const int32_t size = replicas_of(set);
   if (replicas_of(deployment) == 0) return -size;
   int32_t before = max_annotation(set).value_or(0);
@@ -63,7 +63,7 @@ int32_t share_of(const Deployment& deployment, const ReplicaSet& set) {
   if (before == 0) before = deployment.status.replicas;
   if (before == 0) return 0;
   const int32_t now = replicas_of(deployment) + fenceposts(deployment).max_surge;
-  return static_cast<int32_t>(std::lround(static_cast<double>(size) * now / before)) - size;
+  return std::llround(static_cast<double>(size) * now / before) - size;
 }
 
 std::vector<Resize> share(const Deployment& deployment, std::vector<SetPointer> sets) {
@@ -76,17 +76,17 @@ std::vector<Resize> share(const Deployment& deployment, std::vector<SetPointer> 
     return to_add > 0 ? older(b, a) : older(a, b);
   });
   std::vector<Resize> out;
-  int32_t added = 0;
+  int64_t added = 0;
   for (const SetPointer& set : sets) {
-    int32_t part = 0;
+    int64_t part = 0;
     if (added != to_add) {
       part = share_of(deployment, *set);
       part = to_add > 0 ? std::min(part, to_add - added) : std::max(part, to_add - added);
     }
     added += part;
-    out.push_back({set, replicas_of(*set) + part});
+    out.push_back({set, Saturating(replicas_of(*set) + part).to<int32_t>()});
   }
-  if (!out.empty()) out.front().replicas = std::max(out.front().replicas + to_add - added, 0);
+  if (!out.empty()) out.front().replicas = std::max(Saturating(to_add - added + out.front().replicas).to<int32_t>(), 0);
   return out;
 }
 
@@ -115,15 +115,15 @@ int32_t replicas_of(const Deployment& deployment) { return deployment.spec.repli
 int32_t replicas_of(const ReplicaSet& set) { return set.spec.replicas.value_or(1); }
 
 int32_t wanted_replicas(const std::vector<SetPointer>& sets) {
-  int32_t total = 0;
+  Saturating total;
   for (const SetPointer& set : sets) total += replicas_of(*set);
-  return total;
+  return total.to<int32_t>();
 }
 
 int32_t actual_replicas(const std::vector<SetPointer>& sets) {
-  int32_t total = 0;
+  Saturating total;
   for (const SetPointer& set : sets) total += set->status.replicas;
-  return total;
+  return total.to<int32_t>();
 }
 
 Fenceposts fenceposts(const Deployment& deployment) {
@@ -132,6 +132,8 @@ Fenceposts fenceposts(const Deployment& deployment) {
   const int32_t replicas = replicas_of(deployment);
   Fenceposts out{scaled(rolling->max_surge, replicas, /*round_up=*/true),
                  scaled(rolling->max_unavailable, replicas, /*round_up=*/false)};
+  // Callers add the surge to the replicas.
+  out.max_surge = std::min(out.max_surge, std::numeric_limits<int32_t>::max() - replicas);
   // Validation refuses two zeros, but percentages of a small number can round to them: it must go on all the same.
   if (out.max_surge == 0 && out.max_unavailable == 0) out.max_unavailable = 1;
   out.max_unavailable = std::min(out.max_unavailable, replicas);
@@ -153,7 +155,7 @@ std::vector<Resize> shrink_old(const Deployment& deployment, const Sets& sets) {
   const int32_t min_available = replicas_of(deployment) - fenceposts(deployment).max_unavailable;
   // What the new set still lacks must not be taken from the old ones meanwhile.
   const int32_t new_unavailable = replicas_of(*sets.current) - sets.current->status.available_replicas;
-  int32_t may_clean = wanted_replicas(sets.all()) - min_available - new_unavailable;
+  int32_t may_clean = (Saturating(wanted_replicas(sets.all())) - min_available - new_unavailable).to<int32_t>();
   if (may_clean <= 0) return {};
   for (Resize& each : plan) {
     const int32_t unhealthy = each.replicas - each.set->status.available_replicas;
@@ -161,9 +163,9 @@ std::vector<Resize> shrink_old(const Deployment& deployment, const Sets& sets) {
     each.replicas -= gone;
     may_clean -= gone;
   }
-  int32_t available = lasting(*sets.current);
+  Saturating available = lasting(*sets.current);
   for (const Resize& each : plan) available += lasting(*each.set);
-  int32_t spare = available - min_available;
+  int32_t spare = (available - min_available).to<int32_t>();
   for (Resize& each : plan) {
     const int32_t gone = std::clamp(spare, 0, each.replicas);
     each.replicas -= gone;

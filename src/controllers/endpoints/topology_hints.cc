@@ -33,7 +33,7 @@ std::optional<Capacity> capacity_of(const Node& node) {
   if (!api::is_condition_true(node.status.conditions, api::corev1::kNodeReady)) return std::nullopt;
   const auto cpu = node.status.allocatable.find(api::corev1::kResourceCPU);
   return Capacity{labels.get(api::corev1::kLabelTopologyZone),
-                  cpu == node.status.allocatable.end() ? 0 : cpu->second.milli_value()};
+                  cpu == node.status.allocatable.end() ? Saturating() : cpu->second.milli_value()};
 }
 
 void set_hint(Endpoint& endpoint, const std::string& zone) {

@@ -45,8 +45,7 @@ WallTime finished_time(const Pod& pod) {
     return ready->last_transition_time.wall();
   }
   if (pod.metadata.deletion_timestamp) {
-    return pod.metadata.deletion_timestamp->wall() -
-           std::chrono::seconds(pod.metadata.deletion_grace_period_seconds.value_or(0));
+    return pod.metadata.deletion_timestamp->wall() - Seconds(pod.metadata.deletion_grace_period_seconds.value_or(0));
   }
   return pod.metadata.creation_timestamp ? pod.metadata.creation_timestamp.wall() : WallTime{};
 }

@@ -48,7 +48,7 @@ Duration estimate(const PartialObjectMetadataList& items) {
   for (const auto& item : items.items) {
     Duration expected = kUsualDelay;
     if (item.metadata.deletion_grace_period_seconds.value_or(0) > 0) {
-      expected = std::chrono::seconds(*item.metadata.deletion_grace_period_seconds);
+      expected = Seconds(*item.metadata.deletion_grace_period_seconds);
     }
     longest = std::max(longest, expected);
   }

@@ -40,7 +40,7 @@ Result<int64_t> milli_at(const Value& item, std::string_view field) {
   const Value* value = item.find(field);
   if (value == nullptr || !value->is_string()) return Status::internal(fmt::format("a metric has no {}", field));
   TRY_ASSIGN(const Quantity quantity, Quantity::parse(value->as_string()));
-  return quantity.milli_value();
+  return int64_t{quantity.milli_value()};
 }
 
 Result<std::vector<Value>> items_of(const std::string& body) {
@@ -118,7 +118,7 @@ Result<PodMetricMap> MetricsClient::pods(std::string_view ns, const api::LabelSe
     }
     // A minute is what adapters mean when they do not say.
     const Value* window = item.find("windowSeconds");
-    each.window = std::chrono::seconds(window != nullptr && window->is_int() ? window->as_int() : 60);
+    each.window = Seconds(window != nullptr && window->is_int() ? window->as_int() : 60);
     out.emplace(name->string_or_empty(), each);
   }
   return out;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <limits>
 #include <optional>
 
 #include "api/conditions.h"
@@ -16,11 +15,7 @@ using corev1::Pod;
 
 namespace {
 
-int32_t to_replicas(double wanted) {
-  const double whole = std::ceil(wanted);
-  constexpr double kMost = std::numeric_limits<int32_t>::max();
-  return whole >= kMost ? std::numeric_limits<int32_t>::max() : static_cast<int32_t>(whole);
-}
+int32_t to_replicas(double wanted) { return Saturating(std::ceil(wanted)).to<int32_t>(); }
 
 bool within(double ratio, Tolerance tolerance) { return 1.0 - tolerance.down <= ratio && ratio <= 1.0 + tolerance.up; }
 
@@ -142,8 +137,8 @@ Result<ReplicaProposal> utilization_replicas(const ReplicaQuestion& question, Po
   if (question.pods.empty()) return no_pods();
   TRY_ASSIGN(const auto requests, requests_of(question.pods, resource, container));
   const Measure measure = [&](const PodMetricMap& measured) -> Result<Measured> {
-    int64_t used = 0;
-    int64_t requested = 0;
+    Saturating used;
+    Saturating requested;
     int64_t pods = 0;
     for (const auto& [name, metric] : measured) {
       const auto request = requests.find(name);
@@ -153,12 +148,12 @@ Result<ReplicaProposal> utilization_replicas(const ReplicaQuestion& question, Po
       ++pods;
     }
     if (requested == 0) return Status::unavailable("no metrics returned matched known pods");
-    const auto utilization = static_cast<int32_t>(used * 100 / requested);
+    const auto utilization = (used * 100 / requested).to<int32_t>();
     return Measured{static_cast<double>(utilization) / target, used / pods, utilization};
   };
   return reckon(question, std::move(metrics), resource, measure, [&](const std::string& pod) {
     // Also when the target allows more than all that was requested.
-    return requests.at(pod) * std::max(100, target) / 100;
+    return Saturating(requests.at(pod)) * std::max(100, target) / 100;
   });
 }
 
@@ -166,7 +161,7 @@ Result<ReplicaProposal> average_replicas(const ReplicaQuestion& question, PodMet
                                          std::string_view resource) {
   if (question.pods.empty()) return no_pods();
   const Measure measure = [&](const PodMetricMap& measured) -> Result<Measured> {
-    int64_t total = 0;
+    Saturating total;
     for (const auto& [name, metric] : measured) total += metric.value;
     const int64_t average = total / static_cast<int64_t>(measured.size());
     return Measured{static_cast<double>(average) / static_cast<double>(target), average};
@@ -198,7 +193,7 @@ ReplicaProposal shared_replicas(int32_t existing, int64_t usage, int64_t target,
   const double ratio = static_cast<double>(usage) / (static_cast<double>(target) * existing);
   // Also where there are none: then the ratio is infinite, or no number at all.
   if (!within(ratio, tolerance)) out.replicas = to_replicas(static_cast<double>(usage) / static_cast<double>(target));
-  out.average = existing == 0 ? usage : static_cast<int64_t>(std::ceil(static_cast<double>(usage) / existing));
+  out.average = existing == 0 ? Saturating(usage) : Saturating(std::ceil(static_cast<double>(usage) / existing));
   return out;
 }
 

@@ -29,18 +29,16 @@ constexpr const char* kHigher =
 Verdict within_range() { return {false, "DesiredWithinRange", "the desired count is within the acceptable range"}; }
 Verdict ready_for_scale() { return {true, "ReadyForNewScale", "recommended size matches current size"}; }
 
-Duration seconds(int32_t count) { return std::chrono::seconds(count); }
-
 Duration longest_period(const Rules& rules) {
   int32_t longest = 0;
   for (const auto& policy : rules.policies) longest = std::max(longest, policy.period_seconds);
-  return seconds(longest);
+  return Seconds(longest);
 }
 
-int32_t changed_within(const std::vector<ScalingHistory::Step>& steps, int32_t period_seconds, WallTime now) {
-  int32_t total = 0;
+int64_t changed_within(const std::vector<ScalingHistory::Step>& steps, int32_t period_seconds, WallTime now) {
+  int64_t total = 0;
   for (const auto& step : steps) {
-    if (step.at > now - seconds(period_seconds)) total += step.replicas;
+    if (step.at > now - Seconds(period_seconds)) total += step.replicas;
   }
   return total;
 }
@@ -53,7 +51,7 @@ int32_t rate_limit(const Rules& rules, const ScalingHistory& history, int32_t cu
   const bool highest = (select != autoscaling::kMinChangePolicySelect) == up;
   int32_t result = highest ? std::numeric_limits<int32_t>::min() : std::numeric_limits<int32_t>::max();
   for (const auto& policy : rules.policies) {
-    const int32_t start = current - changed_within(history.ups, policy.period_seconds, now) +
+    const int64_t start = current - changed_within(history.ups, policy.period_seconds, now) +
                           changed_within(history.downs, policy.period_seconds, now);
     const double sign = up ? 1 : -1;
     double proposed = start + sign * policy.value;
@@ -101,9 +99,10 @@ ScalingDecision without_behavior(ScalingHistory& history, const ScalingBounds& b
 
 ScalingDecision with_behavior(ScalingHistory& history, const Rules& up, const Rules& down, const ScalingBounds& bounds,
                               int32_t desired, Duration downscale_window, WallTime now) {
-  const WallTime up_cutoff = now - seconds(up.stabilization_window_seconds.value_or(0));
+  const WallTime up_cutoff = now - Seconds(up.stabilization_window_seconds.value_or(0));
   const WallTime down_cutoff =
-      now - (down.stabilization_window_seconds ? seconds(*down.stabilization_window_seconds) : downscale_window);
+      now -
+      (down.stabilization_window_seconds ? Duration(Seconds(*down.stabilization_window_seconds)) : downscale_window);
   int32_t lowest = desired;
   int32_t highest = desired;
   for (const auto& each : history.recommendations) {

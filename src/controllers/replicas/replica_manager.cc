@@ -128,7 +128,7 @@ ReplicaCounts count_replicas(const ReplicaOwner& owner, std::span<const PodPoint
     if (!is_ready(*pod)) continue;
     ++counts.ready;
     Duration due{};
-    if (is_available(*pod, std::chrono::seconds(owner.min_ready_seconds), now, &due)) {
+    if (is_available(*pod, Seconds(owner.min_ready_seconds), now, &due)) {
       ++counts.available;
     } else if (!counts.next_available || due < *counts.next_available) {
       counts.next_available = due;

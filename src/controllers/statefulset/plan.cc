@@ -48,7 +48,7 @@ class Planner {
 
   /// Ready for as long as the set asks.
   bool available(const Pod& pod, Duration* due = nullptr) const {
-    return is_available(pod, std::chrono::seconds(set_.spec.min_ready_seconds), now_, due);
+    return is_available(pod, Seconds(set_.spec.min_ready_seconds), now_, due);
   }
 
   /// The status counts it from then on, whatever the plan waits for.
@@ -202,7 +202,7 @@ api::appsv1::StatefulSetStatus count_status(const StatefulSet& set, const Member
     ++status.replicas;
     if (runs_ready(*pod)) {
       ++status.ready_replicas;
-      if (is_available(*pod, std::chrono::seconds(set.spec.min_ready_seconds), now)) ++status.available_replicas;
+      if (is_available(*pod, Seconds(set.spec.min_ready_seconds), now)) ++status.available_replicas;
     }
     if (is_terminating(*pod)) continue;
     if (revision_of(*pod) == current_revision) ++status.current_replicas;

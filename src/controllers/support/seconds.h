@@ -13,7 +13,7 @@ namespace trireme::controllers {
 inline std::optional<Duration> finite_seconds(const std::optional<int64_t>& wanted) {
   constexpr int64_t kLongest = int64_t{100} * 365 * 24 * 3600;
   if (!wanted || *wanted > kLongest) return std::nullopt;
-  return std::chrono::seconds(std::max<int64_t>(*wanted, 0));
+  return Seconds(std::max<int64_t>(*wanted, 0));
 }
 
 }  // namespace trireme::controllers

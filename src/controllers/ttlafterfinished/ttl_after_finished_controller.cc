@@ -10,7 +10,7 @@ std::optional<WallTime> expiry(const Job& job) {
   if (job.metadata.deletion_timestamp || !job.spec.ttl_seconds_after_finished) return std::nullopt;
   const auto* finished = finished_condition(job);
   if (!finished || !finished->last_transition_time) return std::nullopt;
-  return finished->last_transition_time.wall() + std::chrono::seconds(*job.spec.ttl_seconds_after_finished);
+  return finished->last_transition_time.wall() + Seconds(*job.spec.ttl_seconds_after_finished);
 }
 
 TtlAfterFinishedController::TtlAfterFinishedController(const ControllerContext& context)

@@ -188,7 +188,7 @@ void read_lists(ConfigReader& reader, KubeletOptions& options) {
     int32_t seconds = 0;
     entry.read("priority", stage.priority);
     entry.read("shutdownGracePeriodSeconds", seconds);
-    stage.grace = std::chrono::seconds(seconds);
+    stage.grace = Seconds(seconds);
   });
 }
 

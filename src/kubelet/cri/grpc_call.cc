@@ -55,8 +55,7 @@ Status status_of(const grpc::Status& status) {
 
 Status call_within(Duration timeout, const std::function<grpc::Status(grpc::ClientContext*)>& call) {
   grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() +
-                       std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
+  context.set_deadline<std::chrono::system_clock::time_point>(std::chrono::system_clock::now() + timeout);
   return status_of(call(&context));
 }
 

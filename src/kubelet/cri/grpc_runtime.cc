@@ -13,11 +13,10 @@ namespace trireme::kubelet::cri {
 namespace {
 
 using std::chrono::minutes;
-using std::chrono::seconds;
 
-constexpr seconds kCallTimeout{120};  // upstream's --runtime-request-timeout
+constexpr Seconds kCallTimeout{120};  // upstream's --runtime-request-timeout
 constexpr minutes kPullTimeout{60};   // a pull without progress is the runtime's to notice
-constexpr seconds kStopMargin{60};    // on top of a container's grace period
+constexpr Seconds kStopMargin{60};    // on top of a container's grace period
 
 template <typename Plain, typename Items>
 std::vector<Plain> plain_list(const Items& items) {
@@ -79,7 +78,7 @@ class GrpcRuntime final : public Runtime {
         .status();
   }
 
-  Status checkpoint_container(const std::string& id, const std::string& file, seconds timeout) override {
+  Status checkpoint_container(const std::string& id, const std::string& file, Seconds timeout) override {
     wire::CheckpointContainerRequest request;
     request.set_container_id(id);
     request.set_location(file);
@@ -162,7 +161,7 @@ class GrpcRuntime final : public Runtime {
         .status();
   }
 
-  Status stop_container(const std::string& id, seconds grace) override {
+  Status stop_container(const std::string& id, Seconds grace) override {
     wire::StopContainerRequest request;
     request.set_container_id(id);
     request.set_timeout(grace.count());
@@ -222,14 +221,14 @@ class GrpcRuntime final : public Runtime {
         .status();
   }
 
-  Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command, seconds timeout,
+  Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command, Seconds timeout,
                                std::stop_token stop) override {
     wire::ExecSyncRequest request;
     request.set_container_id(id);
     for (const std::string& word : command) request.add_cmd(word);
     request.set_timeout(timeout.count());
     // Zero is the runtime's "no limit"; a hook may run as long as the pod's grace period allows.
-    Duration deadline = timeout.count() > 0 ? Duration(timeout + seconds(2)) : Duration(kPullTimeout);
+    Duration deadline = timeout.count() > 0 ? Duration(timeout + Seconds(2)) : Duration(kPullTimeout);
     TRY_ASSIGN(auto response, call<wire::ExecSyncResponse>("exec_sync", deadline, [&](auto* context, auto* out) {
                  std::stop_callback cancel(stop, [context] { context->TryCancel(); });
                  return runtime_->ExecSync(context, request, out);

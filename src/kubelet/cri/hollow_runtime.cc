@@ -65,7 +65,7 @@ std::vector<std::string> HollowRuntime::calls() const {
   return calls_;
 }
 
-std::chrono::seconds HollowRuntime::last_grace() const {
+Seconds HollowRuntime::last_grace() const {
   std::lock_guard lock(mutex_);
   return last_grace_;
 }
@@ -199,7 +199,7 @@ Status HollowRuntime::start_container(const std::string& id) {
   return {};
 }
 
-Status HollowRuntime::stop_container(const std::string& id, std::chrono::seconds grace) {
+Status HollowRuntime::stop_container(const std::string& id, Seconds grace) {
   TRY(fault("stop_container"));
   std::lock_guard lock(mutex_);
   auto entry = containers_.find(id);
@@ -244,8 +244,8 @@ Result<std::vector<Container>> HollowRuntime::list_containers(const ContainerFil
   return result;
 }
 
-Result<ExecResult> HollowRuntime::exec_sync(const std::string& id, const std::vector<std::string>& command,
-                                            std::chrono::seconds, std::stop_token) {
+Result<ExecResult> HollowRuntime::exec_sync(const std::string& id, const std::vector<std::string>& command, Seconds,
+                                            std::stop_token) {
   TRY(fault("exec_sync"));
   std::function<ExecResult(const std::vector<std::string>&)> exec;
   {

@@ -35,7 +35,7 @@ class HollowRuntime final : public Runtime {
   /// "pull:redis".
   std::vector<std::string> calls() const;
   /// What the last container that was stopped had for it.
-  std::chrono::seconds last_grace() const;
+  Seconds last_grace() const;
   ContainerConfig config_of(const std::string& container_id) const;
   /// Pulls get nowhere while this holds.
   void hold_pulls(bool hold);
@@ -45,7 +45,7 @@ class HollowRuntime final : public Runtime {
   Result<std::vector<RuntimeCondition>> status() override;
   Result<RuntimeFeatures> features() override { return RuntimeFeatures(); }
   Status set_pod_cidr(const std::string&) override { return {}; }
-  Status checkpoint_container(const std::string&, const std::string&, std::chrono::seconds) override {
+  Status checkpoint_container(const std::string&, const std::string&, Seconds) override {
     return {Reason::kMethodNotAllowed, "a hollow container has no state"};
   }
   Result<std::string> run_sandbox(const SandboxConfig& config) override;
@@ -56,14 +56,14 @@ class HollowRuntime final : public Runtime {
   Result<std::string> create_container(const std::string& sandbox_id, const ContainerConfig& config,
                                        const SandboxConfig& sandbox) override;
   Status start_container(const std::string& id) override;
-  Status stop_container(const std::string& id, std::chrono::seconds grace) override;
+  Status stop_container(const std::string& id, Seconds grace) override;
   Status update_container(const std::string& id, const Resources& resources) override;
   Status remove_container(const std::string& id) override;
   Result<ContainerStatus> container_status(const std::string& id) override;
   Result<std::vector<Container>> list_containers(const ContainerFilter& filter) override;
   Status reopen_log(const std::string&) override { return {}; }
-  Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command,
-                               std::chrono::seconds timeout, std::stop_token stop) override;
+  Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command, Seconds timeout,
+                               std::stop_token stop) override;
   // Hollow containers have no processes that one could talk to: MethodNotAllowed.
   Result<std::string> exec(const std::string& id, const std::vector<std::string>& command,
                            const StreamOptions& streams) override;
@@ -102,7 +102,7 @@ class HollowRuntime final : public Runtime {
   std::function<ExecResult(const std::vector<std::string>&)> exec_;
   int last_id_ = 0;
   bool pulls_held_ = false;
-  std::chrono::seconds last_grace_{0};
+  Seconds last_grace_{0};
 };
 
 }  // namespace trireme::kubelet::cri

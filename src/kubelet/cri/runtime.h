@@ -36,18 +36,18 @@ class Runtime {
                                                const SandboxConfig& sandbox) = 0;
   virtual Status start_container(const std::string& id) = 0;
   /// SIGTERM (or the image's stop signal), and SIGKILL after `grace`; returns when the container has exited.
-  virtual Status stop_container(const std::string& id, std::chrono::seconds grace) = 0;
+  virtual Status stop_container(const std::string& id, Seconds grace) = 0;
   /// Changes the limits of a running container.
   virtual Status update_container(const std::string& id, const Resources& resources) = 0;
   virtual Status remove_container(const std::string& id) = 0;
   virtual Result<ContainerStatus> container_status(const std::string& id) = 0;
   virtual Result<std::vector<Container>> list_containers(const ContainerFilter& filter) = 0;
   /// Writes the state of a running container into an archive. A timeout of zero is the usual one of a call.
-  virtual Status checkpoint_container(const std::string& id, const std::string& file, std::chrono::seconds timeout) = 0;
+  virtual Status checkpoint_container(const std::string& id, const std::string& file, Seconds timeout) = 0;
   virtual Status reopen_log(const std::string& id) = 0;
   /// A timeout of zero is none; then `stop` may end the wait.
-  virtual Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command,
-                                       std::chrono::seconds timeout, std::stop_token stop = {}) = 0;
+  virtual Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command, Seconds timeout,
+                                       std::stop_token stop = {}) = 0;
   /// These three return a URL at which the runtime serves the stream, once and soon, to a client that upgrades its
   /// connection there (SPDY/3.1 or WebSocket, as kubectl and its likes speak them).
   virtual Result<std::string> exec(const std::string& id, const std::vector<std::string>& command,

@@ -15,7 +15,7 @@ namespace trireme::kubelet {
 namespace {
 
 /// Beyond its grace period.
-constexpr std::chrono::seconds kVictimPatience{30};
+constexpr Seconds kVictimPatience{30};
 
 void observe_filesystem(const std::string& name, const std::string& path, Observations& observations) {
   const FilesystemSpace space = filesystem_space(path);
@@ -108,7 +108,7 @@ void EvictionManager::evict(const Breach& breach) {
   const Consumer* const first = first_to_evict(consumers, resource);
   victim_ = first == nullptr ? nullptr : pods_.find_uid(first->pod->metadata.uid);
   if (!victim_) return;
-  const std::chrono::seconds grace(breach.hard ? 0 : node_.options.eviction_max_pod_grace_period);
+  const Seconds grace(breach.hard ? 0 : node_.options.eviction_max_pod_grace_period);
   const PodFailure failure{"Evicted", eviction_message(breach, *first), true, grace};
   log::info(
       "Evicting pod",

@@ -37,7 +37,7 @@ std::string eviction_message(const Breach& breach, const Consumer& victim) {
   for (const auto& [name, usage] : victim.containers) {
     const api::corev1::Container* container = api::find_container(*victim.pod, name);
     const Quantity request = container == nullptr ? Quantity() : container->resources.requests.get(resource);
-    if (std::cmp_less_equal(usage, request.value())) continue;
+    if (std::cmp_less_equal(usage, int64_t{request.value()})) continue;
     message += fmt::format("Container {} was using {}, request is {}, has larger consumption of {}. ", name,
                            text(usage), request.to_string(), resource);
   }

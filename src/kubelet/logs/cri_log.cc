@@ -75,7 +75,7 @@ std::optional<WallTime> parse_log_time(std::string_view text) {
   } else if (text[at] != 'Z') {
     return std::nullopt;
   }
-  auto since_epoch = std::chrono::seconds(::timegm(&parts) - offset) + std::chrono::nanoseconds(nanoseconds);
+  auto since_epoch = Seconds(::timegm(&parts) - offset) + std::chrono::nanoseconds(nanoseconds);
   return WallTime(std::chrono::duration_cast<WallTime::duration>(since_epoch));
 }
 

@@ -267,7 +267,7 @@ Status NodeAgent::renew_lease() {
 }
 
 void NodeAgent::run(std::stop_token stop) {
-  Duration lease_every = std::chrono::seconds(std::max(options_.node_lease_duration_seconds / 4, 1));
+  Duration lease_every = Seconds(std::max(options_.node_lease_duration_seconds / 4, 1));
   std::optional<Duration> lease_at;
   std::optional<Duration> troubled_since;  // not ready, or the API not reached
   bool failing = false;

@@ -24,18 +24,17 @@ namespace {
 
 using api::corev1::Container;
 using api::corev1::Pod;
-using std::chrono::seconds;
 
-constexpr seconds kMinimumStopGrace{2};  // Even after a preStop hook has taken all.
+constexpr Seconds kMinimumStopGrace{2};  // Even after a preStop hook has taken all.
 constexpr int64_t kDefaultGrace = 30;
-constexpr seconds kHookHttpTimeout{30};
-constexpr seconds kTooLargeRetry{300};
+constexpr Seconds kHookHttpTimeout{30};
+constexpr Seconds kTooLargeRetry{300};
 constexpr const char* kHookUserAgent = "kube-lifecycle/1.36";
 /// The servers that systemd-resolved asks: /etc/resolv.conf names only itself.
 constexpr const char* kResolvedServers = "/run/systemd/resolve/resolv.conf";
 
 HandlerOutcome run_hook(NodeServices& node, const api::corev1::LifecycleHandler& handler, const Container& container,
-                        const std::string& container_id, const std::string& host, seconds limit,
+                        const std::string& container_id, const std::string& host, Seconds limit,
                         std::stop_token stop = {}) {
   if (handler.exec) return run_exec(*node.runtime, container_id, *handler.exec, limit, stop);
   if (handler.http_get) {
@@ -54,7 +53,7 @@ HandlerOutcome run_hook(NodeServices& node, const api::corev1::LifecycleHandler&
     return outcome;
   }
   if (handler.sleep) {
-    seconds duration(handler.sleep->seconds);
+    Seconds duration(handler.sleep->seconds);
     if (limit.count() > 0) duration = std::min(duration, limit);
     node.clock->sleep_for(duration, stop);
     return {true, {}};
@@ -89,7 +88,7 @@ Result<std::string> target_id(const StartRequest& request) {
   return std::string();
 }
 
-StartFailure failure(std::string reason, std::string message, Duration retry = seconds(10)) {
+StartFailure failure(std::string reason, std::string message, Duration retry = Seconds(10)) {
   return {{std::move(reason), std::move(message)}, retry};
 }
 
@@ -212,7 +211,7 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
     node.events->warning(reference, "Failed", "Error: " + status.message());
     // The same input would be too large again. A change of a config map or secret wakes the pod's worker earlier.
     const bool too_large = status.is(Reason::kRequestEntityTooLarge);
-    return failure("CreateContainerConfigError", status.message(), too_large ? kTooLargeRetry : seconds(10));
+    return failure("CreateContainerConfigError", status.message(), too_large ? kTooLargeRetry : Seconds(10));
   };
 
   EnvironmentSources sources;
@@ -282,14 +281,14 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
 
   if (container.lifecycle && container.lifecycle->post_start) {
     HandlerOutcome outcome = run_hook(node, *container.lifecycle->post_start, container, *id,
-                                      address_of(node, pod, request.pod_ips), seconds(0), request.ending);
+                                      address_of(node, pod, request.pod_ips), Seconds(0), request.ending);
     // The container ends with its pod then, in as much time as that is given.
     if (!outcome.success && !request.ending.stop_requested()) {
       std::string message = fmt::format("{} for Container \"{}\" in Pod \"{}_{}({})\" failed - error: {}",
                                         hook_detail(*container.lifecycle->post_start), container.name,
                                         pod.metadata.name, pod.metadata.namespace_, pod.metadata.uid, outcome.output);
       node.events->warning(reference, "FailedPostStartHook", "PostStartHook failed");
-      (void)kill_container(node, &pod, &container, *id, seconds(pod.spec.termination_grace_period_seconds.value_or(30)),
+      (void)kill_container(node, &pod, &container, *id, Seconds(pod.spec.termination_grace_period_seconds.value_or(30)),
                            "FailedPostStartHook", request.pod_ips);
       return failure("PostStartHookError", message);
     }
@@ -297,8 +296,8 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   return std::nullopt;
 }
 
-seconds grace_of(const Pod& pod) {
-  return seconds(pod.metadata.deletion_grace_period_seconds.value_or(
+Seconds grace_of(const Pod& pod) {
+  return Seconds(pod.metadata.deletion_grace_period_seconds.value_or(
       pod.spec.termination_grace_period_seconds.value_or(kDefaultGrace)));
 }
 
@@ -315,25 +314,25 @@ Status release_pod(NodeServices& node, const std::string& pod_uid) {
 }
 
 void run_pre_stop(NodeServices& node, const Pod& pod, const Container& container, const std::string& container_id,
-                  seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
+                  Seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
   node.events->normal(container_reference(pod, container), "Killing", message);
   if (!container.lifecycle || !container.lifecycle->pre_stop) return;
   const HandlerOutcome outcome = run_hook(node, *container.lifecycle->pre_stop, container, container_id,
-                                          address_of(node, pod, pod_ips), std::max(grace, seconds(1)));
+                                          address_of(node, pod, pod_ips), std::max(grace, Seconds(1)));
   if (!outcome.success)
     node.events->warning(container_reference(pod, container), "FailedPreStopHook", "PreStopHook failed");
 }
 
 Status kill_container(NodeServices& node, const Pod* pod, const Container* container, const std::string& container_id,
-                      seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
+                      Seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
   const Duration began = node.clock->monotonic();
   if (pod != nullptr && container != nullptr)
     run_pre_stop(node, *pod, *container, container_id, grace, message, pod_ips);
   return stop_container(node, container_id,
-                        grace - std::chrono::duration_cast<seconds>(node.clock->monotonic() - began));
+                        grace - std::chrono::duration_cast<Seconds>(node.clock->monotonic() - began));
 }
 
-Status stop_container(NodeServices& node, const std::string& container_id, seconds grace) {
+Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace) {
   Status status = node.runtime->stop_container(container_id, std::max(grace, kMinimumStopGrace));
   if (status.ok() || status.is(Reason::kNotFound)) return {};
   log::warning("Could not stop container", {{"container", container_id}, {"error", status}});

@@ -50,17 +50,17 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
 /// Runs the preStop hook, then asks the container to end within what remains of `grace`. Blocks until it has ended.
 /// `container` may be null when the spec is no longer known. After a failure the container may still run.
 Status kill_container(NodeServices& node, const api::corev1::Pod* pod, const api::corev1::Container* container,
-                      const std::string& container_id, std::chrono::seconds grace, const std::string& message,
+                      const std::string& container_id, Seconds grace, const std::string& message,
                       const std::vector<std::string>& pod_ips);
 
 /// The two halves of `kill_container`, for a sidecar whose hook runs before its turn to be stopped.
 void run_pre_stop(NodeServices& node, const api::corev1::Pod& pod, const api::corev1::Container& container,
-                  const std::string& container_id, std::chrono::seconds grace, const std::string& message,
+                  const std::string& container_id, Seconds grace, const std::string& message,
                   const std::vector<std::string>& pod_ips);
-Status stop_container(NodeServices& node, const std::string& container_id, std::chrono::seconds grace);
+Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace);
 
 /// What the pod's spec or its deletion grants its containers to end.
-std::chrono::seconds grace_of(const api::corev1::Pod& pod);
+Seconds grace_of(const api::corev1::Pod& pod);
 
 /// Gives up what a pod without running containers has on the node: claims, volumes, its folder, devices and ids. After
 /// a failure it may be called again.

@@ -20,17 +20,17 @@ namespace {
 
 using api::corev1::Pod;
 
-constexpr std::chrono::seconds kCheckWithEvents{30};  // the safety net under the runtime's events
-constexpr std::chrono::seconds kCheckWithoutEvents{1};
-constexpr std::chrono::seconds kReconnect{1};
+constexpr Seconds kCheckWithEvents{30};  // the safety net under the runtime's events
+constexpr Seconds kCheckWithoutEvents{1};
+constexpr Seconds kReconnect{1};
 constexpr int64_t kOrphanGrace = 30;  // seconds, where the container does not tell
 
 /// What the pod granted, as its containers remember it.
-std::chrono::seconds orphan_grace(const cri::ContainerStatus& container) {
+Seconds orphan_grace(const cri::ContainerStatus& container) {
   std::string text = labels::value(container.annotations, labels::kPodTerminationGrace);
   int64_t seconds = kOrphanGrace;
   std::from_chars(text.data(), text.data() + text.size(), seconds);
-  return std::chrono::seconds(std::max<int64_t>(seconds, 1));
+  return Seconds(std::max<int64_t>(seconds, 1));
 }
 
 }  // namespace

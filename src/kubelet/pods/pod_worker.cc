@@ -27,12 +27,11 @@ namespace {
 using api::corev1::Container;
 using api::corev1::Pod;
 using api::corev1::PodStatus;
-using std::chrono::seconds;
 
 constexpr int kExitRechecks = 10;
 constexpr std::chrono::seconds kNetworkRetry{1};  // upstream's back-off for "network is not ready"
 constexpr std::chrono::minutes kVolumeRetry{1};   // an object that comes back is told of at once
-constexpr seconds kResizeRetry{10};
+constexpr Seconds kResizeRetry{10};
 constexpr std::chrono::milliseconds kPredecessorCheck{100};
 constexpr size_t kMaxTerminationMessage = 4096;
 constexpr size_t kMaxLogMessageBytes = 2048;
@@ -425,7 +424,7 @@ bool PodWorker::past_deadline(const Pod& pod) {
     if (!status.start_time) return false;
     start = *status.start_time;
   }
-  Duration left = start.wall() + seconds(*pod.spec.active_deadline_seconds) - node_.clock->now();
+  Duration left = start.wall() + Seconds(*pod.spec.active_deadline_seconds) - node_.clock->now();
   if (left > Duration::zero()) {
     wake_after(left);
     return false;
@@ -605,7 +604,7 @@ bool PodWorker::refresh_volumes(const Pod& pod, const std::vector<std::string>& 
     }
     volumes_ = std::move(*volumes);
     volumes_complete_ = true;
-    if (volumes_.wants_refresh) volumes_.renew_at = node_.clock->now() + kVolumeRetry - seconds(1);
+    if (volumes_.wants_refresh) volumes_.renew_at = node_.clock->now() + kVolumeRetry - Seconds(1);
   }
   // Each time: there is one timer, and an earlier wake has taken it. A token that could not be renewed is due already.
   if (volumes_.renew_at) wake_after(std::max<Duration>(*volumes_.renew_at - node_.clock->now(), kVolumeRetry));
@@ -780,7 +779,7 @@ bool PodWorker::in_backoff(const Pod& pod, const Container& container, const Run
   const std::string key = restart_key(container);
   Duration wait = node_.restarts.remaining(key, wall_time(last->finished_at));
   if (wait <= Duration::zero()) return false;
-  auto delay = std::chrono::duration_cast<seconds>(node_.restarts.delay(key));
+  auto delay = std::chrono::duration_cast<Seconds>(node_.restarts.delay(key));
   int64_t minutes = delay.count() / 60;
   std::string text =
       minutes > 0 ? fmt::format("{}m{}s", minutes, delay.count() % 60) : fmt::format("{}s", delay.count());
@@ -808,7 +807,7 @@ void PodWorker::start_containers(const std::shared_ptr<const Pod>& pod, const Po
     }
     if (missing) {
       waiting_[container->name] = {missing->reason, missing->message};
-      wake_after(std::max<Duration>(missing->retry_after, seconds(1)));
+      wake_after(std::max<Duration>(missing->retry_after, Seconds(1)));
       continue;
     }
     const cri::ContainerStatus* last = runtime.latest(container->name);

@@ -55,7 +55,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   /// No further runs; one that is under way returns as soon as it can.
   void stop();
   /// After `stop`: stops the containers and the sandbox without reporting it. Blocks, unlike the other calls.
-  void stop_containers(std::chrono::seconds longest_grace);
+  void stop_containers(Seconds longest_grace);
 
   std::shared_ptr<const api::corev1::Pod> pod() const;
   /// `pod()` with the resources that the node has allocated to it.
@@ -130,8 +130,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::string restart_key(const api::corev1::Container& container) const;
   bool in_backoff(const api::corev1::Pod& pod, const api::corev1::Container& container, const RuntimePod& runtime);
   Status kill_some(const api::corev1::Pod& pod, const std::vector<PodActions::Kill>& kills, const RuntimePod& runtime);
-  Status stop_all(const api::corev1::Pod& pod, const RuntimePod& runtime, std::chrono::seconds grace,
-                  const std::string& message);
+  Status stop_all(const api::corev1::Pod& pod, const RuntimePod& runtime, Seconds grace, const std::string& message);
   void forget_containers(const std::vector<std::string>& ids);
   void collect_dead(const api::corev1::Pod& pod, const RuntimePod& runtime);
   bool interrupted() const;
@@ -153,7 +152,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   bool stopping_ = false;
   bool terminating_ = false;
   bool discards_ = false;                ///< The containers are to be removed although the pod stays in the API.
-  std::chrono::seconds grace_{0};        ///< Of the termination under way.
+  Seconds grace_{0};                     ///< Of the termination under way.
   std::set<std::string> being_stopped_;  ///< Containers that the termination waits for.
   std::map<std::string, int> pending_exits_;
   std::shared_ptr<const Drain> drain_;

@@ -15,8 +15,6 @@
 namespace trireme::kubelet {
 namespace {
 
-using std::chrono::seconds;
-
 Status first_failure(const std::vector<Status>& results) {
   const auto failed = std::ranges::find_if(results, [](const Status& status) { return !status.ok(); });
   return failed == results.end() ? Status() : *failed;
@@ -30,7 +28,7 @@ Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>&
   for (size_t i = 0; i < kills.size(); ++i) {
     group.post([&, i] {
       const PodActions::Kill& kill = kills[i];
-      const seconds grace = kill.grace ? seconds(*kill.grace) : grace_of(pod);
+      const Seconds grace = kill.grace ? Seconds(*kill.grace) : grace_of(pod);
       const Container* container = api::find_container(pod, kill.name);
       if (kill.without_hook) node_.events->normal(container_reference(pod, *container), "Killing", kill.message);
       results[i] = kill_container(node_, &pod, kill.without_hook ? nullptr : container, kill.container_id, grace,
@@ -43,7 +41,7 @@ Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>&
 
 /// Begins all preStop hooks at once. Stops the containers side by side, then the sidecars, the last one first, then the
 /// sandboxes. The grace period is for all of them together.
-Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds grace, const std::string& message) {
+Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds grace, const std::string& message) {
   {
     std::lock_guard lock(mutex_);
     grace_ = grace;
@@ -77,7 +75,7 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds gr
   const auto stop = [&](const std::string& id) {
     hooks.at(id).wait();
     std::unique_lock lock(mutex_);
-    const seconds left = grace_ - std::chrono::duration_cast<seconds>(node_.clock->monotonic() - began);
+    const Seconds left = grace_ - std::chrono::duration_cast<Seconds>(node_.clock->monotonic() - began);
     lock.unlock();
     Status status = stop_container(node_, id, left);
     lock.lock();
@@ -102,7 +100,7 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, seconds gr
   return first_failure(results);
 }
 
-void PodWorker::stop_containers(seconds longest_grace) {
+void PodWorker::stop_containers(Seconds longest_grace) {
   const std::shared_ptr<const Pod> current = pod();
   const auto runtime = node_.observer.observe(uid_);
   if (!runtime.ok() || has_ended()) return;
@@ -155,11 +153,11 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
   sync_probes(pod, *runtime);  // A restarted kubelet has not started its probes yet.
   node_.probes.stop_liveness_and_startup(uid_);
   if (!runtime->ips().empty()) (void)admit_network(pod, runtime->newest_sandbox()->id, runtime->ips());
-  seconds grace = grace_of(*pod);
+  Seconds grace = grace_of(*pod);
   {
     std::lock_guard lock(mutex_);
     terminating_ = true;
-    if (failure_ && failure_->grace) grace = std::min(grace, *failure_->grace);
+    if (failure_ && failure_->grace) grace = std::min<Seconds>(grace, *failure_->grace);
     if (pod->metadata.deletion_timestamp) {
       drain_ = std::make_shared<Drain>(Drain{*runtime, waiting_, termination_messages_});
     }

@@ -20,8 +20,7 @@ HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string
   auto channel = grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
   auto stub = health::Health::NewStub(channel);
   grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() +
-                       std::chrono::duration_cast<std::chrono::system_clock::duration>(timeout));
+  context.set_deadline<std::chrono::system_clock::time_point>(std::chrono::system_clock::now() + timeout);
   health::HealthCheckRequest request;
   request.set_service(action.service.value_or(""));
   health::HealthCheckResponse response;

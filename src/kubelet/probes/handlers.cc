@@ -98,7 +98,7 @@ int resolve_port(const api::IntOrString& port, const api::corev1::Container& con
 }
 
 HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, const api::corev1::ExecAction& action,
-                        std::chrono::seconds timeout, std::stop_token stop) {
+                        Seconds timeout, std::stop_token stop) {
   auto result = runtime.exec_sync(container_id, action.command, timeout, std::move(stop));
   if (!result.ok()) {
     if (result.status().is(Reason::kTimeout)) {

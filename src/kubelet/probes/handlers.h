@@ -18,7 +18,7 @@ struct HandlerOutcome {
 };
 
 HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, const api::corev1::ExecAction& action,
-                        std::chrono::seconds timeout, std::stop_token stop = {});
+                        Seconds timeout, std::stop_token stop = {});
 /// Success is any status from 200 to 399. Redirects are followed on the same host; one to another host is a success
 /// with a warning. `default_host` serves where the action names no host (the pod's address). Certificates are not
 /// verified: a probe asks whether something answers, not who.

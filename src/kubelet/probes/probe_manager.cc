@@ -39,7 +39,7 @@ const api::corev1::Probe* spec_of(const Container& container, ProbeKind kind) {
   return box ? &*box : nullptr;
 }
 
-std::chrono::seconds at_least_one(int32_t seconds) { return std::chrono::seconds(std::max(seconds, 1)); }
+Seconds at_least_one(int32_t seconds) { return Seconds(std::max(seconds, 1)); }
 
 /// Whether the pod's last status shows this very container ready or started: after the kubelet's own restart such a
 /// container keeps its verdict until the probe says otherwise.
@@ -115,7 +115,7 @@ void ProbeManager::sync(const std::shared_ptr<const Pod>& pod, const RuntimePod&
       if (kind == ProbeKind::kLiveness) results_.set(status->id, kind, true);
       if (kind == ProbeKind::kReadiness) results_.set(status->id, kind, was(*pod, status->id, kind));
       Duration since = clock_->now() - wall_time(status->started_at);
-      Duration delay = std::max<Duration>(std::chrono::seconds(spec->initial_delay_seconds) - since, Duration::zero());
+      Duration delay = std::max<Duration>(Seconds(spec->initial_delay_seconds) - since, Duration::zero());
       schedule(key, probes_.emplace(key, std::move(probe)).first->second, delay);
     }
   };
@@ -148,7 +148,7 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
     host = entry->second.host;
   }
   const auto& handler = spec->probe_handler;
-  std::chrono::seconds timeout = at_least_one(spec->timeout_seconds);
+  Seconds timeout = at_least_one(spec->timeout_seconds);
   const Duration began = clock_->monotonic();
   HandlerOutcome outcome{false, "the probe has no handler"};
   if (handler.exec) {

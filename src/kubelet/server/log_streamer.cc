@@ -138,7 +138,7 @@ Result<LogOptions> parse_log_options(std::string_view query, WallTime now) {
   TRY_ASSIGN(options.tail_lines, count("tailLines"));
   TRY_ASSIGN(options.limit_bytes, count("limitBytes"));
   TRY_ASSIGN(const auto seconds, count("sinceSeconds"));
-  if (seconds) options.since = now - std::chrono::seconds(*seconds);
+  if (seconds) options.since = now - Seconds(*seconds);
   if (asked.has("sinceTime")) {
     options.since = parse_log_time(asked.get("sinceTime"));
     if (!options.since) return Status::bad_request("sinceTime is no RFC 3339 time: " + asked.get("sinceTime"));

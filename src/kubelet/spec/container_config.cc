@@ -223,7 +223,7 @@ cri::Resources resources_on_node(const Pod& pod, const Container& container, con
     resources.cpu_period = node.cpu_period_us;
   }
   for (const std::string& name : node.huge_pages) {
-    const int64_t of_pod = pod.spec.resources ? pod.spec.resources->limits.get(name).value() : 0;
+    const int64_t of_pod = pod.spec.resources ? pod.spec.resources->limits.get(name).value() : Saturating();
     resources.hugepage_limits.try_emplace(huge_page_name(name), static_cast<uint64_t>(of_pod));
   }
   if (node.limits_swap && node.cgroup_v2)

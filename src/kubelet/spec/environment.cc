@@ -73,7 +73,7 @@ void add_links(const Service& service, std::map<std::string, std::string>& out) 
 }
 
 /// `amount` (in `unit_per_one`ths) divided by the divisor, rounded up.
-std::string divided(int64_t amount, int64_t divisor) {
+std::string divided(Saturating amount, int64_t divisor) {
   if (divisor <= 0) divisor = 1;
   return fmt::to_string((amount + divisor - 1) / divisor);
 }
@@ -322,7 +322,7 @@ Result<std::string> resource_value(const Container& container, const api::corev1
   auto entry = list.find(name);
   const bool set = entry != list.end() && !entry->second.is_zero();
   if (name == "cpu") {
-    int64_t milli = set ? entry->second.milli_value() : (limits ? context.allocatable_milli_cpu : 0);
+    int64_t milli = set ? entry->second.milli_value() : Saturating(limits ? context.allocatable_milli_cpu : 0);
     int64_t divisor = selector.divisor.milli_value();
     return divided(milli, divisor == 0 ? 1000 : divisor);
   }

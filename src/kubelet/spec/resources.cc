@@ -54,7 +54,7 @@ int64_t pod_limit(const Pod& pod, const std::string& name) {
 
 /// The container's request, and an equal share of what the pod requests beyond its containers.
 int64_t memory_share(const Pod& pod, const Container& container) {
-  const int64_t own = request_of(container, "memory");
+  const Saturating own = request_of(container, "memory");
   if (!pod.spec.resources) return own;
   const int64_t rest = amount(pod.spec.resources->requests, "memory").value_or(0) -
                        amount(api::container_requests(pod.spec), "memory").value_or(0);
@@ -82,18 +82,19 @@ std::string_view to_string(QosClass qos) {
   return "BestEffort";
 }
 
-uint64_t milli_cpu_to_shares(int64_t milli_cpu) {
+uint64_t milli_cpu_to_shares(Saturating milli_cpu) {
   if (milli_cpu <= 0) return 2;
   return static_cast<uint64_t>(std::clamp<int64_t>(milli_cpu * 1024 / 1000, 2, 262'144));
 }
 
-int64_t milli_cpu_to_quota(int64_t milli_cpu) {
+int64_t milli_cpu_to_quota(Saturating milli_cpu) {
   if (milli_cpu <= 0) return 0;
-  return std::max(milli_cpu * kQuotaPeriod / 1000, kMinQuota);
+  return std::max<int64_t>(milli_cpu * kQuotaPeriod / 1000, kMinQuota);
 }
 
-int64_t quota_per_period(int64_t quota, int64_t period_us) {
-  return period_us == kQuotaPeriod ? quota : std::max(quota / 100 * period_us / (kQuotaPeriod / 100), kMinQuota);
+int64_t quota_per_period(Saturating quota, int64_t period_us) {
+  if (period_us == kQuotaPeriod) return quota;
+  return std::max<int64_t>(quota / 100 * period_us / (kQuotaPeriod / 100), kMinQuota);
 }
 
 int64_t oom_score_adjust(const Pod& pod, const Container& container, uint64_t capacity_bytes) {
@@ -129,7 +130,7 @@ cri::Resources container_resources(const Pod& pod, const Container& container, u
                                    bool cgroup_v2) {
   cri::Resources result;
   result.cpu_shares = static_cast<int64_t>(milli_cpu_to_shares(request_of(container, "cpu")));
-  if (int64_t quota = milli_cpu_to_quota(effective_limit(pod, container, "cpu")); quota > 0) {
+  if (Saturating quota = milli_cpu_to_quota(effective_limit(pod, container, "cpu")); quota > 0) {
     result.cpu_quota = quota;
     result.cpu_period = kQuotaPeriod;
   }

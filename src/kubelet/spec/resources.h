@@ -18,11 +18,11 @@ QosClass qos_class(const api::corev1::Pod& pod);
 std::string_view to_string(QosClass qos);
 
 /// cpu.shares for a CPU request in thousandths of a core; never below the kernel's minimum of 2.
-uint64_t milli_cpu_to_shares(int64_t milli_cpu);
+uint64_t milli_cpu_to_shares(Saturating milli_cpu);
 /// cpu.cfs_quota_us of a 100 ms period for a CPU limit; 0 when there is none.
-int64_t milli_cpu_to_quota(int64_t milli_cpu);
+int64_t milli_cpu_to_quota(Saturating milli_cpu);
 /// The same share of the CPU as that quota gives, for another period.
-int64_t quota_per_period(int64_t quota, int64_t period_us);
+int64_t quota_per_period(Saturating quota, int64_t period_us);
 
 /// `capacity_bytes` is the node's memory. Guaranteed -997, best-effort 1000, burstable between by its request.
 int64_t oom_score_adjust(const api::corev1::Pod& pod, const api::corev1::Container& container, uint64_t capacity_bytes);

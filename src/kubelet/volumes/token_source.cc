@@ -40,7 +40,7 @@ Result<TokenSource::Token> TokenSource::token(const api::corev1::Pod& pod, const
   Token token;
   token.text = answer->status.token;
   token.expires_at = answer->status.expiration_timestamp ? answer->status.expiration_timestamp.wall()
-                                                         : now + std::chrono::seconds(expiration_seconds);
+                                                         : now + Seconds(expiration_seconds);
   auto life = token.expires_at - now;
   token.renew_at = now + std::min<WallTime::duration>(life * 4 / 5, std::chrono::hours(24));
   std::lock_guard lock(mutex_);

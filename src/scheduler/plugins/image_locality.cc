@@ -34,7 +34,7 @@ class ImageLocalityScorer final : public NodeScorer {
       for (const Image& image : images_) {
         const auto found = nodes[i]->image_bytes.find(image.name);
         if (found == nodes[i]->image_bytes.end()) continue;
-        sum += static_cast<int64_t>(static_cast<double>(found->second) * image.spread);
+        sum += Saturating(static_cast<double>(found->second) * image.spread);
       }
       scores[i] = kMaxScore * (std::clamp(sum, kMinimum, maximum) - kMinimum) / (maximum - kMinimum);
     }

@@ -7,12 +7,12 @@
 namespace trireme::scheduler::plugins {
 namespace {
 
-int64_t amount(const Resources& amounts, const std::string& name) {
+Saturating amount(const Resources& amounts, const std::string& name) {
   if (name == api::corev1::kResourceCPU) return amounts.milli_cpu;
   if (name == api::corev1::kResourceMemory) return amounts.memory;
   if (name == api::corev1::kResourceEphemeralStorage) return amounts.ephemeral_storage;
   const auto found = amounts.scalar.find(name);
-  return found == amounts.scalar.end() ? 0 : found->second;
+  return found == amounts.scalar.end() ? Saturating() : found->second;
 }
 
 bool is_scalar(const std::string& name) {

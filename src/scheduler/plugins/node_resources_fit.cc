@@ -10,9 +10,9 @@
 namespace trireme::scheduler::plugins {
 namespace {
 
-int64_t amount(const api::Map<int64_t>& amounts, std::string_view name) {
+Saturating amount(const api::Map<Saturating>& amounts, std::string_view name) {
   const auto found = amounts.find(name);
-  return found == amounts.end() ? 0 : found->second;
+  return found == amounts.end() ? Saturating() : found->second;
 }
 
 /// Whether nodes are not asked for the resource, because somebody else (an extender) answers for it.
@@ -67,7 +67,7 @@ class NodeResourcesFitFilter final : public NodeFilter {
 
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
     Fit fit = Fit::kFits;
-    const auto compare = [&](std::string_view name, int64_t wanted, int64_t allocatable, int64_t requested) {
+    const auto compare = [&](std::string_view name, int64_t wanted, Saturating allocatable, Saturating requested) {
       if (wanted <= 0 || wanted <= allocatable - requested) return;
       reasons.push_back(fmt::format("Insufficient {}", name));
       // Preemption cannot help a pod that asks for more than the whole node has.
@@ -107,8 +107,8 @@ class NodeResourcesFitScorer final : public NodeScorer {
 
  private:
   struct Use {
-    int64_t allocatable = 0;
-    int64_t taken = 0;  ///< With the pod.
+    Saturating allocatable;
+    Saturating taken;  ///< With the pod.
   };
 
   Use use_of(const NodeInfo& node, const std::string& name) const {
@@ -146,14 +146,14 @@ class NodeResourcesFitScorer final : public NodeScorer {
   int64_t score_of(const Use& use) const {
     switch (args_.strategy) {
       case FitArgs::Strategy::kLeastAllocated:
-        return use.taken > use.allocatable ? 0 : (use.allocatable - use.taken) * kMaxScore / use.allocatable;
+        return (use.allocatable - std::min(use.taken, use.allocatable)) * kMaxScore / use.allocatable;
       case FitArgs::Strategy::kMostAllocated:
         return std::min(use.taken, use.allocatable) * kMaxScore / use.allocatable;
       case FitArgs::Strategy::kRequestedToCapacityRatio:
         break;
     }
     constexpr int64_t kFull = 100;
-    return on_shape(use.taken > use.allocatable ? kFull : use.taken * kFull / use.allocatable);
+    return on_shape(std::min(use.taken, use.allocatable) * kFull / use.allocatable);
   }
 
   int64_t on_shape(int64_t utilization) const {

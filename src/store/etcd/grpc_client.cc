@@ -47,7 +47,7 @@ void forward_log(gpr_log_func_args* line) { log::debug("gRPC", {{"message", line
 std::string wire_key(std::string_view key) { return std::string(key.empty() ? kEveryKey : key); }
 
 std::chrono::system_clock::time_point deadline_after(Duration duration) {
-  return std::chrono::system_clock::now() + std::chrono::duration_cast<std::chrono::system_clock::duration>(duration);
+  return std::chrono::system_clock::now() + duration;
 }
 
 KeyValue from_wire(wire::KeyValue& entry, bool with_value = true) {
