@@ -61,7 +61,7 @@ Result<std::vector<api::Object>> call_converter(const CustomVersion& target,
     sent.push_back(std::move(value));
   }
   TRY_ASSIGN(const api::Value answer, target.definition->converter->post(webhook::Target::of(*config.client_config),
-                                                                         review, kConversionTimeout));
+                                                                         std::move(review), kConversionTimeout));
   if (answer.find("response") == nullptr) return Status::internal("no response provided");
   if (const std::string_view given = answer.text_at({"response", "uid"}); given != uid) {
     return Status::internal(fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, given));

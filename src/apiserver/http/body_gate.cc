@@ -8,6 +8,8 @@
 #include "api/codec.h"
 #include "api/decode_budget.h"
 #include "api/json_syntax.h"
+#include "api/object.h"
+#include "api/scheme.h"
 #include "api/status_convert.h"
 #include "apiserver/webhook/waiting.h"
 
@@ -22,7 +24,56 @@ constexpr int kMaxWaitingAtGate = 64;
 
 thread_local bool holds_pass = false;
 
+/// Only a decoder can tell texts from values in protobuf. It stops when it has used the memory of a small body.
+bool is_small_proto(const api::UnwrappedProto& body) {
+  const api::TypeInfo* type = api::find_type(body.api_version, body.kind);
+  if (type == nullptr) return false;
+  api::Object object(*type);
+  api::DecodeBudget budget(kSmallBodyValues * api::DecodeBudget::kBytesPerValue);
+  return api::parse_proto(*type, body.raw, object.data(), budget).ok();
+}
+
 }  // namespace
+
+/// Holds the room that `wait_for_room` has taken.
+class BodyGate::Turn final : public webhook::Waiting::Lease {
+ public:
+  Turn(BodyGate& gate, size_t values, std::string user) : gate_(gate), values_(values), user_(std::move(user)) {
+    holds_pass = true;
+  }
+  ~Turn() override {
+    holds_pass = false;
+    trim_memory();
+    const std::lock_guard lock(gate_.mutex_);
+    gate_.working_ -= values_;
+    gate_.held_ -= values_;
+    if ((gate_.held_by_user_[user_] -= values_) == 0) gate_.held_by_user_.erase(user_);
+    gate_.changed_.notify_all();
+  }
+  Turn(const Turn&) = delete;
+  Turn& operator=(const Turn&) = delete;
+
+  void suspend() override {
+    trim_memory();
+    const std::lock_guard lock(gate_.mutex_);
+    gate_.working_ -= values_;
+    gate_.changed_.notify_all();
+  }
+  void resume() override {
+    const std::lock_guard lock(gate_.mutex_);
+    gate_.working_ += values_;
+  }
+
+ private:
+  /// The next body may be decoded in another arena of the allocator, and the two peaks would add up.
+  void trim_memory() const {
+    if (values_ > gate_.max_values_ / 4) ::malloc_trim(0);
+  }
+
+  BodyGate& gate_;
+  const size_t values_;
+  const std::string user_;
+};
 
 Status too_many_values(size_t max_values) {
   return {Reason::kRequestEntityTooLarge,
@@ -31,37 +82,41 @@ Status too_many_values(size_t max_values) {
                       max_values)};
 }
 
-Result<BodyGate::Pass> BodyGate::enter(const net::Request& request) {
+/// An upper bound. The quick counts take the marks inside texts for values, so a body that seems large is examined.
+size_t BodyGate::count_values(const net::Request& request) const {
   const std::string& body = request.body;
-  if (body.size() < std::min(kSmallBodyValues, max_values_)) return Pass();
-  const std::string_view type = request.headers.get("Content-Type");
-  // A handler may read any body as YAML, unless it is JSON.
-  const bool proto = type.starts_with("application/vnd.kubernetes.protobuf") && api::unwrap_proto(body).ok();
-  size_t values = proto ? std::min(api::count_proto_values(body), max_values_) : api::count_yaml_values(body);
-  if (values > max_values_) {
-    // In JSON the marks inside texts can be told apart.
-    if (const size_t as_json = api::count_json_values(body); as_json <= max_values_ && api::is_json(body))
-      values = as_json;
+  const size_t small = std::min(kSmallBodyValues, max_values_);
+  if (body.size() < small) return body.size();
+  if (request.headers.get("Content-Type").starts_with("application/vnd.kubernetes.protobuf")) {
+    if (const auto proto = api::unwrap_proto(body); proto.ok()) {
+      const size_t values = std::min(api::count_proto_values(body), max_values_);
+      return values >= kSmallBodyValues && is_small_proto(*proto) ? kSmallBodyValues - 1 : values;
+    }
   }
-  if (values > max_values_) return too_many_values(max_values_);
-  if (values < kSmallBodyValues || holds_pass) return Pass();
-  TRY(wait_for_room(values));
-  holds_pass = true;
-  return Pass(this, [this, values](void*) {
-    holds_pass = false;
-    // The next body may be decoded in another arena of the allocator, and the two peaks would add up.
-    if (values > max_values_ / 4) ::malloc_trim(0);
-    const std::lock_guard lock(mutex_);
-    inside_ -= values;
-    changed_.notify_all();
-  });
+  // A handler may read any body as YAML, unless it is JSON.
+  const size_t as_yaml = api::count_yaml_values(body);
+  if (as_yaml < small) return as_yaml;
+  const size_t as_json = api::count_json_values(body);
+  return as_json < as_yaml && as_json <= max_values_ && api::is_json(body) ? as_json : as_yaml;
 }
 
-Status BodyGate::wait_for_room(size_t values) {
+Result<BodyGate::Pass> BodyGate::enter(const net::Request& request, const std::string& user) {
+  const size_t values = count_values(request);
+  if (values > max_values_) return too_many_values(max_values_);
+  if (values < kSmallBodyValues || holds_pass) return Pass();
+  TRY(wait_for_room(values, user));
+  return Pass(std::make_shared<Turn>(*this, values, user));
+}
+
+Status BodyGate::wait_for_room(size_t values, const std::string& user) {
   const auto take = [&] {
-    const bool fits = inside_ + values <= max_values_;
-    if (fits) inside_ += values;
-    return fits;
+    if (working_ + values > max_values_ || held_ + values > 2 * max_values_) return false;
+    size_t& own = held_by_user_[user];
+    if (own + values > max_values_) return false;
+    working_ += values;
+    held_ += values;
+    own += values;
+    return true;
   };
   const Status busy = api::too_many_requests("Too many large requests, please try again later.", 1);
   {

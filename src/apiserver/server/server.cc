@@ -294,7 +294,7 @@ void Server::route(const std::shared_ptr<RequestContext>& context) {
   // The body of a GET is never decoded, and such a request may run on the event loop, where nothing may wait.
   const bool decoded = context->request().method != "GET" && !is_answered_elsewhere(info);
   const Result<BodyGate::Pass> pass =
-      decoded || entry != nullptr ? body_gate_.enter(context->request()) : BodyGate::Pass();
+      decoded || entry != nullptr ? body_gate_.enter(context->request(), context->user.name) : BodyGate::Pass();
   if (!pass.ok()) return refuse(*context, pass.status());
   const Metrics::InFlight counted(*metrics_, context->request().method != "GET");
   if (entry != nullptr) {

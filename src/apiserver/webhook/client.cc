@@ -104,7 +104,7 @@ const client::KubeconfigUser& Client::user_for(const Target& target) const {
   return users_.contains("*") ? users_.at("*") : kAnonymous;
 }
 
-Result<api::Value> Client::post(const Target& target, const api::Value& review, std::chrono::seconds timeout) {
+Result<api::Value> Client::post(const Target& target, api::Value review, std::chrono::seconds timeout) {
   const std::string url = target.shown();
   const std::string query = fmt::format("?timeout={}s", timeout.count());
   const auto failed = [&](const Status& status) {
@@ -118,7 +118,9 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
     }
     ++calls;
   }
-  const auto response = send(target, url + query, review, timeout);
+  net::Request request = json_request({}, review);
+  review = {};  // The text is many times smaller, and the wait may be long.
+  const auto response = send(target, url + query, std::move(request), timeout);
   {
     const std::lock_guard lock(mutex_);
     if (--under_way_[url] == 0) under_way_.erase(url);
@@ -128,7 +130,7 @@ Result<api::Value> Client::post(const Target& target, const api::Value& review, 
 }
 
 /// Another host that a redirect leads to gets the credentials that are configured for that host.
-Result<net::Response> Client::send(const Target& target, const std::string& url, const api::Value& review,
+Result<net::Response> Client::send(const Target& target, const std::string& url, net::Request review,
                                    std::chrono::seconds timeout) {
   TRY_ASSIGN(const net::Url first, net::Url::parse(url));
   const Clock& clock = *caches_->options().clock;
@@ -145,7 +147,7 @@ Result<net::Response> Client::send(const Target& target, const std::string& url,
     const Waiting waiting;
     return transport->round_trip(request);
   };
-  return net::follow_redirects(first.cleaned(), json_request({}, review), round_trip);
+  return net::follow_redirects(first.cleaned(), std::move(review), round_trip);
 }
 
 net::Request json_request(net::Headers headers, const api::Value& body) {

@@ -58,7 +58,7 @@ class Client {
       : caches_(std::move(caches)), users_(std::move(users)) {}
 
   /// Sends a review and returns the answer, which is a JSON object. Failures are in upstream's words.
-  Result<api::Value> post(const Target& target, const api::Value& review, std::chrono::seconds timeout);
+  Result<api::Value> post(const Target& target, api::Value review, std::chrono::seconds timeout);
 
   /// A transport to the target's host. A `timeout` of zero is none. `identity`: the client certificate, if any.
   Result<std::shared_ptr<net::Transport>> connect(const Target& target, Duration timeout,
@@ -72,7 +72,7 @@ class Client {
   /// Base URL, server name, authorities, client certificate, insecure, timeout.
   using Key = std::tuple<std::string, std::string, std::string, std::string, bool, Duration>;
 
-  Result<net::Response> send(const Target& target, const std::string& url, const api::Value& review,
+  Result<net::Response> send(const Target& target, const std::string& url, net::Request review,
                              std::chrono::seconds timeout);
   const client::KubeconfigUser& user_for(const Target& target) const;
 

@@ -6,8 +6,9 @@
 
 namespace trireme::apiserver::webhook {
 
-/// Marks the calling thread as waiting for another server. Meanwhile it holds neither a place in its pool nor a seat of
-/// its priority level, so that a webhook which calls the API server back cannot block itself.
+/// Marks the calling thread as waiting for another server. Meanwhile it gives up its place in its pool and all its
+/// leases (the seat of its priority level, its turn at the body gate), so that a webhook which calls the API server
+/// back cannot block itself.
 class Waiting {
  public:
   /// What a thread gives up while it waits.
@@ -24,15 +25,16 @@ class Waiting {
     virtual ~Lease() { held() = outer_; }
 
    private:
+    friend Waiting;
     Lease* const outer_;
   };
 
   Waiting() : lease_(std::exchange(held(), nullptr)) {
-    if (lease_ != nullptr) lease_->suspend();
+    for (Lease* each = lease_; each != nullptr; each = each->outer_) each->suspend();
   }
   ~Waiting() {
     held() = lease_;
-    if (lease_ != nullptr) lease_->resume();
+    for (Lease* each = lease_; each != nullptr; each = each->outer_) each->resume();
   }
   Waiting(const Waiting&) = delete;
   Waiting& operator=(const Waiting&) = delete;

@@ -163,7 +163,7 @@ class WebhookPlugin : public Plugin {
     request["uid"] = uid;
     request["object"] = call.review->object;
     request["oldObject"] = call.review->old_object;
-    const auto answer = client_.post(call.hook->target, review, call.hook->timeout);
+    const auto answer = client_.post(call.hook->target, std::move(review), call.hook->timeout);
     if (!answer.ok()) return answer.status().with_context("failed to call webhook");
     auto response = read_response(*call.hook, uid, *answer);
     return response.ok() ? std::move(response) : response.status().with_context("received invalid webhook response");
