@@ -96,9 +96,17 @@ def unread_answers():
     large = {"metadata": {"name": "large"}, "data": {str(number): "x" * 1000 for number in range(900)}}
     for name in "abcdefgh":
         expect(send("owner", "POST", "/api/v1/namespaces/default/configmaps", {**large, "metadata": {"name": name}}), 201, "")
-    hold(60, f"GET /api/v1/namespaces/default/configmaps?pretty=true HTTP/1.1\r\nHost: a\r\n{authorization()}\r\n".encode(),
-         until=lambda: send("owner", "GET", "/version")[0] == 429)
-    assert wait_until(lambda: send("owner", "GET", "/version")[0] == 200, 30)
+    maps = "/api/v1/namespaces/default/configmaps"
+
+    def only_large_lists_wait():
+        if send("owner", "GET", maps)[0] != 429:
+            return False
+        expect(send("owner", "POST", f"{maps}?dryRun=All", {"metadata": {"name": "small"}}), 201, "small")
+        expect(send("owner", "GET", PODS), 200, "PodList")
+        return True
+
+    hold(60, f"GET {maps}?pretty=true HTTP/1.1\r\nHost: a\r\n{authorization()}\r\n".encode(), until=only_large_lists_wait)
+    assert wait_until(lambda: send("owner", "GET", maps)[0] == 200, 30)
 
 
 def deep_answers():
@@ -147,6 +155,21 @@ def largest_allowed_bodies_at_once():
     assert statuses <= {201, 413, 422, 429} and 422 in statuses, statuses
 
 
+def largest_bodies_at_a_silent_webhook():
+    """Requests keep their memory while they wait, and a namespace's admin can be many users."""
+    admin, hooks = Api(), "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+    thing = {"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "t"}, "spec": {f"k{n}": {} for n in range(120_000)}}
+    users = [add_user(admin, f"twin{number}", "default") for number in range(4)]
+    with socket.create_server(("127.0.0.1", 0)) as silent, concurrent.futures.ThreadPoolExecutor(len(users)) as pool:
+        admin("POST", hooks, {"metadata": {"name": "silent"}, "webhooks": [{
+            "name": "silent.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 2,
+            "clientConfig": {"url": f"https://127.0.0.1:{silent.getsockname()[1]}/"},
+            "rules": [{"apiGroups": ["example.com"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["things"]}]}]})
+        statuses = {status for status, _ in pool.map(lambda user: send(user, "POST", THINGS, thing), users)}
+    admin("DELETE", f"{hooks}/silent")
+    assert statuses <= {429, 500} and 500 in statuses, statuses
+
+
 def hundred_million_pods():
     spec = {"replicas": 100_000_000, "selector": {"matchLabels": {"a": "b"}}, "template": TEMPLATE}
     expect(send("owner", "POST", "/apis/apps/v1/namespaces/default/deployments", {"metadata": {"name": "typo"}, "spec": spec}), 201, "")
@@ -162,8 +185,18 @@ def hundred_million_pods():
 
 
 INPUTS = [uploads_without_credentials, uploads_of_one_user, unfinished_heads, many_connections, unread_answers, deep_answers,
-          wide_role, empty_containers, empty_managed_fields, largest_allowed_bodies_at_once, hundred_million_pods]
+          wide_role, empty_containers, empty_managed_fields, largest_allowed_bodies_at_once, largest_bodies_at_a_silent_webhook,
+          hundred_million_pods]
 TOKENS = {}
+
+
+def add_user(admin, user, namespace):
+    admin("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts", {"metadata": {"name": user}})
+    admin("POST", f"{RBAC}/namespaces/{namespace}/rolebindings", {
+        "metadata": {"name": user}, "roleRef": {"kind": "ClusterRole", "name": "admin"},
+        "subjects": [{"kind": "ServiceAccount", "name": user}]})
+    TOKENS[user] = json.loads(admin("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts/{user}/token", {}))["status"]["token"]
+    return user
 
 
 def prepare():
@@ -175,12 +208,8 @@ def prepare():
         "group": "example.com", "scope": "Namespaced", "names": {"plural": "things", "kind": "Thing"}, "versions": [version]}})
     admin("POST", f"{RBAC}/clusterroles", {"metadata": {"name": "things", "labels": {"rbac.authorization.k8s.io/aggregate-to-admin": "true"}},
                                            "rules": [{"verbs": ["*"], "apiGroups": ["example.com"], "resources": ["things"]}]})
-    for user, namespace in (("owner", "default"), ("bystander", "other")):
-        admin("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts", {"metadata": {"name": user}})
-        admin("POST", f"{RBAC}/namespaces/{namespace}/rolebindings", {
-            "metadata": {"name": user}, "roleRef": {"kind": "ClusterRole", "name": "admin"},
-            "subjects": [{"kind": "ServiceAccount", "name": user}]})
-        TOKENS[user] = json.loads(admin("POST", f"/api/v1/namespaces/{namespace}/serviceaccounts/{user}/token", {}))["status"]["token"]
+    add_user(admin, "owner", "default")
+    add_user(admin, "bystander", "other")
     assert wait_until(lambda: send("owner", "GET", THINGS)[0] == 200, 30)
 
 

@@ -5,10 +5,22 @@
 #include "api/status_convert.h"
 
 namespace trireme::apiserver {
+namespace {
 
-Status UserLoad::check_unsent() const {
-  if (unsent_bytes <= max_unsent_bytes) return {};
-  return api::too_many_requests("Too many requests: this user's clients have not read their earlier answers.", 1);
+/// Whether the request is a watch that begins with all objects of a collection.
+bool streams_list(const RequestContext& context) {
+  if (context.info.verb != "watch" || !context.info.name.empty()) return false;
+  const std::string& version = context.query.get("resourceVersion");
+  return version.empty() || version == "0" || context.query.flag("sendInitialEvents");
+}
+
+}  // namespace
+
+Status admit_large_answer(RequestContext& context) {
+  if (context.load->is_behind())
+    return api::too_many_requests("Too many requests: this user's clients have not read their earlier answers.", 1);
+  context.exchange()->count_unsent({context.load, &context.load->unsent_bytes});
+  return {};
 }
 
 std::shared_ptr<UserLoad> UserLoads::load_of(const std::string& user) {
@@ -25,9 +37,12 @@ std::shared_ptr<UserLoad> UserLoads::load_of(const std::string& user) {
 
 Status UserLoads::admit(RequestContext& context) {
   const std::shared_ptr<UserLoad> load = load_of(context.user.name);
-  TRY(load->check_unsent());
   context.load = load;
-  context.exchange()->count_unsent({load, &load->unsent_bytes});
+  if (load->is_behind() && load->unsent_reserve_bytes <= max_unsent_bytes_ / 4 && !streams_list(context)) {
+    context.exchange()->count_unsent({load, &load->unsent_reserve_bytes});
+  } else {
+    TRY(admit_large_answer(context));
+  }
   if (context.info.verb != "watch") return {};
   const size_t watches = ++load->watches;
   context.watch_slot = std::shared_ptr<void>(load.get(), [load](void*) { --load->watches; });

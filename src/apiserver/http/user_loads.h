@@ -15,18 +15,24 @@ namespace trireme::apiserver {
 /// What the requests of one user hold.
 struct UserLoad {
   explicit UserLoad(size_t max_unsent) : max_unsent_bytes(max_unsent) {}
-  /// Fails with TooManyRequests while the user's clients have too much left to read.
-  Status check_unsent() const;
+  /// Whether the user's clients have too much left to read.
+  bool is_behind() const { return unsent_bytes > max_unsent_bytes; }
 
   const size_t max_unsent_bytes;
   std::atomic<size_t> unsent_bytes = 0;
+  /// Of the small answers that began while the user was behind. They may take a quarter more.
+  std::atomic<size_t> unsent_reserve_bytes = 0;
   std::atomic<size_t> watches = 0;
   /// Held while a list is copied into an answer, which counts as unsent only when it is complete.
   std::mutex copying;
 };
 
+/// Fails with TooManyRequests while the user is behind. Otherwise the answer counts towards `unsent_bytes`.
+Status admit_large_answer(RequestContext& context);
+
 /// Bounds what one user's requests keep in memory after they were executed: open watches, and answers that the client
-/// does not read. Thread-safe.
+/// does not read. A user who is behind still gets small answers, because one slow replica of an operator must
+/// not cost the leader its lease. Thread-safe.
 class UserLoads {
  public:
   UserLoads(size_t max_watches, size_t max_unsent_bytes)

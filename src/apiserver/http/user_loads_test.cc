@@ -37,18 +37,32 @@ TEST_F(UserLoadsTest, AnUnreadAnswerCountsUnlessItsBytesAreShared) {
   const auto shared = admit("alice", "get");
   shared->exchange()->respond(200, {}, std::vector{cached});
   const auto own = admit("alice", "get");
-  ASSERT_TRUE(own);
+  EXPECT_FALSE(own->load->is_behind());
   own->exchange()->respond(200, {}, std::string(200, 'x'));
-  EXPECT_FALSE(admit("alice", "get"));
-  EXPECT_TRUE(admit("bob", "get"));
+  EXPECT_FALSE(admit("alice", "watch"));
+  EXPECT_TRUE(admit("bob", "watch"));
   const auto send = [&](size_t bytes) {
     net::OutputQueue sent;
     static_cast<net::ServerExchange&>(*own->exchange()).take(bytes, sent);
   };
   send(199);
-  EXPECT_FALSE(admit("alice", "get"));
+  EXPECT_FALSE(admit("alice", "watch"));
   send(1);
-  EXPECT_TRUE(admit("alice", "get"));
+  EXPECT_TRUE(admit("alice", "watch"));
+}
+
+TEST_F(UserLoadsTest, AUserWhoIsBehindGetsSmallAnswersUntilTheReserveIsUnreadToo) {
+  const auto list = admit("alice", "list");
+  list->exchange()->respond(200, {}, std::string(1000, 'x'));
+  const auto second_list = admit("alice", "list");
+  ASSERT_TRUE(second_list);
+  EXPECT_EQ(admit_large_answer(*second_list).code(), 429);
+  auto lease = admit("alice", "update");
+  ASSERT_TRUE(lease);
+  lease->exchange()->respond(200, {}, std::string(26, 'x'));
+  EXPECT_FALSE(admit("alice", "update"));
+  lease.reset();
+  EXPECT_TRUE(admit("alice", "update"));
 }
 
 }  // namespace

@@ -220,6 +220,12 @@ Result<net::LocalPart> local_part(std::string_view label, const CachedPointer& o
   return net::LocalPart{label, &type, std::shared_ptr<const void>(owned, owned->data())};
 }
 
+bool is_large(const ListPage& page) {
+  constexpr size_t kLargeBytes = 256 << 10;
+  size_t bytes = 0;
+  return std::ranges::any_of(page.items, [&](const auto& item) { return (bytes += item->size()) > kLargeBytes; });
+}
+
 }  // namespace
 
 PartialObjectMetadata partial_of(const CachedObject& object) {
@@ -290,9 +296,9 @@ void respond_list(RequestContext& context, const api::ResourceInfo& resource, Li
       return context.fail(status);
   }
   std::unique_lock<std::mutex> turn;
-  if (context.load && copies_items(context)) {
-    turn = std::unique_lock(context.load->copying);
-    if (Status status = context.load->check_unsent(); !status.ok()) return context.fail(status);
+  if (context.load && is_large(page)) {
+    if (copies_items(context)) turn = std::unique_lock(context.load->copying);
+    if (Status status = admit_large_answer(context); !status.ok()) return context.fail(status);
   }
   // A node in this process shares the server's objects, to which it has access anyway.
   if (context.slim_pods && !context.accepted.local) {
