@@ -38,6 +38,8 @@ TEST(QuotaClaimTest, DeletionsNeedNoRoomAndUpkeepUsesTheReserve) {
   EXPECT_EQ(claim(widget, "", plain), QuotaClaim::kNone);
   EXPECT_EQ(claim(widget, plain, object_with(R"(,"labels":{"a":"b"})")), QuotaClaim::kNone);
   EXPECT_EQ(claim(widget, object_with(R"(,"labels":{"a":"b"})"), plain), QuotaClaim::kAlways);
+  // A StatefulSet that scales down first makes the pod the owner of its claim.
+  EXPECT_EQ(claim(widget, plain, object_with(R"(,"ownerReferences":[{"uid":"a"}])")), QuotaClaim::kHalfReserve);
   EXPECT_EQ(claim(widget, plain, ending), QuotaClaim::kAlways);
   EXPECT_EQ(claim(widget, ending,
                   object_with(R"(,"deletionTimestamp":"2026-01-01T00:00:00Z","managedFields":[{"manager":"a"}])")),

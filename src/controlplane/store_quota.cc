@@ -60,8 +60,8 @@ size_t finalizer_count(const api::Value& object) {
 size_t authored_size(api::Value object) {
   object.erase("status");
   if (api::Value* metadata = object.find("metadata")) {
-    metadata->erase("managedFields");
-    metadata->erase("generation");
+    for (const std::string_view added : {"managedFields", "generation", "ownerReferences", "finalizers"})
+      metadata->erase(added);
   }
   return api::to_json(object).size();
 }
