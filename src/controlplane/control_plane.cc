@@ -47,7 +47,7 @@ constexpr std::string_view kClientAuthorities = "client-authorities.pem";
 class InProcessControlPlane final : public ControlPlane {
  public:
   InProcessControlPlane(const config::ClusterOptions& options, std::shared_ptr<Clock> clock)
-      : options_(options), clock_(std::move(clock)) {}
+      : options_(options), clock_(std::move(clock)), address_(options.advertise_address) {}
   ~InProcessControlPlane() override { stop(); }
 
   Status start(pki::Pki& pki) {
@@ -108,7 +108,13 @@ class InProcessControlPlane final : public ControlPlane {
     return publish_names(pki);
   }
 
-  Status advertise(const std::string& address) override { return api_->advertise(address); }
+  Status advertise(const std::string& address) override {
+    {
+      const std::lock_guard lock(address_mutex_);
+      address_ = address;
+    }
+    return api_->advertise(address);
+  }
   uint16_t port() const override { return api_->port(); }
 
   std::shared_ptr<net::Transport> transport(std::string common_name, std::vector<std::string> organizations) override {
@@ -195,6 +201,11 @@ class InProcessControlPlane final : public ControlPlane {
     return {};
   }
 
+  std::string own_url() {
+    const std::lock_guard lock(address_mutex_);
+    return pki::server_address(address_, port());
+  }
+
   bool shares_store() const { return !options_.etcd_servers.empty(); }
 
   /// A server that has run must not begin an empty cluster, because its nodes would accept the keys and end all pods.
@@ -251,7 +262,7 @@ class InProcessControlPlane final : public ControlPlane {
       return Status(Reason::kConflict,
                     "the cluster's objects are in etcd, so it needs no standby: `trireme server --join` adds a server");
     }
-    if (url == pki::server_address(options_.advertise_address, port())) {
+    if (url == own_url()) {
       return Status::bad_request("a server cannot be its own standby");
     }
     return join::change_servers(admin(), *clock_, [&](join::ServerList& servers) {
@@ -410,6 +421,8 @@ class InProcessControlPlane final : public ControlPlane {
 
   const config::ClusterOptions& options_;
   std::shared_ptr<Clock> clock_;
+  std::mutex address_mutex_;
+  std::string address_;  ///< For the threads of requests, because the owner of `options_` changes the address there.
   const std::shared_ptr<controllers::Credentials> controllers_credentials_ =
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
