@@ -3,6 +3,7 @@
 #include <mutex>
 
 #include "api/types/corev1.h"
+#include "client/get_or_create.h"
 
 namespace trireme::client {
 namespace {
@@ -35,13 +36,17 @@ class AccountTransport final : public net::Transport {
  private:
   static constexpr int kUnauthorized = 401;
   static constexpr std::chrono::seconds kLifetime = std::chrono::hours(1);
+  static constexpr Duration kRenewalRetry = std::chrono::minutes(1);
 
   Result<net::Request> with_token(net::Request request) {
     const std::lock_guard lock(mutex_);
     if (token_.empty() || clock_->monotonic() >= renew_at_) {
       // The caller would take NotFound or AlreadyExists to be about its own object.
-      if (const Status renewed = renew(); !renewed.ok())
-        return Status::unavailable("no token for service account " + account_ + ": " + renewed.message());
+      if (const Status renewed = renew(); !renewed.ok()) {
+        if (token_.empty())
+          return Status::unavailable("no token for service account " + account_ + ": " + renewed.message());
+        renew_at_ = clock_->monotonic() + kRenewalRetry;  // The old token serves until the server refuses it.
+      }
     }
     request.headers.set("Authorization", "Bearer " + token_);
     return request;
@@ -51,7 +56,7 @@ class AccountTransport final : public net::Transport {
     api::corev1::ServiceAccount account;
     account.metadata.namespace_ = "kube-system";
     account.metadata.name = account_;
-    if (const Status created = issuer_.create(account).status(); !created.is(Reason::kAlreadyExists)) TRY(created);
+    TRY(get_or_create(issuer_, account).status());
     TokenRequest request;
     request.spec.expiration_seconds = kLifetime.count();
     TRY_ASSIGN(request, request_token(issuer_.raw(), account.metadata.namespace_, account_, request));

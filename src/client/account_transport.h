@@ -15,7 +15,7 @@ Result<api::authenticationv1::TokenRequest> request_token(RawClient& client, std
                                                           const api::authenticationv1::TokenRequest& request);
 
 /// Sends requests through `anonymous`, which has no credentials, as the service account kube-system/`account`. `issuer`
-/// creates the account and gets its tokens, at the first request and whenever one is half used or refused.
+/// creates a missing account and gets its tokens, at the first request and whenever one is half used or refused.
 std::shared_ptr<net::Transport> account_transport(std::shared_ptr<net::Transport> anonymous, Client issuer,
                                                   std::string account, std::shared_ptr<Clock> clock);
 

@@ -8,6 +8,7 @@
 
 #include "api/types/rbacv1.h"
 #include "base/text.h"
+#include "client/get_or_create.h"
 #include "client/kubeconfig.h"
 #include "client/retry.h"
 #include "config/cluster_options.h"
@@ -85,9 +86,7 @@ Role reader(std::string_view name, std::string_view ns, std::string_view map) {
 /// Creates the object, or lets `update` bring what is there up to date.
 template <typename T, typename Update>
 Status ensure(client::Client& client, const T& wanted, Update update) {
-  Status created = client.create(wanted).status();
-  if (!created.is(Reason::kAlreadyExists)) return created;
-  TRY_ASSIGN(T present, client.template get<T>(wanted.metadata.namespace_, wanted.metadata.name));
+  TRY_ASSIGN(T present, client::get_or_create(client, wanted));
   const std::string before = api::encode_json(present);
   update(present);
   return api::encode_json(present) == before ? Status() : client.update(present).status();

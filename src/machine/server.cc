@@ -120,18 +120,24 @@ class Cluster {
         return ready;
       }));
     }
-    if (options_.many_machines) TRY(process::step("open to other machines", [&] { return open_to_others(); }));
+    // Admission may refuse these objects, and the API is needed to remove that rule. The certificate keeper tries
+    // again.
+    Status opened;
+    if (options_.many_machines) opened = process::step("open to other machines", [&] { return open_to_others(); });
+    if (!opened.ok())
+      log::warning("Cannot publish what other machines need to join; will try again", {{"error", opened}});
     if (node_ && options_.ingress) TRY(process::step("ingress", [&] { return start_ingress(); }));
     if (options_.follow_addresses) TRY(follow_addresses());
     warn_of_ending_certificates();
-    TRY_ASSIGN(keeper_,
-               pki::CertificateKeeper::start(controlplane::credential_folders(options_.api, {pki_->path("ca.crt")}),
-                                             [this] { return keep_certificates(); }));
+    TRY_ASSIGN(keeper_, pki::CertificateKeeper::start(
+                            controlplane::credential_folders(options_.api, {pki_->path("ca.crt")}),
+                            [this] { return keep_certificates(); }, !opened.ok()));
     return {};
   }
 
   /// By which another machine joins, with a token that is made for it.
   Result<std::string> new_join_command() {
+    const std::lock_guard lock(mutex_);
     const join::BootstrapToken token = join::BootstrapToken::generate();
     join::TokenSettings settings;
     settings.description = "made by trireme server at its start";
@@ -284,7 +290,7 @@ class Cluster {
     return list_server();
   }
 
-  std::mutex mutex_;  ///< Between the watcher of addresses and the keeper of certificates.
+  std::mutex mutex_;  ///< Guards `pki_` and the addresses in `options_` once the watcher and the keeper run.
   config::ClusterOptions options_;
   const std::stop_token stop_;
   std::shared_ptr<Clock> clock_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "api/time.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/thread_name.h"
@@ -21,6 +22,7 @@ namespace {
 constexpr std::string_view kKubeconfigEnd = ".kubeconfig";
 constexpr auto kWarnBefore = std::chrono::hours(24 * 30);
 constexpr Duration kLookInterval = std::chrono::hours(12);
+constexpr Duration kFirstLookAfterFailure = std::chrono::seconds(1);
 constexpr Duration kLookAfterFailure = std::chrono::minutes(10);
 
 struct Purpose {
@@ -209,17 +211,22 @@ Status renew_certificate(Pki& pki, const std::string& data_dir, const std::strin
 }
 
 Result<std::unique_ptr<CertificateKeeper>> CertificateKeeper::start(const std::vector<std::string>& folders,
-                                                                    std::function<Status()> work) {
+                                                                    std::function<Status()> work, bool has_failed) {
   TRY_ASSIGN(std::shared_ptr<linux::FolderEvents> events, linux::FolderEvents::watch(folders));
   auto keeper = std::make_unique<CertificateKeeper>();
-  keeper->thread_ = named_thread("certificates", [events, work = std::move(work)](const std::stop_token& stop) {
-    Duration pause = kLookInterval;
-    while (events->wait(pause, stop) != linux::FolderEvents::Outcome::kStopped) {
-      const Status done = work();
-      pause = done.ok() ? kLookInterval : kLookAfterFailure;
-      if (!done.ok()) log::error("Certificates cannot be renewed; trying again later", {{"error", done}});
-    }
-  });
+  keeper->thread_ =
+      named_thread("certificates", [events, has_failed, work = std::move(work)](const std::stop_token& stop) {
+        int failures = has_failed ? 1 : 0;
+        const auto pause = [&] {
+          return failures == 0 ? kLookInterval : doubled_times(kFirstLookAfterFailure, failures, kLookAfterFailure);
+        };
+        while (events->wait(pause(), stop) != linux::FolderEvents::Outcome::kStopped) {
+          const Status done = work();
+          failures = done.ok() ? 0 : failures + 1;
+          if (!done.ok())
+            log::error("Certificates cannot be renewed or published; trying again later", {{"error", done}});
+        }
+      });
   return keeper;
 }
 

@@ -45,11 +45,12 @@ std::string certificate_metrics(const std::string& data_dir);
 Status renew_certificate(Pki& pki, const std::string& data_dir, const std::string& name);
 
 /// Keeps a process's certificates: calls `work` every twelve hours, soon after a file of the folder has changed, and
-/// ten minutes after a failure, which is logged. One thread, which the destructor ends.
+/// after a failure, which is logged, with a back-off of up to ten minutes. One thread, which the destructor ends.
 class CertificateKeeper {
  public:
+  /// `has_failed`: the caller has tried the work and failed, so the back-off begins at once.
   static Result<std::unique_ptr<CertificateKeeper>> start(const std::vector<std::string>& folders,
-                                                          std::function<Status()> work);
+                                                          std::function<Status()> work, bool has_failed = false);
 
  private:
   std::jthread thread_;

@@ -13,7 +13,11 @@ constexpr Duration kRestoreRetry = std::chrono::seconds(10);
 
 Status Registry::bootstrap() {
   TRY(services_status_);
-  TRY(cluster_objects_->ensure());
+  if (Status ensured = cluster_objects_->ensure(); !ensured.ok()) {
+    // In a cluster that has run, admission may have refused an object. The API is needed to remove that rule.
+    if (!options_.caches->get<api::corev1::Namespace>("", "kube-system").ok()) return ensured;
+    restore_cluster_objects();
+  }
   // What the last run of the server left unfinished, or an older one did not know.
   TRY_ASSIGN(const auto definitions, options_.caches->list(extensions::definition_resource()));
   for (const auto& definition : definitions) {
@@ -29,8 +33,7 @@ void Registry::restore_cluster_objects() {
   // At once, so that whoever deleted them finds them there again; a quota, say, may allow it only later.
   Status status = cluster_objects_->ensure();
   if (status.ok()) return;
-  log::warning("An object that the cluster needs was deleted and could not be made again; will try again",
-               {{"error", status}});
+  log::warning("An object that the cluster needs cannot be written; will try again", {{"error", status}});
   Status started = tasks_.start([this](std::stop_token stop) {
     while (clock_->sleep_for(kRestoreRetry, stop) && !cluster_objects_->ensure().ok()) {
     }

@@ -156,8 +156,10 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
     announce({}, reported_);
     return {};
   }
-  if (!made.status().is(Reason::kAlreadyExists)) return made.status();
-  TRY_ASSIGN(Node present, client_.get<Node>("", name_));
+  // Admission may refuse the creation of a node that exists, for example while a webhook's pod waits for this kubelet.
+  Result<Node> existing = client_.get<Node>("", name_);
+  if (!existing.ok()) return made.status().is(Reason::kAlreadyExists) ? existing.status() : made.status();
+  Node& present = *existing;
   uid_ = present.metadata.uid;
   reported_ = present.status;
   if (const std::string& boot = present.status.node_info.boot_id; !boot.empty() && boot != machine_.boot_id) {
