@@ -65,6 +65,7 @@ Result<Joined> join_cluster(const Invitation& invitation, const config::ClusterO
     joined.membership.server = cluster.server;
     joined.membership.node_name = node.node_name;
     joined.membership.flags = flags;
+    joined.membership.invitation_hashes = invitation.ca_hashes;
     auto facts = ask_facts(*joined.certificates);
     if (!facts.ok()) return facts.status().with_context("the cluster's ranges of addresses");
     joined.membership.facts = std::move(*facts);

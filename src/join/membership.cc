@@ -60,6 +60,7 @@ Result<Membership> read_membership(const std::string& file) {
   membership.facts.dns_hosts = text(*parsed, "dnsHosts");
   membership.flags = texts(*parsed, "flags");
   membership.known_servers = texts(*parsed, "apiServers");
+  membership.invitation_hashes = texts(*parsed, "invitationHashes");
   if (membership.server.empty() || membership.node_name.empty()) {
     return Status::bad_request(file + " does not tell which cluster this machine has joined");
   }
@@ -80,6 +81,7 @@ Status write_membership(const std::string& file, const Membership& membership) {
   value["dnsHosts"] = membership.facts.dns_hosts;
   value["flags"] = array_of(membership.flags);
   value["apiServers"] = array_of(membership.known_servers);
+  value["invitationHashes"] = array_of(membership.invitation_hashes);
   return linux::replace_file(file, api::to_json(value) + "\n", 0600);
 }
 

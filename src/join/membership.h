@@ -16,6 +16,8 @@ struct Membership {
   std::vector<std::string> flags;               ///< The node's own, as they were given when it joined.
   ClusterFacts facts;                           ///< The file keeps neither their servers nor their authorities.
   std::vector<std::string> known_servers = {};  ///< The last result of known_servers.
+  /// The --ca-hash values of the last start that had any. They still name this cluster after it has replaced its CA.
+  std::vector<std::string> invitation_hashes = {};
 };
 
 /// NotFound when the machine has not joined; BadRequest when the file is no such.

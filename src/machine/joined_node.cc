@@ -120,10 +120,14 @@ class JoinedNode {
 
   Status rejoin() {
     TRY_ASSIGN(const std::string ca_pem, linux::read_file(pki("ca.crt")));
-    if (const Status same = join::check_same_cluster(ca_pem, options_.invitation.ca_hashes); !same.ok()) {
+    const std::vector<std::string>& hashes = options_.invitation.ca_hashes;
+    Status invited = hashes == membership_.invitation_hashes ? Status() : join::check_same_cluster(ca_pem, hashes);
+    if (!invited.ok()) {
       // The cluster may have replaced its authority while this machine was off.
-      if (options_.invitation.token.empty() || !join::is_known_server(membership_.server, ca_pem)) return same;
-      return join_as_new();
+      if (options_.invitation.token.empty() || !join::is_known_server(membership_.server, ca_pem)) return invited;
+      invited = join_as_new();
+      if (invited.ok()) return {};
+      // Or the invitation is the older of the two. The membership outranks it if the server accepts the node.
     }
     certificates_ = std::make_unique<join::NodeCertificates>(join::NodeCertificateOptions{options_.node.pki_folder(),
                                                                                           options_.node.node_name,
@@ -136,6 +140,8 @@ class JoinedNode {
     TRY(loaded);
     membership_.flags = options_.lasting_flags;
     auto facts = join::ask_facts(*certificates_);
+    if (!facts.ok()) TRY(invited);
+    if (!hashes.empty()) membership_.invitation_hashes = hashes;
     if (facts.ok()) {
       membership_.facts = std::move(*facts);
     } else if (facts.status().is(Reason::kForbidden) || facts.status().is(Reason::kUnauthorized)) {
