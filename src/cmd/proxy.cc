@@ -136,12 +136,9 @@ Status start_proxy(const ProxyFlags& flags, RunningProxy& running) {
   const proxy::Configuration& config = flags.config;
   TRY_ASSIGN(proxy::ProxyOptions options, proxy::options_of(config));
   tell_differences(config);
-  Status status = prepare_kernel(config);
-  if (!status.ok()) log::warning("The kernel's connection tracking could not be set", {{"error", status}});
-  status = linux::write_existing("/proc/self/oom_score_adj", fmt::format("{}\n", config.oom_score_adj));
+  const Status status = linux::write_existing("/proc/self/oom_score_adj", fmt::format("{}\n", config.oom_score_adj));
   if (!status.ok()) log::debug("The oom_score_adj could not be set", {{"error", status}});
   if (options.node_name.empty()) options.node_name = kubelet::read_machine_info().host_name;
-  options.configz = proxy::configz(config);
 
   TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(config.kubeconfig, "kube-proxy"));
   auto clock = real_clock();

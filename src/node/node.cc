@@ -172,8 +172,8 @@ Status Node::start(const NodeIdentity& identity) {
   }
   TRY_ASSIGN(overlay_, start_node_overlay(options_, client_, *informers_, clock_));
   if (options_.runs(config::BuiltIn::kProxy)) {
-    TRY_ASSIGN(proxy_, start_node_proxy(options_, *informers_, clock_));
     events_ = std::make_shared<client::EventBroadcaster>(client::Client(client_), clock_);
+    TRY_ASSIGN(proxy_, start_node_proxy(options_, *informers_, clock_, events_));
     TRY_ASSIGN(announcer_, proxy::Announcer::start(options_.node_name, {*informers_, clock_, events_}));
   } else {
     TRY(remove_node_proxy(options_));

@@ -10,7 +10,8 @@ namespace trireme::node {
 
 Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const config::ClusterOptions& options,
                                                        client::InformerFactory& informers,
-                                                       const std::shared_ptr<Clock>& clock) {
+                                                       const std::shared_ptr<Clock>& clock,
+                                                       std::shared_ptr<client::EventBroadcaster> events) {
   proxy::Configuration config;
   config.hostname_override = options.node_name;
   config.healthz_bind_address = options.proxy_healthz_bind_address;
@@ -19,8 +20,7 @@ Result<std::unique_ptr<proxy::Proxy>> start_node_proxy(const config::ClusterOpti
   config.service_cidr = options.service_cidr;
   config.nodeport_addresses = options.nodeport_addresses;
   TRY_ASSIGN(proxy::ProxyOptions proxy, proxy::options_of(config));
-  proxy.configz = proxy::configz(config);
-  return proxy::Proxy::start(std::move(proxy), {informers, clock, nullptr, nullptr});
+  return proxy::Proxy::start(std::move(proxy), {informers, clock, nullptr, std::move(events)});
 }
 
 Status remove_node_proxy(const config::ClusterOptions& options) {

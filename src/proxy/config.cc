@@ -297,6 +297,8 @@ Result<Configuration> parse_configuration(std::string_view text) {
 Result<ProxyOptions> options_of(const Configuration& configuration) {
   ProxyOptions options;
   options.node_name = configuration.hostname_override;
+  options.configz = configz(configuration);
+  options.conntrack = configuration.conntrack;
   options.hard_fail = configuration.bind_address_hard_fail;
   options.min_sync_period = configuration.min_sync_period;
   options.sync_period = configuration.sync_period;

@@ -236,8 +236,12 @@ class RunningProxy final : public Proxy {
   void on_slice(const SlicePointer& before, const SlicePointer& after) {
     ++metrics_.endpoint_changes;
     ++metrics_.endpoint_changes_pending;
-    std::string old_service = before ? api::service_key(*before) : std::string();
-    std::string service = after ? api::service_key(*after) : std::string();
+    const auto service_of = [](const SlicePointer& slice) {
+      const bool proxied = slice && !slice->metadata.labels.contains(api::corev1::kIsHeadlessService);
+      return proxied ? api::service_key(*slice) : std::string();
+    };
+    const std::string old_service = service_of(before);
+    const std::string service = service_of(after);
     {
       const std::lock_guard lock(mutex_);
       if (!old_service.empty() && old_service != service) {
@@ -447,6 +451,10 @@ class RunningProxy final : public Proxy {
     metrics_.last_sync_seconds =
         std::chrono::duration_cast<std::chrono::seconds>(clock_->now().time_since_epoch()).count();
     observe_programming(keys);
+    if (!started_ && options_.conntrack) {
+      const Status set = set_conntrack(*options_.conntrack, static_cast<int>(std::thread::hardware_concurrency()));
+      if (!set.ok()) log::warning("The kernel's connection tracking could not be set", {{"error", set}});
+    }
     {
       const std::lock_guard lock(mutex_);
       if (!started_) {

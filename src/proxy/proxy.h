@@ -10,6 +10,7 @@
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
 #include "proxy/applier.h"
+#include "proxy/conntrack_settings.h"
 #include "proxy/rules.h"
 
 namespace trireme::proxy {
@@ -27,6 +28,8 @@ struct ProxyOptions {
   bool hard_fail = false;
   /// What /configz shows: JSON; empty: nothing.
   std::string configz;
+  /// Set when the first rules are installed, which loads the kernel's module; none: left alone.
+  std::optional<ConntrackSettings> conntrack;
   /// On which the health check node ports listen.
   std::string health_check_address = "0.0.0.0";
   /// The rules are written at most once in this time, after the first two writes at once.
