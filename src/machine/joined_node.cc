@@ -22,6 +22,7 @@
 #include "linux/service_manager.h"
 #include "node/address_watcher.h"
 #include "node/ingress.h"
+#include "node/kubelet_setup.h"
 #include "node/node.h"
 #include "node/usual_places.h"
 #include "process/instance_lock.h"
@@ -179,7 +180,7 @@ class JoinedNode {
 
   Status start_node() {
     TRY(node_.prepare_network());
-    TRY(certificates_->prepare_serving(options_.node.node_addresses()));
+    TRY(certificates_->prepare_serving(node::published_addresses(options_.node, options_.node.node_addresses())));
     node::NodeIdentity identity;
     identity.transport = certificates_->transport();
     identity.serving_certificate_file = identity.serving_key_file = certificates_->serving_file();
@@ -229,7 +230,8 @@ class JoinedNode {
     TRY_ASSIGN(watcher_, node::AddressWatcher::start({options_.node.node_addresses(), options_.node.cluster_cidr},
                                                      [this](const std::vector<std::string>& addresses) -> Status {
                                                        node_.set_addresses(addresses);
-                                                       certificates_->set_addresses(addresses);
+                                                       certificates_->set_addresses(
+                                                           node::published_addresses(options_.node, addresses));
                                                        if (ingress_) ingress_->set_published(addresses);
                                                        return {};
                                                      }));

@@ -86,7 +86,7 @@ KubeletOptions default_kubelet_options(const config::ClusterOptions& options) {
   kubelet.static_pod_path = options.static_pods_folder();
   kubelet.images_dir = options.images_folder();
   kubelet.serves_ingress = options.ingress && options.network != "none";
-  kubelet.node_ip = options.node_addresses();
+  kubelet.node_ip = published_addresses(options, options.node_addresses());
   kubelet.node_lease_duration_seconds = options.node_lease_duration_seconds;
   kubelet.cgroup_root = options.cgroup_root();
   kubelet.address = kubelet.node_ip.front();
@@ -198,6 +198,15 @@ Status remove_kubelet_folders(const config::ClusterOptions& options, bool keep_d
   if (linux::is_mounted_on_itself(root)) TRY(linux::unmount(root));
   ::rmdir(root.c_str());
   return {};
+}
+
+std::vector<std::string> published_addresses(const config::ClusterOptions& options,
+                                             std::vector<std::string> addresses) {
+  if (!options.follow_addresses || options.ingress || addresses.size() < 2) return addresses;
+  const auto is_ipv6 = [](std::string_view text) { return text.find(':') != std::string_view::npos; };
+  const std::string ranges = options.cluster_cidr + "," + options.service_cidr;
+  if (std::ranges::count(split_list(ranges), is_ipv6(addresses.back()), is_ipv6) == 0) addresses.pop_back();
+  return addresses;
 }
 
 }  // namespace trireme::node

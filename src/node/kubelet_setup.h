@@ -1,5 +1,8 @@
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "base/result.h"
 #include "config/cluster_options.h"
 #include "kubelet/config/config.h"
@@ -20,5 +23,9 @@ Status open_way_to_containers(const config::ClusterOptions& options);
 
 /// Unmounts and deletes what the kubelet has made outside the data folder; with `keep_data` it only unmounts.
 Status remove_kubelet_folders(const config::ClusterOptions& options, bool keep_data);
+
+/// The Node's addresses among the machine's. A second address that was detected, not given by --node-ip, is left out
+/// unless the cluster has its family or the node serves Ingresses, because nothing would answer there.
+std::vector<std::string> published_addresses(const config::ClusterOptions& options, std::vector<std::string> addresses);
 
 }  // namespace trireme::node

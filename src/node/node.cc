@@ -201,7 +201,7 @@ void Node::on_api_servers(std::function<void(std::vector<std::string> urls)> cha
 }
 
 void Node::set_addresses(const std::vector<std::string>& addresses) {
-  if (kubelet_) kubelet_->set_addresses(addresses);
+  if (kubelet_) kubelet_->set_addresses(published_addresses(options_, addresses));
   if (overlay_) overlay_->set_interface({.iface = addresses, .iface_regex = {}, .iface_can_reach = {}});
 }
 
