@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks the format of all C++ files, and lints the files that were added after the commits below. Older files get no pass
 # of their own. Each linter prints one closing line: that it found nothing, failed, or was skipped and why.
+# With CI=true a skip fails, unless the distribution has another version of the formatter.
 #
 #   tools/lint.sh BUILD_DIR [format|ruff|mypy|shellcheck|clang-tidy|console]...     BUILD_DIR holds the generated headers
 set -euo pipefail
@@ -49,11 +50,16 @@ verdict() { # verdict NAME GOOD_NEWS COMMAND...
   fi
 }
 
+skip() { # skip NAME REASON
+  echo "$1: skipped, because $2"
+  [ "${CI:-}" != true ] || failed=1
+}
+
 lint() { # lint PROGRAM FILES COMMAND... : FILES has a name on each line
   local files
   mapfile -t files < <(printf '%s' "$2")
   if ! command -v "$1" >/dev/null; then
-    echo "$1: skipped, because it is not installed"
+    skip "$1" "it is not installed"
   elif [ ${#files[@]} -eq 0 ]; then
     echo "$1: no new files"
   else
@@ -63,7 +69,7 @@ lint() { # lint PROGRAM FILES COMMAND... : FILES has a name on each line
 
 for linter in "$@"; do
   if [ "$linter" != format ] && ! { git cat-file -e "$sources_since" && git cat-file -e "$others_since"; } 2>/dev/null; then
-    echo "$linter: skipped, because the history of the repository is missing"
+    skip "$linter" "the history of the repository is missing"
     continue
   fi
   case "$linter" in
@@ -85,7 +91,7 @@ for linter in "$@"; do
         verdict biome "nothing found in the console" npm run --silent --prefix console lint
         verdict tsc "no type error in the console" npm run --silent --prefix console typecheck
       else
-        echo "console: skipped, because its packages are not installed"
+        skip console "its packages are not installed"
       fi
       ;;
     clang-tidy) lint clang-tidy "$(new_cpp_files)" tools/tidy.py "$build" ;;

@@ -6,6 +6,8 @@
 A test gets a second attempt only if its last line is "TIMED OUT". The harness prints that line when no answer came in time
 and no process crashed. A test that ctest has killed is not repeated, because nothing has examined its logs.
 Both attempts get the same TRIREME_SEED.
+
+A run in which no test passed fails. With CI=true, so does a skip that test/expected-skips.txt does not list.
 """
 
 import argparse
@@ -22,6 +24,9 @@ from xml.etree import ElementTree
 
 TIMED_OUT = "TIMED OUT"
 SUMMARY = re.compile(r"\d+% tests passed, ")
+SKIP_REASON = re.compile(r"(?:^skipped: |: Skipped\n)(.+)", re.MULTILINE)  # of the harness, and of gtest
+EXPECTED_SKIPS = pathlib.Path(__file__).resolve().parent.parent / "test/expected-skips.txt"
+MOST_NAMED = 3  # Tests that the report names for each reason to skip. ctest's summary names all.
 MOST_REPEATED = 5  # More time-outs than these are not bad luck.
 MOST_AT_ONCE = 24
 MOST_LINES = 40
@@ -35,7 +40,7 @@ class Run:
     code: int
     summary: list[str]  # ctest's own closing lines
     passed: int = 0
-    skipped: int = 0
+    skipped: list[tuple[str, str]] = dataclasses.field(default_factory=list)  # name and reason
     failed: list[tuple[str, list[str]]] = dataclasses.field(default_factory=list)  # name and output
 
 
@@ -55,13 +60,15 @@ def ctest(build: str, arguments: list[str]) -> Run:
         run = Run(process.returncode, summary)
         for case in ElementTree.parse(results).iter("testcase") if results.exists() else ():
             skipped = case.find("skipped")
+            name, output = case.get("name", ""), case.findtext("system-out") or ""
             if case.get("status") == "run":
                 run.passed += 1
             # ctest also reports a missing program as skipped, with another message.
             elif case.get("status") == "disabled" or (skipped is not None and skipped.get("message", "").startswith("SKIP_")):
-                run.skipped += 1
+                reason = SKIP_REASON.search(output)
+                run.skipped.append((name, reason[1] if reason else "no reason given"))
             else:
-                run.failed.append((case.get("name", ""), (case.findtext("system-out") or "").rstrip().splitlines()))
+                run.failed.append((name, output.rstrip().splitlines()))
         return run
 
 
@@ -74,11 +81,23 @@ def excerpts(run: Run) -> Iterator[str]:
         yield from (line[:MOST_COLUMNS] for line in shown)
 
 
+def unexpected_skips(run: Run) -> list[str]:
+    """One line for each reason."""
+    expected = [line for line in EXPECTED_SKIPS.read_text(encoding="utf-8").splitlines() if line and not line.startswith("#")]
+    by_reason: dict[str, list[str]] = {}
+    for name, reason in run.skipped:
+        if not any(re.fullmatch(pattern, name) for pattern in expected):
+            by_reason.setdefault(reason, []).append(name)
+    return [f"not run ({reason}): {', '.join(names[:MOST_NAMED])}" + (f" and {len(names) - MOST_NAMED} more" if names[MOST_NAMED:] else "")
+            for reason, names in by_reason.items()]
+
+
 def run_and_repeat(build: str, arguments: list[str]) -> tuple[bool, list[str]]:
     """Returns whether all tests passed, and the report."""
     # Most tests of real processes wait more than they compute, so more tests run than there are cores.
     first = ctest(build, ["-j", str(min(3 * len(os.sched_getaffinity(0)), MOST_AT_ONCE)), *arguments])
-    report = [*excerpts(first), *first.summary]
+    not_run = unexpected_skips(first)
+    report = [*excerpts(first), *first.summary, *not_run]
     passed, failed = first.passed, len(first.failed)
     timed_out = [name for name, lines in first.failed if lines[-1:] == [TIMED_OUT]]
     for name in timed_out if len(timed_out) <= MOST_REPEATED else ():
@@ -86,8 +105,11 @@ def run_and_repeat(build: str, arguments: list[str]) -> tuple[bool, list[str]]:
         recovered = second.code == 0 and second.passed > 0
         passed, failed = passed + recovered, failed - recovered
         report = [*excerpts(second), *report, f"{name}: timed out, then {'passed' if recovered else 'FAILED'} alone with the same seed"]
-    report += [f"TRIREME_SEED={os.environ['TRIREME_SEED']}", f"{passed} passed, {failed} failed, {first.skipped} skipped"]
-    return first.code == 0 or (bool(first.failed) and failed == 0), report
+    faults = ["FAILED: no test passed"] if passed == 0 else []
+    if not_run and os.environ.get("CI") == "true":
+        faults.append(f"FAILED: CI may skip only the tests in test/{EXPECTED_SKIPS.name}")
+    report += [*faults, f"TRIREME_SEED={os.environ['TRIREME_SEED']}", f"{passed} passed, {failed} failed, {len(first.skipped)} skipped"]
+    return not faults and (first.code == 0 or (bool(first.failed) and failed == 0)), report
 
 
 def main() -> int:

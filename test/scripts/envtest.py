@@ -77,6 +77,7 @@ def run(trireme, folder):
 
 if __name__ == "__main__":
     if not any(os.access(f"{each}/openssl", os.X_OK) for each in os.environ["PATH"].split(":")):
+        print("skipped: needs openssl")
         sys.exit(SKIPPED)
     with tempfile.TemporaryDirectory(prefix="envtest-") as made:
         run(sys.argv[1], pathlib.Path(made))

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 from cluster import nodes
-from cluster.processes import ROOT, TIMED_OUT
+from cluster.processes import ROOT, SKIPPED, TIMED_OUT
 
 HERE = pathlib.Path(__file__).resolve().parent
 IMAGES = ROOT / "build/images"
@@ -41,6 +41,8 @@ class InFolder(unittest.TestCase):
 class Scripts(InFolder):
     def expect(self, code, words, text, *wrapper):
         done = run(*wrapper, RUN_SCRIPT, self.script(text))
+        if done.returncode == SKIPPED:
+            self.skipTest(done.stdout)
         self.assertEqual(done.returncode, code, done.stdout)
         self.assertIn(words, done.stdout)
         self.assertEqual(done.stdout.endswith("TIMED OUT\n"), code == TIMED_OUT, done.stdout)
@@ -81,7 +83,8 @@ class Scripts(InFolder):
 class Repeats(InFolder):
     def check(self, **first_attempts):
         """Runs tests that would all pass at a second attempt. Each attempt appends its seed to a file of the test's name."""
-        lines = ['add_test(absent sh -c "exit 77")', "set_tests_properties(absent PROPERTIES SKIP_RETURN_CODE 77)"]
+        lines = ['add_test(absent sh -c "echo skipped: needs a lighthouse; exit 77")',
+                 "set_tests_properties(absent PROPERTIES SKIP_RETURN_CODE 77)"]
         for name, command in first_attempts.items():
             seeds = self.folder / name
             path = self.script(f"$ echo $TRIREME_SEED >>{seeds}; if test $(wc -l <{seeds}) = 1; then {command}; fi", name)
@@ -89,8 +92,8 @@ class Repeats(InFolder):
         (self.folder / "CTestTestfile.cmake").write_text("\n".join(lines) + "\n", encoding="utf-8")
         return self.run_tests()
 
-    def run_tests(self):
-        return run(ROOT / "tools/run_tests.py", self.folder, env={**os.environ, "TRIREME_SEED": ""})
+    def run_tests(self, ci=""):
+        return run(ROOT / "tools/run_tests.py", self.folder, env={**os.environ, "TRIREME_SEED": "", "CI": ci})
 
     def seeds(self, name):
         return (self.folder / name).read_text(encoding="utf-8").split()
@@ -108,6 +111,17 @@ class Repeats(InFolder):
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertEqual([len(self.seeds(name)) for name in ("wrong", "crash", "late")], [1, 1, 2])
         self.assertEqual(done.stdout.splitlines()[-1], "1 passed, 2 failed, 1 skipped")
+
+    def test_skip_is_named_and_fails_only_in_ci(self):
+        done = self.check(fine="true")
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.assertIn("not run (needs a lighthouse): absent", done.stdout)
+        self.assertEqual(self.run_tests(ci="true").returncode, 1)
+
+    def test_run_with_only_skips_fails(self):
+        done = self.check()
+        self.assertEqual(done.returncode, 1, done.stdout)
+        self.assertIn("no test passed", done.stdout)
 
     def test_missing_program_and_no_tests_fail(self):
         for text in ("add_test(missing /nowhere/program)\n", ""):

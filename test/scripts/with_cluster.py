@@ -83,7 +83,7 @@ def main():
 
     if options.needs:
         os.environ["PATH"] += f":{os.environ.get('TRIREME_UPSTREAM_DIR') or ROOT / 'build/upstream-programs/bin'}"
-    if missing := [program for program in options.needs if shutil.which(program) is None]:
+    if missing := [program for program in ["kubectl", "jq", "curl", *options.needs] if shutil.which(program) is None]:
         print(f"skipped: needs {', '.join(missing)}")
         return SKIPPED
 

@@ -5,5 +5,5 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")
   set_tests_properties(security.hardened_program PROPERTIES TIMEOUT 30 LABELS unit)
   add_test(NAME security.hostile_inputs COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py"
     --trireme $<TARGET_FILE:trireme> "${CMAKE_CURRENT_SOURCE_DIR}/hostile_inputs.py")
-  set_tests_properties(security.hostile_inputs PROPERTIES TIMEOUT 300 LABELS scripts)
+  set_tests_properties(security.hostile_inputs PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 LABELS scripts)
 endif()
