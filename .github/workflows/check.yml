@@ -8,20 +8,31 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:
-        debian: ["12", "13"]
+        include:
+          - {debian: "12", part: ""}
+          - {debian: "13", part: ""}
+          - {debian: "12", part: asan}
+          - {debian: "12", part: tsan}
     container:
       image: debian:${{ matrix.debian }}
       # The tests make namespaces and run containers, and containerd needs a /tmp that is not an overlay.
       options: --privileged --init --volume /tmp
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates procps
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0  # The linters and the upgrade tests read the history.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
-      - run: ./check
+      # For upstream's programs, Helm and ruff. CI fails if a test is skipped for lack of them.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # The sanitizers of clang 14 crash at random with more bits of address randomization.
+      - if: matrix.part != ''
+        run: sysctl vm.mmap_rnd_bits=28
+      - run: ./check ${{ matrix.part }}

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "apiserver/admission/plugins.h"
@@ -87,6 +88,11 @@ Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepa
   options.workers = std::max(16, 4 * cores);
   // Half of the cores, because more loops starve the one thread that dispatches watch events.
   options.loops = std::clamp(cores / 2, 1, kMostLoops);
+  // Tests on few cores force the loops of a large machine (docs/testing.md).
+  if (const char* forced = std::getenv("TRIREME_EVENT_LOOPS")) {
+    options.loops = std::clamp(std::atoi(forced), 1, kMostLoops);
+    options.connections_per_loop = 0;
+  }
   options.on_client_certificate = [seen = client_certificates_](const auto& address, const auto* certificate) {
     seen->note(address, certificate);
   };

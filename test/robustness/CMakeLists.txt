@@ -16,8 +16,22 @@ add_subdirectory(cluster_storm)
 if(CMAKE_CXX_FLAGS MATCHES "-O2")
   add_test(NAME robustness.misbehaving_client COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py"
     --trireme $<TARGET_FILE:trireme> "${CMAKE_CURRENT_SOURCE_DIR}/misbehaving_client.py")
-  set_tests_properties(robustness.misbehaving_client PROPERTIES TIMEOUT 300 COST 20 LABELS robustness)
+  set_tests_properties(robustness.misbehaving_client PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 20 LABELS robustness)
 endif()
+
+set(cluster "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py" --trireme $<TARGET_FILE:trireme>)
+add_test(NAME robustness.client_storm COMMAND ${cluster} "${CMAKE_CURRENT_SOURCE_DIR}/client_storm.py")
+set_tests_properties(robustness.client_storm PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 COST 20 PROCESSORS 3 LABELS robustness
+  ENVIRONMENT TRIREME_EVENT_LOOPS=8)
+
+function(add_extreme_values name label timeout)
+  add_test(NAME robustness.${name} COMMAND ${cluster} --node --isolated --images "${CMAKE_SOURCE_DIR}/build/images"
+    --server-flag=--stop-pods=false --server-flag=--horizontal-pod-autoscaler-sync-period=1s
+    "${CMAKE_CURRENT_SOURCE_DIR}/extreme_values/extreme_values.py" ${ARGN})
+  set_tests_properties(robustness.${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT ${timeout} COST 40 PROCESSORS 2 LABELS ${label})
+endfunction()
+add_extreme_values(some_extreme_values robustness 600 --cases 40)
+add_extreme_values(all_extreme_values long-asan 7200)
 
 function(add_soak name label)
   add_test(NAME robustness.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/node_soak.py"

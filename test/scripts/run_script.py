@@ -38,10 +38,10 @@ import time
 
 from cluster.crashes import Crashes
 from cluster.options import EXPECT_CRASH, script_options
-from cluster.processes import TIMED_OUT, conclude
+from cluster.processes import SLOWDOWN, TIMED_OUT, conclude
 
 DEFAULT_WAIT = 30.0
-COMMAND_TIMEOUT = 120.0
+COMMAND_TIMEOUT = 120.0 * SLOWDOWN
 STOP_TIMEOUT = 10.0
 SLOW = 3.0  # seconds
 TIMEOUT_CODES = (28, 124)  # of curl and of timeout(1)
@@ -72,7 +72,7 @@ def parse(path):
         if command:
             wait = 0.0
             if command.group(1):
-                wait = float(command.group(2) or DEFAULT_WAIT)
+                wait = float(command.group(2) or DEFAULT_WAIT) * SLOWDOWN
             steps.append(Step(number, command.group(3), wait))
         elif not steps:
             if line.strip():

@@ -7,10 +7,14 @@ import json
 import os
 import pathlib
 import re
+import signal
 import ssl
+import subprocess
 import sys
 import tempfile
 import urllib.parse
+
+from .processes import START_TIMEOUT, STOP_TIMEOUT, wait_until
 
 
 @functools.cache
@@ -32,7 +36,7 @@ class Api:
 
     def __init__(self, user=None):
         host, port, context = endpoint()
-        self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=60)
+        self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=START_TIMEOUT)
         self.headers = {"Content-Type": "application/json", **({"Impersonate-User": user} if user else {})}
 
     def send(self, method, path, body=None, headers=None):
@@ -52,6 +56,18 @@ class Api:
 
 def server_pid():
     return int((pathlib.Path(os.environ["TRIREME_DATA_DIR"]) / "lock").read_text(encoding="utf-8"))
+
+
+def restart_server():
+    """with_cluster.py stops the new process, too."""
+    data = pathlib.Path(os.environ["TRIREME_DATA_DIR"])
+    os.kill(server_pid(), signal.SIGTERM)
+    subprocess.run(["flock", data / "lock", "true"], check=True, timeout=STOP_TIMEOUT)
+    ready = data.parent / "ready"
+    ready.unlink(missing_ok=True)
+    subprocess.run(f"setsid -f {os.environ['TRIREME_COMMAND']}", shell=True, stdin=subprocess.DEVNULL, check=True)
+    if not wait_until(ready.exists, START_TIMEOUT):
+        sys.exit("the server does not start again")
 
 
 def memory(pid):

@@ -13,7 +13,8 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
 SKIPPED = 77  # ctest counts a test that exits with this as skipped
 TIMED_OUT = 75  # No answer came in time, and nothing else was wrong. tools/run_tests.py may repeat such a test.
-START_TIMEOUT = 60.0
+SLOWDOWN = float(os.environ.get("TRIREME_SLOWDOWN") or 1)  # How much longer the harness waits for an instrumented program.
+START_TIMEOUT = 60.0 * SLOWDOWN
 STOP_TIMEOUT = 60.0
 MIRRORED = ("docker.io", "registry.k8s.io")
 
