@@ -55,7 +55,7 @@ bool LeaderElector::attempt(Duration give_up_at) {
       wanted.spec.acquire_time = found->spec.acquire_time;
       wanted.spec.lease_transitions = transitions;
     } else {
-      wanted.spec.lease_transitions = transitions + 1;
+      wanted.spec.lease_transitions = (Saturating(transitions) + 1).to<int32_t>();
     }
     found->spec = wanted.spec;
     written = client_.update(*found);

@@ -96,7 +96,7 @@ bool mark_deleted(api::Object& object, const api::metav1::DeleteOptions& options
     metadata.deletion_timestamp = api::Time::from_unix(api::Time(clock.now()).unix_seconds() + grace);
     metadata.deletion_grace_period_seconds = grace;
     // A deletion counts as a change of the desired state.
-    if (metadata.generation > 0) ++metadata.generation;
+    if (metadata.generation > 0) metadata.generation += Saturating(1);
   }
   return !metadata.finalizers.empty() || metadata.deletion_grace_period_seconds.value_or(0) > 0;
 }

@@ -102,7 +102,8 @@ void update_claim(corev1::PersistentVolumeClaim& claim, const corev1::Persistent
 
 /// A new driver has no generation; its changes are counted from then on.
 void update_driver(storagev1::CSIDriver& driver, const storagev1::CSIDriver& old, WallTime) {
-  if (!validation::semantic_equal(driver.spec, old.spec)) driver.metadata.generation = old.metadata.generation + 1;
+  if (!validation::semantic_equal(driver.spec, old.spec))
+    driver.metadata.generation = Saturating(old.metadata.generation) + 1;
 }
 
 // Devices
@@ -137,13 +138,14 @@ void update_slice(resourcev1::ResourceSlice& slice, const resourcev1::ResourceSl
 
 /// By its labels a slice belongs to a service.
 void update_endpoint_slice(discoveryv1::EndpointSlice& slice, const discoveryv1::EndpointSlice& old, WallTime) {
-  if (!(slice.metadata.labels == old.metadata.labels)) slice.metadata.generation = old.metadata.generation + 1;
+  if (!(slice.metadata.labels == old.metadata.labels))
+    slice.metadata.generation = Saturating(old.metadata.generation) + 1;
 }
 
 /// Deployments count annotation changes too: rollbacks and hashes are kept there.
 void update_deployment(appsv1::Deployment& deployment, const appsv1::Deployment& old, WallTime) {
   if (!(deployment.metadata.annotations == old.metadata.annotations)) {
-    deployment.metadata.generation = old.metadata.generation + 1;
+    deployment.metadata.generation = Saturating(old.metadata.generation) + 1;
   }
 }
 
@@ -165,7 +167,7 @@ void create_daemon_set(appsv1::DaemonSet& daemon_set, WallTime) {
 }
 
 void update_daemon_set(appsv1::DaemonSet& daemon_set, const appsv1::DaemonSet& old, WallTime) {
-  int64_t generation = template_generation(old);
+  Saturating generation = template_generation(old);
   if (!validation::semantic_equal(daemon_set.spec.template_, old.spec.template_)) ++generation;
   daemon_set.metadata.annotations[kTemplateGeneration] = std::to_string(generation);
 }

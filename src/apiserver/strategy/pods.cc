@@ -87,7 +87,7 @@ void prepare_new_pod(Pod& pod, WallTime now, api::Level level) {
 
 void count_generation(Pod& updated, const Pod& old, api::Level level) {
   if (level.has(api::Feature::kPodGeneration) && !api::validation::semantic_equal(updated.spec, old.spec)) {
-    updated.metadata.generation = old.metadata.generation + 1;
+    updated.metadata.generation = Saturating(old.metadata.generation) + 1;
   }
 }
 

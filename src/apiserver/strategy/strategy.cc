@@ -263,7 +263,7 @@ void prepare_for_update(Object& updated, const Object& old, WallTime now, api::L
   if (plan.hooks != nullptr && plan.hooks->update != nullptr) plan.hooks->update(updated.data(), old.data(), now);
   if (plan.traits.generation && plan.traits.counts_changes &&
       (asks_for_change || specification_changed(updated, old))) {
-    updated.metadata().generation = old.metadata().generation + 1;
+    updated.metadata().generation = Saturating(old.metadata().generation) + 1;
   }
   if (auto* pod = updated.as<api::corev1::Pod>()) count_generation(*pod, *old.as<api::corev1::Pod>(), level);
 }

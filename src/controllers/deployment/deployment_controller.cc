@@ -186,7 +186,7 @@ bool DeploymentController::Pass::old_pods_remain() const {
 }
 
 Status DeploymentController::Pass::sync_revision(bool make) {
-  const int64_t revision = highest_revision(sets_.old) + 1;
+  const int64_t revision = Saturating(highest_revision(sets_.old)) + 1;
   if (sets_.current) return sync_current(revision);
   return make ? make_current(revision) : Status();
 }
@@ -227,7 +227,8 @@ Status DeploymentController::Pass::make_current(int64_t revision) {
     const auto* owner = controller_of(there.metadata);
     if (!owner || owner->uid != deployment_.metadata.uid ||
         !equal_ignoring_hash(there.spec.template_, deployment_.spec.template_)) {
-      deployment_.status.collision_count = deployment_.status.collision_count.value_or(0) + 1;
+      deployment_.status.collision_count =
+          (Saturating(deployment_.status.collision_count.value_or(0)) + 1).to<int32_t>();
       TRY(update_status());
       return made.status();
     }

@@ -127,12 +127,17 @@ DeploymentStatus count_status(const Deployment& deployment, const Sets& sets, Wa
   status.conditions = deployment.status.conditions;
   status.replicas = actual_replicas(all);
   if (sets.current) status.updated_replicas = sets.current->status.replicas;
-  status.terminating_replicas = 0;
+  Saturating ready;
+  Saturating available;
+  Saturating terminating;
   for (const SetPointer& set : all) {
-    status.ready_replicas += set->status.ready_replicas;
-    status.available_replicas += set->status.available_replicas;
-    status.terminating_replicas = *status.terminating_replicas + set->status.terminating_replicas.value_or(0);
+    ready += set->status.ready_replicas;
+    available += set->status.available_replicas;
+    terminating += set->status.terminating_replicas.value_or(0);
   }
+  status.ready_replicas = ready.to<int32_t>();
+  status.available_replicas = available.to<int32_t>();
+  status.terminating_replicas = terminating.to<int32_t>();
   // While scaling down there can be more available than asked for.
   status.unavailable_replicas = std::max(wanted_replicas(all) - status.available_replicas, 0);
   const bool enough = status.available_replicas >= replicas_of(deployment) - fenceposts(deployment).max_unavailable;

@@ -21,7 +21,7 @@ using Hints = std::map<std::string, std::string>;
 
 struct Capacity {
   std::string zone;
-  int64_t cpu = 0;
+  Saturating cpu;
   auto operator<=>(const Capacity&) const = default;
 };
 
@@ -45,7 +45,7 @@ std::string hint_of(const Endpoint& endpoint) {
 }
 
 /// What a zone must have of `count` endpoints so that none of them is overloaded by more than 20 %.
-int64_t least(int64_t cpu, int64_t total, int64_t count) {
+int64_t least(Saturating cpu, Saturating total, int64_t count) {
   const int64_t divisor = total * 12;
   return (cpu * count * 10 + divisor - 1) / divisor;
 }
@@ -112,7 +112,7 @@ class Allocation {
     const auto cpu = cpu_.find(zone);
     const auto has = static_cast<double>(by_zone_.at(zone));
     if (cpu == cpu_.end()) return has;
-    const double share = static_cast<double>(cpu->second * count()) / static_cast<double>(total_);
+    const double share = static_cast<double>(Saturating(cpu->second) * count()) / static_cast<double>(total_);
     return has - std::max(share, static_cast<double>(least(cpu->second, total_, count())));
   }
 
@@ -132,7 +132,7 @@ class Allocation {
 
   const ZoneCpu& cpu_;
   std::vector<Endpoint*> endpoints_;
-  int64_t total_ = 0;
+  Saturating total_;
   std::map<std::string, int64_t> by_zone_;
 };
 

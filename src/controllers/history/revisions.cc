@@ -132,7 +132,7 @@ Result<RevisionPointer> create_revision(client::Client& client, const Owner& own
       // Written before, by a process that did not live to see it, or not yet in the cache.
       return std::make_shared<const ControllerRevision>(std::move(present));
     }
-    collision_count = collision_count.value_or(0) + 1;
+    collision_count = (Saturating(collision_count.value_or(0)) + 1).to<int32_t>();
   }
 }
 
@@ -146,7 +146,7 @@ Result<RevisionPointer> renumber(client::Client& client, const ControllerRevisio
 Result<RevisionPointer> find_or_make(client::Client& client, const Owner& owner, const std::string& data,
                                      std::vector<RevisionPointer>& revisions, std::optional<int32_t>& collision_count,
                                      const std::function<void(const ControllerRevision& revision)>& wrote) {
-  const int64_t highest = highest_number(revisions);
+  const Saturating highest = highest_number(revisions);
   RevisionPointer found = find_equal(revisions, data);
   if (found && found->revision == highest) return found;
   if (!found) {

@@ -27,8 +27,9 @@ int32_t annotated(const Pod& pod, std::string_view annotation) {
   return error == std::errc() && end == text.data() + text.size() && value > 0 ? value : 0;
 }
 
-int32_t all_failures(const Pod& pod) {
-  return annotated(pod, kJobIndexFailureCountAnnotation) + annotated(pod, kJobIndexIgnoredFailureCountAnnotation);
+Saturating all_failures(const Pod& pod) {
+  return Saturating(annotated(pod, kJobIndexFailureCountAnnotation)) +
+         annotated(pod, kJobIndexIgnoredFailureCountAnnotation);
 }
 
 std::set<int32_t> indexes_of(const std::vector<PodPointer>& pods) {
@@ -202,7 +203,8 @@ void plan_creations(const JobSync& sync, size_t count, PodPlan& plan) {
   for (const int32_t index : taken.missing(plan.create, spec.completions.value_or(0))) {
     if (spec.backoff_limit_per_index) {
       if (const auto last = sync.waiting.find(index); last != sync.waiting.end()) {
-        const Duration wait = remaining({all_failures(*last->second) + 1, finished_time(*last->second)}, sync.now);
+        const Duration wait =
+            remaining({(all_failures(*last->second) + 1).to<int32_t>(), finished_time(*last->second)}, sync.now);
         if (wait > Duration::zero()) {
           plan.wait = std::min(plan.wait.value_or(wait), wait);
           continue;
@@ -283,8 +285,8 @@ JobSync examine(Job job, std::vector<JobPod> pods, const std::optional<Backoff>&
       if (is_new || !backoff) failed.push_back(pod.pod);
     }
   }
-  sync.succeeded = status.succeeded + newly_succeeded + static_cast<int32_t>(uncounted.succeeded.size());
-  sync.failed = status.failed + newly_failed + static_cast<int32_t>(uncounted.failed.size());
+  sync.succeeded = (Saturating(status.succeeded) + newly_succeeded + uncounted.succeeded.size()).to<int32_t>();
+  sync.failed = (Saturating(status.failed) + newly_failed + uncounted.failed.size()).to<int32_t>();
   sync.backoff = advance(backoff.value_or(Backoff()), succeeded, failed);
   if (!status.start_time && !is_suspended(spec)) status.start_time = api::Time(now);
   if (is_indexed(spec)) examine_indexes(sync);

@@ -27,7 +27,7 @@ bool may_be_released(const JobSync& sync, const JobPod& pod) {
 
 void count(std::vector<std::string>& uncounted, const std::set<std::string>& tracked, int32_t& counter) {
   const auto released = [&](const std::string& uid) { return !tracked.contains(uid); };
-  counter += static_cast<int32_t>(std::erase_if(uncounted, released));
+  counter = (Saturating(counter) + std::erase_if(uncounted, released)).to<int32_t>();
 }
 
 /// The conditions that come before the last one. Whoever sees them knows the outcome while pods are still ending.
