@@ -11,16 +11,10 @@
 #include <new>
 #include <span>
 
-// Sanitizers have an `operator new` of their own.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define TRIREME_PLAIN_COPIES 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define TRIREME_PLAIN_COPIES 1
-#endif
-#endif
+#include "base/sanitizers.h"
 
-#ifdef TRIREME_PLAIN_COPIES
+// The thread sanitizer's `operator new` cannot be replaced.
+#ifdef TRIREME_TSAN
 
 #include "api/codec.h"
 
@@ -39,14 +33,29 @@ size_t CompactObject::size() const {
 
 #else
 
+#ifdef TRIREME_ASAN
+#include <sanitizer/asan_interface.h>
+#endif
+
 namespace trireme::api {
 namespace {
+
+#ifdef TRIREME_ASAN
+/// The address sanitizer tracks memory in units of this size. Each part begins at one, and has a poisoned one after it.
+constexpr size_t kRedZone = 8;
+void poison(std::span<std::byte> bytes) { ASAN_POISON_MEMORY_REGION(bytes.data(), bytes.size()); }
+void unpoison(std::span<std::byte> bytes) { ASAN_UNPOISON_MEMORY_REGION(bytes.data(), bytes.size()); }
+#else
+constexpr size_t kRedZone = 0;
+void poison(std::span<std::byte>) {}
+void unpoison(std::span<std::byte>) {}
+#endif
 
 /// Where `operator new` takes memory from while this thread copies: consecutive parts of a block. What does not fit
 /// there goes to the heap until the end of the copy, which then has only measured how much is needed.
 class Parts {
  public:
-  explicit Parts(std::span<std::byte> block) : block_(block) {}
+  explicit Parts(std::span<std::byte> block) : block_(block) { poison(block); }
   ~Parts() {
     while (Large* large = large_) {
       large_ = large->next;
@@ -59,10 +68,13 @@ class Parts {
   /// Null when there is no memory.
   void* take(size_t bytes) {
     // A type's size is a multiple of its alignment.
-    const size_t alignment = bytes == 0 ? 1 : std::min(bytes & (~bytes + 1), alignof(std::max_align_t));
+    const size_t alignment = std::clamp(bytes & (~bytes + 1), std::max<size_t>(kRedZone, 1), alignof(std::max_align_t));
     const size_t start = (size_ + alignment - 1) / alignment * alignment;
-    size_ = start + bytes;
-    if (size_ <= block_.size()) return block_.data() + start;
+    size_ = start + bytes + kRedZone;
+    if (size_ <= block_.size()) {
+      unpoison(block_.subspan(start, bytes));
+      return block_.data() + start;
+    }
     void* memory = std::malloc(sizeof(Large) + bytes);
     if (memory == nullptr) return nullptr;
     large_ = new (memory) Large{large_};
@@ -135,6 +147,12 @@ void* operator new(size_t bytes) {
     handler();
   }
 }
+
+#ifdef TRIREME_ASAN
+// The standard library's version calls the operator above. The sanitizer's does not, and its memory may not go to
+// `free`.
+void* operator new(size_t bytes, const std::nothrow_t&) noexcept { return std::malloc(bytes); }
+#endif
 
 // The pair of the above; what it is given never is a part.
 void operator delete(void* memory) noexcept { std::free(memory); }

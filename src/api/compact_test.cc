@@ -6,6 +6,7 @@
 
 #include "api/codec.h"
 #include "api/types/corev1.h"
+#include "base/sanitizers.h"
 
 namespace trireme::api {
 namespace {
@@ -70,6 +71,15 @@ TEST(CompactObjectTest, ManyThreadsMakeThem) {
     });
   }
 }
+
+#ifdef TRIREME_ASAN
+TEST(CompactObjectTest, TheSanitizerFindsAReadBeyondOnePart) {
+  const CompactObject compact(Object::of(pod()));
+  const std::string& name = compact.get().metadata().name;
+  const volatile char* beyond = name.data() + name.capacity() + 1;
+  EXPECT_DEATH((void)*beyond, "use-after-poison");
+}
+#endif
 
 }  // namespace
 }  // namespace trireme::api
