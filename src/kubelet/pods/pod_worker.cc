@@ -641,6 +641,7 @@ Result<cri::SandboxConfig> PodWorker::sandbox_config(const Pod& pod, const PodAc
   }
   const NodeContext context = node_context(node_, pod);
   if (actions.create_sandbox) {
+    TRY(check_bandwidth(pod));
     std::vector<DnsWarning> warnings;
     (void)pod_dns(pod, context, &warnings);
     for (const DnsWarning& warning : warnings) node_.events->warning(pod, warning.reason, warning.message);

@@ -410,6 +410,18 @@ std::string hosts_file(const Pod& pod, const std::vector<std::string>& pod_ips, 
   return text;
 }
 
+Status check_bandwidth(const Pod& pod) {
+  constexpr int64_t kLeast = 1000;
+  constexpr int64_t kMost = 1'000'000'000'000'000;
+  for (const std::string_view key : {"kubernetes.io/ingress-bandwidth", "kubernetes.io/egress-bandwidth"}) {
+    if (pod.spec.host_network || !pod.metadata.annotations.contains(key)) continue;
+    const int64_t bits = Quantity::parse(pod.metadata.annotations.get(key)).value_or({}).value();
+    if (bits < kLeast || bits > kMost)
+      return Status::bad_request(fmt::format("the annotation {} must be a quantity from 1k to 1P", key));
+  }
+  return {};
+}
+
 cri::SandboxConfig make_sandbox_config(const Pod& pod, uint32_t attempt, const NodeContext& node) {
   cri::SandboxConfig config;
   const auto& metadata = pod.metadata;

@@ -66,6 +66,8 @@ std::string hosts_file(const api::corev1::Pod& pod, const std::vector<std::strin
 
 /// BadRequest when setHostnameAsFQDN asks for a name that no kernel takes.
 Status check_host_name(const api::corev1::Pod& pod, const std::string& cluster_domain);
+/// BadRequest for a bandwidth annotation that containerd refuses. It would also refuse to remove that sandbox.
+Status check_bandwidth(const api::corev1::Pod& pod);
 
 cri::SandboxConfig make_sandbox_config(const api::corev1::Pod& pod, uint32_t attempt, const NodeContext& node);
 
