@@ -11,8 +11,6 @@ bool is_terminating(const Pod& pod) { return pod.metadata.deletion_timestamp.has
 
 bool runs_ready(const Pod& pod) { return pod.status.phase == api::corev1::kPodRunning && is_ready(pod); }
 
-bool is_healthy(const PodPointer& pod) { return pod && runs_ready(*pod) && !is_terminating(*pod); }
-
 bool is_parallel(const StatefulSet& set) {
   return set.spec.pod_management_policy == api::appsv1::kParallelPodManagement;
 }
@@ -49,6 +47,10 @@ class Planner {
   /// Ready for as long as the set asks.
   bool available(const Pod& pod, Duration* due = nullptr) const {
     return is_available(pod, Seconds(set_.spec.min_ready_seconds), now_, due);
+  }
+
+  bool is_healthy(const PodPointer& pod) const {
+    return pod && runs_ready(*pod) && available(*pod) && !is_terminating(*pod);
   }
 
   /// The status counts it from then on, whatever the plan waits for.
@@ -209,7 +211,7 @@ api::appsv1::StatefulSetStatus count_status(const StatefulSet& set, const Member
     if (revision_of(*pod) == update_revision) ++status.updated_replicas;
   }
   const int32_t wanted = replicas_of(set);
-  if (rolls(set) && status.updated_replicas == wanted && status.ready_replicas == wanted && status.replicas == wanted) {
+  if (status.updated_replicas == wanted && status.ready_replicas == wanted && status.replicas == wanted) {
     status.current_replicas = status.updated_replicas;
     status.current_revision = update_revision;
   }

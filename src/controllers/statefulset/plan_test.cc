@@ -287,5 +287,23 @@ TEST(StatefulSetRetentionTest, ClaimsBelongToTheSetOrToAPodThatWasScaledAway) {
   }
 }
 
+TEST(StatefulSetPlanTest, AnUpdateWaitsUntilTheReplacedPodIsAvailable) {
+  for (const bool parallel : {false, true}) {
+    StatefulSet set = make_set(3, parallel);
+    set.spec.min_ready_seconds = 10;
+    const Members members = sort_out(set, pods_of(set, "rrR"));
+    EXPECT_EQ(steps_of(plan(set, members, "new", kNow)), "");
+    EXPECT_EQ(steps_of(plan(set, members, "new", kNow + std::chrono::seconds(6))), "~1");
+  }
+}
+
+TEST(StatefulSetPlanTest, OnDeleteAdvancesTheCurrentRevisionWhenAllPodsAreReplaced) {
+  StatefulSet set = make_set(2);
+  set.spec.update_strategy.type = api::appsv1::kOnDeleteStatefulSetStrategyType;
+  set.spec.update_strategy.rolling_update.reset();
+  EXPECT_EQ(count_status(set, sort_out(set, pods_of(set, "rR")), "old", "new", kNow).current_revision, "old");
+  EXPECT_EQ(count_status(set, sort_out(set, pods_of(set, "RR")), "old", "new", kNow).current_revision, "new");
+}
+
 }  // namespace
 }  // namespace trireme::controllers::statefulset
