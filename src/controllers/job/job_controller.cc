@@ -41,6 +41,7 @@ JobController::JobController(const ControllerContext& context)
     : Controller(context, "job-controller", context.options.concurrent_job_syncs, kRateLimit),
       jobs_(context.informers->informer<Job>()),
       pods_(context.informers->informer<Pod>()),
+      namespaces_(context.informers->informer<api::corev1::Namespace>()),
       events_(context.events->recorder("job-controller")),
       backlog_(context),
       parallel_(!context.single_threaded) {
@@ -48,6 +49,10 @@ JobController::JobController(const ControllerContext& context)
   jobs_.index_selectors(selector_of);
   jobs_.add_handler([this](const JobPointer& before, const JobPointer& after) { on_job(before, after); });
   pods_.add_handler([this](const PodPointer& before, const PodPointer& after) { on_pod(before, after); });
+  namespaces_.add_handler([this](const auto&, const auto& after) {
+    if (!after || !after->metadata.deletion_timestamp) return;
+    for (const JobPointer& job : jobs_.list(after->metadata.name)) enqueue(client::key_of(job->metadata));
+  });
 }
 
 void JobController::on_job(const JobPointer& before, const JobPointer& after) {
@@ -140,6 +145,9 @@ Result<Outcome> JobController::sync_job(const Job& job, JobMemory& memory, JobMe
   TRY_ASSIGN(std::vector<JobPod> pods, claim(job, memory));
   const WallTime now = clock().now();
   JobSync sync = examine(job, std::move(pods), memory.backoff, now);
+  // A terminating namespace forbids replacements and deletes the job only after its pods, so no pod may wait for one.
+  if (const auto ns = namespaces_.get("", job.metadata.namespace_); ns && ns->metadata.deletion_timestamp)
+    sync.waiting.clear();
   JobStatus& status = sync.job.status;
   Changes changes{static_cast<int32_t>(sync.active.size()), {}};
   std::optional<Duration> wait = sync.deadline_in;

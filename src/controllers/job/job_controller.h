@@ -68,6 +68,7 @@ class JobController final : public Controller, public metrics::Source {
 
   client::Informer<Job>& jobs_;
   client::Informer<Pod>& pods_;
+  client::Informer<api::corev1::Namespace>& namespaces_;
   client::EventRecorder events_;
   PodBacklog backlog_;
   JobMetrics metrics_;

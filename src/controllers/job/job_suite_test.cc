@@ -300,6 +300,21 @@ TEST_F(JobSuite, EachIndexHasItsLimit) {
   EXPECT_TRUE(no_finalizers());
 }
 
+TEST_F(JobSuite, ATerminatingNamespaceReleasesThePodThatWaitsForItsReplacement) {
+  run("job");
+  api::corev1::Namespace ns;
+  ns.metadata.name = "ending";
+  create(ns);
+  Job wanted = job(1, 1, true);
+  wanted.metadata.namespace_ = "ending";
+  wanted.spec.backoff_limit_per_index = 1;
+  create(wanted);
+  ASSERT_TRUE(pods_->until([&] { return pods_->list("ending").size() == 1; }));
+  ASSERT_TRUE(remove<api::corev1::Namespace>("", "ending").ok());
+  ASSERT_TRUE(remove<Pod>("ending", pods_->list("ending")[0]->metadata.name).ok());
+  EXPECT_TRUE(advance_until(*pods_, seconds(1), [&] { return pods_->list("ending").empty(); }));
+}
+
 TEST_F(JobSuite, TheFailurePolicyDecides) {
   run("job");
   Job wanted = job(2, 2, true);
