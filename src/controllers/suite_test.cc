@@ -219,7 +219,7 @@ TEST_F(ControllersSuite, ANamespaceTakesItsContentAlong) {
   create(map);
   ASSERT_TRUE(pods.until([&] { return pods.list("work").size() == 2; }));
   ASSERT_EQ(remove<Namespace>("", "work").to_string(), "OK");
-  ASSERT_TRUE(namespaces.until([&] {
+  ASSERT_TRUE(advance_until(namespaces, seconds(1), [&] {
     const auto now = namespaces.get("", "work");
     return now && std::ranges::any_of(now->status.conditions, [](const auto& each) {
              return each.type == "NamespaceFinalizersRemaining" && each.status == "True";
@@ -233,6 +233,26 @@ TEST_F(ControllersSuite, ANamespaceTakesItsContentAlong) {
   EXPECT_TRUE(namespaces.until([&] { return !namespaces.get("", "work"); }));
 }
 
+TEST_F(ControllersSuite, ADeletedNamespaceKeepsItsContentForFiveSeconds) {
+  run("namespace");
+  Watched<Pod> pods(raw());
+  Namespace ns;
+  ns.metadata.name = "work";
+  create(ns);
+  create(pod("first", "work"));
+  create(pod("second", "work"));
+  ASSERT_TRUE(pods.until([&] { return pods.list("work").size() == 2; }));
+  const Duration deleted = clock_->monotonic();
+  ASSERT_EQ(remove<Namespace>("", "work").to_string(), "OK");
+  ASSERT_TRUE(until_seen<Namespace>(
+      "", "work", [](const Namespace& each) { return each.metadata.deletion_timestamp.has_value(); }));
+  // The deletion of a pod does not shorten the wait.
+  ASSERT_EQ(remove<Pod>("work", "first").to_string(), "OK");
+  ASSERT_TRUE(until_quiet());
+  ASSERT_TRUE(advance_until(pods, seconds(1), [&] { return pods.list("work").empty(); }));
+  EXPECT_TRUE(clock_->monotonic() - deleted >= seconds(5));
+}
+
 TEST_F(ControllersSuite, ANamespaceThatIsHeldTellsThatItIsEmpty) {
   run("namespace");
   Watched<Namespace> namespaces(raw());
@@ -241,7 +261,7 @@ TEST_F(ControllersSuite, ANamespaceThatIsHeldTellsThatItIsEmpty) {
   ns.metadata.finalizers = {"example.com/hold"};
   create(ns);
   ASSERT_EQ(remove<Namespace>("", "held").to_string(), "OK");
-  EXPECT_TRUE(namespaces.until([&] {
+  EXPECT_TRUE(advance_until(namespaces, seconds(1), [&] {
     const auto now = namespaces.get("", "held");
     return now && now->spec.finalizers.empty();
   }));

@@ -2,11 +2,26 @@
 
 #include <algorithm>
 
+#include "api/conditions.h"
 #include "controllers/namespace/namespace_content.h"
 
 namespace trireme::controllers {
 
 using api::corev1::Namespace;
+
+namespace {
+
+/// The content stays this long, as upstream's does. Meanwhile every API server learns to refuse new objects, and
+/// `kubectl delete -f` still finds the objects that its manifest lists after the namespace.
+constexpr Duration kNamespaceGracePeriod = std::chrono::seconds(5);
+
+/// The first pass over the content leaves this condition, so the grace period is over.
+bool is_being_emptied(const Namespace& ns) {
+  return ns.metadata.deletion_timestamp &&
+         api::find_condition(ns.status.conditions, api::corev1::kNamespaceContentRemaining) != nullptr;
+}
+
+}  // namespace
 
 NamespaceController::NamespaceController(const ControllerContext& context)
     : Controller(context, "namespace-controller", context.options.concurrent_namespace_syncs,
@@ -14,13 +29,15 @@ NamespaceController::NamespaceController(const ControllerContext& context)
       namespaces_(context.informers->informer<Namespace>()),
       pods_(context.informers->informer<api::corev1::Pod>()) {
   namespaces_.add_handler([this](const auto&, const auto& after) {
-    if (after && after->metadata.deletion_timestamp) enqueue(after->metadata.name);
+    if (!after || !after->metadata.deletion_timestamp) return;
+    if (is_being_emptied(*after)) return enqueue(after->metadata.name);
+    enqueue_after(after->metadata.name, kNamespaceGracePeriod);
   });
   // A pod that has ended may have been the last thing waited for; the timer alone would come late.
   pods_.add_handler([this](const auto& before, const auto& after) {
     if (after) return;
     const auto ns = namespaces_.get("", before->metadata.namespace_);
-    if (ns && ns->metadata.deletion_timestamp) enqueue(ns->metadata.name);
+    if (ns && is_being_emptied(*ns)) enqueue(ns->metadata.name);
   });
 }
 
