@@ -7,6 +7,8 @@
 #include <optional>
 
 #include "api/conditions.h"
+#include "api/containers.h"
+#include "api/pod_resources.h"
 
 namespace trireme::controllers {
 
@@ -82,26 +84,38 @@ Result<ReplicaProposal> reckon(const ReplicaQuestion& question, PodMetricMap met
 
 Status no_pods() { return Status::unavailable("no pods returned by selector while calculating replica count"); }
 
-/// What each pod requests of the resource.
+/// What the pod requests of the resource, or its container `only` if that is not empty.
+Result<Quantity> request_of(const Pod& pod, std::string_view resource, std::string_view only) {
+  const std::string& name = pod.metadata.name;
+  if (only.empty() && pod.spec.resources && !pod.spec.resources->requests.empty()) {
+    const api::ResourceList requests = api::pod_requests(pod.spec);
+    if (requests.contains(resource)) return requests.get(resource);
+    return Status::bad_request(fmt::format("missing pod-level request for {} in Pod {}", resource, name));
+  }
+  Quantity total;
+  for (const auto* list : {&pod.spec.containers, &pod.spec.init_containers}) {
+    for (const corev1::Container& container : *list) {
+      if (list == &pod.spec.init_containers && !api::is_sidecar(container)) continue;
+      if (!only.empty() && container.name != only) continue;
+      if (!container.resources.requests.contains(resource)) {
+        return Status::bad_request(
+            fmt::format("missing request for {} in container {} of Pod {}", resource, container.name, name));
+      }
+      total += container.resources.requests.get(resource);
+      if (!only.empty()) return total;
+    }
+  }
+  if (only.empty()) return total;
+  return Status::bad_request(fmt::format("container {} not found in Pod {}", only, name));
+}
+
+/// `request_of` each pod, in thousandths.
 Result<std::map<std::string, int64_t>> requests_of(const std::vector<PodPointer>& pods, std::string_view resource,
                                                    std::string_view only) {
   std::map<std::string, int64_t> out;
   for (const PodPointer& pod : pods) {
-    int64_t& total = out[pod->metadata.name];
-    auto add = [&](const corev1::Container& container) -> Status {
-      if (!only.empty() && container.name != only) return {};
-      const auto request = container.resources.requests.find(resource);
-      if (request == container.resources.requests.end()) {
-        return Status::bad_request(fmt::format("missing request for {} in container {} of Pod {}", resource,
-                                               container.name, pod->metadata.name));
-      }
-      total += request->second.milli_value();
-      return {};
-    };
-    for (const auto& container : pod->spec.containers) TRY(add(container));
-    for (const auto& container : pod->spec.init_containers) {
-      if (container.restart_policy == corev1::kContainerRestartPolicyAlways) TRY(add(container));
-    }
+    TRY_ASSIGN(const Quantity request, request_of(*pod, resource, only));
+    out[pod->metadata.name] = request.milli_value();
   }
   return out;
 }

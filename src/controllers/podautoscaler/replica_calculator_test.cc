@@ -199,5 +199,20 @@ TEST(ReplicaCalculatorTest, ValuesAndShares) {
   EXPECT_EQ(shared_replicas(3, 20'000, 10'000, {.down = 0.5}).replicas, 3);
 }
 
+TEST(ReplicaCalculatorTest, PodLevelRequestsCountUnlessAContainerIsNamed) {
+  const auto all = pods(1, [](Pod& pod, int) {
+    pod.spec.resources.emplace().requests.emplace("cpu", Quantity::of(2));
+    pod.spec.containers[1].resources.requests.clear();
+  });
+  const auto replicas = [&](std::string_view resource, std::string_view container) {
+    const auto proposal = utilization_replicas({1, all, kMeasuredAt, {}}, metrics({2000}), 50, resource, container);
+    return proposal.ok() ? std::to_string(proposal->replicas) : proposal.status().message();
+  };
+  EXPECT_EQ(replicas("cpu", ""), "2");
+  EXPECT_EQ(replicas("cpu", "a"), "8");
+  EXPECT_EQ(replicas("cpu", "c"), "container c not found in Pod p0");
+  EXPECT_EQ(replicas("memory", ""), "missing pod-level request for memory in Pod p0");
+}
+
 }  // namespace
 }  // namespace trireme::controllers
