@@ -102,7 +102,8 @@ void add_configuration(dra::AllocationResult& result, std::string_view source, s
 
 void add_counters(const dra::Device& device, std::map<std::pair<std::string, std::string>, Quantity>& total) {
   for (const auto& consumption : device.consumes_counters) {
-    for (const auto& [name, counter] : consumption.counters) total[{consumption.counter_set, name}] += counter.value;
+    for (const auto& [name, counter] : consumption.counters)
+      total[{consumption.counter_set, name}] += std::max(counter.value, Quantity());
   }
 }
 

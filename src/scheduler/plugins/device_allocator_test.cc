@@ -157,5 +157,24 @@ TEST_F(DeviceAllocatorTest, GivesUpOnAnExponentialSearch) {
   EXPECT_EQ(allocate({exactly("count: 16"), exactly("count: 16")}), "timed out trying to allocate devices");
 }
 
+TEST_F(DeviceAllocatorTest, RefusesANegativeCapacity) {
+  add_spec(
+      "nodeName: here, devices: [{name: d, allowMultipleAllocations: true, "
+      "capacity: {memory: {value: 10, requestPolicy: {default: -1}}}}]");
+  EXPECT_EQ(allocate({exactly("count: 1, capacity: {requests: {memory: 10}}")}), "r=d ");
+  EXPECT_EQ(allocate({exactly("count: 1, capacity: {requests: {memory: -100}}")}), kNone);
+  EXPECT_EQ(allocate({exactly("count: 1")}), kNone);
+}
+
+TEST_F(DeviceAllocatorTest, ANegativeCounterMakesNoRoom) {
+  add_spec("nodeName: here, sharedCounters: [{name: s, counters: {c: {value: 1}}}]", 2);
+  add_spec(
+      "nodeName: here, devices: [{name: a, consumesCounters: [{counterSet: s, counters: {c: {value: -1}}}]}, "
+      "{name: b, consumesCounters: [{counterSet: s, counters: {c: {value: 2}}}]}]",
+      2);
+  EXPECT_EQ(allocate({exactly("count: 1")}), "r=a ");
+  EXPECT_EQ(allocate({exactly("count: 2")}), kNone);
+}
+
 }  // namespace
 }  // namespace trireme::scheduler::plugins

@@ -39,6 +39,8 @@ std::optional<api::Map<Quantity>> capacity_taken(const api::resourcev1::Device& 
     if (taken.contains(name)) continue;
     taken[name] = capacity.request_policy ? capacity.request_policy->default_.value_or(capacity.value) : capacity.value;
   }
+  // The API accepts a negative amount, which would enlarge the device for other claims.
+  if (std::ranges::any_of(taken, [](const auto& each) { return each.second.sign() < 0; })) return std::nullopt;
   return taken;
 }
 

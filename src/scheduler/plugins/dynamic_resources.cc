@@ -296,7 +296,7 @@ class DynamicResources final : public Plugin {
           inputs.in_use.insert(std::move(device));
         } else if (shares.insert(*result.share_id).second) {
           auto& total = inputs.shared[device];
-          for (const auto& [name, amount] : result.consumed_capacity) total[name] += amount;
+          for (const auto& [name, amount] : result.consumed_capacity) total[name] += std::max(amount, Quantity());
         }
       }
     };
