@@ -48,6 +48,11 @@ bool is_generated_for(const resourcev1::ResourceClaim& claim, const corev1::Pod&
   });
 }
 
+bool is_extended_claim_of(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {
+  return claim.metadata.annotations.get(resourcev1::kExtendedResourceClaimAnnotation) == "true" &&
+         is_generated_for(claim, pod);
+}
+
 bool is_reserved_for(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {
   return std::ranges::count(claim.status.reserved_for, pod.metadata.uid,
                             &resourcev1::ResourceClaimConsumerReference::uid) > 0;

@@ -12,6 +12,9 @@
 /// https://kubernetes.io/docs/concepts/scheduling-eviction/dynamic-resource-allocation/
 namespace trireme::api {
 
+/// Every DeviceClass provides the extended resource of this prefix and its name.
+inline constexpr std::string_view kImplicitResourcePrefix = "deviceclass.resource.kubernetes.io/";
+
 /// The entries of `spec.resourceClaims`, and one without a name for the claim that the scheduler has created for the
 /// pod's extended resources.
 std::vector<corev1::PodResourceClaim> claim_entries(const corev1::Pod& pod);
@@ -32,6 +35,8 @@ inline std::string claim_status_name(const corev1::ResourceClaim& claim) {
 metav1::OwnerReference claim_owner(const corev1::Pod& pod);
 /// Whether the claim was created from a template for this pod.
 bool is_generated_for(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod);
+/// Whether the claim is marked as the one that the scheduler has created for the pod's extended resources.
+bool is_extended_claim_of(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod);
 bool is_reserved_for(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod);
 /// Adds the pod to `status.reservedFor`, unless it is listed already.
 void reserve_for(resourcev1::ResourceClaim& claim, const corev1::Pod& pod);

@@ -9,6 +9,8 @@
 #include <set>
 
 #include "api/pod_phase.h"
+#include "api/quota/devices.h"
+#include "api/resource_claims.h"
 #include "api/types/resourcev1.h"
 #include "api/validation/resources.h"
 #include "api/volumes.h"
@@ -53,12 +55,18 @@ bool one_of(std::string_view name, const std::string_view (&names)[N]) {
 
 Quantity one() { return Quantity::of(1); }
 
+bool is_extended_request(std::string_view name) {
+  if (!name.starts_with(kRequestsPrefix)) return false;
+  return !validation::is_native_resource(name) ||
+         name.substr(kRequestsPrefix.size()).starts_with(kImplicitResourcePrefix);
+}
+
 // Pods
 
 bool tracks_pod_resource(std::string_view name) {
   if (one_of(name, kPodNames) || validation::is_hugepage_resource(name)) return true;
   if (name.starts_with(corev1::kResourceRequestsHugePagesPrefix)) return true;
-  return name.starts_with(kRequestsPrefix) && !validation::is_native_resource(name);
+  return is_extended_request(name);
 }
 
 /// What requests and limits mean in the names of quotas.
@@ -78,7 +86,8 @@ ResourceList compute_usage(const ResourceList& requests, const ResourceList& lim
   for (const auto& [name, request] : requests) {
     const bool pages = validation::is_hugepage_resource(name);
     if (pages) out.insert_or_assign(name, request);
-    if (pages || validation::is_extended_resource(name)) out.insert_or_assign("requests." + name, request);
+    if (pages || validation::is_extended_resource(name) || name.starts_with(kImplicitResourcePrefix))
+      out.insert_or_assign("requests." + name, request);
   }
   return out;
 }
@@ -185,26 +194,19 @@ bool scope_matches(const ScopedResourceSelectorRequirement& scope, const Persist
 
 // Resource claims
 
-/// Devices by class. A request for all devices counts as the most that a claim can get, and alternatives as the
-/// largest for each class.
-ResourceList device_usage(const resourcev1::ResourceClaim& claim) {
-  const auto usage_of = [](const auto& request) {
-    const bool all = request.allocation_mode == resourcev1::kDeviceAllocationModeAll;
-    return ResourceList{{request.device_class_name + std::string(corev1::kResourceClaimsPerClass),
-                         Quantity::of(all ? resourcev1::kAllocationResultsMaxSize : request.count)}};
-  };
-  ResourceList total;
-  for (const auto& request : claim.spec.devices.requests) {
-    ResourceList most = request.exactly ? usage_of(*request.exactly) : ResourceList();
-    for (const auto& alternative : request.first_available) raise_resources(most, usage_of(alternative));
-    add_resources(total, most);
-  }
-  return total;
+/// The claim's extended resources, without those for which its pod is charged already.
+ResourceList usage_beyond_pod(const resourcev1::ResourceClaim& claim, const DeviceLookup& lookup, WallTime now) {
+  ResourceList usage = extended_resource_usage(claim, lookup);
+  const auto pod = pod_served_by(claim, lookup);
+  if (!pod || !is_charged(*pod, now)) return usage;
+  const ResourceList charged = compute_usage(pod_requests(pod->spec), {});
+  for (auto& [name, count] : usage) count = std::max(count - charged.get(name), Quantity());
+  return usage;
 }
 
 }  // namespace
 
-Evaluator Evaluator::of(const ResourceInfo& resource) {
+Evaluator Evaluator::of(const ResourceInfo& resource, const DeviceLookup* devices) {
   std::string name(kCountPrefix);
   name += resource.resource;
   if (!resource.group.empty()) name += "." + resource.group;
@@ -219,7 +221,7 @@ Evaluator Evaluator::of(const ResourceInfo& resource) {
                                                      corev1::kResourceReplicationControllers, corev1::kResourceSecrets};
     if (one_of(resource.resource, kOldNames)) alias = resource.resource;
   }
-  return {kind, std::move(name), std::move(alias)};
+  return {kind, std::move(name), std::move(alias), devices};
 }
 
 bool Evaluator::tracks(std::string_view name) const {
@@ -232,7 +234,7 @@ bool Evaluator::tracks(std::string_view name) const {
     case Kind::kClaim:
       return tracks_claim_resource(name);
     case Kind::kResourceClaim:
-      return name.ends_with(corev1::kResourceClaimsPerClass);
+      return name.ends_with(corev1::kResourceClaimsPerClass) || (devices_ != nullptr && is_extended_request(name));
     case Kind::kOther:
       break;
   }
@@ -276,9 +278,12 @@ ResourceList Evaluator::usage(const void* object, WallTime now) const {
     case Kind::kClaim:
       out = claim_usage(*static_cast<const PersistentVolumeClaim*>(object));
       break;
-    case Kind::kResourceClaim:
-      out = device_usage(*static_cast<const resourcev1::ResourceClaim*>(object));
+    case Kind::kResourceClaim: {
+      const auto& claim = *static_cast<const resourcev1::ResourceClaim*>(object);
+      out = device_usage(claim);
+      if (devices_ != nullptr) add_resources(out, usage_beyond_pod(claim, *devices_, now));
       break;
+    }
     case Kind::kOther:
       if (!alias_.empty()) out.emplace(alias_, one());
       break;

@@ -13,12 +13,15 @@
 /// which recounts. https://kubernetes.io/docs/concepts/policy/resource-quotas/
 namespace trireme::api::quota {
 
+struct DeviceLookup;
+
 /// How the objects of one resource are counted. Pods by what they request, services by type, claims by storage, and
 /// every object by number ("count/deployments.apps"). Objects are passed as `const void*` to the struct of the
 /// resource's storage version. Immutable; cheap to copy.
 class Evaluator {
  public:
-  static Evaluator of(const ResourceInfo& resource);
+  /// With `devices`, which must outlive the evaluator, resource claims also count as extended resources.
+  static Evaluator of(const ResourceInfo& resource, const DeviceLookup* devices = nullptr);
 
   /// Whether objects of this resource count against a hard limit of that name.
   bool tracks(std::string_view name) const;
@@ -42,12 +45,13 @@ class Evaluator {
 
  private:
   enum class Kind { kPod, kService, kClaim, kResourceClaim, kOther };
-  Evaluator(Kind kind, std::string count_name, std::string alias)
-      : kind_(kind), count_name_(std::move(count_name)), alias_(std::move(alias)) {}
+  Evaluator(Kind kind, std::string count_name, std::string alias, const DeviceLookup* devices)
+      : kind_(kind), count_name_(std::move(count_name)), alias_(std::move(alias)), devices_(devices) {}
 
   Kind kind_;
   std::string count_name_;  ///< "count/deployments.apps", "count/pods"
   std::string alias_;       ///< "secrets": the name that quotas had for them before; may be empty.
+  const DeviceLookup* devices_;
 };
 
 /// All scopes of a quota, of either form, as selectors.

@@ -33,7 +33,7 @@ Chain default_chain(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Autho
   const WebhookPlugins webhooks = webhook_plugins(caches, authorizer, configuration);
   // The quota comes last, so that nothing is charged for what another plugin refuses.
   add({webhooks.mutating, validating_policy_plugin(caches, authorizer), webhooks.validating,
-       resource_quota_plugin(caches, configuration.limited_resources)});
+       resource_quota_plugin(caches, configuration.limited_resources, level)});
   chain.add(rbac_escalation_plugin(std::move(caches), std::move(authorizer)));
   return chain;
 }

@@ -81,8 +81,8 @@ std::shared_ptr<Plugin> limit_ranger_plugin(std::shared_ptr<Caches> caches);
 /// would exceed one. Requests of one namespace that arrive together are charged with one write.
 /// Source: https://kubernetes.io/docs/concepts/policy/resource-quotas/
 /// What is `limited` may be consumed only where a quota covers it.
-std::shared_ptr<Plugin> resource_quota_plugin(std::shared_ptr<Caches> caches,
-                                              std::vector<LimitedResource> limited = {});
+std::shared_ptr<Plugin> resource_quota_plugin(std::shared_ptr<Caches> caches, std::vector<LimitedResource> limited = {},
+                                              api::Level level = {});
 
 struct WebhookPlugins {
   std::shared_ptr<Plugin> mutating;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 
+#include "api/quota/devices.h"
 #include "api/quota/evaluator.h"
 #include "api/status_convert.h"
 #include "api/types/corev1.h"
@@ -20,6 +21,8 @@ namespace quota = api::quota;
 using api::ResourceList;
 using api::corev1::ResourceQuota;
 using api::corev1::ScopedResourceSelectorRequirement;
+using api::resourcev1::DeviceClass;
+using api::resourcev1::ResourceClaim;
 
 /// Rounds of charging the quotas that somebody else (the controller) wrote meanwhile.
 constexpr int kTries = 4;
@@ -108,9 +111,9 @@ class Obligations {
 
 /// Charges one request to the accounts it concerns, or to none when it does not fit into all of them, or when they do
 /// not cover what is `limited`.
-Status charge(const Attributes& attributes, WallTime now, const std::vector<LimitedResource>& limited,
-              std::vector<Account>& accounts) {
-  const quota::Evaluator evaluator = quota::Evaluator::of(*attributes.resource);
+Status charge(const Attributes& attributes, const quota::DeviceLookup* devices, WallTime now,
+              const std::vector<LimitedResource>& limited, std::vector<Account>& accounts) {
+  const quota::Evaluator evaluator = quota::Evaluator::of(*attributes.resource, devices);
   const void* object = attributes.object->data();
   const bool update = attributes.operation == Operation::kUpdate;
   const ResourceList usage = evaluator.usage(object, now);
@@ -176,10 +179,27 @@ Status charge(const Attributes& attributes, WallTime now, const std::vector<Limi
   return {};
 }
 
+/// Null at a level whose device classes provide no extended resources.
+std::unique_ptr<quota::DeviceLookup> device_lookup(Caches& caches, api::Level level) {
+  if (!level.has(api::Feature::kDeviceExtensions)) return nullptr;
+  auto lookup = std::make_unique<quota::DeviceLookup>();
+  lookup->device_class = [&caches](const std::string& name) {
+    return caches.get<DeviceClass>("", name).value_or(nullptr);
+  };
+  lookup->pod = [&caches](const std::string& ns, const std::string& name) {
+    return caches.get<api::corev1::Pod>(ns, name).value_or(nullptr);
+  };
+  lookup->claims = [&caches](const std::string& ns) { return caches.list<ResourceClaim>(ns).value_or({}); };
+  return lookup;
+}
+
 class ResourceQuotaPlugin final : public Plugin {
  public:
-  ResourceQuotaPlugin(std::shared_ptr<Caches> caches, std::vector<LimitedResource> limited)
-      : clock_(caches->options().clock), storage_(caches, clock_, Duration::zero()), limited_(std::move(limited)) {}
+  ResourceQuotaPlugin(std::shared_ptr<Caches> caches, std::vector<LimitedResource> limited, api::Level level)
+      : clock_(caches->options().clock),
+        storage_(caches, clock_, Duration::zero()),
+        limited_(std::move(limited)),
+        devices_(device_lookup(*caches, level)) {}
   std::string_view name() const override { return "ResourceQuota"; }
 
   Status validate(const Attributes& attributes) override {
@@ -187,6 +207,11 @@ class ResourceQuotaPlugin final : public Plugin {
     // The usual case takes no turn: no quota, nothing to charge.
     TRY_ASSIGN(const auto quotas, storage_.caches().list<ResourceQuota>(attributes.ns));
     if (quotas.empty() && limited_.empty()) return {};
+    if (devices_ && attributes.object->as<ResourceClaim>() != nullptr) {
+      // The lookup takes a cache that cannot start for an empty one, which would charge too little.
+      TRY(storage_.caches().of(api::resource_of<DeviceClass>()).status());
+      TRY(storage_.caches().of(api::resource_of<ResourceClaim>()).status());
+    }
 
     Waiter own{&attributes, {}, false};
     std::unique_lock lock(mutex_);
@@ -248,7 +273,8 @@ class ResourceQuotaPlugin final : public Plugin {
       for (Waiter* waiter : batch) {
         if (!waiter->result.ok()) continue;
         // All quotas are at hand in the first round only, so what they must cover is decided there.
-        waiter->result = charge(*waiter->attributes, clock_->now(), attempt == 0 ? limited_ : kNothing, accounts);
+        waiter->result =
+            charge(*waiter->attributes, devices_.get(), clock_->now(), attempt == 0 ? limited_ : kNothing, accounts);
       }
       left.emplace();
       for (Account& account : accounts) {
@@ -283,6 +309,7 @@ class ResourceQuotaPlugin final : public Plugin {
   std::shared_ptr<Clock> clock_;
   Storage storage_;
   const std::vector<LimitedResource> limited_;
+  const std::unique_ptr<quota::DeviceLookup> devices_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::map<std::string, Lane> lanes_;
@@ -290,8 +317,9 @@ class ResourceQuotaPlugin final : public Plugin {
 
 }  // namespace
 
-std::shared_ptr<Plugin> resource_quota_plugin(std::shared_ptr<Caches> caches, std::vector<LimitedResource> limited) {
-  return std::make_shared<ResourceQuotaPlugin>(std::move(caches), std::move(limited));
+std::shared_ptr<Plugin> resource_quota_plugin(std::shared_ptr<Caches> caches, std::vector<LimitedResource> limited,
+                                              api::Level level) {
+  return std::make_shared<ResourceQuotaPlugin>(std::move(caches), std::move(limited), level);
 }
 
 }  // namespace trireme::apiserver::admission

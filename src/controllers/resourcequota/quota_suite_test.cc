@@ -2,6 +2,7 @@
 
 #include "api/codec.h"
 #include "api/quota/evaluator.h"
+#include "api/resource_claims.h"
 #include "api/types/appsv1.h"
 #include "apiserver/admission/plugins.h"
 #include "controllers/testing/suite.h"
@@ -354,6 +355,59 @@ TEST_F(LimitedResources, ScopesNeedAQuotaWithThem) {
   ASSERT_TRUE(used_is(quotas, "q", "pods=0"));
   EXPECT_TRUE(post<Pod>(pod("high", "cluster-services")).ok());
   EXPECT_NE(refusal<Pod>(pod("higher", "cluster-services")).find("exceeded quota: q"), std::string::npos);
+}
+
+class DeviceQuotaSuite : public QuotaSuite {
+ protected:
+  void SetUp() override {
+    QuotaSuite::SetUp();
+    run("resourcequota");
+    create(*api::decode_json<api::resourcev1::DeviceClass>(
+        R"({"metadata":{"name":"gpu"},"spec":{"extendedResourceName":"example.com/gpu"}})"));
+    ASSERT_TRUE(post<ResourceQuota>(R"({"metadata":{"name":"q"},"spec":{"hard":{"requests.example.com/gpu":"2",
+        "requests.deviceclass.resource.kubernetes.io/gpu":"5"}}})")
+                    .ok());
+    ASSERT_TRUE(uses(0, 0));
+  }
+  bool uses(int by_class, int by_name) {
+    Watched<ResourceQuota> quotas(raw());
+    return used_is(quotas, "q",
+                   fmt::format("requests.deviceclass.resource.kubernetes.io/gpu={},requests.example.com/gpu={}",
+                               by_class, by_name),
+                   std::chrono::seconds(1));
+  }
+  /// With `owner` the claim looks like the one that the scheduler creates for that pod.
+  Status claim(const std::string& name, int count, const Pod* owner = nullptr) {
+    api::resourcev1::ResourceClaim wanted;
+    wanted.metadata.name = name;
+    auto& request = wanted.spec.devices.requests.emplace_back();
+    request.name = "r";
+    request.exactly.emplace().device_class_name = "gpu";
+    request.exactly->count = count;
+    if (owner != nullptr) {
+      wanted.metadata.annotations[api::resourcev1::kExtendedResourceClaimAnnotation] = "true";
+      wanted.metadata.owner_references.push_back(api::claim_owner(*owner));
+    }
+    return client().create_in("default", wanted).status();
+  }
+};
+
+TEST_F(DeviceQuotaSuite, AClaimCountsAsTheExtendedResourcesOfItsClass) {
+  EXPECT_TRUE(claim("three", 3).is(Reason::kForbidden));
+  ASSERT_TRUE(claim("two", 2).ok());
+  ASSERT_TRUE(post<Pod>(pod_of("p", R"({"limits":{"deviceclass.resource.kubernetes.io/gpu":"1"}})")).ok());
+  EXPECT_TRUE(uses(3, 2));
+  ASSERT_TRUE(remove<api::resourcev1::DeviceClass>("", "gpu").ok());
+  EXPECT_TRUE(uses(3, 0));
+}
+
+TEST_F(DeviceQuotaSuite, APodAndOneClaimForItsRequestsCountOnce) {
+  const auto owner = post<Pod>(pod_of("p", R"({"limits":{"example.com/gpu":"2"}})"));
+  ASSERT_TRUE(owner.ok());
+  EXPECT_TRUE(claim("larger", 3, &*owner).is(Reason::kForbidden));
+  ASSERT_TRUE(claim("own", 2, &*owner).ok());
+  ASSERT_TRUE(uses(2, 2));
+  EXPECT_TRUE(claim("another", 2, &*owner).is(Reason::kForbidden));
 }
 
 }  // namespace

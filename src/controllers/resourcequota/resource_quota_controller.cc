@@ -46,6 +46,7 @@ ResourceQuotaController::ResourceQuotaController(const ControllerContext& contex
   context.informers->informer<Service>();
   context.informers->informer<PersistentVolumeClaim>();
   context.informers->informer<api::resourcev1::ResourceClaim>();
+  if (context.options.level.has(api::Feature::kDeviceExtensions)) follow_device_classes();
   std::set<std::pair<std::string, std::string>> seen;
   for (const api::ResourceInfo& resource : api::resources()) {
     if (is_countable(resource) && seen.emplace(resource.group, resource.resource).second) {
@@ -59,7 +60,7 @@ void ResourceQuotaController::begin() { enqueue(std::string(kDiscover)); }
 
 void ResourceQuotaController::follow(const std::shared_ptr<client::Reflector>& reflector) {
   const api::ResourceInfo& resource = reflector->resource();
-  auto counted = std::make_shared<Counted>(Counted{quota::Evaluator::of(resource)});
+  auto counted = std::make_shared<Counted>(Counted{quota::Evaluator::of(resource, devices_.get())});
   counted->pods = is<Pod>(resource);
   counted->by_content = counted->pods || is<Service>(resource) || is<PersistentVolumeClaim>(resource) ||
                         is<api::resourcev1::ResourceClaim>(resource);
@@ -79,6 +80,19 @@ void ResourceQuotaController::follow(const std::shared_ptr<client::Reflector>& r
     if (const auto alive = kept.lock()) {
       on_object(own, before.get(), after.get(), own.objects->metadata(after ? after : before).namespace_);
     }
+  });
+}
+
+void ResourceQuotaController::follow_device_classes() {
+  auto& classes = context().informers->informer<api::resourcev1::DeviceClass>();
+  auto& pods = context().informers->informer<Pod>();
+  auto& claims = context().informers->informer<api::resourcev1::ResourceClaim>();
+  devices_ = std::make_unique<quota::DeviceLookup>();
+  devices_->device_class = [&classes](const std::string& name) { return classes.get("", name); };
+  devices_->pod = [&pods](const std::string& ns, const std::string& name) { return pods.get(ns, name); };
+  devices_->claims = [&claims](const std::string& ns) { return claims.list(ns); };
+  classes.add_handler([this](const auto&, const auto&) {
+    recount(quota::Evaluator::of(api::resource_of<api::resourcev1::ResourceClaim>(), devices_.get()));
   });
 }
 

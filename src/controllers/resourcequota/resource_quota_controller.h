@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "api/quota/devices.h"
 #include "api/quota/evaluator.h"
 #include "api/types/corev1.h"
 #include "controllers/runtime/controller.h"
@@ -34,6 +35,8 @@ class ResourceQuotaController final : public Controller {
     std::shared_ptr<client::Reflector> objects;
   };
   void follow(const std::shared_ptr<client::Reflector>& reflector);
+  /// Makes resource claims count as the extended resources that their device classes provide.
+  void follow_device_classes();
   Result<Outcome> discover();
   /// Every quota that counts such objects is counted anew.
   void recount(const api::quota::Evaluator& evaluator);
@@ -44,6 +47,7 @@ class ResourceQuotaController final : public Controller {
   api::ResourceList count(const api::corev1::ResourceQuota& quota, WallTime now, Duration& due, size_t& objects) const;
 
   client::Informer<api::corev1::ResourceQuota>& quotas_;
+  std::unique_ptr<api::quota::DeviceLookup> devices_;
   mutable std::mutex mutex_;
   std::vector<std::shared_ptr<Counted>> counted_;
   CustomKinds custom_;

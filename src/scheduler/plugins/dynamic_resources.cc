@@ -242,7 +242,7 @@ class DynamicResources final : public Plugin {
   ResourceClaimPointer extended_claim_of(const PodInfo& pod) const {
     if (pod.requests.scalar.empty()) return nullptr;
     for (const ResourceClaimPointer& claim : claims_.list(pod.pod->metadata.namespace_)) {
-      if (is_extended_claim_of(*claim, *pod.pod)) return claim;
+      if (api::is_extended_claim_of(*claim, *pod.pod)) return claim;
     }
     return nullptr;
   }

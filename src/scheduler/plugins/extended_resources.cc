@@ -10,8 +10,6 @@
 namespace trireme::scheduler::plugins {
 namespace {
 
-constexpr std::string_view kImplicitResourcePrefix = "deviceclass.resource.kubernetes.io/";
-
 /// What one container asks for of one resource.
 struct Demand {
   const api::corev1::Container* container;
@@ -88,8 +86,8 @@ ClassesByResource classes_providing(const Resources& requests,
     return std::tie(b_created, a.name) < std::tie(a_created, b.name);
   };
   for (const DeviceClassPointer& each : classes.list()) {
-    for (const std::string& resource :
-         {std::string(kImplicitResourcePrefix) + each->metadata.name, each->spec.extended_resource_name.value_or("")}) {
+    for (const std::string& resource : {std::string(api::kImplicitResourcePrefix) + each->metadata.name,
+                                        each->spec.extended_resource_name.value_or("")}) {
       if (requests.scalar.get(resource) <= 0) continue;
       DeviceClassPointer& chosen = found[resource];
       if (!chosen || precedes(each->metadata, chosen->metadata)) chosen = each;
@@ -109,11 +107,6 @@ ExtendedClaim extended_claim(const api::corev1::Pod& pod, const ClassesByResourc
     add_demands(demands_of(pod.spec, resource), resource, device_class->metadata.name, *claim, result.mappings);
   std::ranges::sort(claim->spec.devices.requests, {}, &api::resourcev1::DeviceRequest::name);
   return result;
-}
-
-bool is_extended_claim_of(const api::resourcev1::ResourceClaim& claim, const api::corev1::Pod& pod) {
-  return claim.metadata.annotations.get(api::resourcev1::kExtendedResourceClaimAnnotation) == "true" &&
-         api::is_generated_for(claim, pod);
 }
 
 }  // namespace trireme::scheduler::plugins

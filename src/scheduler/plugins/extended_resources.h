@@ -24,6 +24,5 @@ struct ExtendedClaim {
 };
 /// The claim for the pod's requests of these resources. An init container reuses the devices of later containers.
 ExtendedClaim extended_claim(const api::corev1::Pod& pod, const ClassesByResource& classes);
-bool is_extended_claim_of(const api::resourcev1::ResourceClaim& claim, const api::corev1::Pod& pod);
 
 }  // namespace trireme::scheduler::plugins
