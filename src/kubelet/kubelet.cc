@@ -332,7 +332,8 @@ class KubeletImpl final : public Kubelet {
                         static_cast<size_t>(options_.max_pod_references)};
   TokenSource tokens_{client_, clock_};
   ClaimSource claims_{client_};
-  LocalPaths local_paths_{options_.local_path_folder(), options_.node_name, client_, pool_};
+  LocalPaths local_paths_{
+      options_.local_path_folder(), options_.root_dir + "/made-volumes", options_.node_name, client_, clock_, pool_};
   CsiDriverRegistry csi_drivers_{options_.node_name, client_, [this] { wake_all(); }};
   CsiVolumes csi_volumes_{
       options_.root_dir,

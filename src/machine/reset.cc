@@ -82,6 +82,18 @@ std::vector<std::string> own_entries(const std::string& folder, const std::vecto
   return entries;
 }
 
+/// Unmounts what the kubelet and containerd have mounted in the data folder. The administrator's disks stay.
+Status unmount_for_pods(const config::ClusterOptions& options) {
+  const std::string kubelet = options.kubelet_folder();
+  const std::string containerd = options.containerd_folder();
+  for (const std::string& folder :
+       {kubelet + "/pods", kubelet + "/plugins", containerd + "/state", containerd + "/root/tmpmounts"}) {
+    for (const std::string& entry : linux::list_dir(folder))
+      TRY(linux::unmount_under(fmt::format("{}/{}", folder, entry)));
+  }
+  return linux::is_mounted_on_itself(kubelet) ? linux::unmount(kubelet) : Status();
+}
+
 /// Empties the data folder. The marker goes last, so that an interrupted reset can be repeated.
 Status remove_files(const std::string& folder, const std::vector<std::string>& foreign) {
   std::vector<std::string> entries = own_entries(folder, foreign);
@@ -150,6 +162,7 @@ Status reset(const config::ClusterOptions& options, bool keep_data, bool dry_run
   }
   TRY(process::step("mounts", [&]() -> Status {
     TRY(node::remove_kubelet_folders(options, keep_data));
+    if (keep_data) return unmount_for_pods(options);
     for (const std::string& entry : own_entries(options.data_dir, foreign)) {
       TRY(linux::unmount_under(options.data_dir + "/" + entry));
     }

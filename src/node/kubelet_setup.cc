@@ -23,7 +23,7 @@ using kubelet::KubeletOptions;
 
 /// What the kubelet and its plugins create below its root. Settings and seccomp profiles are the administrator's.
 constexpr const char* kKubeletEntries[] = {"pods",          "plugins",       "plugins_registry", "device-plugins",
-                                           "pod-resources", "pulled-images", "unpacking"};
+                                           "pod-resources", "pulled-images", "unpacking",        "made-volumes"};
 
 std::string folders_file(const config::ClusterOptions& options) { return options.data_dir + "/kubelet-folders"; }
 

@@ -93,6 +93,7 @@ class Installer {
     if (!given_.join_arguments.empty())
       TRY(write("/etc/default/trireme-node", fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600));
     if (program_ != kPackagedProgram || !linux::exists("/lib/systemd/system/" + unit())) TRY(write_program_files());
+    TRY(require_mounts());
     if (!given_.is_node) TRY(link("/root/.kube/config", given_.options.kubeconfig_file()));
     TRY(systemctl({"enable", unit()}));
     if (!given_.starts) return {};
@@ -135,6 +136,24 @@ class Installer {
   Status systemctl(std::vector<std::string> words) const {
     words.insert(words.begin(), "systemctl");
     return announce(fmt::format("run {}", fmt::join(words, " "))) ? linux::run_program(words).status() : Status();
+  }
+
+  /// The unit waits for the disks of the default data folder. A drop-in names those of another folder, or of a link's
+  /// target.
+  Status require_mounts() const {
+    const std::string file = fmt::format("/etc/systemd/system/{}.d/data-folder.conf", unit());
+    const config::DataFolder& folder = given_.options;
+    std::string lines;
+    for (const std::string& path :
+         {folder.store_folder(), folder.etcd_folder(), folder.containerd_folder(), folder.local_path_folder()}) {
+      std::error_code error;
+      const std::string target = std::filesystem::weakly_canonical(path, error);
+      if (error || (folder.in_default_folder() && target == path)) continue;
+      const std::string escaped = replace_all(replace_all(replace_all(target, "\\", "\\\\"), "\"", "\\\""), "%", "%%");
+      lines += fmt::format("RequiresMountsFor=\"{}\"\n", escaped);
+    }
+    if (!lines.empty()) return write(file, "[Unit]\n" + lines, 0644);
+    return linux::exists(file) && announce("remove " + file) ? linux::remove_tree(file) : Status();
   }
 
   /// What the Debian package would have brought.

@@ -4,7 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <ctime>
 
 #include "api/local_path.h"
 #include "api/value.h"
@@ -12,19 +14,25 @@
 #include "base/log.h"
 #include "linux/file.h"
 #include "linux/project_quota.h"
+#include "net/transport.h"
 
 namespace trireme::kubelet {
 
 using api::corev1::Node;
 using api::corev1::PersistentVolume;
 
-Status LocalPaths::prepare(const PersistentVolume& volume) const {
-  const std::string name = api::local_path_directory(volume);
-  if (name.empty() || volume.metadata.annotations.get(api::kLocalPathNode) != node_name_) return {};
-  const std::string path = fmt::format("{}/{}", folder_, name);
-  // Made under another folder, before this kubelet was told to use this one.
-  if (volume.spec.persistent_volume_source.local->path != path || linux::exists(path)) return {};
-  TRY(linux::make_dirs(folder_, 0700));
+namespace {
+
+/// The time by the clock that stamps objects. An API server in this process sends no date, and shares the node's clock.
+Result<WallTime> api_server_time(client::Client& client, const Clock& clock) {
+  TRY_ASSIGN(const net::Response response, client.raw().transport().round_trip({.target = "/version"}));
+  const std::string date(response.headers.get("Date"));
+  std::tm parts{};
+  if (::strptime(date.c_str(), "%a, %d %b %Y %T GMT", &parts) == nullptr) return clock.now();
+  return WallTime(Seconds(::timegm(&parts)));
+}
+
+Status make_volume_directory(const std::string& path, const PersistentVolume& volume) {
   TRY(linux::make_dirs(path, 0777));
   const Status limited = linux::limit_directory(path, static_cast<uint64_t>(api::storage_capacity(volume).value()));
   if (!limited.ok() && !limited.is(Reason::kMethodNotAllowed)) {
@@ -32,12 +40,55 @@ Status LocalPaths::prepare(const PersistentVolume& volume) const {
     return limited;
   }
   // Any user in a container may write, as with other provisioners of directories; the umask may have said otherwise.
-  return ::chmod(path.c_str(), 0777) == 0 ? Status() : linux::errno_status("chmod", path, errno);
+  return ::chmod(path.c_str(), 0777) == 0 ? linux::sync_parent(path) : linux::errno_status("chmod", path, errno);
+}
+
+}  // namespace
+
+Result<api::Time> LocalPaths::recorded_since() {
+  const std::lock_guard lock(since_mutex_);
+  if (since_) return since_;
+  TRY_ASSIGN(const WallTime now, api_server_time(client_, *clock_));
+  const api::Time start(now - (clock_->monotonic() - started_));
+  const std::string file = records_ + "/.since";
+  const auto stored = api::Time::parse(linux::read_file(file).value_or(""));
+  if (!stored.ok()) {
+    TRY(linux::make_dirs(records_, 0700));
+    TRY(linux::replace_file(file, start.to_string()));
+  }
+  // A stored time that lies ahead was taken from a wrong clock.
+  return since_ = stored.ok() ? std::min(*stored, start) : start;
+}
+
+Status LocalPaths::prepare(const PersistentVolume& volume) {
+  const std::string name = api::local_path_directory(volume);
+  if (name.empty() || volume.metadata.annotations.get(api::kLocalPathNode) != node_name_) return {};
+  const std::string path = fmt::format("{}/{}", folder_, name);
+  // Made under another folder, before this kubelet was told to use this one.
+  if (volume.spec.persistent_volume_source.local->path != path) return {};
+  const std::string record = fmt::format("{}/{}", records_, name);
+  const bool is_recorded = linux::exists(record);
+  if (!linux::exists(path)) {
+    TRY_ASSIGN(const api::Time since, recorded_since());
+    if (is_recorded || volume.metadata.creation_timestamp < since) {
+      return Status::not_found(
+          fmt::format("path \"{}\" does not exist: mount the disk that holds the volume's data, or create the "
+                      "directory with mkdir -m 777 to start with an empty volume",
+                      path));
+    }
+    TRY(linux::make_dirs(folder_, 0700));
+    TRY(make_volume_directory(path, volume));
+  }
+  if (is_recorded) return {};
+  TRY(linux::make_dirs(records_, 0700));
+  TRY(linux::write_file(record, ""));
+  return linux::sync_parent(record);
 }
 
 Status LocalPaths::remove(const std::string& name) const {
   if (!api::is_plain_name(name)) return Status::bad_request(fmt::format("\"{}\" is no name of a directory", name));
-  return linux::remove_tree(fmt::format("{}/{}", folder_, name));
+  TRY(linux::remove_tree(fmt::format("{}/{}", folder_, name)));
+  return linux::remove_tree(fmt::format("{}/{}", records_, name));
 }
 
 void LocalPaths::follow(client::Informer<Node>& nodes) {
@@ -45,8 +96,11 @@ void LocalPaths::follow(client::Informer<Node>& nodes) {
   if (::chmod(folder_.c_str(), 0700) != 0 && errno != ENOENT) {
     log::warning("Other users may reach the local volumes", {{"error", linux::errno_status("chmod", folder_, errno)}});
   }
-  nodes.add_handler([this](const auto&, const auto& after) {
-    if (after && after->metadata.name == node_name_) remove_asked(*after);
+  nodes.add_handler([this](const auto& before, const auto& after) {
+    if (!after || after->metadata.name != node_name_) return;
+    // Volumes can be provisioned for the node from now on. After a failure, `prepare` begins the records.
+    if (!before) pool_.post([this] { (void)recorded_since(); });
+    remove_asked(*after);
   });
 }
 

@@ -7,12 +7,15 @@
 #include <cstdlib>
 
 #include "api/local_path.h"
+#include "base/virtual_clock.h"
 #include "client/informer_factory.h"
 #include "kubelet/volumes/claim_source.h"
 #include "kubelet/volumes/local_paths.h"
 #include "linux/file.h"
+#include "net/server.h"
 #include "net/transport.h"
 #include "support/in_process_api.h"
+#include "support/temp_folder.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -34,12 +37,18 @@ class VolumesTest : public testing::Test {
   static PersistentVolume local(const std::string& name, const std::string& path) {
     PersistentVolume volume;
     volume.metadata.name = name;
+    volume.metadata.creation_timestamp = api::Time(real_clock()->now());
     volume.metadata.annotations.insert_or_assign(api::kProvisionedBy, std::string(api::kLocalPathProvisioner));
     volume.metadata.annotations.insert_or_assign(api::kLocalPathNode, std::string("n1"));
     volume.spec.persistent_volume_source.local.emplace().path = path;
     return volume;
   }
 
+  LocalPaths paths_of(const std::string& node, std::shared_ptr<Clock> clock = real_clock()) {
+    return {folder_, records_.path(), node, client::Client(raw_), std::move(clock), pool_};
+  }
+
+  const test::TempFolder records_;
   std::string folder_;
   std::unique_ptr<apiserver::ApiServer> server_;
   std::shared_ptr<client::RawClient> raw_;
@@ -47,7 +56,7 @@ class VolumesTest : public testing::Test {
 };
 
 TEST_F(VolumesTest, DirectoriesAreMadeWhereTheyBelongOnly) {
-  const LocalPaths paths(folder_, "n1", client::Client(raw_), pool_);
+  LocalPaths paths = paths_of("n1");
   const ::mode_t before = ::umask(077);
   ASSERT_TRUE(paths.prepare(local("v", folder_ + "/v_ns_c")).ok());
   ::umask(before);
@@ -57,7 +66,7 @@ TEST_F(VolumesTest, DirectoriesAreMadeWhereTheyBelongOnly) {
 
   EXPECT_TRUE(paths.prepare(local("w", "/tmp/elsewhere-" + std::to_string(::getpid()) + "/w")).ok());
   EXPECT_FALSE(linux::exists("/tmp/elsewhere-" + std::to_string(::getpid())));
-  const LocalPaths other(folder_, "n2", client::Client(raw_), pool_);
+  LocalPaths other = paths_of("n2");
   EXPECT_TRUE(other.prepare(local("x", folder_ + "/x")).ok());
   EXPECT_FALSE(linux::exists(folder_ + "/x")) << "another node's";
 
@@ -68,6 +77,38 @@ TEST_F(VolumesTest, DirectoriesAreMadeWhereTheyBelongOnly) {
   EXPECT_TRUE(paths.remove("v_ns_c").ok());
   EXPECT_FALSE(linux::exists(folder_ + "/v_ns_c"));
   EXPECT_TRUE(paths.remove("v_ns_c").ok()) << "gone already";
+}
+
+TEST_F(VolumesTest, ADirectoryIsMadeOnlyOnce) {
+  LocalPaths paths = paths_of("n1");
+  const PersistentVolume volume = local("v", folder_ + "/v");
+  ASSERT_TRUE(paths.prepare(volume).ok());
+  ASSERT_TRUE(linux::remove_tree(folder_).ok());
+  EXPECT_TRUE(paths.prepare(volume).is(Reason::kNotFound));
+  EXPECT_TRUE(paths_of("n1").prepare(volume).is(Reason::kNotFound)) << "after a restart";
+  EXPECT_FALSE(linux::exists(folder_));
+  ASSERT_TRUE(linux::make_dirs(folder_ + "/v").ok());
+  EXPECT_TRUE(paths.prepare(volume).ok());
+}
+
+TEST_F(VolumesTest, AVolumeOlderThanTheRecordsCountsAsMade) {
+  const auto clock = std::make_shared<VirtualClock>();
+  PersistentVolume volume = local("v", folder_ + "/v");
+  volume.metadata.creation_timestamp = api::Time(clock->now() - std::chrono::seconds(1));
+  EXPECT_TRUE(paths_of("n1", clock).prepare(volume).is(Reason::kNotFound));
+  volume.metadata.creation_timestamp = api::Time(clock->now());
+  clock->advance(std::chrono::hours(1));
+  EXPECT_TRUE(paths_of("n1", clock).prepare(volume).ok()) << "provisioned while the kubelet was stopped";
+}
+
+TEST_F(VolumesTest, ANodeWhoseClockIsAheadMakesNewVolumes) {
+  const auto listener = net::Server::start({.address = "127.0.0.1"}, *server_).value();
+  raw_ = std::make_shared<client::RawClient>(
+      net::http_transport({.base_url = "http://127.0.0.1:" + std::to_string(listener->port())}).value(), "test");
+  LocalPaths paths = paths_of("n1", std::make_shared<VirtualClock>(real_clock()->now() + std::chrono::hours(2)));
+  PersistentVolume volume = local("v", folder_ + "/v");
+  volume.metadata.creation_timestamp = api::Time(real_clock()->now() + std::chrono::minutes(5));
+  EXPECT_TRUE(paths.prepare(volume).ok());
 }
 
 TEST_F(VolumesTest, AnOldOrderDeletesNothingThatIsToBeKept) {
@@ -100,7 +141,7 @@ TEST_F(VolumesTest, AnOldOrderDeletesNothingThatIsToBeKept) {
   informers.start();
   ASSERT_TRUE(informers.wait_synced());
   informers.stop();
-  LocalPaths paths(folder_, "n1", client, pool_);
+  LocalPaths paths = paths_of("n1");
   paths.follow(nodes);
   pool_.shut_down();
   EXPECT_EQ(linux::list_dir(folder_), (std::vector<std::string>{"in-use-again", "rescued", "unknown"}));
