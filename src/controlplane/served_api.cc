@@ -22,6 +22,7 @@
 #include "apiserver/legacy/handler.h"
 #include "apiserver/server/quick.h"
 #include "apiserver/watch/reencode.h"
+#include "base/cut_off.h"
 #include "base/descriptor.h"
 #include "base/host_port.h"
 #include "base/log.h"
@@ -114,7 +115,7 @@ ServedApi::~ServedApi() {
   begin_shutdown();
   if (listener_) {
     const config::SecurityOptions& options = settings_.security;
-    if (options.shutdown_delay > Duration::zero()) clock_->sleep_for(options.shutdown_delay, {});
+    if (options.shutdown_delay > Duration::zero()) clock_->sleep_for(options.shutdown_delay, cut_off());
     const std::jthread draining([&] { api_->drain_watches(options.watch_drain_period); });
     listener_->shutdown(options.watch_drain_period + std::chrono::seconds(2));
   }

@@ -10,6 +10,7 @@
 #include "api/codec.h"
 #include "api/level.h"
 #include "api/value.h"
+#include "base/cut_off.h"
 #include "base/duration.h"
 #include "base/ip_address.h"
 #include "base/version.h"
@@ -140,7 +141,7 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
   // A token that has just been made signs the map a moment later.
   Status trusted = check_signature(map, options.token);
   for (int i = 0; i < kSignatureLooks && !trusted.ok() && !has_signature(map, options.token); ++i) {
-    clock.sleep_for(kSignatureWait, {});
+    clock.sleep_for(kSignatureWait, cut_off());
     TRY_ASSIGN(const net::Response again, get_info(url, nobody, options.timeout));
     TRY_ASSIGN(map, info_of(again, url));
     trusted = check_signature(map, options.token);

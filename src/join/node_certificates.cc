@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "api/node_authority.h"
+#include "base/cut_off.h"
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -266,7 +267,8 @@ void NodeCertificates::set_addresses(std::vector<std::string> addresses) {
 
 bool NodeCertificates::wait_serving(Duration timeout) {
   std::unique_lock lock(mutex_);
-  return changed_.wait_for(lock, timeout, [&] { return serving_held_ && serving_fits(addresses_); });
+  return changed_.wait_until(lock, cut_off(), deadline_in(timeout),
+                             [&] { return serving_held_ && serving_fits(addresses_); });
 }
 
 void NodeCertificates::print_metrics(std::string& out) const {

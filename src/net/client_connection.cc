@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/cut_off.h"
 #include "base/wakeup.h"
 #include "net/http.h"
 #include "net/https_proxy.h"
@@ -87,6 +88,7 @@ Result<Endpoint> parse_base_url(const std::string& url) {
 
 Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint& endpoint, const TlsClientContext* tls,
                                                                  const Patience& patience, const HttpsProxy* proxy) {
+  if (is_cut_off()) return Status::timeout(kCutOffMessage);
   Wakeup wake;
   if (!wake.valid()) return Status::unavailable("cannot create an eventfd: " + system_error(errno));
   std::unique_ptr<ClientConnection> connection(new ClientConnection(std::move(wake)));
@@ -174,8 +176,10 @@ void ClientConnection::allow_pauses() {
 
 Status ClientConnection::wait(short events, const Patience& patience) {  // NOLINT: poll's type
   if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
-  // Only a wait that would block pays for the callback.
-  std::optional<std::stop_callback<std::function<void()>>> waker;
+  wake_.clear();
+  const auto wake = [this] { wake_.notify(); };
+  const std::stop_callback on_stop(patience.stop, wake);
+  const std::stop_callback on_cut_off(cut_off(), wake);
   for (;;) {
     int timeout = -1;
     if (patience.deadline) {
@@ -183,12 +187,9 @@ Status ClientConnection::wait(short events, const Patience& patience) {  // NOLI
       if (left <= 0) return Status::timeout("deadline exceeded");
       timeout = static_cast<int>(std::min<int64_t>(left, INT32_MAX));
     }
-    if (!waker && patience.stop.stop_possible()) {
-      wake_.clear();
-      waker.emplace(patience.stop, [this] { wake_.notify(); });
-    }
     pollfd descriptors[] = {{descriptor_.get(), events, 0}, {wake_.fd(), POLLIN, 0}};
-    const int ready = ::poll(descriptors, patience.stop.stop_possible() ? 2 : 1, timeout);
+    const int ready = ::poll(descriptors, 2, timeout);
+    if (is_cut_off()) return Status::timeout(kCutOffMessage);
     if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
     if (ready < 0 && errno != EINTR) return Status::unavailable("poll: " + system_error(errno));
     if (ready > 0 && descriptors[0].revents != 0) return {};
@@ -197,6 +198,7 @@ Status ClientConnection::wait(short events, const Patience& patience) {  // NOLI
 
 Status ClientConnection::write(OutputQueue& queue, const Patience& patience, size_t& sent) {
   sent = 0;
+  if (is_cut_off()) return Status::timeout(kCutOffMessage);
   while (!queue.empty()) {
     size_t count = 0;
     const Io outcome = stream_.write(queue, queue.size(), count);

@@ -23,6 +23,7 @@
 #include <thread>
 #include <unordered_map>
 
+#include "base/cut_off.h"
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -618,7 +619,8 @@ class HttpServer final : public Server {
       count();
     });
     std::unique_lock lock(mutex_);
-    if (grace > Duration::zero()) gone_.wait_until(lock, deadline_in(grace), [&] { return stopping_ && open_ == 0; });
+    if (grace > Duration::zero())
+      gone_.wait_until(lock, cut_off(), deadline_in(grace), [&] { return stopping_ && open_ == 0; });
     lock.unlock();
     loop_->post([this] {
       for (const auto& [id, connection] : connections_) connection->post(&Connection::close);
@@ -785,7 +787,7 @@ class HttpServer final : public Server {
 
   std::atomic<bool> stopping_ = false;
   std::mutex mutex_;
-  std::condition_variable gone_;
+  std::condition_variable_any gone_;
   size_t open_ = 0;
   bool running_ = false;
   std::deque<Runner> runners_;  // `loop_` first

@@ -14,6 +14,7 @@
 #include "api/types/corev1.h"
 #include "api/types/networkingv1.h"
 #include "api/version_number.h"
+#include "base/cut_off.h"
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -193,7 +194,7 @@ class EnforcerImpl final : public Enforcer {
       late = true;
       changed_.notify_all();
     });
-    changed_.wait(lock, [&] { return late || condition(); });
+    changed_.wait(lock, cut_off(), [&] { return late || condition(); });
     lock.unlock();
     timer.reset();
     lock.lock();
@@ -382,7 +383,7 @@ class EnforcerImpl final : public Enforcer {
   const std::shared_ptr<Inbox> inbox_;
 
   mutable std::mutex mutex_;
-  std::condition_variable changed_;
+  std::condition_variable_any changed_;
   std::unique_ptr<Model> model_;
   bool known_ = false;     ///< The policies are.
   bool active_ = false;    ///< There are policies; pods and namespaces are followed.

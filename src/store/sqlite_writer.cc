@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -168,6 +169,7 @@ void Writer::expire_lease(LeaseId lease) {
 }
 
 Result<int64_t> Writer::submit(RequestPtr request) {
+  if (is_cut_off()) return Status::unavailable(kCutOffMessage);
   bool first = false;
   {
     std::lock_guard lock(mutex_);

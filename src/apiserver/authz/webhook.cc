@@ -4,6 +4,7 @@
 #include "apiserver/authn/bearer.h"
 #include "apiserver/webhook/client.h"
 #include "apiserver/webhook/remote.h"
+#include "base/cut_off.h"
 #include "base/log.h"
 
 namespace trireme::apiserver::authz {
@@ -86,7 +87,7 @@ class WebhookAuthorizer final : public Authorizer {
     if (decision.ok()) return std::move(*decision);
     log::warning("The authorization webhook failed", {{"user", attributes.user.name}, {"error", decision.status()}});
     constexpr const char* kReason = "the authorization webhook failed";
-    return settings_.denies_on_failure ? Decision::deny(kReason) : Decision::no_opinion(kReason);
+    return settings_.denies_on_failure || is_cut_off() ? Decision::deny(kReason) : Decision::no_opinion(kReason);
   }
 
   UserRules rules_for(const authn::UserInfo&, std::string_view) override {

@@ -8,6 +8,7 @@
 
 #include "api/names.h"
 #include "apiserver/encryption/ciphers.h"
+#include "base/cut_off.h"
 #include "kms.grpc.pb.h"
 
 namespace trireme::apiserver::encryption {
@@ -85,6 +86,7 @@ class PluginKms final : public Kms {
     grpc::ClientContext context;
     context.set_deadline<std::chrono::system_clock::time_point>(std::chrono::system_clock::now() + timeout_);
     context.set_wait_for_ready(true);
+    const std::stop_callback cancel(cut_off(), [&] { context.TryCancel(); });
     Response response;
     const grpc::Status status = (*plugin_.*method)(&context, request, &response);
     if (!status.ok()) return failure(status.error_message());

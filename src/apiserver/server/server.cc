@@ -15,6 +15,7 @@
 #include "apiserver/server/impersonation.h"
 #include "apiserver/server/object_metrics.h"
 #include "apiserver/watch/watcher.h"
+#include "base/cut_off.h"
 #include "base/duration.h"
 #include "base/host_port.h"
 #include "base/log.h"
@@ -114,7 +115,7 @@ void Server::drain_watches(Duration period) {
       std::min<Duration>(std::chrono::milliseconds(5), period / std::max<int64_t>(std::ssize(watchers), 1));
   for (const auto& watcher : watchers) {
     watcher->close();
-    if (pause > Duration::zero()) options_.clock->sleep_for(pause, {});
+    if (pause > Duration::zero()) options_.clock->sleep_for(pause, cut_off());
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include "apiserver/webhook/client.h"
 #include "apiserver/webhook/waiting.h"
+#include "base/cut_off.h"
 #include "client/kubeconfig.h"
 
 namespace trireme::apiserver::webhook {
@@ -36,7 +37,7 @@ Result<net::Response> Remote::call(const api::Value& body, Clock* clock) const {
     response = client_.send(url_, json_request(headers_, body));
     const bool transient = response.ok() && (response->status == 429 || response->status >= 500);
     if (!transient || clock == nullptr || attempt == kAttempts) break;
-    clock->sleep_for(pause, {});
+    clock->sleep_for(pause, cut_off());
   }
   --*under_way_;
   return response;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -36,7 +37,7 @@ Feed::~Feed() {
 
 Result<std::shared_ptr<WatchHub>> Feed::hub(std::chrono::milliseconds patience) {
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, patience, [&] { return hub_ != nullptr || !failure_.ok(); });
+  changed_.wait_until(lock, cut_off(), deadline_in(patience), [&] { return hub_ != nullptr || !failure_.ok(); });
   if (hub_) return hub_;
   return failure_.ok() ? Status::unavailable("etcd has not answered yet") : failure_;
 }
@@ -55,7 +56,8 @@ Status Feed::answered(Revision revision, Mark before) {
     if (restored && stream_ != nullptr) stream_->cancel();
     if (stream_ == nullptr && !std::exchange(retry_now_, true)) changed_.notify_all();
   }
-  if (!restored || changed_.wait_for(lock, kLongestLag, [&] { return ended_epochs_ >= before.epoch; })) return {};
+  if (!restored || changed_.wait_for(lock, cut_off(), kLongestLag, [&] { return ended_epochs_ >= before.epoch; }))
+    return {};
   return Status::unavailable("etcd was restored to an earlier state, which this server has not read yet");
 }
 

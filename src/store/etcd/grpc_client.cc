@@ -8,6 +8,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "base/doubling.h"
 #include "base/log.h"
 #include "etcd.grpc.pb.h"
@@ -556,6 +557,7 @@ class GrpcClient final : public Client {
     request.set_password(options_.password);
     wire::AuthenticateResponse response;
     grpc::ClientContext context;
+    const std::stop_callback cancel(cut_off(), [&] { context.TryCancel(); });
     context.set_deadline(deadline_after(options_.timeout));
     TRY_ASSIGN(const std::shared_ptr<Link> link, member.link());
     const grpc::Status status = link->auth->Authenticate(&context, request, &response);
@@ -574,12 +576,14 @@ class GrpcClient final : public Client {
       const std::size_t index = (first + i) % members_.size();
       Member& member = *members_[index];
       for (bool authenticated = false;;) {
+        if (is_cut_off()) return Status::unavailable(kCutOffMessage);
         const auto link = member.link();
         if (!link.ok()) {
           last = link.status();
           break;
         }
         grpc::ClientContext context;
+        const std::stop_callback cancel(cut_off(), [&] { context.TryCancel(); });
         // Reading is safe to try elsewhere soon: a member that was cut off says nothing.
         const bool may_go_on = effect == Effect::kReads && i + 1 < members_.size();
         context.set_deadline(deadline_after(may_go_on ? std::min(kReadPatience, options_.timeout) : options_.timeout));
