@@ -82,6 +82,9 @@ class KubeletImpl final : public Kubelet {
   }
 
   ~KubeletImpl() override {
+    // The long waits end first, because each of the later steps may have to wait for the runtime.
+    manager_.request_stop();
+    probes_.stop();
     starter_ = {};
     shutdown_watcher_ = {};
     if (server_) server_->stop();
@@ -92,7 +95,6 @@ class KubeletImpl final : public Kubelet {
     static_pods_.reset();
     manager_.stop();
     housekeeper_.reset();
-    probes_.stop();
     statuses_.stop();
     pool_.shut_down();
     objects_.stop();  // its watches call the manager, which goes before it

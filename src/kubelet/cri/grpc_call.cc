@@ -5,6 +5,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/cut_off.h"
 #include "linux/file.h"
 
 namespace trireme::kubelet::cri {
@@ -54,7 +55,9 @@ Status status_of(const grpc::Status& status) {
 }
 
 Status call_within(Duration timeout, const std::function<grpc::Status(grpc::ClientContext*)>& call) {
+  if (is_cut_off()) return Status::timeout(kCutOffMessage);
   grpc::ClientContext context;
+  const std::stop_callback cancel(cut_off(), [&] { context.TryCancel(); });
   context.set_deadline<std::chrono::system_clock::time_point>(std::chrono::system_clock::now() + timeout);
   return status_of(call(&context));
 }

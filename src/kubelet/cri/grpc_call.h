@@ -24,7 +24,7 @@ std::shared_ptr<grpc::Channel> local_channel(const std::string& endpoint);
 /// NotFound, Timeout, ServiceUnavailable and MethodNotAllowed (unimplemented) as the peer said; else InternalError.
 Status status_of(const grpc::Status& status);
 
-/// Runs one call of a stub with a deadline.
+/// Runs one call of a stub with a deadline. The cut-off of the process cancels it.
 Status call_within(Duration timeout, const std::function<grpc::Status(grpc::ClientContext*)>& call);
 
 /// Serves `service` at the socket `path`, which only root can use, until the result is destroyed.

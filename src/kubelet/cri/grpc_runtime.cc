@@ -161,13 +161,16 @@ class GrpcRuntime final : public Runtime {
         .status();
   }
 
-  Status stop_container(const std::string& id, Seconds grace) override {
+  Status stop_container(const std::string& id, Seconds grace, std::stop_token stop) override {
     wire::StopContainerRequest request;
     request.set_container_id(id);
     request.set_timeout(grace.count());
-    return call<wire::StopContainerResponse>(
-               "stop_container", grace + kStopMargin,
-               [&](auto* context, auto* out) { return runtime_->StopContainer(context, request, out); })
+    return call<wire::StopContainerResponse>("stop_container", grace + kStopMargin,
+                                             [&](auto* context, auto* out) {
+                                               const std::stop_callback cancel(stop,
+                                                                               [context] { context->TryCancel(); });
+                                               return runtime_->StopContainer(context, request, out);
+                                             })
         .status();
   }
 

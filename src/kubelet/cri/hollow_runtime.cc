@@ -199,13 +199,25 @@ Status HollowRuntime::start_container(const std::string& id) {
   return {};
 }
 
-Status HollowRuntime::stop_container(const std::string& id, Seconds grace) {
+void HollowRuntime::ignore_sigterm() {
+  const std::lock_guard lock(mutex_);
+  ignores_sigterm_ = true;
+}
+
+Status HollowRuntime::stop_container(const std::string& id, Seconds grace, std::stop_token stop) {
   TRY(fault("stop_container"));
-  std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   auto entry = containers_.find(id);
   if (entry == containers_.end()) return no("container", id);
   calls_.push_back("stop:" + entry->second.status.name);
   last_grace_ = grace;
+  if (ignores_sigterm_) {
+    lock.unlock();
+    if (!clock_->sleep_for(grace, std::move(stop))) return Status::timeout("the call was cancelled");
+    lock.lock();
+    entry = containers_.find(id);
+    if (entry == containers_.end()) return {};
+  }
   if (entry->second.status.state == ContainerState::kRunning) end_locked(entry->second, 143);
   return {};
 }

@@ -39,6 +39,8 @@ class HollowRuntime final : public Runtime {
   ContainerConfig config_of(const std::string& container_id) const;
   /// Pulls get nowhere while this holds.
   void hold_pulls(bool hold);
+  /// Containers ignore SIGTERM from now on, so that stopping one takes its whole grace period.
+  void ignore_sigterm();
   void set_exec(std::function<ExecResult(const std::vector<std::string>&)> exec);
 
   Result<VersionInfo> version() override { return VersionInfo{"hollow", "1.0"}; }
@@ -56,7 +58,7 @@ class HollowRuntime final : public Runtime {
   Result<std::string> create_container(const std::string& sandbox_id, const ContainerConfig& config,
                                        const SandboxConfig& sandbox) override;
   Status start_container(const std::string& id) override;
-  Status stop_container(const std::string& id, Seconds grace) override;
+  Status stop_container(const std::string& id, Seconds grace, std::stop_token stop) override;
   Status update_container(const std::string& id, const Resources& resources) override;
   Status remove_container(const std::string& id) override;
   Result<ContainerStatus> container_status(const std::string& id) override;
@@ -102,6 +104,7 @@ class HollowRuntime final : public Runtime {
   std::function<ExecResult(const std::vector<std::string>&)> exec_;
   int last_id_ = 0;
   bool pulls_held_ = false;
+  bool ignores_sigterm_ = false;
   Seconds last_grace_{0};
 };
 

@@ -36,7 +36,8 @@ class Runtime {
                                                const SandboxConfig& sandbox) = 0;
   virtual Status start_container(const std::string& id) = 0;
   /// SIGTERM (or the image's stop signal), and SIGKILL after `grace`; returns when the container has exited.
-  virtual Status stop_container(const std::string& id, Seconds grace) = 0;
+  /// `stop` ends the wait, and the container is not killed then.
+  virtual Status stop_container(const std::string& id, Seconds grace, std::stop_token stop = {}) = 0;
   /// Changes the limits of a running container.
   virtual Status update_container(const std::string& id, const Resources& resources) = 0;
   virtual Status remove_container(const std::string& id) = 0;

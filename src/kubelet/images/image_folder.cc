@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "linux/file.h"
@@ -38,7 +39,8 @@ bool is_archive(std::string_view name) {
 /// Waits until the runtime is as it will soon be.
 void eventually(const std::function<bool()>& condition) {
   const auto deadline = std::chrono::steady_clock::now() + kRuntimePatience;
-  while (!condition() && std::chrono::steady_clock::now() < deadline) std::this_thread::sleep_for(kRuntimePoll);
+  while (!condition() && !is_cut_off() && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::sleep_for(kRuntimePoll);
 }
 
 std::set<std::string> words_of(const std::string& text) {

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "base/descriptor.h"
 #include "base/log.h"
 #include "linux/file.h"
@@ -39,6 +40,7 @@ void UnpackJournal::protect(const std::function<bool()>& unpack) {
   const std::string file = fmt::format("{}/{}", folder_, ++entries_);
   warn_of_unsafe_images(write_entry(file));
   if (unpack()) warn_of_unsafe_images(sync_images());
+  if (is_cut_off()) return;  // The images may not be synced, so the entry stays for the next start.
   warn_of_unsafe_images(remove_journal_entry(file));
 }
 
@@ -54,6 +56,7 @@ Status UnpackJournal::recover() {
         TRY(remove_images_except(entry));
       }
     }
+    if (is_cut_off()) return Status::unavailable(kCutOffMessage);
     warn_of_unsafe_images(remove_journal_entry(file));
   }
   return {};

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "api/types/nodev1.h"
+#include "base/cut_off.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "kubelet/cri/labels.h"
@@ -33,29 +34,30 @@ constexpr const char* kHookUserAgent = "kube-lifecycle/1.36";
 /// The servers that systemd-resolved asks: /etc/resolv.conf names only itself.
 constexpr const char* kResolvedServers = "/run/systemd/resolve/resolv.conf";
 
+/// A hook that sleeps has slept for `elapsed` already.
 HandlerOutcome run_hook(NodeServices& node, const api::corev1::LifecycleHandler& handler, const Container& container,
                         const std::string& container_id, const std::string& host, Seconds limit,
-                        std::stop_token stop = {}) {
+                        const std::stop_token& stop, Duration elapsed = {}) {
   if (handler.exec) return run_exec(*node.runtime, container_id, *handler.exec, limit, stop);
   if (handler.http_get) {
     Duration timeout = limit.count() > 0 ? std::min(limit, kHookHttpTimeout) : kHookHttpTimeout;
     api::corev1::HTTPGetAction request = *handler.http_get;
-    HandlerOutcome outcome = run_http_get(request, container, host, timeout, kHookUserAgent);
+    HandlerOutcome outcome = run_http_get(request, container, host, timeout, kHookUserAgent, stop);
     if (!outcome.success && !outcome.answered && request.scheme == "HTTPS" &&
         outcome.output.find("wrong version number") != std::string::npos) {
       // The server speaks plain HTTP. Upstream repeats the request then, without its credentials.
       request.scheme = "HTTP";
       std::erase_if(request.http_headers,
                     [](const auto& header) { return same_ignoring_case(header.name, "Authorization"); });
-      outcome = run_http_get(request, container, host, timeout, kHookUserAgent);
+      outcome = run_http_get(request, container, host, timeout, kHookUserAgent, stop);
     }
     outcome.success |= outcome.answered;  // Unlike a probe, a hook succeeds with any status.
     return outcome;
   }
   if (handler.sleep) {
-    Seconds duration(handler.sleep->seconds);
-    if (limit.count() > 0) duration = std::min(duration, limit);
-    node.clock->sleep_for(duration, stop);
+    Duration duration = Seconds(handler.sleep->seconds) - elapsed;
+    if (limit.count() > 0) duration = std::min<Duration>(duration, limit);
+    if (duration > Duration::zero()) node.clock->sleep_for(duration, stop);
     return {true, {}};
   }
   return {true, {}};
@@ -288,8 +290,8 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
                                         hook_detail(*container.lifecycle->post_start), container.name,
                                         pod.metadata.name, pod.metadata.namespace_, pod.metadata.uid, outcome.output);
       node.events->warning(reference, "FailedPostStartHook", "PostStartHook failed");
-      (void)kill_container(node, &pod, &container, *id, Seconds(pod.spec.termination_grace_period_seconds.value_or(30)),
-                           "FailedPostStartHook", request.pod_ips);
+      (void)kill_container(node, pod, &container, *id, Seconds(pod.spec.termination_grace_period_seconds.value_or(30)),
+                           "FailedPostStartHook", request.pod_ips, request.ending);
       return failure("PostStartHookError", message);
     }
   }
@@ -314,28 +316,40 @@ Status release_pod(NodeServices& node, const std::string& pod_uid) {
 }
 
 void run_pre_stop(NodeServices& node, const Pod& pod, const Container& container, const std::string& container_id,
-                  Seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
+                  const StopRecord& record, const std::string& message, const std::vector<std::string>& pod_ips,
+                  const std::stop_token& stop) {
+  if (stop.stop_requested()) return;
   node.events->normal(container_reference(pod, container), "Killing", message);
-  if (!container.lifecycle || !container.lifecycle->pre_stop) return;
-  const HandlerOutcome outcome = run_hook(node, *container.lifecycle->pre_stop, container, container_id,
-                                          address_of(node, pod, pod_ips), std::max(grace, Seconds(1)));
+  if (!container.lifecycle || !container.lifecycle->pre_stop || record.is_hook_finished()) return;
+  const HandlerOutcome outcome =
+      run_hook(node, *container.lifecycle->pre_stop, container, container_id, address_of(node, pod, pod_ips),
+               std::max(record.remaining(), Seconds(1)), stop, record.elapsed());
+  if (stop.stop_requested() || is_cut_off()) return;
+  record.finish_hook();
   if (!outcome.success)
     node.events->warning(container_reference(pod, container), "FailedPreStopHook", "PreStopHook failed");
 }
 
-Status kill_container(NodeServices& node, const Pod* pod, const Container* container, const std::string& container_id,
-                      Seconds grace, const std::string& message, const std::vector<std::string>& pod_ips) {
-  const Duration began = node.clock->monotonic();
-  if (pod != nullptr && container != nullptr)
-    run_pre_stop(node, *pod, *container, container_id, grace, message, pod_ips);
-  return stop_container(node, container_id,
-                        grace - std::chrono::duration_cast<Seconds>(node.clock->monotonic() - began));
+Status kill_container(NodeServices& node, const Pod& pod, const Container* container, const std::string& container_id,
+                      Seconds grace, const std::string& message, const std::vector<std::string>& pod_ips,
+                      const std::stop_token& stop) {
+  StopRecord record(node.options.root_dir, pod.metadata.uid, container_id, *node.clock);
+  record.begin(grace);
+  if (container != nullptr) {
+    run_pre_stop(node, pod, *container, container_id, record, message, pod_ips, stop);
+  } else {
+    record.finish_hook();
+  }
+  return stop_container(node, container_id, record.remaining(), stop);
 }
 
-Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace) {
-  Status status = node.runtime->stop_container(container_id, std::max(grace, kMinimumStopGrace));
+Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace, const std::stop_token& stop) {
+  // The container's hook may have been interrupted, and SIGTERM must not overtake it.
+  if (stop.stop_requested()) return Status::timeout("the stop of the container was cancelled");
+  Status status = node.runtime->stop_container(container_id, std::max(grace, kMinimumStopGrace), stop);
   if (status.ok() || status.is(Reason::kNotFound)) return {};
-  log::warning("Could not stop container", {{"container", container_id}, {"error", status}});
+  if (!stop.stop_requested())
+    log::warning("Could not stop container", {{"container", container_id}, {"error", status}});
   return status;
 }
 

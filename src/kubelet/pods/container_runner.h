@@ -7,6 +7,7 @@
 #include "api/types/corev1.h"
 #include "kubelet/pods/node_services.h"
 #include "kubelet/pods/status.h"
+#include "kubelet/pods/stop_record.h"
 
 /// Starts and stops single containers, with their hooks and events.
 namespace trireme::kubelet {
@@ -20,7 +21,7 @@ struct StartRequest {
   const PodVolumes& volumes;
   const ImageOutcome& image;
   std::vector<std::string> pod_ips;
-  std::stop_token ending;  ///< The pod is to end: so does its postStart hook, unless that is an HTTP request.
+  std::stop_token ending;  ///< The pod is to end: so does its postStart hook.
   const RuntimePod& runtime;
   cri::HandlerFeatures features;  ///< Of the pod's runtime.
   uint32_t round = 0;             ///< See RestartRound.
@@ -47,17 +48,18 @@ Result<std::string> runtime_handler(const NodeServices& node, const api::corev1:
 /// Creates and starts the container, and runs its postStart hook. Nothing on success.
 std::optional<StartFailure> start_container(NodeServices& node, const StartRequest& request);
 
-/// Runs the preStop hook, then asks the container to end within what remains of `grace`. Blocks until it has ended.
-/// `container` may be null when the spec is no longer known. After a failure the container may still run.
-Status kill_container(NodeServices& node, const api::corev1::Pod* pod, const api::corev1::Container* container,
+/// Runs the preStop hook, then asks the container to end within what remains of `grace`. Blocks until it has ended or
+/// `stop` is requested; a later call resumes the grace period. Without `container` there is no hook and no event. After
+/// a failure the container may still run.
+Status kill_container(NodeServices& node, const api::corev1::Pod& pod, const api::corev1::Container* container,
                       const std::string& container_id, Seconds grace, const std::string& message,
-                      const std::vector<std::string>& pod_ips);
+                      const std::vector<std::string>& pod_ips, const std::stop_token& stop);
 
 /// The two halves of `kill_container`, for a sidecar whose hook runs before its turn to be stopped.
 void run_pre_stop(NodeServices& node, const api::corev1::Pod& pod, const api::corev1::Container& container,
-                  const std::string& container_id, Seconds grace, const std::string& message,
-                  const std::vector<std::string>& pod_ips);
-Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace);
+                  const std::string& container_id, const StopRecord& record, const std::string& message,
+                  const std::vector<std::string>& pod_ips, const std::stop_token& stop);
+Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace, const std::stop_token& stop);
 
 /// What the pod's spec or its deletion grants its containers to end.
 Seconds grace_of(const api::corev1::Pod& pod);

@@ -58,19 +58,22 @@ void PodManager::take_over(client::Informer<Pod>& pods) {
   remove_leftovers();
 }
 
+void PodManager::request_stop() {
+  stopped_.request_stop();
+  for (const auto& worker : workers()) worker->stop();
+}
+
 void PodManager::stop() {
+  request_stop();
   watcher_.request_stop();
   checker_.request_stop();
   if (watcher_.joinable()) watcher_.join();
   if (checker_.joinable()) checker_.join();
-  std::lock_guard lock(mutex_);
-  stopping_ = true;
-  for (auto& [uid, worker] : workers_) worker->stop();
 }
 
 void PodManager::on_pod(const std::shared_ptr<const Pod>& before, const std::shared_ptr<const Pod>& after) {
   std::lock_guard lock(mutex_);
-  if (stopping_) return;
+  if (stopped_.stop_requested()) return;
   if (before && (!after || after->metadata.uid != before->metadata.uid)) {
     if (auto entry = workers_.find(before->metadata.uid); entry != workers_.end()) entry->second->removed();
   }
@@ -303,7 +306,7 @@ void PodManager::relist() {
   for (const std::string& uid : changed) wake(uid);
   for (const std::string& uid : present) {
     std::lock_guard lock(mutex_);
-    if (workers_.contains(uid) || stopping_ || !started_) continue;
+    if (workers_.contains(uid) || stopped_.stop_requested() || !started_) continue;
     if (!orphans_.insert(uid).second) continue;
     node_.pool.post([this, uid] { end_orphan(uid); });
   }
@@ -320,8 +323,8 @@ void PodManager::stop_orphan(const RuntimePod& runtime, const cri::ContainerStat
   auto hook =
       api::decode_json<api::corev1::LifecycleHandler>(labels::value(container.annotations, labels::kPreStopHandler));
   if (hook.ok()) spec.lifecycle.emplace().pre_stop = std::move(*hook);
-  (void)kill_container(node_, &pod, &spec, container.id, orphan_grace(container),
-                       "Stopping container " + container.name, runtime.ips());
+  (void)kill_container(node_, pod, &spec, container.id, orphan_grace(container), "Stopping container " + container.name,
+                       runtime.ips(), stopped_.get_token());
 }
 
 /// The API has no such pod: it was deleted while this node was not looking.
@@ -333,10 +336,11 @@ void PodManager::end_orphan(const std::string& uid) {
     for (const cri::ContainerStatus& container : runtime->containers) {
       group.post([this, &runtime, &container] {
         if (container.state == cri::ContainerState::kRunning) stop_orphan(*runtime, container);
-        (void)node_.runtime->remove_container(container.id);
+        if (!stopped_.stop_requested()) (void)node_.runtime->remove_container(container.id);
       });
     }
     group.wait();
+    if (stopped_.stop_requested()) return;  // The next kubelet resumes the grace period.
     std::vector<std::string> ids;
     for (const cri::ContainerStatus& container : runtime->containers) ids.push_back(container.id);
     for (const cri::SandboxStatus& sandbox : runtime->sandboxes) {

@@ -31,7 +31,10 @@ class PodManager {
   /// Removes the volumes, directories and groups of pods that neither the API nor the runtime has any more. Does
   /// nothing before `take_over`.
   void remove_leftovers();
-  /// Workers finish their present call; containers run on.
+  /// Ends the waits for hooks, pulls and grace periods, and starts nothing more. Containers keep running. Does not
+  /// block.
+  void request_stop();
+  /// Also waits for the threads that follow the runtime.
   void stop();
 
   void on_pod(const std::shared_ptr<const api::corev1::Pod>& before,
@@ -83,7 +86,7 @@ class PodManager {
   Pressure pressure_;
   std::optional<Duration> relisted_at_;
   bool started_ = false;
-  bool stopping_ = false;
+  std::stop_source stopped_;
   std::jthread watcher_;
   std::jthread checker_;
 };

@@ -126,12 +126,8 @@ void PodWorker::update(std::shared_ptr<const Pod> pod) {
     volumes_stale_ = true;
     deleted = pod_->metadata.deletion_timestamp.has_value();
     if (terminating_ && pod_->metadata.deletion_grace_period_seconds && grace_of(*pod_) < grace_) {
-      // Somebody is in a hurry: the containers that are being waited for get the shorter time.
       grace_ = grace_of(*pod_);
-      for (const std::string& id : being_stopped_) {
-        node_.pool.post(
-            [self = shared_from_this(), id, grace = grace_] { (void)stop_container(self->node_, id, grace); });
-      }
+      shorten_grace_locked();
     }
   }
   if (deleted) ending_.request_stop();
@@ -215,9 +211,9 @@ void PodWorker::restore_readiness_locked() {
 }
 
 void PodWorker::stop() {
+  stopped_.request_stop();
   {
     std::lock_guard lock(mutex_);
-    stopping_ = true;
     timer_.reset();
   }
   ending_.request_stop();
@@ -225,7 +221,7 @@ void PodWorker::stop() {
 
 void PodWorker::wake() {
   std::lock_guard lock(mutex_);
-  if (stopping_) return;
+  if (stopped_.stop_requested()) return;
   if (scheduled_) {
     again_ = true;
     if (drain_) node_.pool.post([self = shared_from_this()] { self->report_drain(); });
@@ -238,7 +234,7 @@ void PodWorker::wake() {
 void PodWorker::wake_after(Duration delay) {
   std::lock_guard lock(mutex_);
   Duration due = node_.clock->monotonic() + delay;
-  if (stopping_ || (timer_due_ && *timer_due_ <= due && *timer_due_ > node_.clock->monotonic())) return;
+  if (stopped_.stop_requested() || (timer_due_ && *timer_due_ <= due && *timer_due_ > node_.clock->monotonic())) return;
   timer_due_ = due;
   // The callback must not take this worker's lock: the timer's end waits for it.
   timer_ = node_.clock->call_after(delay, [weak = weak_from_this(), &pool = node_.pool] {
@@ -254,7 +250,7 @@ void PodWorker::retry_soon() {
 
 bool PodWorker::interrupted() const {
   std::lock_guard lock(mutex_);
-  return stopping_ || removed_ || failure_ || pod_->metadata.deletion_timestamp.has_value();
+  return stopped_.stop_requested() || removed_ || failure_ || pod_->metadata.deletion_timestamp.has_value();
 }
 
 void PodWorker::run() {
@@ -263,7 +259,7 @@ void PodWorker::run() {
     bool removed, failed, discards;
     {
       std::lock_guard lock(mutex_);
-      if (stopping_) return;
+      if (stopped_.stop_requested()) return;
       again_ = false;
       pod = allocated_;
       removed = removed_;
@@ -280,7 +276,7 @@ void PodWorker::run() {
     if (stage_ == Stage::kStopped && deleted) clean_up(pod, !removed);
     if (stage_ == Stage::kStopped && discards && !deleted) (void)remove_containers(*pod);
     std::lock_guard lock(mutex_);
-    if (again_ && stage_ != Stage::kGone && !stopping_) continue;
+    if (again_ && stage_ != Stage::kGone && !stopped_.stop_requested()) continue;
     scheduled_ = false;
     return;
   }
@@ -443,7 +439,7 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
     return;
   }
   PodActions actions = compute_actions(*pod, *runtime, node_.probe_results);
-  if (actions.finished) {
+  if (actions.finished || !resume_stops(*runtime, actions)) {
     terminate(pod);
     return;
   }
@@ -463,7 +459,8 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
   if (!kill_some(*pod, actions.kill, *runtime).ok()) return retry_soon();
   if (actions.stop_sandboxes) {
     node_.events->normal(*pod, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
-    if (!stop_all(*pod, *runtime, grace_of(*pod), "Stopping container {}").ok()) return retry_soon();
+    if (!stop_all(*pod, *runtime, grace_of(*pod), "Stopping container {}", stopped_.get_token()).ok())
+      return retry_soon();
     acted = true;
   }
   if (interrupted()) return;

@@ -52,7 +52,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void set_mirror(std::shared_ptr<const api::corev1::Pod> mirror);
   /// Corrects the Ready condition in the API, if the node controller has changed it.
   void restore_readiness();
-  /// No further runs; one that is under way returns as soon as it can.
+  /// No further runs; one that is under way stops waiting for hooks and containers, which keep running.
   void stop();
   /// After `stop`: stops the containers and the sandbox without reporting it. Blocks, unlike the other calls.
   void stop_containers(Seconds longest_grace);
@@ -130,7 +130,15 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::string restart_key(const api::corev1::Container& container) const;
   bool in_backoff(const api::corev1::Pod& pod, const api::corev1::Container& container, const RuntimePod& runtime);
   Status kill_some(const api::corev1::Pod& pod, const std::vector<PodActions::Kill>& kills, const RuntimePod& runtime);
-  Status stop_all(const api::corev1::Pod& pod, const RuntimePod& runtime, Seconds grace, const std::string& message);
+  Status stop_all(const api::corev1::Pod& pod, const RuntimePod& runtime, Seconds grace, const std::string& message,
+                  const std::stop_token& stop);
+  /// Gives the containers that are being stopped `grace_` from now on.
+  void shorten_grace_locked();
+  StopRecord stop_record(const std::string& container_id) const;
+  /// Adds to `actions` the containers whose stop was interrupted. False if it was the whole pod's, which is failed
+  /// again.
+  bool resume_stops(const RuntimePod& runtime, PodActions& actions);
+
   void forget_containers(const std::vector<std::string>& ids);
   void collect_dead(const api::corev1::Pod& pod, const RuntimePod& runtime);
   bool interrupted() const;
@@ -149,11 +157,11 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   bool scheduled_ = false;  ///< A run is queued or under way.
   bool again_ = false;      ///< Something happened during it.
   bool volumes_stale_ = true;
-  bool stopping_ = false;
   bool terminating_ = false;
-  bool discards_ = false;                ///< The containers are to be removed although the pod stays in the API.
-  Seconds grace_{0};                     ///< Of the termination under way.
-  std::set<std::string> being_stopped_;  ///< Containers that the termination waits for.
+  bool discards_ = false;  ///< The containers are to be removed although the pod stays in the API.
+  Seconds grace_{0};       ///< Of the termination under way.
+  /// The containers that the termination waits for, each with the source that ends its preStop hook.
+  std::map<std::string, std::stop_source> being_stopped_;
   std::map<std::string, int> pending_exits_;
   std::shared_ptr<const Drain> drain_;
   std::optional<PodFailure> failure_;
@@ -164,8 +172,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::unique_ptr<Clock::Timer> timer_;
   std::optional<Duration> timer_due_;
 
-  /// Deleted, removed, failed or left alone: ends pulls and postStart hooks (but HTTP ones).
+  /// Deleted, removed, failed or left alone: ends pulls and postStart hooks.
   std::stop_source ending_;
+  std::stop_source stopped_;  ///< Requested by `stop`.
 
   std::mutex drain_reports_;  ///< One at a time, the last with the last verdict. Taken before `mutex_`.
 

@@ -11,6 +11,7 @@
 #include "kubelet/spec/resources.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "net/either_stop.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -22,6 +23,36 @@ Status first_failure(const std::vector<Status>& results) {
 
 }  // namespace
 
+StopRecord PodWorker::stop_record(const std::string& container_id) const {
+  return {node_.options.root_dir, uid_, container_id, *node_.clock};
+}
+
+bool PodWorker::resume_stops(const RuntimePod& runtime, PodActions& actions) {
+  for (const cri::ContainerStatus& container : runtime.containers) {
+    if (container.state != cri::ContainerState::kRunning) continue;
+    const StopRecord record = stop_record(container.id);
+    if (record.failure()) {
+      fail(*record.failure());
+      return false;
+    }
+    const bool is_planned =
+        actions.stop_sandboxes || std::ranges::count(actions.kill, container.id, &PodActions::Kill::container_id) > 0;
+    if (record.has_begun() && !is_planned)
+      actions.kill.push_back(
+          {container.id, container.name, "Stopping container " + container.name, record.remaining().count()});
+  }
+  return true;
+}
+
+void PodWorker::shorten_grace_locked() {
+  for (const auto& entry : being_stopped_) {
+    node_.pool.post([self = shared_from_this(), id = entry.first, hook = entry.second, grace = grace_]() mutable {
+      if (StopRecord record = self->stop_record(id); record.has_begun()) record.begin(grace);
+      if (stop_container(self->node_, id, grace, self->stopped_.get_token()).ok()) hook.request_stop();
+    });
+  }
+}
+
 Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>& kills, const RuntimePod& runtime) {
   std::vector<Status> results(kills.size());
   TaskGroup group(node_.pool);
@@ -31,8 +62,8 @@ Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>&
       const Seconds grace = kill.grace ? Seconds(*kill.grace) : grace_of(pod);
       const Container* container = api::find_container(pod, kill.name);
       if (kill.without_hook) node_.events->normal(container_reference(pod, *container), "Killing", kill.message);
-      results[i] = kill_container(node_, &pod, kill.without_hook ? nullptr : container, kill.container_id, grace,
-                                  kill.message, runtime.ips());
+      results[i] = kill_container(node_, pod, kill.without_hook ? nullptr : container, kill.container_id, grace,
+                                  kill.message, runtime.ips(), stopped_.get_token());
     });
   }
   group.wait();
@@ -41,10 +72,13 @@ Status PodWorker::kill_some(const Pod& pod, const std::vector<PodActions::Kill>&
 
 /// Begins all preStop hooks at once. Stops the containers side by side, then the sidecars, the last one first, then the
 /// sandboxes. The grace period is for all of them together.
-Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds grace, const std::string& message) {
+Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds grace, const std::string& message,
+                           const std::stop_token& stop) {
+  std::optional<PodFailure> failure;
   {
     std::lock_guard lock(mutex_);
     grace_ = grace;
+    failure = failure_;
   }
   auto running = [](const cri::ContainerStatus& container) {
     return container.state == cri::ContainerState::kRunning || container.state == cri::ContainerState::kUnknown;
@@ -58,28 +92,33 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
   };
   const Duration began = node_.clock->monotonic();
   std::vector<Status> results(runtime.containers.size());
-  std::map<std::string, TaskGroup> hooks;  // By container id.
+  std::map<std::string, StopRecord> records;  // By container id, as `sidecar_hooks`.
   for (const cri::ContainerStatus& container : runtime.containers) {
-    if (!running(container)) continue;
-    hooks.try_emplace(container.id, node_.pool).first->second.post([&] {
-      {
-        const std::lock_guard lock(mutex_);
-        being_stopped_.insert(container.id);
-      }
-      const auto spec = find_any_container(pod, container.name);
-      if (spec)
-        run_pre_stop(node_, pod, *spec, container.id, grace, fmt::format(fmt::runtime(message), container.name),
-                     runtime.ips());
-    });
+    if (running(container))
+      records.emplace(container.id, stop_record(container.id)).first->second.begin(grace, failure);
   }
-  const auto stop = [&](const std::string& id) {
-    hooks.at(id).wait();
+  const auto run_hook = [&](const cri::ContainerStatus& container) {
+    std::unique_lock lock(mutex_);
+    const net::EitherStop hook_ends(stop, being_stopped_[container.id].get_token());
+    lock.unlock();
+    if (const auto spec = find_any_container(pod, container.name)) {
+      run_pre_stop(node_, pod, *spec, container.id, records.at(container.id),
+                   fmt::format(fmt::runtime(message), container.name), runtime.ips(), hook_ends.token());
+    }
+  };
+  std::map<std::string, TaskGroup> sidecar_hooks;
+  for (const cri::ContainerStatus& container : runtime.containers) {
+    if (running(container) && turn_of(container.name) > 0)
+      sidecar_hooks.try_emplace(container.id, node_.pool).first->second.post([&] { run_hook(container); });
+  }
+  const auto end = [&](const cri::ContainerStatus& container) {
+    sidecar_hooks.contains(container.id) ? sidecar_hooks.at(container.id).wait() : run_hook(container);
     std::unique_lock lock(mutex_);
     const Seconds left = grace_ - std::chrono::duration_cast<Seconds>(node_.clock->monotonic() - began);
     lock.unlock();
-    Status status = stop_container(node_, id, left);
+    Status status = stop_container(node_, container.id, std::min(left, records.at(container.id).remaining()), stop);
     lock.lock();
-    being_stopped_.erase(id);
+    being_stopped_.erase(container.id);
     return status;
   };
   for (size_t turn = 0; turn <= inits.size(); ++turn) {
@@ -87,9 +126,11 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
     for (size_t i = 0; i < runtime.containers.size(); ++i) {
       const cri::ContainerStatus& container = runtime.containers[i];
       if (!running(container) || turn_of(container.name) != turn) continue;
-      group.post([&, i] { results[i] = stop(runtime.containers[i].id); });
+      group.post([&, i] { results[i] = end(runtime.containers[i]); });
     }
   }
+  // Stopping a sandbox would kill the containers whose grace period is not over.
+  if (stop.stop_requested()) return Status::timeout("the stop of the pod was cancelled");
   for (const cri::SandboxStatus& sandbox : runtime.sandboxes) {
     Status status = node_.runtime->stop_sandbox(sandbox.id);
     if (!status.ok() && !status.is(Reason::kNotFound)) {
@@ -105,12 +146,13 @@ void PodWorker::stop_containers(Seconds longest_grace) {
   const auto runtime = node_.observer.observe(uid_);
   if (!runtime.ok() || has_ended()) return;
   (void)stop_all(*current, *runtime, std::min(grace_of(*current), longest_grace),
-                 "Stopping container {} for a shutdown");
+                 "Stopping container {} for a shutdown", {});
 }
 
 void PodWorker::forget_containers(const std::vector<std::string>& ids) {
   for (const std::string& id : ids) {
     termination_messages_.erase(id);
+    stop_record(id).remove();
     node_.probe_results.erase(id, ProbeKind::kStartup);  // This result outlives its probe.
   }
   node_.observer.forget(ids);
@@ -163,7 +205,7 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
     }
   }
   report_drain();
-  const Status stopped = stop_all(*pod, *runtime, grace, "Stopping container {}");
+  const Status stopped = stop_all(*pod, *runtime, grace, "Stopping container {}", stopped_.get_token());
   {
     std::lock_guard lock(mutex_);
     drain_.reset();

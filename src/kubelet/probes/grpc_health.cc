@@ -7,7 +7,8 @@
 
 namespace trireme::kubelet {
 
-HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string& default_host, Duration timeout) {
+HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string& default_host, Duration timeout,
+                        const std::stop_token& stop) {
   namespace health = ::grpc::health::v1;
   std::string target = default_host.find(':') == std::string::npos
                            ? fmt::format("ipv4:{}:{}", default_host, action.port)
@@ -20,6 +21,7 @@ HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string
   auto channel = grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
   auto stub = health::Health::NewStub(channel);
   grpc::ClientContext context;
+  const std::stop_callback cancel(stop, [&] { context.TryCancel(); });
   context.set_deadline<std::chrono::system_clock::time_point>(std::chrono::system_clock::now() + timeout);
   health::HealthCheckRequest request;
   request.set_service(action.service.value_or(""));

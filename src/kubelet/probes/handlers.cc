@@ -15,6 +15,7 @@
 
 #include "base/descriptor.h"
 #include "base/host_port.h"
+#include "base/wakeup.h"
 #include "net/transport.h"
 #include "net/web_client.h"
 
@@ -31,18 +32,20 @@ std::string clipped(std::string text) {
 bool valid_port(int port) { return port > 0 && port < 65536; }
 
 /// Connects without blocking beyond `timeout`; returns 0 or an errno.
-int connect_within(const addrinfo& address, Duration timeout) {
+int connect_within(const addrinfo& address, Duration timeout, const std::stop_token& stop) {
   const Descriptor fd(::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return errno;
   int error = 0;
   if (::connect(fd.get(), address.ai_addr, address.ai_addrlen) != 0) {
     error = errno;
     if (error == EINPROGRESS) {
-      pollfd waiting{fd.get(), POLLOUT, 0};
+      const Wakeup stopped;
+      const std::stop_callback wake(stop, [&] { stopped.notify(); });
+      pollfd waiting[] = {{fd.get(), POLLOUT, 0}, {stopped.fd(), POLLIN, 0}};
       auto milliseconds = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
-      int ready = ::poll(&waiting, 1, static_cast<int>(milliseconds));
+      int ready = ::poll(waiting, 2, static_cast<int>(milliseconds));
       socklen_t size = sizeof(error);
-      if (ready == 0) {
+      if (ready == 0 || stop.stop_requested()) {
         error = ETIMEDOUT;
       } else {
         ::getsockopt(fd.get(), SOL_SOCKET, SO_ERROR, &error, &size);
@@ -61,7 +64,8 @@ struct HttpAnswer {
   std::string body;
 };
 
-Result<HttpAnswer> http_get(const net::Url& url, const net::Headers& headers, Duration timeout) {
+Result<HttpAnswer> http_get(const net::Url& url, const net::Headers& headers, Duration timeout,
+                            const std::stop_token& stop) {
   if (timeout <= Duration::zero()) return Status::timeout("context deadline exceeded");
   net::HttpTransportOptions options;
   options.base_url = url.origin();
@@ -74,10 +78,10 @@ Result<HttpAnswer> http_get(const net::Url& url, const net::Headers& headers, Du
   net::Request request;
   request.target = url.target();
   request.headers = headers;
-  TRY_ASSIGN(const auto stream, transport->open(request));
+  TRY_ASSIGN(const auto stream, transport->open(request, stop));
   HttpAnswer answer{stream->status(), std::string(stream->headers().get("Location")), {}};
   while (answer.body.size() < kMaxOutput) {
-    auto chunk = stream->read({}, timeout);
+    auto chunk = stream->read(stop, timeout);
     if (!chunk.ok() || chunk->empty()) break;
     answer.body += *chunk;
   }
@@ -111,7 +115,8 @@ HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, 
 }
 
 HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api::corev1::Container& container,
-                            const std::string& default_host, Duration timeout, const char* user_agent) {
+                            const std::string& default_host, Duration timeout, const char* user_agent,
+                            const std::stop_token& stop) {
   int port = resolve_port(action.port, container);
   if (!valid_port(port)) return {false, "invalid port number: " + action.port.to_string()};
   const std::string host = action.host.empty() ? default_host : action.host;
@@ -130,7 +135,7 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
   if (!headers.has("Connection")) headers.add("Connection", "close");
   const auto end = std::chrono::steady_clock::now() + timeout;
   for (int requests = 1;; ++requests) {
-    auto answer = http_get(url, headers, end - std::chrono::steady_clock::now());
+    auto answer = http_get(url, headers, end - std::chrono::steady_clock::now(), stop);
     if (!answer.ok()) return {false, fmt::format("Get \"{}\": {}", url.to_string(), answer.status().message())};
     if (answer->status < 200 || answer->status >= 400) {
       return {.output = fmt::format("HTTP probe failed with statuscode: {}", answer->status), .answered = true};
@@ -151,7 +156,7 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
 }
 
 HandlerOutcome run_tcp_socket(const api::corev1::TCPSocketAction& action, const api::corev1::Container& container,
-                              const std::string& default_host, Duration timeout) {
+                              const std::string& default_host, Duration timeout, const std::stop_token& stop) {
   int port = resolve_port(action.port, container);
   if (!valid_port(port)) return {false, "invalid port number: " + action.port.to_string()};
   std::string host = action.host.empty() ? default_host : action.host;
@@ -161,7 +166,7 @@ HandlerOutcome run_tcp_socket(const api::corev1::TCPSocketAction& action, const 
   if (int error = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &addresses); error != 0) {
     return {false, fmt::format("dial tcp: lookup {}: {}", host, ::gai_strerror(error))};
   }
-  int error = connect_within(*addresses, timeout);
+  int error = connect_within(*addresses, timeout, stop);
   ::freeaddrinfo(addresses);
   if (error == 0) return {true, {}};
   return {false, fmt::format("dial tcp {}: {}", host_port(host, port),

@@ -7,6 +7,7 @@
 #include "kubelet/cri/runtime.h"
 
 /// Carries out what probes and lifecycle hooks ask for: a command, an HTTP request, a TCP connection, a gRPC check.
+/// A request of `stop` ends each of them early, with a failure.
 namespace trireme::kubelet {
 
 struct HandlerOutcome {
@@ -23,11 +24,13 @@ HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, 
 /// with a warning. `default_host` serves where the action names no host (the pod's address). Certificates are not
 /// verified: a probe asks whether something answers, not who.
 HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api::corev1::Container& container,
-                            const std::string& default_host, Duration timeout, const char* user_agent);
+                            const std::string& default_host, Duration timeout, const char* user_agent,
+                            const std::stop_token& stop = {});
 HandlerOutcome run_tcp_socket(const api::corev1::TCPSocketAction& action, const api::corev1::Container& container,
-                              const std::string& default_host, Duration timeout);
+                              const std::string& default_host, Duration timeout, const std::stop_token& stop = {});
 /// grpc.health.v1.Health/Check.
-HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string& default_host, Duration timeout);
+HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string& default_host, Duration timeout,
+                        const std::stop_token& stop = {});
 
 /// A probe's port: its number, or the container port of that name. 0 when there is none.
 int resolve_port(const api::IntOrString& port, const api::corev1::Container& container);

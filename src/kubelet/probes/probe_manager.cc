@@ -69,6 +69,7 @@ void ProbeManager::drop(const Key& key) {
   auto entry = probes_.find(key);
   if (entry == probes_.end()) return;
   results_.erase(entry->second.container_id, key.kind);
+  entry->second.dropped.request_stop();
   probes_.erase(entry);
 }
 
@@ -137,6 +138,7 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
   const Container* container;
   const api::corev1::Probe* spec;
   std::string id, host;
+  std::stop_token stop;
   {
     std::lock_guard lock(mutex_);
     auto entry = probes_.find(key);
@@ -146,19 +148,20 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
     spec = entry->second.spec;
     id = entry->second.container_id;
     host = entry->second.host;
+    stop = entry->second.dropped.get_token();
   }
   const auto& handler = spec->probe_handler;
   Seconds timeout = at_least_one(spec->timeout_seconds);
   const Duration began = clock_->monotonic();
   HandlerOutcome outcome{false, "the probe has no handler"};
   if (handler.exec) {
-    outcome = run_exec(*runtime_, id, *handler.exec, timeout);
+    outcome = run_exec(*runtime_, id, *handler.exec, timeout, stop);
   } else if (handler.http_get) {
-    outcome = run_http_get(*handler.http_get, *container, host, timeout, kUserAgent);
+    outcome = run_http_get(*handler.http_get, *container, host, timeout, kUserAgent, stop);
   } else if (handler.tcp_socket) {
-    outcome = run_tcp_socket(*handler.tcp_socket, *container, host, timeout);
+    outcome = run_tcp_socket(*handler.tcp_socket, *container, host, timeout, stop);
   } else if (handler.grpc) {
-    outcome = run_grpc(*handler.grpc, host, timeout);
+    outcome = run_grpc(*handler.grpc, host, timeout, stop);
   }
   conclude(key, generation, outcome, clock_->monotonic() - began);
 }
@@ -221,6 +224,7 @@ void ProbeManager::remove_pod(const std::string& pod_uid) {
   auto entry = probes_.lower_bound(Key{pod_uid, "", ProbeKind::kLiveness});
   while (entry != probes_.end() && entry->first.pod_uid == pod_uid) {
     results_.erase(entry->second.container_id, entry->first.kind);
+    entry->second.dropped.request_stop();
     entry = probes_.erase(entry);
   }
   std::erase_if(tallies_, [&](const auto& tally) { return tally.first.pod_uid == pod_uid; });
@@ -249,6 +253,7 @@ std::string ProbeManager::metrics_text() {
 void ProbeManager::stop() {
   std::lock_guard lock(mutex_);
   stopped_ = true;
+  for (auto& [key, probe] : probes_) probe.dropped.request_stop();
   probes_.clear();
 }
 

@@ -31,6 +31,7 @@ class ProbeManager {
   /// For a pod that ends: only its readiness is still probed, so that it can serve while it drains.
   void stop_liveness_and_startup(const std::string& pod_uid);
   void remove_pod(const std::string& pod_uid);
+  /// Also ends the probes that are under way, without a verdict.
   void stop();
   /// The body of /metrics/probes.
   std::string metrics_text();
@@ -53,6 +54,7 @@ class ProbeManager {
     bool decided = false;  ///< Failed for good: the container is to be replaced.
     uint64_t generation = 0;
     std::unique_ptr<Clock::Timer> timer;
+    std::stop_source dropped;  ///< Ends the call that is under way.
   };
 
   struct Tally {
