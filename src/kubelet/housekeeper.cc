@@ -52,7 +52,8 @@ void Housekeeper::run(const std::stop_token& stop) {
         csi_drivers_.refresh_limits(node_.clock->monotonic());
       });
     }
-    if (++round % kRoundsPerLeftoverCheck == 0) pods_.remove_leftovers();
+    if (++round % kRoundsPerLeftoverCheck == 0 && leftover_removals_.waiting() == 0)
+      leftover_removals_.post([this] { pods_.remove_leftovers(); });
     if (round % kRoundsPerImageCollection == 0) images_.collect(clock.now());
     next_round = clock.monotonic() + kRound;
   }

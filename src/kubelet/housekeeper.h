@@ -29,6 +29,7 @@ class Housekeeper {
   CsiVolumes& csi_volumes_;
   CsiDriverRegistry& csi_drivers_;
   TaskChain driver_calls_{node_.pool};  ///< A driver may take minutes to answer, and eviction must not wait for it.
+  TaskChain leftover_removals_{node_.pool};  ///< A removal may wait for a driver or a hung mount.
   ImageCollector images_;
   EvictionManager evictions_;
   uint64_t burstable_shares_ = 0;

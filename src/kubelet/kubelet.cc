@@ -31,7 +31,7 @@
 namespace trireme::kubelet {
 namespace {
 
-constexpr size_t kPoolThreads = 256;
+constexpr size_t kBoundedPoolThreads = 256;
 constexpr std::chrono::seconds kStartRetry{1};
 constexpr std::chrono::milliseconds kQuickStartRetry{100};
 constexpr int kQuickStartAttempts = 20;  // A runtime that is started together with the kubelet needs a moment.
@@ -72,6 +72,7 @@ class KubeletImpl final : public Kubelet {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
+    node_.cleanup_pool = &cleanup_pool_;
     metrics_->more = dependencies.more_metrics;
     node_.metrics = metrics_;
     node_.allocator = &allocator_;
@@ -96,7 +97,9 @@ class KubeletImpl final : public Kubelet {
     manager_.stop();
     housekeeper_.reset();
     statuses_.stop();
+    cleanup_pool_.shut_down();
     pool_.shut_down();
+    status_pool_.shut_down();
     objects_.stop();  // its watches call the manager, which goes before it
   }
 
@@ -320,7 +323,12 @@ class KubeletImpl final : public Kubelet {
   const std::vector<std::string> addresses_ = node_addresses(options_.node_ip);
   client::EventBroadcaster broadcaster_{client_, clock_};
   client::EventRecorder events_ = broadcaster_.recorder("kubelet", options_.node_name);
-  TaskPool pool_{kPoolThreads, "node-tasks"};
+  /// A task here may wait for hours, so none may queue behind another. The admitted pods bound their number: a few for
+  /// each pod and each running container.
+  TaskPool pool_{TaskPool::kUnlimited, "node-tasks"};
+  /// These two also serve rejected and finished pods, of which a node can have any number.
+  TaskPool cleanup_pool_{kBoundedPoolThreads, "node-cleanup"};
+  TaskPool status_pool_{kBoundedPoolThreads, "pod-status"};
   client::InformerFactory factory_;
   NodeAgent node_agent_{options_, options_.node_name,         machine_, addresses_, client_, runtime_, clock_,
                         &events_, [this] { return report(); }};
@@ -357,7 +365,7 @@ class KubeletImpl final : public Kubelet {
   ProbeResults probe_results_;
   ProbeManager probes_{runtime_, clock_,         pool_,
                        &events_, probe_results_, [this](const std::string& uid) { manager_.wake(uid); }};
-  StatusManager statuses_{client_, clock_, pool_};
+  StatusManager statuses_{client_, clock_, status_pool_};
   Backoff restarts_{clock_, std::min<Duration>(std::chrono::seconds(10), options_.max_container_restart_period),
                     options_.max_container_restart_period};
   NodeServices node_{options_, clock_,   runtime_,       pool_,   &events_,  nullptr,   observer_,    images_,

@@ -41,6 +41,9 @@ endfunction()
 add_soak(node_soak robustness --pods 20 --no-kills)
 add_soak(node_soak_long long-soaks --pods 200 --no-kills)
 add_soak(node_soak_with_kills long-soaks --pods 100)
+add_test(NAME robustness.draining COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with_nodes.py" --trireme $<TARGET_FILE:trireme>
+  --images "${CMAKE_SOURCE_DIR}/build/images" "${CMAKE_SOURCE_DIR}/test/scripts/run_script.py" "${CMAKE_CURRENT_SOURCE_DIR}/draining.test")
+set_tests_properties(robustness.draining PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1500 RUN_SERIAL ON LABELS long-soaks)
 
 foreach(store embedded own-etcd external-etcd)
   add_test(NAME robustness.interrupted_commands.${store}

@@ -19,13 +19,9 @@
 #include "device_plugin.grpc.pb.h"
 #include "dra.pb.h"
 #include "kubelet/cri/grpc_call.h"
-#include "kubelet/cri/hollow_runtime.h"
-#include "kubelet/kubelet.h"
 #include "pod_resources.grpc.pb.h"
 #include "registration.grpc.pb.h"
-#include "support/eventually.h"
-#include "support/in_process_api.h"
-#include "support/temp_folder.h"
+#include "support/hollow_kubelet.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -44,6 +40,11 @@ class ScriptedPlugin {
   void refuse(const std::string& method, grpc::StatusCode code) {
     const std::lock_guard lock(mutex_);
     refusals_[method] = code;
+  }
+  /// Later calls of `method` get no answer.
+  void hang(const std::string& method) {
+    const std::lock_guard lock(mutex_);
+    hanging_ = method;
   }
   void introduce(const std::string& type, const std::string& name, const std::string& version) {
     pluginregistration::PluginInfo info;
@@ -80,6 +81,8 @@ class ScriptedPlugin {
    public:
     Call(ScriptedPlugin& plugin, const std::string& method)
         : plugin_(plugin), method_(method.substr(method.rfind('/') + 1)) {
+      const std::lock_guard lock(plugin_.mutex_);
+      hangs_ = method_ == plugin_.hanging_;
       StartRead(&buffer_);
     }
     void OnReadDone(bool /*ok*/) override {
@@ -90,13 +93,14 @@ class ScriptedPlugin {
       const grpc::Slice response(plugin_.answers_[method_]);
       const grpc::StatusCode code = plugin_.refusals_[method_];
       lock.unlock();
+      if (hangs_) return;
       if (code != grpc::StatusCode::OK) return Finish(grpc::Status(code, "refused by the test"));
       buffer_ = grpc::ByteBuffer(&response, 1);
       StartWrite(&buffer_);
       if (method_ != "ListAndWatch") finish();
     }
     void OnCancel() override {
-      if (method_ == "ListAndWatch") finish();
+      if (hangs_ || method_ == "ListAndWatch") finish();
     }
     void OnDone() override { delete this; }
 
@@ -106,6 +110,7 @@ class ScriptedPlugin {
     ScriptedPlugin& plugin_;
     const std::string method_;
     grpc::ByteBuffer buffer_;
+    bool hangs_ = false;
   };
   struct Service final : grpc::CallbackGenericService {
     explicit Service(ScriptedPlugin& owner) : plugin(owner) {}
@@ -120,74 +125,14 @@ class ScriptedPlugin {
   std::map<std::string, std::string> answers_;
   std::map<std::string, grpc::StatusCode> refusals_;
   std::map<std::string, std::vector<std::string>> requests_;
+  std::string hanging_;
   std::optional<Service> service_;
   std::unique_ptr<grpc::Server> server_;
 };
 
-/// A whole kubelet on a hollow runtime, with the real API server and without controllers.
-class PluginsTest : public testing::Test {
+class PluginsTest : public HollowKubeletTest {
  protected:
-  using Node = api::corev1::Node;
-  using Pod = api::corev1::Pod;
-
-  PluginsTest() {
-    options_.node_name = "n1";
-    options_.root_dir = root_.path();
-    options_.pod_logs_dir = root_.path() + "/logs";
-    options_.container_logs_dir = "";
-    options_.node_ip = {"192.0.2.1"};
-    options_.cgroups_per_qos = options_.enable_server = false;
-    options_.eviction_hard = {};
-    runtime_->add_image("docker.io/library/app:1");
-    restart();
-  }
-  ~PluginsTest() override {
-    kubelet_.reset();
-    server_->begin_shutdown();
-  }
-
-  void restart() {
-    kubelet_.reset();
-    (void)linux::remove_tree(root_.path() + "/pod-resources");
-    kubelet_ = Kubelet::start(options_, {test::connect(*server_), real_clock(), runtime_, {}}).value();
-    EXPECT_TRUE(soon(
-        [&] { return linux::exists(root_.path() + "/pod-resources/kubelet.sock") && !node().metadata.uid.empty(); }));
-  }
-  static constexpr test::Eventually soon{.pause = std::chrono::milliseconds(5)};
-  Node node() { return client_.get<Node>("", "n1").value_or({}); }
-  template <typename T>
-  T create(const std::string& yaml, const char* ns = "") {
-    auto created = client_.create_in(ns, api::decode_json<T>(api::yaml_to_json(yaml).value()).value());
-    EXPECT_TRUE(created.ok()) << created.status().to_string();
-    return std::move(created).value_or({});
-  }
-  template <typename T>
-  void set_status(const char* ns, const std::string& name, const std::string& yaml) {
-    const Status patched =
-        client_.patch<T>(ns, name, client::PatchType::kMerge, api::yaml_to_json("status: " + yaml).value(), "status")
-            .status();
-    EXPECT_TRUE(patched.ok()) << patched.to_string();
-  }
-  /// Its container is called like the pod. `spec` and `container` are more members in YAML's flow style.
-  Pod create_pod(const std::string& name, const std::string& spec, const std::string& container) {
-    return create<Pod>(fmt::format("{{metadata: {{name: {0}}}, spec: {{nodeName: n1, containers: [{{name: {0}, image: "
-                                   "'app:1', {1}}}], {2}}}}}",
-                                   name, container, spec),
-                       "default");
-  }
-  bool runs(const std::string& name) {
-    return soon([&] { return client_.get<Pod>("default", name).value_or({}).status.phase == "Running"; });
-  }
-  bool deletes(const std::string& name) {
-    return client_.remove<Pod>("default", name).ok() && soon([&] { return !client_.get<Pod>("default", name).ok(); });
-  }
-  bool reports(const std::string& text) {
-    return soon([&] {
-      return api::encode_json(client_.list<api::corev1::Event, api::corev1::EventList>("").value()).find(text) !=
-             std::string::npos;
-    });
-  }
-  cri::ContainerConfig config_of(const std::string& name) { return runtime_->config_of(runtime_->container_id(name)); }
+  ~PluginsTest() override { kubelet_.reset(); }
 
   /// The driver "disk.example.com", and a bound claim "data" of its volume "v1".
   void start_csi_driver(const std::string& driver_spec, const std::vector<::csi::v1::Rpc::Type>& abilities) {
@@ -227,13 +172,7 @@ class PluginsTest : public testing::Test {
                       "volumeMounts: [{name: v, mountPath: /data}]");
   }
 
-  const test::TempFolder root_;
-  const std::unique_ptr<apiserver::ApiServer> server_ = test::start_api_server();
-  client::Client client_{test::connect(*server_)};
-  const std::shared_ptr<cri::HollowRuntime> runtime_ = std::make_shared<cri::HollowRuntime>(real_clock());
-  KubeletOptions options_;
   ScriptedPlugin plugin_{root_.path() + "/plugins_registry/plugin.sock"};
-  std::unique_ptr<Kubelet> kubelet_;
 };
 
 TEST_F(PluginsTest, ACsiDriverIsAnnouncedWhileItIsRegistered) {
@@ -268,6 +207,17 @@ TEST_F(PluginsTest, AVolumeIsStagedOnceAndUnstagedAfterItsLastPodEvenAcrossARest
   ASSERT_TRUE(soon([&] { return !client_.get<Pod>("default", "b").ok(); }));
   EXPECT_EQ(plugin_.calls("NodeUnpublishVolume"), 2U);
   EXPECT_EQ(plugin_.calls("NodeUnstageVolume"), 1U);
+}
+
+TEST_F(PluginsTest, PodsThatWaitForADriverKeepNoOtherPodFromStarting) {
+  plugin_.hang("NodeStageVolume");
+  start_csi_driver("{attachRequired: false}", {::csi::v1::Rpc::STAGE_UNSTAGE_VOLUME});
+  create_pod_with_claim("first");
+  EXPECT_TRUE(soon([&] { return plugin_.calls("NodeStageVolume") == 1; }));
+  for (int i = 0; i < 260; ++i) create_pod_with_claim(fmt::format("waiting-{}", i));
+  create_pod("new", "", "");
+  EXPECT_TRUE(runs("new"));
+  plugin_.stop();
 }
 
 TEST_F(PluginsTest, AVolumeForOnePodWaitsForTheFirstPodsEnd) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "api/codec.h"
@@ -29,6 +30,7 @@ using api::corev1::Pod;
 using api::corev1::PodStatus;
 
 constexpr int kExitRechecks = 10;
+constexpr size_t kImageTasksPerPod = 8;
 constexpr std::chrono::seconds kNetworkRetry{1};  // upstream's back-off for "network is not ready"
 constexpr std::chrono::minutes kVolumeRetry{1};   // an object that comes back is told of at once
 constexpr Seconds kResizeRetry{10};
@@ -228,7 +230,8 @@ void PodWorker::wake() {
     return;
   }
   scheduled_ = true;
-  node_.pool.post([self = shared_from_this()] { self->run(); });
+  if (run_pool_ == nullptr) run_pool_ = failure_ || api::is_finished(pod_->status) ? node_.cleanup_pool : &node_.pool;
+  run_pool_->post([self = shared_from_this()] { self->run(); });
 }
 
 void PodWorker::wake_after(Duration delay) {
@@ -650,11 +653,10 @@ Result<cri::SandboxConfig> PodWorker::sandbox_config(const Pod& pod, const PodAc
 
 void PodWorker::fetch_images(const Pod& pod, const std::vector<const Container*>& containers, TaskGroup& group,
                              Prepared& prepared) {
+  std::array<std::vector<std::pair<WantedImage, ImageOutcome*>>, kImageTasksPerPod> shares;
+  size_t count = 0;
   const auto fetch = [&](WantedImage wanted, ImageOutcome& outcome) {
-    group.post([this, &pod, &outcome, &sandbox = prepared.sandbox, wanted = std::move(wanted)] {
-      outcome = node_.images.ensure(
-          wanted, [&] { return pull_secrets(node_, pod); }, sandbox, ending_.get_token());
-    });
+    shares[count++ % shares.size()].emplace_back(std::move(wanted), &outcome);
   };
   std::map<std::string, WantedImage> of_volumes;
   for (const Container* container : containers) {
@@ -662,6 +664,14 @@ void PodWorker::fetch_images(const Pod& pod, const std::vector<const Container*>
     of_volumes.merge(volume_images_of(pod, *container));
   }
   for (auto& [volume, wanted] : of_volumes) fetch(std::move(wanted), prepared.volume_images[volume]);
+  for (auto& share : shares) {
+    if (share.empty()) continue;
+    group.post([this, &pod, &sandbox = prepared.sandbox, share = std::move(share)] {
+      const auto secrets = [&] { return pull_secrets(node_, pod); };
+      for (const auto& [wanted, outcome] : share)
+        *outcome = node_.images.ensure(wanted, secrets, sandbox, ending_.get_token());
+    });
+  }
 }
 
 /// What must stand before containers can start. Independent things are done side by side: the sandbox (with its

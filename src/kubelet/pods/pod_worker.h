@@ -107,7 +107,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
     std::map<std::string, ImageOutcome> images;         ///< By container.
     std::map<std::string, ImageOutcome> volume_images;  ///< By volume.
   };
-  /// Posts one task to `group` for each image that the containers run or mount.
+  /// Posts a few tasks to `group`, which fetch the images that the containers run or mount.
   void fetch_images(const api::corev1::Pod& pod, const std::vector<const api::corev1::Container*>& containers,
                     TaskGroup& group, Prepared& prepared);
   bool waits_for_predecessors();
@@ -153,6 +153,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::shared_ptr<const api::corev1::Pod> pod_;
   std::shared_ptr<const api::corev1::Pod> allocated_;
   ResizeState resize_;
+  TaskPool* run_pool_ = nullptr;  ///< Chosen at the first `wake`.
   bool removed_ = false;
   bool scheduled_ = false;  ///< A run is queued or under way.
   bool again_ = false;      ///< Something happened during it.

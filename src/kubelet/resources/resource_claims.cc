@@ -193,6 +193,18 @@ Status ResourceClaims::check_no_predecessor(const PreparedClaim& claim) const {
   return {};
 }
 
+std::vector<std::unique_lock<std::mutex>> ResourceClaims::lock_drivers(const std::vector<PreparedClaim>& claims) {
+  std::set<std::mutex*> ordered;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const PreparedClaim& claim : claims) ordered.insert(&calling_[claim.driver]);
+  }
+  std::vector<std::unique_lock<std::mutex>> locks;
+  locks.reserve(ordered.size());
+  for (std::mutex* each : ordered) locks.emplace_back(*each);
+  return locks;
+}
+
 Status ResourceClaims::prepare(const api::corev1::Pod& pod) {
   if (pod.spec.resource_claims.empty() && !pod.status.extended_resource_claim_status) return {};
   const std::string& uid = pod.metadata.uid;
@@ -207,7 +219,7 @@ Status ResourceClaims::prepare(const api::corev1::Pod& pod) {
   }
   // A driver that was never called must not keep the pod from being deleted.
   for (const PreparedClaim& claim : claims) TRY(driver(claim.driver).status());
-  const std::lock_guard turn(calling_);
+  const auto turn = lock_drivers(claims);
   for (const PreparedClaim& claim : claims) TRY(check_no_predecessor(claim));
   TRY(record(uid, {claims, false}));  // First, so that a call whose outcome is unknown is undone, too.
   for (PreparedClaim& claim : claims) {
@@ -240,7 +252,7 @@ Status ResourceClaims::unprepare(const std::string& pod_uid) {
     if (found == pods_.end()) return {};
     claims = found->second.claims;
   }
-  const std::lock_guard turn(calling_);
+  const auto turn = lock_drivers(claims);
   for (const PreparedClaim& claim : claims) {
     if (is_used_by_others(claim, pod_uid)) continue;
     TRY_ASSIGN(const Plugin plugin, driver(claim.driver));

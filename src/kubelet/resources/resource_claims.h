@@ -67,6 +67,8 @@ class ResourceClaims final : public PluginHandler {
   /// Fails while an earlier claim of the same name is prepared: it probably holds the same devices.
   Status check_no_predecessor(const PreparedClaim& claim) const;
   bool is_used_by_others(const PreparedClaim& claim, const std::string& pod_uid) const;
+  /// Keeps a claim from being prepared and unprepared at once. A driver that hangs holds up only the pods that use it.
+  std::vector<std::unique_lock<std::mutex>> lock_drivers(const std::vector<PreparedClaim>& claims);
   void delete_slices(const std::string& driver);
 
   const std::string node_name_;
@@ -75,8 +77,8 @@ class ResourceClaims final : public PluginHandler {
   TaskPool& pool_;
   const std::function<void()> on_health_;
   const PodFiles files_;
-  std::mutex calling_;  ///< Keeps a claim from being prepared and unprepared at once; taken before `mutex_`.
   mutable std::mutex mutex_;
+  std::map<std::string, std::mutex> calling_;                    ///< By driver; each is taken before `mutex_`.
   std::map<std::string, PodClaims> pods_;                        ///< By uid.
   std::map<std::string, std::vector<Plugin>> drivers_;           ///< By name; two during a rolling update.
   std::map<std::string, std::unique_ptr<Clock::Timer>> wipes_;   ///< By driver; the plugin watcher's own.
