@@ -1,4 +1,3 @@
-#include <csignal>
 #include <memory>
 
 #include "base/log.h"
@@ -21,7 +20,8 @@ namespace trireme::cmd {
 namespace {
 
 Status serve_api(const config::ClusterOptions& options) {
-  sigset_t signals = process::block_stop_signals();
+  const std::stop_token stop = process::listen_for_stop();
+  const process::StopDelay delay(options.security.shutdown_delay + options.security.watch_drain_period);
   TRY(config::claim_data_folder(options.data_dir));
   TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(options.data_dir));
   auto clock = real_clock();
@@ -38,8 +38,7 @@ Status serve_api(const config::ClusterOptions& options) {
   log::info("Serving the API", {{"address", options.bind_address}, {"port", port}, {"kubeconfigs", options.data_dir}});
   if (!options.ready_file.empty()) TRY(linux::write_file(options.ready_file, "", 0644));
   linux::notify_service_manager("READY=1");
-  int signal = 0;
-  sigwait(&signals, &signal);
+  process::wait_for_stop(stop);
   linux::notify_service_manager("STOPPING=1");
   control_plane->stop();
   return {};

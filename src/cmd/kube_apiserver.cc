@@ -14,6 +14,7 @@
 #include "pki/certificates.h"
 #include "process/component.h"
 #include "process/self_signed.h"
+#include "process/stop_signals.h"
 #include "process/upstream_flags.h"
 
 namespace trireme::cmd {
@@ -111,6 +112,7 @@ int kube_apiserver(const std::vector<std::string>& words) {
   FlagSet flags = kube_apiserver_flags(given);
   if (const auto code = process::parse(flags, words, given.common, "kube-apiserver")) return *code;
   const std::shared_ptr<Clock> clock = real_clock();
+  const process::StopDelay delay(given.settings.security.shutdown_delay + given.settings.security.watch_drain_period);
   std::unique_ptr<controlplane::ServedApi> served;
   std::unique_ptr<pki::CertificateKeeper> keeper;
   const Status status = process::run_until_signal([&](const std::stop_token&) -> Status {

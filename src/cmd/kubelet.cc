@@ -19,6 +19,7 @@
 #include "process/component.h"
 #include "process/component_server.h"
 #include "process/connect.h"
+#include "process/stop_signals.h"
 #include "process/upstream_flags.h"
 
 namespace trireme::cmd {
@@ -107,7 +108,7 @@ int kubelet(const std::vector<std::string>& words) {
     return {};
   });
   health.reset();
-  if (running && linux::machine_is_shutting_down()) running->stop_containers();
+  if (const process::StopDelay delay; running && linux::machine_is_shutting_down()) running->stop_containers();
   running.reset();
   return status.ok() ? 0 : process::fail("kubelet", status);
 }

@@ -10,7 +10,6 @@
 
 #include "cmd/commands.h"
 #include "linux/file.h"
-#include "process/stop_signals.h"
 
 namespace trireme::cmd {
 namespace {
@@ -18,7 +17,10 @@ namespace {
 /// Runs a command with a SIGTERM that waits for it already; what it prints goes to `file`.
 [[noreturn]] void run_stopped(int (*command)(const std::vector<std::string>&), const std::vector<std::string>& words,
                               const std::string& file) {
-  process::block_stop_signals();
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   ::kill(::getpid(), SIGTERM);
   if (std::freopen(file.c_str(), "w", stdout) == nullptr) std::_Exit(99);
   const int code = command(words);

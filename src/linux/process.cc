@@ -21,6 +21,7 @@
 #include <sstream>
 #include <thread>
 
+#include "base/cut_off.h"
 #include "base/descriptor.h"
 #include "base/wakeup.h"
 #include "linux/file.h"
@@ -35,11 +36,15 @@ Status system_error(std::string_view what) {
   return Status::internal(fmt::format("{}: {}", what, std::strerror(errno)));
 }
 
-/// True when the process behind the descriptor has ended within `timeout`.
+/// True when the process behind the descriptor has ended within `timeout`. The cut-off leaves it only a moment.
 bool wait_for_end(int pidfd, Duration timeout) {
-  pollfd entry{pidfd, POLLIN, 0};
-  auto milliseconds = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
-  return ::poll(&entry, 1, static_cast<int>(milliseconds)) > 0;
+  constexpr int kMillisecondsAfterCutOff = 300;
+  const Wakeup cut;
+  const std::stop_callback wake(cut_off(), [&] { cut.notify(); });
+  pollfd entries[] = {{pidfd, POLLIN, 0}, {cut.fd(), POLLIN, 0}};
+  const auto milliseconds = static_cast<int>(std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count());
+  return ::poll(entries, 2, milliseconds) > 0 &&
+         ::poll(entries, 1, std::min(milliseconds, kMillisecondsAfterCutOff)) > 0;
 }
 
 /// What a started program gets of this process's environment, and `added`.
@@ -76,12 +81,13 @@ void keep_only_standard_streams() {
 
 /// What a program writes to two descriptors until it closes both.
 Result<std::array<std::string, 2>> read_to_end(std::array<int, 2> descriptors, std::optional<Duration> timeout,
-                                               const std::stop_token& stop) {
+                                               const std::stop_token& stop, const std::stop_token& cut) {
   constexpr size_t kMostBytes = size_t{16} << 20;
   const auto began = std::chrono::steady_clock::now();
   std::array<std::string, 2> texts;
   const Wakeup stopped;
   const std::stop_callback wake(stop, [&] { stopped.notify(); });
+  const std::stop_callback wake_at_cut(cut, [&] { stopped.notify(); });
   pollfd entries[] = {{descriptors[0], POLLIN, 0}, {descriptors[1], POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
   while (entries[0].fd >= 0 || entries[1].fd >= 0) {
     int64_t milliseconds = -1;
@@ -94,7 +100,7 @@ Result<std::array<std::string, 2>> read_to_end(std::array<int, 2> descriptors, s
       if (errno == EINTR) continue;
       return system_error("poll");
     }
-    if (stop.stop_requested()) return Status::timeout("the program was stopped");
+    if (stop.stop_requested() || cut.stop_requested()) return Status::timeout("the program was stopped");
     for (size_t i = 0; i < texts.size(); ++i) {
       if (entries[i].fd < 0 || entries[i].revents == 0) continue;
       char buffer[4096];
@@ -215,6 +221,19 @@ int usable_cores() {
   return ::sched_getaffinity(0, sizeof allowed, &allowed) == 0 ? std::max(CPU_COUNT(&allowed), 1) : 1;
 }
 
+std::vector<std::string> blocked_threads() {
+  std::vector<std::string> blocked;
+  for (const std::string& id : list_dir("/proc/self/task")) {
+    const std::string folder = "/proc/self/task/" + id;
+    const std::string stat = read_file(folder + "/stat").value_or("");  // "ID (NAME) STATE ..."
+    const size_t begin = stat.find('(') + 1, end = stat.rfind(") D ");
+    if (end == std::string::npos) continue;
+    blocked.push_back(
+        fmt::format("{} in {}", stat.substr(begin, end - begin), read_file(folder + "/wchan").value_or("?")));
+  }
+  return blocked;
+}
+
 std::vector<pid_t> all_processes() {
   std::vector<pid_t> found;
   for (const std::string& entry : list_dir("/proc")) {
@@ -291,6 +310,7 @@ std::optional<std::string> find_program(const std::string& name, const std::vect
 }
 
 Result<std::string> run_program(const std::vector<std::string>& arguments, const RunOptions& options) {
+  if (is_cut_off()) return Status::timeout(kCutOffMessage);
   auto program = find_program(arguments.at(0));
   if (!program) return Status::not_found(fmt::format("program {} not found on PATH", arguments[0]));
   std::vector<std::string> words = arguments;
@@ -321,10 +341,11 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, const
   if (pid < 0) return system_error("fork");
   output.close_write();
   errors.close_write();
-  auto texts = read_to_end({output.read_end, errors.read_end}, options.timeout, options.stop);
+  auto texts = read_to_end({output.read_end, errors.read_end}, options.timeout, options.stop,
+                           options.must_finish ? std::stop_token() : cut_off());
   if (!texts.ok() && options.stop.stop_possible()) {
     ::kill(-pid, SIGTERM);
-    static_cast<void>(read_to_end({output.read_end, errors.read_end}, std::chrono::seconds(5), {}));
+    static_cast<void>(read_to_end({output.read_end, errors.read_end}, std::chrono::seconds(5), {}, cut_off()));
     ::kill(-pid, SIGKILL);
   }
   if (!texts.ok()) ::kill(pid, SIGKILL);

@@ -43,10 +43,14 @@ class ChildProcess {
 };
 
 /// Ends any process (also one that is not a child) and waits until it has gone: SIGTERM, then SIGKILL after `grace`.
+/// The cut-off of this process (base/cut_off.h) shortens the wait.
 void terminate_process(pid_t pid, Duration grace);
 
 /// How many processors this process may run on; at least 1.
 int usable_cores();
+
+/// The threads of this process that wait uninterruptibly, as for a disk or a mount: "NAME in KERNEL_FUNCTION".
+std::vector<std::string> blocked_threads();
 
 /// The ids of all processes that this one sees.
 std::vector<pid_t> all_processes();
@@ -79,6 +83,7 @@ struct RunOptions {
   bool interactive = false;     ///< The program has this process's standard input and standard error.
   std::string folder = {};      ///< Its working directory; empty: that of this process.
   bool quote_arguments = true;  ///< Whether a failure's message has the whole command line.
+  bool must_finish = false;     ///< The cut-off of this process does not end the program.
 };
 
 /// Runs a program to its end and returns its standard output; a non-zero exit is Internal with its standard error. A

@@ -87,6 +87,10 @@ class JoinedNode {
   }
 
   void stop() {
+    {
+      const process::StopDelay delay;
+      node_.begin_stop();
+    }
     watcher_.reset();
     ingress_.reset();
     standby_.reset();
@@ -269,15 +273,15 @@ Status start(JoinedNode& joined, const config::ClusterOptions& node) {
 }  // namespace
 
 Status run_joined_node(const JoinOptions& options) {
-  const sigset_t signals = process::block_stop_signals();
+  const std::stop_token stop = process::listen_for_stop();
   ::umask(0022);
   const config::ClusterOptions& node = options.node;
   TRY(config::claim_data_folder(node.data_dir));
   TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(node.data_dir));
   log::print(
       fmt::format("Joining as node {}, state in {}, with Trireme {}\n", node.node_name, node.data_dir, release_text()));
-  process::StopListener stop(signals);
-  JoinedNode joined(options, stop.token());
+  const process::StopDelay delay(node.stop_pods ? Duration::max() : Duration::zero());
+  JoinedNode joined(options, stop);
   return process::run_command_until_signal(
       stop, node.ready_file, [&] { return start(joined, node); }, [&] { joined.stop(); });
 }

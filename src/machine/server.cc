@@ -8,6 +8,7 @@
 #include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 
 #include "base/log.h"
 #include "base/version.h"
@@ -72,6 +73,7 @@ class Cluster {
     if (!options_.no_node) {
       TRY(node::claim_usual_places(options_));
       node_ = std::make_unique<node::Node>(options_, clock_);
+      if (options_.stop_pods) until_pods_are_removed_.emplace();
       node_prepared = std::async(std::launch::async, [&]() -> Status {
         TRY(node_->prepare_network());
         return node_->prepare_runtime(options_.cni_config_folder(), stop_);
@@ -148,6 +150,7 @@ class Cluster {
   }
 
   void stop() {
+    if (const process::StopDelay delay; node_) node_->begin_stop();
     watcher_.reset();
     keeper_.reset();
     addons_.reset();
@@ -155,6 +158,7 @@ class Cluster {
     ingress_.reset();
     if (node_) node_->stop(options_.stop_pods);
     node_.reset();
+    until_pods_are_removed_.reset();
     if (control_plane_) control_plane_->stop();
     control_plane_.reset();
     etcd_.reset();
@@ -298,6 +302,7 @@ class Cluster {
   std::unique_ptr<controlplane::EtcdMember> etcd_;  ///< With --etcd.
   std::unique_ptr<controlplane::ControlPlane> control_plane_;
   std::unique_ptr<node::Node> node_;
+  std::optional<process::StopDelay> until_pods_are_removed_;  ///< With --stop-pods.
   std::unique_ptr<node::AddressWatcher> watcher_;
   std::unique_ptr<client::EventBroadcaster> events_;
   std::unique_ptr<Addons> addons_;
@@ -339,7 +344,7 @@ Status start(Cluster& cluster, const config::ClusterOptions& options) {
 }  // namespace
 
 Status run_server(config::ClusterOptions options, const controlplane::ServerInvitation& invitation) {
-  const sigset_t signals = process::block_stop_signals();
+  const std::stop_token stop = process::listen_for_stop();
   ::umask(0022);
   TRY(config::claim_data_folder(options.data_dir));
   TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(options.data_dir));
@@ -353,8 +358,8 @@ Status run_server(config::ClusterOptions options, const controlplane::ServerInvi
   TRY(choose_store(options));
   TRY(config::complete(options));
   TRY(check_recorded_settings(options));
-  process::StopListener stop(signals);
-  Cluster cluster(options, stop.token());
+  const process::StopDelay delay(options.security.shutdown_delay + options.security.watch_drain_period);
+  Cluster cluster(options, stop);
   return process::run_command_until_signal(
       stop, options.ready_file, [&] { return start(cluster, options); }, [&] { cluster.stop(); });
 }

@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "linux/file.h"
 
 namespace trireme::node {
@@ -56,7 +57,8 @@ void DnsFallback::end(const std::string& folder) {
 DnsFallback::~DnsFallback() {
   lock_ = Descriptor();
   const auto deadline = std::chrono::steady_clock::now() + kHandoverTimeout;
-  while (process_.running() && !linux::exists(ready_file(folder_)) && std::chrono::steady_clock::now() < deadline) {
+  while (!is_cut_off() && process_.running() && !linux::exists(ready_file(folder_)) &&
+         std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kHandoverPoll);
   }
 }

@@ -257,17 +257,21 @@ std::string node_step_name(const config::ClusterOptions& options) {
   return fmt::format("node {} {}", options.node_name, options.network == "none" ? "started" : "Ready");
 }
 
+void Node::begin_stop() {
+  if (!kubelet_ || !linux::machine_is_shutting_down()) return;
+  kubelet_->stop_containers();
+  if (dns_) dns_->end_fallback();
+}
+
 void Node::stop(bool remove_pods) {
   route_keeper_.reset();
   host_ports_.reset();
-  const bool machine_stops = kubelet_ && linux::machine_is_shutting_down();
-  if (machine_stops) kubelet_->stop_containers();
   kubelet_.reset();
   announcer_.reset();
   proxy_.reset();
   overlay_.reset();
   policies_.reset();
-  if (dns_ && (remove_pods || machine_stops)) dns_->end_fallback();
+  if (dns_ && remove_pods) dns_->end_fallback();
   dns_.reset();
   if (informers_) informers_->stop();
   const std::string endpoint = std::exchange(endpoint_, {});  // called again it finds nothing to do

@@ -84,8 +84,10 @@ class Node {
   /// Until the Node object says Ready. With --network=none also when nothing else is missing for it than a network
   /// plugin, which is then printed: it may be installed by means of this cluster.
   Status wait_ready(Duration timeout, const std::stop_token& stop = {});
-  /// Stops the kubelet, with `remove_pods` also the containers, and the containerd that was started here. When the
-  /// machine shuts down it stops the containers in order and keeps their pods.
+  /// If the machine shuts down, stops the containers in order and keeps their pods. The process calls this before it
+  /// stops anything else, because the runtime cannot be reached after the cut-off.
+  void begin_stop();
+  /// Stops the kubelet, with `remove_pods` also the containers, and the containerd that was started here.
   void stop(bool remove_pods);
 
  private:

@@ -1,11 +1,8 @@
 #include "process/component.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
-#include <thread>
 #include <utility>
 
 #include "base/log.h"
@@ -65,24 +62,16 @@ int fail(std::string_view component, const Status& status) {
 }
 
 Status run_until_signal(const std::function<Status(std::stop_token)>& start) {
-  sigset_t signals = block_stop_signals();
-  std::stop_source stop;
-  Status status;
-  std::jthread starter([&] {
-    status = start(stop.get_token());
-    if (status.ok()) {
-      log::info("Started", {{"version", release_text()}});
-      linux::notify_service_manager("READY=1");
-    } else {
-      ::kill(::getpid(), SIGTERM);
-    }
-  });
-  int signal = 0;
-  sigwait(&signals, &signal);
+  const std::stop_token stop = listen_for_stop();
+  const Status started = start(stop);
+  if (!stop.stop_requested()) {
+    TRY(started);
+    log::info("Started", {{"version", release_text()}});
+    linux::notify_service_manager("READY=1");
+    wait_for_stop(stop);
+  }
   linux::notify_service_manager("STOPPING=1");
-  stop.request_stop();
-  starter.join();
-  return status;
+  return {};
 }
 
 }  // namespace trireme::process

@@ -35,8 +35,8 @@ void begin_log(const FlagSet& flags, int verbosity);
 /// Prints what is wrong, and returns the exit code 1.
 int fail(std::string_view component, const Status& status);
 
-/// Calls `start` on a thread of its own while SIGINT and SIGTERM can already end it, then waits for one of them. To be
-/// called before any thread starts. A failure of `start` ends it at once and is returned.
+/// Calls `start` with the token of `listen_for_stop`, then waits for SIGINT or SIGTERM. To be called before any thread
+/// starts. A failure of `start` is returned at once, unless a signal has ended the start.
 Status run_until_signal(const std::function<Status(std::stop_token)>& start);
 
 }  // namespace trireme::process

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <cstdlib>
-#include <semaphore>
 
 #include "api/names.h"
 #include "base/host_name.h"
@@ -117,12 +116,6 @@ std::string leader_metrics(const Leadership& leadership, bool leads) {
   if (!leadership.elect) return out;
   metrics::print_head(out, kName, "gauge", "Whether this process holds the lease of that name: 1 if it does, else 0.");
   return out + fmt::format("{}{} {}\n", kName, metrics::label_text({"name"}, {leadership.options.name}), leads ? 1 : 0);
-}
-
-void wait_for_stop(std::stop_token stop) {
-  std::binary_semaphore stopped{0};
-  const std::stop_callback release(stop, [&stopped] { stopped.release(); });
-  stopped.acquire();
 }
 
 }  // namespace trireme::process

@@ -48,7 +48,4 @@ Result<std::shared_ptr<client::RawClient>> connect_for_election(const Leadership
 /// The metric leader_election_master_status of a process that leads, or waits to. Empty without election.
 std::string leader_metrics(const Leadership& leadership, bool leads);
 
-/// Blocks until a stop is requested.
-void wait_for_stop(std::stop_token stop);
-
 }  // namespace trireme::process

@@ -10,6 +10,7 @@
 #include "apiserver/api_server.h"
 #include "client/kubeconfig.h"
 #include "linux/file.h"
+#include "process/stop_signals.h"
 #include "store/memory_store.h"
 #include "support/raw_listener.h"
 #include "support/virtual_clock.h"

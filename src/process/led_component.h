@@ -10,6 +10,7 @@
 #include "process/component_server.h"
 #include "process/connect.h"
 #include "process/leadership.h"
+#include "process/stop_signals.h"
 
 namespace trireme::process {
 

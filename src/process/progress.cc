@@ -25,14 +25,14 @@ Status step(std::string_view what, const std::function<Status()>& work) {
   return status;
 }
 
-Status run_command_until_signal(StopListener& signal, const std::string& ready_file,
+Status run_command_until_signal(const std::stop_token& signal, const std::string& ready_file,
                                 const std::function<Status()>& start, const std::function<void()>& stop) {
   Status ready = start();
   linux::release_loader_pages();
   if (ready.ok() && !ready_file.empty()) ready = linux::write_file(ready_file, "", 0644);
-  if (!signal.token().stop_requested()) TRY(ready);
+  if (!signal.stop_requested()) TRY(ready);
   linux::notify_service_manager("READY=1");
-  signal.wait();
+  wait_for_stop(signal);
   linux::notify_service_manager("STOPPING=1");
   if (!ready_file.empty()) ::unlink(ready_file.c_str());
   log::print("Stopping\n");

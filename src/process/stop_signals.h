@@ -1,48 +1,32 @@
 #pragma once
 
-#include <csignal>
 #include <stop_token>
-#include <thread>
 
-#include "base/thread_name.h"
+#include "base/clock.h"
 
 namespace trireme::process {
 
-/// Blocks SIGINT and SIGTERM and returns their set, for sigwait. To be called before any thread starts, so that they
-/// reach sigwait alone.
-inline sigset_t block_stop_signals() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGINT);
-  sigaddset(&signals, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  return signals;
-}
+/// Returns a token that SIGINT or SIGTERM requests. A long-running command calls this once, before it starts any
+/// thread.
+///
+/// The signal also begins a countdown: after 3 seconds comes the cut-off (base/cut_off.h), and after 4.5 seconds the
+/// process exits, whatever its threads do.
+std::stop_token listen_for_stop();
 
-/// Waits for one of the blocked signals on a thread of its own, so that what takes long can end early.
-class StopListener {
+/// Blocks until `stop` is requested.
+void wait_for_stop(std::stop_token stop);
+
+/// Holds the countdown while it exists, for a slow stop that the operator has asked for.
+class StopDelay {
  public:
-  explicit StopListener(const sigset_t& signals)
-      : thread_([signals, stop = stop_] {
-          name_thread("signals");
-          int signal = 0;
-          sigwait(&signals, &signal);
-          std::stop_source(stop).request_stop();
-        }) {}
-  ~StopListener() {
-    if (!thread_.joinable()) return;
-    pthread_kill(thread_.native_handle(), SIGTERM);  // for that thread alone
-    thread_.join();
-  }
-  StopListener(const StopListener&) = delete;
-  StopListener& operator=(const StopListener&) = delete;
-
-  std::stop_token token() const { return stop_.get_token(); }
-  void wait() { thread_.join(); }
+  /// The countdown continues when `longest` has passed since the signal.
+  explicit StopDelay(Duration longest = Duration::max());
+  ~StopDelay();
+  StopDelay(const StopDelay&) = delete;
+  StopDelay& operator=(const StopDelay&) = delete;
 
  private:
-  const std::stop_source stop_;
-  std::thread thread_;
+  const Duration longest_;
 };
 
 }  // namespace trireme::process

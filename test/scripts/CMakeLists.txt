@@ -22,6 +22,8 @@ foreach(name node.batch nodes.addresses nodes.cutoff nodes.dns nodes.eviction no
 endforeach()
 # Their pods must get the processor time that they ask for.
 set_tests_properties(scripts.node.policy scripts.node.top PROPERTIES RUN_SERIAL ON COST 500)
+# They measure how long a stop takes.
+set_tests_properties(scripts.api.stopping scripts.nodes.stopping PROPERTIES RUN_SERIAL ON COST 500)
 
 add_test(NAME scripts.envtest COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/envtest.py" $<TARGET_FILE:trireme>)
 set_tests_properties(scripts.envtest PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 LABELS "scripts;api")

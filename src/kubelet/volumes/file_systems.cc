@@ -48,7 +48,8 @@ Status format_if_blank(const std::string& device, const std::string& type, bool 
   std::vector<std::string> command = {mkfs};
   if (is_ext) command.emplace_back("-m0");
   command.insert(command.end(), {"--", device});
-  return linux::run_program(command).status();
+  // A device with half a file system is no longer blank, and would never be formatted.
+  return linux::run_program(command, {.must_finish = true}).status();
 }
 
 }  // namespace
