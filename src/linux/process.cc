@@ -53,7 +53,7 @@ std::vector<std::string> environment_with(const Environment& added) {
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view variable(*entry);
     const std::string_view name = variable.substr(0, variable.find('='));
-    if (name != kNotifySocket && std::ranges::count(added, name, &Environment::value_type::first) == 0)
+    if (!is_service_variable(name) && std::ranges::count(added, name, &Environment::value_type::first) == 0)
       result.emplace_back(variable);
   }
   for (const auto& [name, value] : added) result.push_back(fmt::format("{}={}", name, value));

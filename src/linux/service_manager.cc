@@ -12,9 +12,30 @@
 #include "linux/process.h"
 
 namespace trireme::linux {
+namespace {
+
+constexpr const char* kNotifySocket = "NOTIFY_SOCKET";
+constexpr const char* kWatchdogTimeout = "WATCHDOG_USEC";
+constexpr const char* kWatchdogProcess = "WATCHDOG_PID";
+
+}  // namespace
+
+bool is_service_variable(std::string_view name) {
+  return name == kNotifySocket || name == kWatchdogTimeout || name == kWatchdogProcess;
+}
+
+std::optional<Duration> watchdog_timeout() {
+  const char* const timeout = std::getenv(kWatchdogTimeout);
+  const char* const process = std::getenv(kWatchdogProcess);
+  if (timeout == nullptr || (process != nullptr && process != std::to_string(::getpid()))) return std::nullopt;
+  char* end = nullptr;
+  const int64_t microseconds = std::strtoll(timeout, &end, 10);
+  if (*end != '\0' || microseconds <= 0) return std::nullopt;
+  return Duration(std::chrono::microseconds(microseconds));
+}
 
 void notify_service_manager(std::string_view state) {
-  const char* path = std::getenv(kNotifySocket.data());
+  const char* path = std::getenv(kNotifySocket);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path == nullptr || (path[0] != '/' && path[0] != '@')) return;
@@ -30,7 +51,7 @@ void notify_service_manager(std::string_view state) {
                  size);
 }
 
-bool runs_as_service() { return std::getenv(kNotifySocket.data()) != nullptr; }
+bool runs_as_service() { return std::getenv(kNotifySocket) != nullptr; }
 
 bool machine_is_shutting_down() {
   if (!runs_as_service()) return false;

@@ -1,12 +1,19 @@
 #pragma once
 
+#include <optional>
 #include <string_view>
+
+#include "base/clock.h"
 
 namespace trireme::linux {
 
-/// Names the service manager's socket, for a service of systemd's Type=notify. Programs that this process starts do not
-/// get the variable: they do not speak for the service.
-inline constexpr std::string_view kNotifySocket = "NOTIFY_SOCKET";
+/// Whether the service manager has set this environment variable for this process alone. Programs that this process
+/// starts do not get it, because they do not speak for the service.
+bool is_service_variable(std::string_view name);
+
+/// The time within which the service manager expects each "WATCHDOG=1" of this process, if it does: see
+/// sd_watchdog_enabled(3).
+std::optional<Duration> watchdog_timeout();
 
 /// Tells the service manager how this process is: "READY=1", "STOPPING=1" or "STATUS=text", as sd_notify(3) has it.
 /// Does nothing when no service manager asked for it.

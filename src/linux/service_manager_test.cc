@@ -30,7 +30,7 @@ class ServiceManagerTest : public testing::Test {
     ::setenv("NOTIFY_SOCKET", path.c_str(), 1);
   }
   void TearDown() override {
-    ::unsetenv("NOTIFY_SOCKET");
+    for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"}) ::unsetenv(name);
     ::close(socket_);
     (void)remove_tree(folder_);
   }
@@ -52,11 +52,28 @@ TEST_F(ServiceManagerTest, HearsOfTheServicesState) {
   EXPECT_EQ(received(), "nothing");
 }
 
+TEST_F(ServiceManagerTest, TheWatchdogIsOnlyForTheNamedProcess) {
+  EXPECT_FALSE(watchdog_timeout());
+  for (const char* invalid : {"", "0", "-1", "2min"}) {
+    ::setenv("WATCHDOG_USEC", invalid, 1);
+    EXPECT_FALSE(watchdog_timeout()) << invalid;
+  }
+  ::setenv("WATCHDOG_USEC", "120000000", 1);
+  EXPECT_TRUE(watchdog_timeout() == std::chrono::minutes(2));
+  ::setenv("WATCHDOG_PID", std::to_string(::getpid()).c_str(), 1);
+  EXPECT_TRUE(watchdog_timeout());
+  ::setenv("WATCHDOG_PID", std::to_string(::getppid()).c_str(), 1);
+  EXPECT_FALSE(watchdog_timeout());
+}
+
 TEST_F(ServiceManagerTest, ProgramsStartedByTheServiceDoNotKnowIt) {
-  auto output = run_program({"sh", "-c", "echo \"[$NOTIFY_SOCKET]\""});
+  ::setenv("WATCHDOG_USEC", "1", 1);
+  ::setenv("WATCHDOG_PID", "1", 1);
+  auto output = run_program({"sh", "-c", "echo \"[$NOTIFY_SOCKET$WATCHDOG_USEC$WATCHDOG_PID]\""});
   ASSERT_TRUE(output.ok()) << output.status().to_string();
   EXPECT_EQ(*output, "[]\n");
-  auto child = ChildProcess::spawn({{"sh", "-c", "echo \"[$NOTIFY_SOCKET]\""}, {}, folder_ + "/log", false});
+  auto child = ChildProcess::spawn(
+      {{"sh", "-c", "echo \"[$NOTIFY_SOCKET$WATCHDOG_USEC$WATCHDOG_PID]\""}, {}, folder_ + "/log", false});
   ASSERT_TRUE(child.ok()) << child.status().to_string();
   while (child->running()) ::usleep(1000);
   EXPECT_EQ(read_file(folder_ + "/log").value_or(""), "[]\n");

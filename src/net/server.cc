@@ -27,6 +27,7 @@
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "base/watched_loop.h"
 #include "net/session.h"
 #include "net/socket_stream.h"
 #include "net/tls_context.h"
@@ -638,6 +639,7 @@ class HttpServer final : public Server {
     void start() {
       thread = named_thread("http-loop", [running = loop] {
         const auto even_without_work = asio::make_work_guard(running->io);
+        const WatchedLoop watched([&](std::function<void()> answer) { running->post(std::move(answer)); });
         running->io.run();
       });
     }

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "linux/process.h"
+#include "process/watchdog.h"
 
 namespace trireme::process {
 namespace {
@@ -71,6 +72,7 @@ std::stop_token listen_for_stop() {
   sigaddset(&signals, SIGINT);
   sigaddset(&signals, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  feed_service_watchdog();
   std::stop_source stop;
   named_thread("signals", [signals, stop] {
     int signal = 0;

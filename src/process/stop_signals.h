@@ -8,6 +8,7 @@ namespace trireme::process {
 
 /// Returns a token that SIGINT or SIGTERM requests. A long-running command calls this once, before it starts any
 /// thread.
+/// The process feeds systemd's watchdog from then on.
 ///
 /// The signal also begins a countdown: after 3 seconds comes the cut-off (base/cut_off.h), and after 4.5 seconds the
 /// process exits, whatever its threads do.
