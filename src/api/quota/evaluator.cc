@@ -249,6 +249,16 @@ std::vector<std::string> Evaluator::tracked(const ResourceList& hard) const {
   return out;
 }
 
+bool Evaluator::charges_update(std::string_view subresource, const void* updated, const void* old) const {
+  if (kind_ == Kind::kPod) {
+    const auto has_deadline = [](const void* pod) {
+      return static_cast<const Pod*>(pod)->spec.active_deadline_seconds.has_value();
+    };
+    return subresource == "resize" || (subresource.empty() && has_deadline(updated) != has_deadline(old));
+  }
+  return subresource.empty() && (kind_ == Kind::kService || kind_ == Kind::kClaim);
+}
+
 bool Evaluator::in_scopes(const corev1::ResourceQuotaSpec& quota, const void* object) const {
   const auto scopes = scopes_of(quota);
   return matching(scopes, object).size() == scopes.size();

@@ -27,11 +27,8 @@ class Evaluator {
   bool tracks(std::string_view name) const;
   /// The names in `hard` that they count against.
   std::vector<std::string> tracked(const ResourceList& hard) const;
-  /// Whether updates of the object, or of a subresource, can change what it costs (creation always can).
-  bool charges_updates(std::string_view subresource) const {
-    if (kind_ == Kind::kPod) return subresource == "resize";
-    return subresource.empty() && (kind_ == Kind::kService || kind_ == Kind::kClaim);
-  }
+  /// Whether an update of the object, or of a subresource, can change what it costs or which scopes select it.
+  bool charges_update(std::string_view subresource, const void* updated, const void* old) const;
 
   /// Whether the object is one that the quota's scopes select; without scopes each is.
   bool in_scopes(const corev1::ResourceQuotaSpec& quota, const void* object) const;

@@ -252,7 +252,8 @@ class ResourceQuotaPlugin final : public Plugin {
     if (!attributes.resource->namespaced || quota::is_ignored(*attributes.resource)) return false;
     if (attributes.operation == Operation::kCreate) return attributes.subresource.empty();
     return attributes.operation == Operation::kUpdate &&
-           quota::Evaluator::of(*attributes.resource).charges_updates(attributes.subresource);
+           quota::Evaluator::of(*attributes.resource)
+               .charges_update(attributes.subresource, attributes.object->data(), attributes.old_object->data());
   }
 
   void evaluate(const std::string& ns, const std::vector<Waiter*>& batch) {
