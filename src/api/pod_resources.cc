@@ -9,6 +9,7 @@ namespace trireme::api {
 namespace {
 
 using corev1::Container;
+using corev1::ResourceRequirements;
 
 template <typename ListOf>
 ResourceList total_of(const corev1::PodSpec& spec, ListOf list_of) {
@@ -37,20 +38,43 @@ void replace_by_pod_level(ResourceList& total, const ResourceList& pod_level) {
   }
 }
 
-ResourceList requests_of_pod(const corev1::PodSpec& spec, ResourceList total, bool with_overhead) {
-  if (spec.resources) replace_by_pod_level(total, spec.resources->requests);
+ResourceList requests_of_pod(const corev1::PodSpec& spec, const ResourceRequirements* pod_level, ResourceList total,
+                             bool with_overhead) {
+  if (pod_level != nullptr) replace_by_pod_level(total, pod_level->requests);
   if (with_overhead) add_resources(total, spec.overhead);
   return total;
 }
 
-ResourceList limits_of_pod(const corev1::PodSpec& spec, ResourceList total, bool with_overhead) {
-  if (spec.resources) replace_by_pod_level(total, spec.resources->limits);
+ResourceList limits_of_pod(const corev1::PodSpec& spec, const ResourceRequirements* pod_level, ResourceList total,
+                           bool with_overhead) {
+  if (pod_level != nullptr) replace_by_pod_level(total, pod_level->limits);
   if (!with_overhead) return total;
   for (const auto& [name, quantity] : spec.overhead) {
     const auto limited = total.find(name);
     if (limited != total.end()) limited->second += quantity;
   }
   return total;
+}
+
+/// What shrinks keeps its room until the node has applied the change, and an infeasible wish takes no room.
+ResourceRequirements reserved_during_resize(const corev1::Pod& pod, const ResourceRequirements& wanted,
+                                            ResourceRequirements applied, const ResourceList& allocated) {
+  raise_resources(applied.requests, allocated);
+  const auto* pending = find_condition(pod.status.conditions, corev1::kPodResizePending);
+  if (pending != nullptr && pending->reason == corev1::kPodReasonInfeasible) return applied;
+  raise_resources(applied.requests, wanted.requests);
+  raise_resources(applied.limits, wanted.limits);
+  return applied;
+}
+
+/// `spec.resources` with the amounts that the node has to keep free.
+Box<ResourceRequirements> reserved_at_pod_level(const corev1::Pod& pod) {
+  Box<ResourceRequirements> own = pod.spec.resources;
+  if (!own || !pod.status.resources) return own;
+  const auto reserved = reserved_during_resize(pod, *own, *pod.status.resources, pod.status.allocated_resources);
+  for (auto& [name, amount] : own->requests) amount = reserved.requests.get(name, amount);
+  for (auto& [name, amount] : own->limits) amount = reserved.limits.get(name, amount);
+  return own;
 }
 
 }  // namespace
@@ -94,11 +118,11 @@ ResourceList container_limits(const corev1::PodSpec& spec) {
 }
 
 ResourceList pod_requests(const corev1::PodSpec& spec, bool with_overhead) {
-  return requests_of_pod(spec, container_requests(spec), with_overhead);
+  return requests_of_pod(spec, spec.resources.get(), container_requests(spec), with_overhead);
 }
 
 ResourceList pod_limits(const corev1::PodSpec& spec, bool with_overhead) {
-  return limits_of_pod(spec, container_limits(spec), with_overhead);
+  return limits_of_pod(spec, spec.resources.get(), container_limits(spec), with_overhead);
 }
 
 const corev1::ContainerStatus* find_container_status(const corev1::PodStatus& status, std::string_view name) {
@@ -112,31 +136,18 @@ const corev1::ContainerStatus* find_container_status(const corev1::PodStatus& st
 corev1::ResourceRequirements reserved_for(const corev1::Pod& pod, const Container& container) {
   const corev1::ContainerStatus* status = find_container_status(pod.status, container.name);
   if (status == nullptr || !status->resources) return container.resources;
-  corev1::ResourceRequirements reserved = *status->resources;
-  raise_resources(reserved.requests, status->allocated_resources);
-  const auto* pending = find_condition(pod.status.conditions, corev1::kPodResizePending);
-  if (pending != nullptr && pending->reason == corev1::kPodReasonInfeasible) return reserved;
-  raise_resources(reserved.requests, container.resources.requests);
-  raise_resources(reserved.limits, container.resources.limits);
-  return reserved;
+  return reserved_during_resize(pod, container.resources, *status->resources, status->allocated_resources);
 }
 
 ResourceList reserved_requests(const corev1::Pod& pod) {
   const auto requests = [&](const Container& container) { return reserved_for(pod, container).requests; };
-  ResourceList total = requests_of_pod(pod.spec, total_of(pod.spec, requests), /*with_overhead=*/false);
-  if (pod.spec.resources && pod.status.resources) {
-    // A pod that shrinks keeps its room until the node has applied the change.
-    for (const auto& [name, wanted] : pod.spec.resources->requests) {
-      total.insert_or_assign(name, std::max(wanted, pod.status.resources->requests.get(name)));
-    }
-  }
-  add_resources(total, pod.spec.overhead);
-  return total;
+  return requests_of_pod(pod.spec, reserved_at_pod_level(pod).get(), total_of(pod.spec, requests),
+                         /*with_overhead=*/true);
 }
 
 ResourceList reserved_limits(const corev1::Pod& pod) {
   const auto limits = [&](const Container& container) { return reserved_for(pod, container).limits; };
-  return limits_of_pod(pod.spec, total_of(pod.spec, limits), /*with_overhead=*/true);
+  return limits_of_pod(pod.spec, reserved_at_pod_level(pod).get(), total_of(pod.spec, limits), /*with_overhead=*/true);
 }
 
 std::string_view qos_class(const corev1::PodSpec& spec) {

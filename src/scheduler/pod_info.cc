@@ -60,14 +60,14 @@ Resources requests_of(const Pod& pod, bool fill_missing) {
     }
   }
   total.raise_to(starting);
+  if (!pod.spec.overhead.empty()) total.add(resources_of(pod.spec.overhead));
   if (pod.spec.resources) {
     const auto& requests = pod.spec.resources->requests;
-    const Resources of_pod = resources_of(requests);
+    const Resources of_pod = resources_of(api::reserved_requests(pod));
     if (requests.contains(api::corev1::kResourceCPU)) total.milli_cpu = of_pod.milli_cpu;
     if (requests.contains(api::corev1::kResourceMemory)) total.memory = of_pod.memory;
     for (const auto& [name, amount] : of_pod.scalar) total.scalar[name] = amount;
   }
-  if (!pod.spec.overhead.empty()) total.add(resources_of(pod.spec.overhead));
   total.pods = 0;
   return total;
 }

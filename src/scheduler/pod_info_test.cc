@@ -101,5 +101,19 @@ TEST(AffinityTerm, MatchesByNamespaceAndLabels) {
   }
 }
 
+TEST(PodRequests, APodLevelResizeReservesWhatTheNodeMayStillUse) {
+  const auto milli_cpu = [](const std::string& status) -> int64_t {
+    return pod_requests(*from_yaml<api::corev1::Pod>(
+                            "{spec: {nodeName: node, overhead: {cpu: 1m}, resources: {requests: {cpu: 2}}}, status: {" +
+                            status + "}}"))
+        .milli_cpu;
+  };
+  EXPECT_EQ(milli_cpu("resources: {requests: {cpu: 1}}"), 2001);
+  EXPECT_EQ(milli_cpu("resources: {requests: {cpu: 3}}"), 3001);
+  EXPECT_EQ(milli_cpu("resources: {requests: {cpu: 1}}, allocatedResources: {cpu: 4}"), 4001);
+  EXPECT_EQ(milli_cpu("resources: {requests: {cpu: 1}}, conditions: [{type: PodResizePending, reason: Infeasible}]"),
+            1001);
+}
+
 }  // namespace
 }  // namespace trireme::scheduler
