@@ -591,8 +591,8 @@ void check_root_with_status(const JSONSchemaProps& schema, const Path& at, Error
       "enabled");
 }
 
-ErrorList structure_errors(const JSONSchemaProps& schema, const Path& at) {
-  ErrorList errors;
+ErrorList structure_errors(const JSONSchemaProps& schema, const Path& at, api::Level level) {
+  ErrorList errors(level);
   StructureChecker(errors).check(schema, StructureChecker::Level::kRoot, at);
   if (errors.empty()) DefaultChecker(errors).check(schema, true, {}, at);
   return errors;
@@ -607,17 +607,17 @@ void check_schema(const JSONSchemaProps& schema, bool has_status, const Path& at
   ErrorList of_levels;
   if (!LevelChecker(of_levels).check(schema, at, true, {})) return errors.append(std::move(of_levels));
   const std::string_view unsupported = unsupported_part(schema);
-  if (unsupported.empty()) errors.append(structure_errors(schema, at));
+  if (unsupported.empty()) errors.append(structure_errors(schema, at, errors.level()));
   errors.append(std::move(of_levels));
   if (errors.size() == before && !unsupported.empty()) {
     errors.invalid(at, "", fmt::format("OpenAPIV3Schema '{}' is not supported", unsupported));
   }
 }
 
-std::optional<std::vector<std::string>> faulty_paths(const JSONSchemaProps& schema, const Path& at) {
+std::optional<std::vector<std::string>> faulty_paths(const JSONSchemaProps& schema, const Path& at, api::Level level) {
   ErrorList errors;
   const bool is_structural = LevelChecker(errors).check(schema, at, true, {}) && unsupported_part(schema).empty() &&
-                             structure_errors(schema, at).empty();
+                             structure_errors(schema, at, level).empty();
   if (!is_structural || errors.truncated()) return std::nullopt;
   std::vector<std::string> paths;
   for (StatusCause& each : errors.take()) paths.push_back(std::move(each.field));

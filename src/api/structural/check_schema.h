@@ -19,7 +19,7 @@ void check_schema(const apiextensionsv1::JSONSchemaProps& schema, bool has_statu
 /// The paths of what `check_schema` finds wrong with single levels of a structural schema. Null if the schema is not
 /// structural, has a wrong default, or has more errors than an ErrorList keeps.
 std::optional<std::vector<std::string>> faulty_paths(const apiextensionsv1::JSONSchemaProps& schema,
-                                                     const validation::Path& at);
+                                                     const validation::Path& at, Level level);
 
 /// Whether some level has a default.
 bool has_defaults(const apiextensionsv1::JSONSchemaProps& schema);

@@ -276,7 +276,7 @@ class Validator {
     bool valid() const { return errors.empty(); }
   };
   Outcome try_with(const Value& value, const Schema& schema, const std::string& name, const Value* old) const {
-    Outcome outcome;
+    Outcome outcome{ErrorList(errors_.level())};
     Validator alternative(root_, outcome.errors);
     alternative.check_level(value, schema, name, old);
     outcome.matches = alternative.matches_;

@@ -189,7 +189,8 @@ void check_rules(const api::Object& object, const api::Object* old, api::validat
   for (const auto& [schema, place] : api::validation::schemas_of(definition->spec)) {
     if (!has_rules(*schema) || is_stored(*schema)) continue;
     // Like upstream, the server compiles rules only for structural schemas.
-    auto faulty = errors.empty() ? std::vector<std::string>() : api::structural::faulty_paths(*schema, place);
+    auto faulty =
+        errors.empty() ? std::vector<std::string>() : api::structural::faulty_paths(*schema, place, errors.level());
     if (faulty) RuleChecker(std::move(*faulty), of_rules).run(*schema, place);
   }
   errors.append(std::move(of_rules));

@@ -124,7 +124,7 @@ Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
                         return api_services_->write_condition(name, condition);
                       }}) {
   auto services = ServiceAllocator::create(options.caches, options.service_cidr, options.first_node_port,
-                                           options.last_node_port, options.random);
+                                           options.last_node_port, options.random, options.level);
   if (services.ok()) {
     services_ = *services;
     if (options.level.has(api::Feature::kServiceCidrs))

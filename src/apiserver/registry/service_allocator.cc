@@ -78,12 +78,13 @@ uint32_t usable_count(const IpPrefix& range) {
 }  // namespace
 
 ServiceAllocator::ServiceAllocator(std::shared_ptr<Caches> caches, std::vector<ServiceRange> ranges,
-                                   uint16_t first_port, uint16_t last_port, api::RandomSource random)
+                                   uint16_t first_port, uint16_t last_port, api::RandomSource random, api::Level level)
     : caches_(std::move(caches)),
       ranges_(std::move(ranges)),
       first_port_(first_port),
       last_port_(last_port),
-      random_(std::move(random)) {
+      random_(std::move(random)),
+      level_(level) {
   const std::string folder = caches_->options().prefix + "/ranges/";
   for (const ServiceRange& range : ranges_) {
     families_.push_back(range.family());
@@ -97,7 +98,8 @@ ServiceAllocator::ServiceAllocator(std::shared_ptr<Caches> caches, std::vector<S
 
 Result<std::shared_ptr<ServiceAllocator>> ServiceAllocator::create(std::shared_ptr<Caches> caches,
                                                                    std::string_view cidrs, uint16_t first_port,
-                                                                   uint16_t last_port, api::RandomSource random) {
+                                                                   uint16_t last_port, api::RandomSource random,
+                                                                   api::Level level) {
   const size_t comma = cidrs.find(',');
   std::vector<ServiceRange> ranges(1);
   TRY_ASSIGN(ranges[0], ServiceRange::parse(cidrs.substr(0, comma)));
@@ -112,7 +114,7 @@ Result<std::shared_ptr<ServiceAllocator>> ServiceAllocator::create(std::shared_p
     return Status::bad_request(fmt::format("{}-{} is no range of node ports", first_port, last_port));
   }
   return std::shared_ptr<ServiceAllocator>(
-      new ServiceAllocator(std::move(caches), std::move(ranges), first_port, last_port, std::move(random)));
+      new ServiceAllocator(std::move(caches), std::move(ranges), first_port, last_port, std::move(random), level));
 }
 
 // The books.
@@ -454,7 +456,9 @@ Status ServiceAllocator::take_health_port(const Service* stored, Service& servic
 // Claims.
 
 Status ServiceAllocator::take(const Service* stored, Service& service, Claim& claim) {
-  api::validation::ErrorList errors;
+  // An address that an older level has accepted stays valid. The validation of the update judges a second one.
+  const bool keeps_address = stored != nullptr && stored->spec.cluster_ip == service.spec.cluster_ip;
+  api::validation::ErrorList errors(keeps_address ? api::Level{api::Level::kOldest} : level_);
   init_families(families_, stored, service, errors);
   if (!errors.empty()) return api::invalid("", "Service", service.metadata.name, errors.take());
   TRY(take_ips(stored, service, claim));

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/level.h"
 #include "api/names.h"
 #include "api/types/corev1.h"
 #include "apiserver/registry/allocation_pool.h"
@@ -34,7 +35,7 @@ class ServiceAllocator {
   /// that of services that ask for none. BadRequest when it is not.
   static Result<std::shared_ptr<ServiceAllocator>> create(std::shared_ptr<Caches> caches, std::string_view cidrs,
                                                           uint16_t first_port, uint16_t last_port,
-                                                          api::RandomSource random);
+                                                          api::RandomSource random, api::Level level = {});
 
   /// Allocates cluster IPs by objects from now on. Called before the first claim.
   void use(std::unique_ptr<IpAddresses> addresses) { addresses_ = std::move(addresses); }
@@ -87,7 +88,7 @@ class ServiceAllocator {
 
  private:
   ServiceAllocator(std::shared_ptr<Caches> caches, std::vector<ServiceRange> ranges, uint16_t first_port,
-                   uint16_t last_port, api::RandomSource random);
+                   uint16_t last_port, api::RandomSource random, api::Level level);
   Status load();
   /// The numbers that the stored services have, by pool.
   Result<std::vector<std::set<uint32_t>>> used_by_services();
@@ -127,6 +128,7 @@ class ServiceAllocator {
   const uint16_t first_port_;
   const uint16_t last_port_;
   const api::RandomSource random_;
+  const api::Level level_;
 
   std::mutex mutex_;
   bool loaded_ = false;

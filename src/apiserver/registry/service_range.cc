@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "api/legacy_ip.h"
 #include "api/types/corev1.h"
 
 namespace trireme::apiserver {
@@ -66,7 +67,8 @@ std::string ServiceRange::address(uint32_t offset) const {
 }
 
 std::optional<uint32_t> ServiceRange::offset_of(std::string_view address) const {
-  const auto bytes = read(address, v6_);
+  const auto parsed = api::parse_legacy_ip(address);
+  const auto bytes = parsed ? read(parsed->to_string(), v6_) : std::nullopt;
   if (!bytes) return std::nullopt;
   uint32_t offset = 0;
   for (size_t i = 0; i < bytes->size(); ++i) {
