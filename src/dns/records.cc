@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/legacy_ip.h"
 #include "base/ip_address.h"
 
 namespace trireme::dns {
@@ -36,7 +37,7 @@ Port make_port(std::string_view name, std::string_view protocol, int32_t number)
 }  // namespace
 
 std::optional<Address> parse_address(std::string_view text) {
-  const auto parsed = IpAddress::parse(text);
+  const auto parsed = api::parse_legacy_ip(text);
   if (!parsed) return std::nullopt;
   return Address{.bytes = parsed->bytes, .v6 = parsed->is_ipv6()};
 }

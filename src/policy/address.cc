@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "api/legacy_ip.h"
+
 namespace trireme::policy {
 namespace {
 
@@ -29,7 +31,7 @@ size_t AddressHash::operator()(const Address& address) const {
 }
 
 std::optional<AddressRange> AddressRange::parse_cidr(std::string_view cidr) {
-  const auto prefix = IpPrefix::parse(cidr);
+  const auto prefix = api::parse_legacy_cidr(cidr);
   if (!prefix) return std::nullopt;
   return AddressRange{prefix->masked().address, prefix->last()};
 }

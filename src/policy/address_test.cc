@@ -32,7 +32,8 @@ TEST(Address, RangesOfPrefixes) {
   };
   for (const Case& c : {Case{"10.1.2.3/8", "10.0.0.0-10.255.255.255"}, Case{"10.1.2.3/32", "10.1.2.3-10.1.2.3"},
                         Case{"0.0.0.0/0", "0.0.0.0-255.255.255.255"}, Case{"10.1.2.200/27", "10.1.2.192-10.1.2.223"},
-                        Case{"fd00::/127", "fd00::-fd00::1"}}) {
+                        Case{"10.010.0.0/016", "10.10.0.0-10.10.255.255"},
+                        Case{"::ffff:10.1.0.0/112", "10.1.0.0-10.1.255.255"}, Case{"fd00::/127", "fd00::-fd00::1"}}) {
     EXPECT_THAT(texts({cidr(c.cidr)}), ElementsAre(c.range)) << c.cidr;
   }
   EXPECT_EQ(cidr("0.0.0.0/0"), AddressRange::all(Family::kIpv4));

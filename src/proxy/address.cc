@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "api/legacy_ip.h"
 #include "base/ip_address.h"
 
 namespace trireme::proxy {
@@ -20,7 +21,7 @@ IpPrefix value_of(const Prefix& prefix) {
 }  // namespace
 
 std::optional<std::string> parse_address(std::string_view text) {
-  const auto address = IpAddress::parse(text);
+  const auto address = api::parse_legacy_ip(text);
   if (!address) return std::nullopt;
   return bytes_of(*address);
 }
@@ -59,7 +60,7 @@ bool Prefix::contains(std::string_view bytes) const {
 }
 
 std::optional<Prefix> parse_prefix(std::string_view text) {
-  const auto prefix = IpPrefix::parse(text);
+  const auto prefix = api::parse_legacy_cidr(text);
   if (!prefix) return std::nullopt;
   return Prefix{bytes_of(prefix->masked().address), prefix->length};
 }

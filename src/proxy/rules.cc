@@ -8,6 +8,7 @@
 #include "api/dns_service.h"
 #include "base/duration.h"
 #include "base/hash.h"
+#include "base/text.h"
 
 namespace trireme::proxy {
 namespace {
@@ -313,10 +314,7 @@ void Compiler::restrict_sources(const std::string& address, const std::string& k
   std::vector<Prefix> ranges;
   bool restricted = false;
   for (const std::string& text : service_.spec.load_balancer_source_ranges) {
-    std::string_view trimmed(text);
-    while (!trimmed.empty() && trimmed.front() == ' ') trimmed.remove_prefix(1);
-    while (!trimmed.empty() && trimmed.back() == ' ') trimmed.remove_suffix(1);
-    auto prefix = parse_prefix(trimmed);
+    auto prefix = parse_prefix(trimmed(text));
     if (!prefix) continue;
     restricted = true;
     if (is_ip6(prefix->address) == ip6_) ranges.push_back(std::move(*prefix));

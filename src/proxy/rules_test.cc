@@ -392,5 +392,18 @@ TEST(RulesTest, NodePortAddressesAreMergedWhereTheyTouch) {
   EXPECT_EQ(address_text(entries[0].key), "192.0.2.1");
 }
 
+TEST(RulesTest, EveryFormThatTheApiAcceptsIsServedAndRestricts) {
+  auto service = make_service("web", {"10.96.0.010"});
+  set_load_balancer(*service, "203.0.113.9", 30080);
+  for (const char* range : {"198.051.100.0/24", "::ffff:198.51.100.0/120", "198.51.100.0/24\n"}) {
+    service->spec.load_balancer_source_ranges = {range};
+    EXPECT_THAT(
+        lines({service, {make_slice("web", kTwo)}}),
+        AllOf(Contains("services 10.96.0.10 . tcp . 80 : goto pick-2"), Contains("firewalled 203.0.113.9 . tcp . 80"),
+              Contains(HasSubstr("source-ranges 203.0.113.9 . tcp . 80 . 198.51.100.0 -"))))
+        << range;
+  }
+}
+
 }  // namespace
 }  // namespace trireme::proxy
