@@ -92,5 +92,16 @@ TEST(StricterLevels, NumbersBeyondTheirFormatAreValidInDefaultsBefore136) {
   EXPECT_EQ(test::TestApiServer(at_level(36)).post(definitions, definition).status, 422);
 }
 
+TEST(StricterLevels, ABoundPodGetsNoNominatedNodeFrom135On) {
+  for (const int minor : {34, 35}) {
+    test::TestApiServer server(at_level(minor));
+    server.post(test::kPods,
+                R"({"metadata":{"name":"p"},"spec":{"nodeName":"a","containers":[{"name":"a","image":"a"}]}})");
+    const auto nominated =
+        server.patch(std::string(test::kPods) + "/p/status", R"({"status":{"nominatedNodeName":"b"}})");
+    EXPECT_EQ(nominated.status, minor == 34 ? 200 : 422);
+  }
+}
+
 }  // namespace
 }  // namespace trireme

@@ -201,6 +201,9 @@ void check_pod_status(const corev1::Pod& updated, const corev1::Pod& old, ErrorL
   const std::string& nominated = updated.status.nominated_node_name;
   if (nominated != old.status.nominated_node_name && !nominated.empty()) {
     check_name(NameRule::kSubdomain, nominated, status.child("nominatedNodeName"), errors);
+    if (!old.spec.node_name.empty() && errors.level().has(Feature::kClearedNomination)) {
+      errors.forbidden(status.child("nominatedNodeName"), "may not be set on pods that are already bound to a node");
+    }
   }
   // Earlier releases stored a class that they had computed before admission plugins set resources: a kubelet's report
   // puts it right.
