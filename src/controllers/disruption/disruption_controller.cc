@@ -220,6 +220,7 @@ Result<Outcome> DisruptionController::sync_stale_condition(const std::string& ke
   corev1::PodCondition condition;
   condition.type = corev1::kDisruptionTarget;
   condition.status = corev1::kConditionFalse;
+  condition.observed_generation = pod->metadata.generation;
   api::set_condition(changed.status.conditions, std::move(condition), clock().now());
   const Status written = client().update_status(changed).status();
   if (!written.ok() && !written.is(Reason::kNotFound)) return written;

@@ -44,6 +44,7 @@ class PodGcSuite : public ControllersSuite {
     return pods_->until([&] {
       const auto found = pods_->get("default", name);
       return found && found->status.phase == "Failed" && found->metadata.deletion_grace_period_seconds == int64_t{0} &&
+             found->status.observed_generation > 0 &&
              !api::find_condition(found->status.conditions, api::corev1::kDisruptionTarget);
     });
   }

@@ -17,7 +17,9 @@ namespace {
 /// Only what changes: the status may be written by others meanwhile.
 std::string status_patch(const Pod& pod, const Disruption& why, WallTime now) {
   std::vector<std::string> fields;
-  if (why.fail) fields.push_back(fmt::format(R"("phase":"{}")", api::corev1::kPodFailed));
+  if (why.fail)
+    fields.push_back(
+        fmt::format(R"("phase":"{}","observedGeneration":{})", api::corev1::kPodFailed, pod.metadata.generation));
   if (!why.reason.empty()) {
     const PodCondition* before = api::find_condition(pod.status.conditions, api::corev1::kDisruptionTarget);
     PodCondition condition;
@@ -25,6 +27,7 @@ std::string status_patch(const Pod& pod, const Disruption& why, WallTime now) {
     condition.status = api::corev1::kConditionTrue;
     condition.reason = why.reason;
     condition.message = why.message;
+    condition.observed_generation = pod.metadata.generation;
     condition.last_transition_time =
         before && before->status == condition.status ? before->last_transition_time : api::Time(now);
     fields.push_back(fmt::format(R"("conditions":[{}])", api::encode_json(condition)));
