@@ -507,14 +507,14 @@ meant:
   - request: PATCH /** json-patch
     at: 'causes: patch'
     upstream: []
-    trireme: [': {{(add|remove|replace) operation does not apply: .*|testing value \S* failed}}']
+    trireme: [': {{(add|remove|replace|test) operation does not apply: .*|testing value \S* failed}}']
     example: |
       PATCH /api/v1/namespaces/generated/configmaps/seed?dryRun=All json-patch
         [{op: test, path: /data, value: {}}]
   - request: PATCH /apis/apps/v1/namespaces/*/statefulsets/a json-patch
     at: body.details.causes
     upstream: (nothing)
-    trireme: [{field: patch, message: '{{(add|remove|replace) operation does not apply: .*|testing value \S* failed}}'}]
+    trireme: [{field: patch, message: '{{(add|remove|replace|test) operation does not apply: .*|testing value \S* failed}}'}]
     case: json-patch-without-target
   - request: kubectl patch configmap a --type=json *
     at: errors[0]

@@ -173,10 +173,9 @@ class JsonPatch {
 
   Status test(const Pointer& pointer, const Value& expected) {
     const Value* actual = follow(document_, pointer, pointer.size());
-    const bool equal =
-        actual != nullptr ? *actual == expected
-                          : expected.is_null() && lacks(follow(document_, pointer, pointer.size() - 1), pointer.back());
-    if (equal) return {};
+    if (actual == nullptr && !lacks(follow(document_, pointer, pointer.size() - 1), pointer.back()))
+      return missing("test", path_);
+    if (actual != nullptr ? *actual == expected : expected.is_null()) return {};
     return does_not_apply(fmt::format("{}{} failed", kFailedTest, path_));
   }
 

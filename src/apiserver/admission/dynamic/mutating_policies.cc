@@ -92,14 +92,8 @@ class MutationRun {
   Status run(const CompiledPolicies<MutatingPolicy>& policies) {
     Reinvocation& again = attributes_.reinvocation;
     again.begin(again.policies, attributes_.object);
-    for (const auto& each : policies) {
-      const MutatingPolicy& policy = *each;
-      policy.invoke(
-          attributes_, caches_,
-          [&](const MutatingBinding* binding, const std::string& why) {
-            deny(policy, binding, why, Reason::kForbidden);
-          },
-          [&](const MutatingBinding& binding, const Invocation& call) { return invoke(policy, binding, call); });
+    for (const Match& match : matches_of(policies)) {
+      invoke(*match.policy, *match.binding, {*match.version, match.parameters, namespace_});
       TRY(broken_object_);
     }
     again.end(again.policies, attributes_.object);
@@ -107,17 +101,42 @@ class MutationRun {
   }
 
  private:
-  Status invoke(const MutatingPolicy& policy, const MutatingBinding& binding, const Invocation& call) {
+  struct Match {
+    const MutatingPolicy* policy;
+    const MutatingBinding* binding;
+    const api::ResourceInfo* version;
+    api::Value parameters;
+  };
+
+  /// Selectors see the object before any policy has changed it, as upstream's do. Match conditions see the changes.
+  std::vector<Match> matches_of(const CompiledPolicies<MutatingPolicy>& policies) {
+    std::vector<Match> matches;
+    for (const auto& policy : policies) {
+      policy->invoke(
+          attributes_, caches_,
+          [&](const MutatingBinding* binding, const std::string& why) {
+            deny(*policy, binding, why, Reason::kForbidden);
+          },
+          [&](const MutatingBinding& binding, const Invocation& call) {
+            if (matches.empty()) namespace_ = call.namespace_object;
+            matches.push_back({policy.get(), &binding, &call.version, call.parameters});
+            return Status();
+          });
+    }
+    return matches;
+  }
+
+  void invoke(const MutatingPolicy& policy, const MutatingBinding& binding, const Invocation& call) {
     Reinvocation& again = attributes_.reinvocation;
     std::string key = fmt::format("{}/{}/{}", binding.metadata.name, call.parameters.text_at({"metadata", "namespace"}),
                                   call.parameters.text_at({"metadata", "name"}));
-    if (!again.is_due(again.policies, key)) return {};
+    if (!again.is_due(again.policies, key)) return;
     const auto fail = [&](const Status& status) {
       if (!policy.fails_open) deny(policy, &binding, status.message(), Reason::kInvalid);
     };
     const Result<bool> met = meets_conditions(policy, call);
     if (!met.ok()) fail(met.status());
-    if (!met.ok() || !*met) return {};
+    if (!met.ok() || !*met) return;
     bool changed = false;
     for (const CompiledMutation& mutation : policy.mutations) {
       const Result<bool> applied = mutate(policy, mutation, call);
@@ -130,7 +149,6 @@ class MutationRun {
     }
     again.record(again.policies, std::move(key), changed,
                  policy.object->spec.reinvocation_policy == registration::kIfNeededReinvocationPolicy);
-    return {};
   }
 
   Result<bool> meets_conditions(const MutatingPolicy& policy, const Invocation& call) {
@@ -199,6 +217,7 @@ class MutationRun {
   Caches& caches_;
   authz::Authorizer& authorizer_;
   Reviews reviews_;
+  api::Value namespace_;
   std::vector<StatusCause> denials_;
   Reason reason_ = Reason::kForbidden;  ///< Of the first denial.
   Status broken_object_;                ///< Ends the request whatever the failure policy says.
