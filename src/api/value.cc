@@ -69,6 +69,9 @@ Result<Value> number(std::string_view token) {
   return Value(real);
 }
 
+/// An object's managedFields repeat its structure five levels further down, so the whole may be deeper than its body.
+constexpr int kManagedFieldsDepth = 5;
+
 class Parser {
  public:
   /// `repeated` may be null.
@@ -270,7 +273,7 @@ class ParserLease {
   std::unique_ptr<ondemand::parser> parser_;
 };
 
-Result<Value> parse_document(std::string_view json, std::vector<std::string>* repeated) {
+Result<Value> parse_document(std::string_view json, std::vector<std::string>* repeated, int extra_depth = 0) {
   // Standing in an array, every document (scalars too) is read by the same code.
   std::string wrapped;
   wrapped.reserve(json.size() + 2 + simdjson::SIMDJSON_PADDING);
@@ -280,7 +283,7 @@ Result<Value> parse_document(std::string_view json, std::vector<std::string>* re
   const ParserLease lease;
   ondemand::parser& parser = *lease;
   if (wrapped.size() > parser.capacity()) {
-    if (auto error = parser.allocate(wrapped.size(), kMaxJsonDepth + 8)) {
+    if (auto error = parser.allocate(wrapped.size(), kMaxJsonDepth + kManagedFieldsDepth + 8)) {
       return malformed(simdjson::error_message(error));
     }
   }
@@ -295,7 +298,7 @@ Result<Value> parse_document(std::string_view json, std::vector<std::string>* re
     ondemand::value element;
     if (auto error = std::move(entry).get(element)) return malformed(simdjson::error_message(error));
     if (++count > 1) return malformed("unexpected data after the document");
-    TRY(Parser(repeated).parse(element, 0, result));
+    TRY(Parser(repeated).parse(element, -extra_depth, result));
   }
   if (count == 0) return malformed("unexpected end of JSON input");
   if (document.current_location().error() != simdjson::OUT_OF_BOUNDS)
@@ -386,7 +389,7 @@ std::string to_json(const Value& value) {
 Result<Value> to_value(const TypeInfo& type, const void* object) {
   std::string json;
   append_json(type, object, json);
-  return parse_value(json);
+  return parse_document(json, nullptr, kManagedFieldsDepth);
 }
 
 Result<Value> to_value(const Object& object) { return to_value(object.type(), object.data()); }

@@ -529,5 +529,26 @@ TEST_F(CustomResources, CalledEventsLiveOn) {
   EXPECT_EQ(server_.get("/apis/example.com/v1/namespaces/default/events/party").status, 200);
 }
 
+TEST_F(CustomResources, TheDeepestThatCanBeCreatedCanBeChanged) {
+  define();
+  for (int depth = api::kMaxJsonDepth - 6; depth <= api::kMaxJsonDepth + 6; ++depth) {
+    SCOPED_TRACE(depth);
+    std::string nested = "1";
+    for (int level = 2; level < depth; ++level) nested = R"({"a":)" + nested + "}";
+    const std::string name = "deep" + std::to_string(depth);
+    const int created =
+        server_.post(std::string(kTabs), cron_tab(name, R"("cronSpec":"* * * * *","extra":)" + nested)).status;
+    EXPECT_EQ(created, depth > api::kMaxJsonDepth ? 400 : 201);
+    if (created != 201) continue;
+    const Answer patched = server_.patch(tab(name), R"({"metadata":{"labels":{"a":"b"}}})");
+    EXPECT_EQ(patched.status, 200) << patched.body;
+    EXPECT_EQ(server_.put(tab(name), patched.body).status, 200);
+    EXPECT_EQ(
+        server_.patch(tab(name) + "?fieldManager=m", cron_tab(name, R"("port":1)"), "application/apply-patch+yaml")
+            .status,
+        200);
+  }
+}
+
 }  // namespace
 }  // namespace trireme::test

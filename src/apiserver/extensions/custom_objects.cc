@@ -152,7 +152,9 @@ api::validation::ErrorList check_content(const CustomVersion& version, const api
 }  // namespace
 
 Status refine(const CustomVersion& version, api::CustomResource& object, std::vector<std::string>* unknown) {
-  api::Value members = api::members_of(object);
+  // `members_of` would take members that are nested too deeply for none, and the object would be stored empty.
+  TRY_ASSIGN(api::Value members,
+             api::parse_value(object.members.empty() ? "{}" : std::string_view(object.members.text)));
   if (version.schema && !version.definition->definition->spec.preserve_unknown_fields) {
     api::structural::prune(members, *version.schema, true, unknown);
     TRY(api::structural::clean_embedded(members, *version.schema, api::structural::IllTyped::kRefuse, unknown));
