@@ -4,6 +4,7 @@
 #include <set>
 
 #include "api/node_labels.h"
+#include "api/pod_references.h"
 #include "api/status_convert.h"
 #include "api/types/authenticationv1.h"
 #include "api/types/certificatesv1.h"
@@ -15,7 +16,6 @@
 #include "api/volumes.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/authz/node.h"
-#include "apiserver/authz/references.h"
 #include "net/x509.h"
 
 namespace trireme::apiserver::admission {
@@ -191,7 +191,7 @@ class NodeRestrictionPlugin final : public Plugin {
     }
     TRY(check_owner(node, attributes, pod.metadata.owner_references));
     // Or a node could read whatever object it names, by way of the node authorizer.
-    if (const std::string_view used = authz::object_used_by(pod); !used.empty()) {
+    if (const std::string_view used = api::object_used_by(pod); !used.empty()) {
       return refuse(attributes, node, fmt::format("can not create pods that reference {}", used));
     }
     return {};

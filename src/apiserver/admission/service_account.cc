@@ -7,10 +7,10 @@
 #include <chrono>
 
 #include "api/names.h"
+#include "api/pod_references.h"
 #include "api/types/corev1.h"
 #include "apiserver/admission/mountable_secrets.h"
 #include "apiserver/admission/plugins.h"
-#include "apiserver/authz/references.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -124,7 +124,7 @@ class ServiceAccountPlugin final : public Plugin {
     if (!pod->spec.service_account_name.empty()) {
       return forbidden(attributes, "a mirror pod may not reference service accounts");
     }
-    if (authz::object_used_by(*pod) == "secrets") {
+    if (api::object_used_by(*pod) == "secrets") {
       return forbidden(attributes, "a mirror pod may not reference secrets");
     }
     for (const Volume& volume : pod->spec.volumes) {

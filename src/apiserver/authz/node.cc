@@ -6,12 +6,12 @@
 #include <initializer_list>
 
 #include "api/local_path.h"
+#include "api/pod_references.h"
 #include "api/resource_claims.h"
 #include "api/selectors.h"
 #include "api/types/storagev1.h"
 #include "apiserver/authz/bootstrap_policy.h"
 #include "apiserver/authz/rbac.h"
-#include "apiserver/authz/references.h"
 
 namespace trireme::apiserver::authz {
 namespace {
@@ -36,7 +36,7 @@ std::vector<std::string> placement_terms(const api::Object& object) {
   const Pod& pod = *object.as<Pod>();
   if (pod.spec.node_name.empty()) return {};
   std::vector<std::string> terms = {namespaced_term(pod.metadata.namespace_, pod.spec.node_name)};
-  if (!claims_used_by(pod).empty()) terms.push_back(pod.spec.node_name);
+  if (!api::claims_used_by(pod).empty()) terms.push_back(pod.spec.node_name);
   return terms;
 }
 
@@ -137,7 +137,7 @@ bool NodeAuthorizer::any_pod(const std::string& node, std::optional<std::string_
 }
 
 bool NodeAuthorizer::uses_claim(const std::string& node, std::string_view ns, std::string_view name) {
-  return any_pod(node, ns, [&](const Pod& pod) { return pod_uses_claim(pod, name); });
+  return any_pod(node, ns, [&](const Pod& pod) { return api::pod_uses_claim(pod, name); });
 }
 
 bool NodeAuthorizer::uses_volume(const std::string& node, std::string_view name) {
@@ -150,12 +150,12 @@ bool NodeAuthorizer::uses_volume(const std::string& node, std::string_view name)
 }
 
 bool NodeAuthorizer::uses_secret(const std::string& node, std::string_view ns, std::string_view name) {
-  if (any_pod(node, ns, [&](const Pod& pod) { return pod_uses_secret(pod, name); })) return true;
+  if (any_pod(node, ns, [&](const Pod& pod) { return api::pod_uses_secret(pod, name); })) return true;
   return any_pod(node, std::nullopt, [&](const Pod& pod) {
-    return std::ranges::any_of(claims_used_by(pod), [&](const std::string& claim) {
+    return std::ranges::any_of(api::claims_used_by(pod), [&](const std::string& claim) {
       const auto volumes = volumes_.find(namespaced_term(pod.metadata.namespace_, claim));
       return volumes.ok() && std::ranges::any_of(*volumes, [&](const CachedPointer& volume) {
-               return volume_uses_secret(*volume->object().as<PersistentVolume>(), ns, name);
+               return api::volume_uses_secret(*volume->object().as<PersistentVolume>(), ns, name);
              });
     });
   });
@@ -182,7 +182,8 @@ bool NodeAuthorizer::related(const std::string& node, const Attributes& attribut
   if (attributes.resource == "persistentvolumeclaims") return uses_claim(node, ns, name);
   return any_pod(node, ns, [&](const Pod& pod) {
     if (attributes.resource == "resourceclaims") return api::uses_resource_claim(pod, name);
-    return attributes.resource == "configmaps" ? pod_uses_config_map(pod, name) : pod.spec.service_account_name == name;
+    return attributes.resource == "configmaps" ? api::pod_uses_config_map(pod, name)
+                                               : pod.spec.service_account_name == name;
   });
 }
 

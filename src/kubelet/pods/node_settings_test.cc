@@ -82,7 +82,10 @@ TEST(StaticPodManifest, TheUidFollowsTheMeaningOfTheFile) {
   EXPECT_EQ(uid("---\n# A comment.\n" + web), uid(web));
   EXPECT_EQ(uid(api::yaml_to_json(web).value()), uid(web));
   EXPECT_NE(uid(web + "  hostNetwork: true\n"), uid(web));
-  EXPECT_EQ(uid(web + "  serviceAccountName: a\n"), "static pods may not reference serviceaccounts");
+  EXPECT_EQ(uid(web + "  serviceAccountName: a\n"), "static pods may not reference a service account");
+  EXPECT_EQ(uid(web + "  initContainers: [{name: i, image: i, envFrom: [{secretRef: {name: s}}]}]\n"),
+            "static pods may not reference secrets");
+  EXPECT_TRUE(parse_static_pod(web + "  hostAliases: [{ip: 192.0.2.010, hostnames: [a]}]\n", "/m/web.yaml", "n1").ok());
   EXPECT_THAT(uid(web + "  restartPolicy: Sometimes\n"), testing::HasSubstr("spec.restartPolicy: Unsupported value"));
   EXPECT_EQ(uid(""), "expected kind: Pod and apiVersion: v1");
 }

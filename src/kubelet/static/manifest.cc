@@ -7,6 +7,7 @@
 #include "api/codec.h"
 #include "api/defaults/defaults.h"
 #include "api/object.h"
+#include "api/pod_references.h"
 #include "api/validation/validation.h"
 #include "api/yaml.h"
 #include "kubelet/cri/labels.h"
@@ -17,18 +18,13 @@ namespace {
 
 constexpr size_t kStaticUidDigits = 32;
 
-/// The kind of API object that the pod needs; empty when it needs none.
-std::string_view needed_object(const api::corev1::PodSpec& spec) {
-  if (!spec.service_account_name.empty()) return "serviceaccounts";
-  if (!spec.resource_claims.empty()) return "resourceclaims";
-  if (!spec.image_pull_secrets.empty()) return "secrets";
-  for (const auto& volume : spec.volumes) {
-    const auto& source = volume.volume_source;
-    if (source.persistent_volume_claim || source.ephemeral) return "persistentvolumeclaims";
-    if (source.secret || source.config_map || source.csi)
-      return source.secret ? "secrets" : source.csi ? "csidrivers" : "configmaps";
+/// A manifest that a kubelet of 1.34 or later has accepted stays valid, so that an upgrade does not stop its pod.
+std::vector<StatusCause> problems_at_every_level(const api::Object& pod) {
+  constexpr int kFirstLevel = 34;
+  for (int minor = kFirstLevel; minor < api::Level::kNewest; ++minor) {
+    if (api::validation::validate_create(pod, nullptr, {minor}).empty()) return {};
   }
-  return {};
+  return api::validation::validate_create(pod);
 }
 
 }  // namespace
@@ -51,10 +47,10 @@ Result<api::corev1::Pod> parse_static_pod(std::string_view text, const std::stri
   pod.status = {};
   pod.spec.node_name = node_name;
   api::apply_defaults(pod);
-  if (const std::string_view kind = needed_object(pod.spec); !kind.empty())
+  if (const std::string_view kind = api::object_used_by(pod); !kind.empty())
     return Status::bad_request(fmt::format("static pods may not reference {}", kind));
   std::vector<std::string> problems;
-  for (const StatusCause& cause : api::validation::validate_create(api::Object::of(pod)))
+  for (const StatusCause& cause : problems_at_every_level(api::Object::of(pod)))
     problems.push_back(cause.field + ": " + cause.message);
   if (!problems.empty()) return Status::bad_request(fmt::format("{}", fmt::join(problems, "; ")));
 

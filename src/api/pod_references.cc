@@ -1,12 +1,12 @@
-#include "apiserver/authz/references.h"
+#include "api/pod_references.h"
 
 #include <algorithm>
 
-namespace trireme::apiserver::authz {
+namespace trireme::api {
 namespace {
 
-using api::corev1::PersistentVolume;
-using api::corev1::Pod;
+using corev1::PersistentVolume;
+using corev1::Pod;
 
 /// Calls `test` with every container of the pod, whatever its kind; true as soon as it returns true.
 template <typename Test>
@@ -159,4 +159,4 @@ bool volume_uses_secret(const PersistentVolume& volume, std::string_view ns, std
   return source.csi && (is(source.csi->node_stage_secret_ref) || is(source.csi->node_expand_secret_ref));
 }
 
-}  // namespace trireme::apiserver::authz
+}  // namespace trireme::api
