@@ -695,5 +695,13 @@ TEST(PodStatus, KeepsTransitionTimesAndForeignConditions) {
   EXPECT_NE(api::find_condition(status.conditions, "example.com/other"), nullptr);
 }
 
+TEST(PodLevelResources, AContainerWithoutARequestIsWeightedByThePodsLimit) {
+  Pod pod = make_pod();
+  pod.spec.resources.emplace().limits["cpu"] = quantity("2");
+  EXPECT_EQ(container_resources(pod, pod.spec.containers[0], 1 << 30, true).cpu_shares, 2048);
+  pod.spec.containers[0].resources.requests["cpu"] = quantity("250m");
+  EXPECT_EQ(container_resources(pod, pod.spec.containers[0], 1 << 30, true).cpu_shares, 256);
+}
+
 }  // namespace
 }  // namespace trireme::kubelet

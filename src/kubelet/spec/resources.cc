@@ -129,7 +129,9 @@ std::string huge_page_name(std::string_view resource) {
 cri::Resources container_resources(const Pod& pod, const Container& container, uint64_t capacity_bytes,
                                    bool cgroup_v2) {
   cri::Resources result;
-  result.cpu_shares = static_cast<int64_t>(milli_cpu_to_shares(request_of(container, "cpu")));
+  const int64_t milli_cpu =
+      amount(container.resources.requests, "cpu").value_or(effective_limit(pod, container, "cpu"));
+  result.cpu_shares = static_cast<int64_t>(milli_cpu_to_shares(milli_cpu));
   if (Saturating quota = milli_cpu_to_quota(effective_limit(pod, container, "cpu")); quota > 0) {
     result.cpu_quota = quota;
     result.cpu_period = kQuotaPeriod;
