@@ -316,6 +316,12 @@ Result<CgroupUsage> Cgroups::usage(std::string_view path) const {
   return usage;
 }
 
+std::optional<Pressure> Cgroups::pressure(std::string_view path, std::string_view resource) const {
+  const std::string& root = v2() ? unified_ : hybrid_;
+  if (root.empty()) return std::nullopt;
+  return parse_pressure(read_file(fmt::format("{}/{}.pressure", join(root, folder_of(path)), resource)).value_or(""));
+}
+
 CgroupDetails Cgroups::details(std::string_view path) const {
   const auto text = [&](std::string_view controller, std::string_view name) {
     return read_file(file(controller, path, name)).value_or("");

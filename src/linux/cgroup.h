@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "linux/pressure.h"
 
 /// Control groups, v1 and v2 alike, by direct use of the file system (the "cgroupfs driver") or as slices of systemd.
 namespace trireme::linux {
@@ -91,6 +92,8 @@ class Cgroups {
   std::vector<pid_t> processes(std::string_view path) const;
   Result<CgroupUsage> usage(std::string_view path) const;
   CgroupDetails details(std::string_view path) const;
+  /// `resource` is "cpu", "memory" or "io". Nothing when the group is not in a v2 hierarchy or the kernel has no PSI.
+  std::optional<Pressure> pressure(std::string_view path, std::string_view resource) const;
 
  private:
   std::string file(std::string_view controller, std::string_view path, std::string_view name) const;

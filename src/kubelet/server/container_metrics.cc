@@ -41,6 +41,7 @@ class CadvisorText {
     const std::string labels = labels_of(subject);
     add_cpu(subject, *usage, details);
     add_memory(subject, *usage, details);
+    add_pressure(subject.group, labels);
     out.add("container_threads", "Threads in the container.", labels, usage->processes);
     out.add("container_last_seen", "When the container was last seen.", labels, unix_milliseconds(now_) / 1000);
     if (!subject.container.empty())
@@ -119,6 +120,19 @@ class CadvisorText {
       out.add("container_memory_failures_total", "Page faults.",
               labels_of(subject, fmt::format("failure_type=\"{}\",scope=\"container\"", type)), count);
     }
+  }
+
+  void add_pressure(const std::string& group, const std::string& labels) {
+    const auto add = [&](std::string_view resource, const char* waiting, const char* stalled) {
+      const auto pressure = cgroups_.pressure(group, resource);
+      if (!pressure) return;
+      out.add(waiting, "Time in which a task waited for the resource.", labels,
+              in_seconds(pressure->some.total_us * 1000));
+      out.add(stalled, "Time in which all tasks waited for it.", labels, in_seconds(pressure->full.total_us * 1000));
+    };
+    add("cpu", "container_pressure_cpu_waiting_seconds_total", "container_pressure_cpu_stalled_seconds_total");
+    add("memory", "container_pressure_memory_waiting_seconds_total", "container_pressure_memory_stalled_seconds_total");
+    add("io", "container_pressure_io_waiting_seconds_total", "container_pressure_io_stalled_seconds_total");
   }
 
   const linux::Cgroups& cgroups_;

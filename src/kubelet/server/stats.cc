@@ -65,6 +65,22 @@ Value volume_value(const VolumeUsage& usage, const std::string& ns, const std::s
   return value;
 }
 
+void add_pressure(const linux::Cgroups& cgroups, const std::string& group, const std::string& time, Value& entry) {
+  const auto stall_value = [](const linux::Pressure::Stall& stall) {
+    return Value(Value::Map{{"total", count_value(stall.total_us)},
+                            {"avg10", Value(stall.avg10)},
+                            {"avg60", Value(stall.avg60)},
+                            {"avg300", Value(stall.avg300)}});
+  };
+  for (const std::string_view resource : {"cpu", "memory", "io"}) {
+    const auto pressure = cgroups.pressure(group, resource);
+    if (!pressure) continue;
+    Value& stats = entry[resource];
+    if (stats.is_null()) stats["time"] = time;
+    stats["psi"] = Value::Map{{"some", stall_value(pressure->some)}, {"full", stall_value(pressure->full)}};
+  }
+}
+
 }  // namespace
 
 void StatsProvider::add_pod_details(const api::corev1::Pod& pod, const std::string& time, Value& entry) const {
@@ -176,6 +192,7 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     TRY_ASSIGN(now, look());
   }
   const std::string time = api::Time(node_.clock->now()).to_string();
+  const bool with_pressure = node_.cgroups && !only_cpu_and_memory;
   Value summary;
   Value& node = summary["node"];
   node["nodeName"] = node_.options.node_name;
@@ -184,6 +201,7 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     node["cpu"] = cpu_value("/", now.node->cpu_nanoseconds, time);
     node["memory"] = memory_value(*now.node, time);
     node["memory"]["availableBytes"] = count_value(available_memory());
+    if (with_pressure) add_pressure(*node_.cgroups, "/", time, node);
   }
   if (!only_cpu_and_memory) {
     add_node_file_systems(time, node);
@@ -198,6 +216,7 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
   }
   Value pod_list = Value::array();
   for (const api::corev1::Pod& pod : now.pods) {
+    const std::string cgroup = pod_cgroup(node_.options.cgroup_root, pod);
     Value entry;
     entry["podRef"]["name"] = pod.metadata.name;
     entry["podRef"]["namespace"] = pod.metadata.namespace_;
@@ -206,6 +225,8 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     Value container_list = Value::array();
     for (const cri::ContainerStats* stats : by_pod[pod.metadata.uid]) {
       Value container = container_value(*stats);
+      if (with_pressure)
+        add_pressure(*node_.cgroups, container_cgroup(*node_.cgroups, cgroup, stats->id), time, container);
       const auto* status = api::find_container_status(pod.status, stats->name);
       if (status != nullptr && status->state.running)
         container["startTime"] = status->state.running->started_at.to_string();
@@ -216,6 +237,7 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
       entry["cpu"] = cpu_value(pod.metadata.uid, group->second.cpu_nanoseconds, time);
       entry["memory"] = memory_value(group->second, time);
       entry["process_stats"]["process_count"] = count_value(group->second.processes);
+      if (with_pressure) add_pressure(*node_.cgroups, cgroup, time, entry);
     }
     if (!only_cpu_and_memory) add_pod_details(pod, time, entry);
     pod_list.push_back(std::move(entry));
