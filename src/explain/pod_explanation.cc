@@ -6,6 +6,7 @@
 
 #include "api/conditions.h"
 #include "api/containers.h"
+#include "api/restart_rules.h"
 #include "api/selectors.h"
 #include "explain/deletions.h"
 #include "explain/remedies.h"
@@ -206,6 +207,12 @@ class PodExplainer {
   Explanation out_of_memory(const std::string& subject, const std::string& container) const {
     const corev1::Container* spec = api::find_container(pod_, container);
     const Quantity limit = spec == nullptr ? Quantity() : spec->resources.limits.get("memory");
+    const Quantity of_pod = pod_.spec.resources ? pod_.spec.resources->limits.get("memory") : Quantity();
+    if (limit.is_zero() && !of_pod.is_zero()) {
+      return trouble(fmt::format("{} was killed because the pod needed more memory than its limit of {}.", subject,
+                                 of_pod.to_string()),
+                     "Raise spec.resources.limits.memory, or make the programs use less.");
+    }
     if (limit.is_zero())
       return trouble(subject + " was killed because memory ran out.", "Give it a memory request that matches its use.");
     return trouble(
@@ -290,7 +297,10 @@ class PodExplainer {
     if (is_in_loop(container, facts_.now)) return ended(container, *container.last_state.terminated);
     if (container.ready) return std::nullopt;
     if (const auto& end = container.state.terminated) {
-      const bool is_done = end->exit_code == 0 && (is_init || pod_.spec.restart_policy != corev1::kRestartPolicyAlways);
+      const corev1::Container* spec = api::find_container(pod_, container.name);
+      const bool restarts =
+          spec != nullptr && api::after_exit(*spec, pod_.spec.restart_policy, 0) != api::AfterExit::kNothing;
+      const bool is_done = end->exit_code == 0 && (is_init || !restarts);
       return is_done ? std::nullopt : std::optional(ended(container, *end));
     }
     if (container.state.waiting) return waiting(container);
