@@ -4,6 +4,7 @@
 #include <cmath>
 #include <iterator>
 
+#include "base/log.h"
 #include "scheduler/plugins/extended_resources.h"
 #include "scheduler/plugins/plugins.h"
 
@@ -181,6 +182,7 @@ class NodeResourcesFit final : public Plugin {
   }
   std::unique_ptr<NodeScorer> plan_score(const PodInfo& pod, const Cache&,
                                          std::span<const NodeInfo* const>) const override {
+    warn_of_unscored_devices(pod);
     return std::make_unique<NodeResourcesFitScorer>(pod, args_);
   }
   uint32_t changes() const override {
@@ -202,8 +204,17 @@ class NodeResourcesFit final : public Plugin {
     return classes_ != nullptr ? classes_providing(pod.requests, *classes_) : ClassesByResource();
   }
 
+  void warn_of_unscored_devices(const PodInfo& pod) const {
+    for (const ResourceWeight& resource : args_.resources) {
+      if (warned_ || !pod.requests.scalar.contains(resource.name) || !classes_of(pod).contains(resource.name)) continue;
+      log::warning("The scoring strategy does not count the devices of a DeviceClass", {{"resource", resource.name}});
+      warned_ = true;
+    }
+  }
+
   FitArgs args_;
   const DeviceClassInformer* classes_;
+  mutable bool warned_ = false;  ///< Only the scheduling thread uses it.
 };
 
 }  // namespace
