@@ -6,6 +6,7 @@
 #include <bit>
 
 #include "api/pod_resources.h"
+#include "api/resource_claims.h"
 #include "api/validation/resources.h"
 #include "kubelet/spec/container_config.h"
 
@@ -26,11 +27,11 @@ struct Demand {
   bool empty() const { return cpus == 0 && memory.empty() && devices.empty(); }
 };
 
-Demand demand_of(const api::ResourceList& requests, bool exclusive, const KubeletOptions& options,
+Demand demand_of(const Pod& pod, const api::ResourceList& requests, bool exclusive, const KubeletOptions& options,
                  const Resources& all) {
   Demand demand;
   for (const auto& [name, amount] : requests) {
-    if (amount.sign() <= 0) continue;
+    if (amount.sign() <= 0 || api::is_provided_by_claim(pod, name)) continue;
     const auto number = static_cast<uint64_t>(amount.value());
     if (all.devices.contains(name)) {
       demand.devices[name] = number;
@@ -174,7 +175,7 @@ Demand pod_demand(const Pod& pod, const PlacementInputs& inputs) {
       if (!api::is_whole(container.resources.requests.get("cpu"))) container.resources.requests.erase("cpu");
     }
   }
-  return demand_of(api::container_requests(spec), may_be_exclusive(pod), inputs.options, inputs.all);
+  return demand_of(pod, api::container_requests(spec), may_be_exclusive(pod), inputs.options, inputs.all);
 }
 
 }  // namespace
@@ -219,7 +220,7 @@ bool needs_exclusive_resources(const Pod& pod, const KubeletOptions& options) {
 
 Result<Placement> place_pod(const Pod& pod, const PlacementInputs& inputs) {
   const auto demand = [&, exclusive = may_be_exclusive(pod)](const Container& container) {
-    return demand_of(container.resources.requests, exclusive, inputs.options, inputs.all);
+    return demand_of(pod, container.resources.requests, exclusive, inputs.options, inputs.all);
   };
   Resources free = inputs.free;
   if (inputs.options.topology_manager_scope == "pod") {

@@ -107,5 +107,14 @@ TEST_F(PlacementTest, ContainersReuseWhatInitContainersHad) {
   EXPECT_EQ(placement->at("main").cpus, placement->at("init").cpus);
 }
 
+TEST_F(PlacementTest, AResourceThatAClaimProvidesNeedsNoDeviceOfAPlugin) {
+  free_.devices["example.com/gpu"].clear();
+  api::corev1::Pod pod;
+  pod.spec.containers = {asking("main", "1", 1)};
+  EXPECT_FALSE(place_pod(pod, {options_, topology_, all_, free_, prefer_}).ok());
+  pod.status.extended_resource_claim_status.emplace().request_mappings.emplace_back().resource_name = "example.com/gpu";
+  EXPECT_TRUE(place_pod(pod, {options_, topology_, all_, free_, prefer_}).ok());
+}
+
 }  // namespace
 }  // namespace trireme::kubelet
