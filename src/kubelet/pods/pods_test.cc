@@ -642,6 +642,7 @@ TEST(PodStatus, ARepeatedInitContainerKeepsItsSuccess) {
   EXPECT_TRUE(fixture.make().init_container_statuses[0].state.terminated) << "the API takes nothing else";
   fixture.pod.spec.restart_policy = "Always";
   EXPECT_TRUE(fixture.make().init_container_statuses[0].state.running);
+  EXPECT_EQ(condition(fixture.make(), "Initialized"), "True");
 }
 
 TEST(PodStatus, ARunningInitContainerIsIncomplete) {

@@ -404,7 +404,8 @@ class StatusMaker {
     add_condition("PodReadyToStartContainers", sandbox != nullptr && sandbox->state == cri::SandboxState::kReady &&
                                                    (host_network(pod_) || !sandbox->ips.empty()));
     bool succeeded = status_.phase == "Succeeded";
-    if (initialized_ || pod_.spec.init_containers.empty()) {
+    // A pod stays initialized while its init containers run again, for example after RestartAllContainers.
+    if (initialized_ || pod_.spec.init_containers.empty() || api::is_condition_true(old_.conditions, "Initialized")) {
       add_condition("Initialized", true, succeeded ? "PodCompleted" : "");
     } else {
       add_condition("Initialized", false, "ContainersNotInitialized",
