@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <ctime>
 #include <utility>
 
 #include "api/codec.h"
@@ -15,6 +14,7 @@
 #include "base/ip_address.h"
 #include "base/version.h"
 #include "client/kubeconfig.h"
+#include "net/response_date.h"
 #include "net/x509.h"
 
 namespace trireme::join {
@@ -120,12 +120,8 @@ Result<std::string> server_url(std::string_view address) {
 }
 
 std::optional<Duration> clock_difference(const net::Response& response, WallTime now) {
-  std::tm fields{};
-  const std::string date(response.headers.get("Date"));
-  // GMT always; the locale is C, as no program of ours sets another.
-  if (date.empty() || ::strptime(date.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &fields) == nullptr) return std::nullopt;
-  if (fields.tm_year < 70 || fields.tm_year > 300) return std::nullopt;  // beyond what a time point holds
-  return WallTime(Seconds(::timegm(&fields))) - now;
+  const std::optional<WallTime> date = net::date_of(response);
+  return date ? std::optional(*date - now) : std::nullopt;
 }
 
 Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {

@@ -82,8 +82,8 @@ struct NodeServices {
   cri::RuntimeFeatures features = {};
   std::shared_ptr<KubeletMetrics> metrics = std::make_shared<KubeletMetrics>();
   std::shared_ptr<UsageHistory> usage_history = std::make_shared<UsageHistory>();
-  TaskPool* cleanup_pool =
-      &pool;  ///< Runs the workers of pods that are rejected or finished when the kubelet first sees them.
+  /// Runs the workers of pods that are rejected or finished when the kubelet first sees them.
+  TaskPool* cleanup_pool = &pool;
   // Null in tests that need none:
   Allocator* allocator = nullptr;
   ResourceClaims* claims = nullptr;

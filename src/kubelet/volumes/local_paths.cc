@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <ctime>
 
 #include "api/local_path.h"
 #include "api/value.h"
@@ -14,6 +13,7 @@
 #include "base/log.h"
 #include "linux/file.h"
 #include "linux/project_quota.h"
+#include "net/response_date.h"
 #include "net/transport.h"
 
 namespace trireme::kubelet {
@@ -26,10 +26,7 @@ namespace {
 /// The time by the clock that stamps objects. An API server in this process sends no date, and shares the node's clock.
 Result<WallTime> api_server_time(client::Client& client, const Clock& clock) {
   TRY_ASSIGN(const net::Response response, client.raw().transport().round_trip({.target = "/version"}));
-  const std::string date(response.headers.get("Date"));
-  std::tm parts{};
-  if (::strptime(date.c_str(), "%a, %d %b %Y %T GMT", &parts) == nullptr) return clock.now();
-  return WallTime(Seconds(::timegm(&parts)));
+  return net::date_of(response).value_or(clock.now());
 }
 
 Status make_volume_directory(const std::string& path, const PersistentVolume& volume) {
