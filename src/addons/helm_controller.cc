@@ -66,6 +66,11 @@ api::Value finalizer_patch(const api::Value& chart, bool wanted) {
                                    {"resourceVersion", chart.text_at({"metadata", "resourceVersion"})}}}};
 }
 
+/// As in k3s, the annotation counts whatever its value is.
+bool is_unmanaged(const api::Value& chart) {
+  return chart.at_path({"metadata", "annotations", "helmcharts.helm.cattle.io/unmanaged"}) != nullptr;
+}
+
 template <typename T>
 Result<std::map<std::string, std::string>> data_of(const Result<T>& object) {
   TRY(object.status());
@@ -230,7 +235,9 @@ Status HelmController::reconcile(const std::string& key, const std::stop_token& 
   }
   TRY(stored.status());
   TRY_ASSIGN(const api::Value chart, api::parse_value(*stored));
-  if (!chart.text_at({"metadata", "deletionTimestamp"}).empty()) return uninstall(chart, stop);
+  const bool is_deleted = !chart.text_at({"metadata", "deletionTimestamp"}).empty();
+  if (is_unmanaged(chart)) return is_deleted ? patch(chart, finalizer_patch(chart, false)) : Status();
+  if (is_deleted) return uninstall(chart, stop);
   const Result<HelmPlan> plan = plan_for(chart);
   const std::string digest = plan.ok() ? plan->digest : plan.status().message();
   if (plan.ok() && plan->reads_objects) queue_.add_after(key, kReferenceRefresh);
