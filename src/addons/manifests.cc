@@ -34,12 +34,11 @@ Result<const api::ResourceInfo*> resource_for(client::RawClient& client, const V
                                   std::string(object.text_at({"kind"})));
 }
 
-/// The same for all versions of a kind. The namespace is left out, because a file may name one for a kind that has
-/// none.
-std::string identity_of(const Value& object) {
+/// The same for all versions of a kind. `ns` is empty for a kind without namespaces.
+std::string identity_of(const Value& object, std::string_view ns) {
   const std::string_view version = object.text_at({"apiVersion"});
-  return fmt::format("{}{} {}", version.substr(0, version.find('/') + 1), object.text_at({"kind"}),
-                     object.text_at({"metadata", "name"}));
+  return fmt::format("{}{} {}{}{}", version.substr(0, version.find('/') + 1), object.text_at({"kind"}), ns,
+                     ns.empty() ? "" : "/", object.text_at({"metadata", "name"}));
 }
 
 /// What a record has of a stored object.
@@ -116,7 +115,9 @@ void Manifests::read_files(const std::vector<std::string>& names) {
     if (files_[name].digest == digest) continue;
     File& file = files_[name] = {digest, text.ok() ? parse_manifest(*text) : text.status()};
     if (!file.objects.ok()) continue;
-    for (const Value& object : *file.objects) file.identities.insert(identity_of(object));
+    // Both identities are kept, because a file does not tell whether a kind has namespaces.
+    for (const Value& object : *file.objects)
+      file.identities.insert({identity_of(object, ""), identity_of(object, namespace_of(object))});
     // Other objects of the file may need these.
     std::stable_partition(file.objects->begin(), file.objects->end(), [](const Value& object) {
       return object.text_at({"kind"}) == "Namespace" || object.text_at({"kind"}) == "CustomResourceDefinition";
@@ -126,10 +127,11 @@ void Manifests::read_files(const std::vector<std::string>& names) {
 
 /// An object that has moved to another file stays; so does every object while some file cannot be read.
 Status Manifests::delete_left_out(const std::string& name, const Value& entry) {
+  const std::string identity = identity_of(entry, entry.text_at({"metadata", "namespace"}));
   for (const auto& [other, file] : files_) {
     if (!file.objects.ok())
       return Status::bad_request(fmt::format("no object is deleted while {} cannot be read", other));
-    if (other != name && file.identities.contains(identity_of(entry))) return {};
+    if (other != name && file.identities.contains(identity)) return {};
   }
   const auto resource = client::resource_of_group_kind(client_.raw(), std::string(entry.text_at({"apiVersion"})),
                                                        std::string(entry.text_at({"kind"})));
@@ -140,7 +142,7 @@ Status Manifests::delete_left_out(const std::string& name, const Value& entry) {
                 **resource, entry.text_at({"metadata", "namespace"}), entry.text_at({"metadata", "name"}),
                 {.propagation_policy = "Background", .uid = std::string(entry.text_at({"metadata", "uid"}))});
   if (deleted.ok())
-    log::info("Deleted an object that its manifest has no more", {{"file", name}, {"object", identity_of(entry)}});
+    log::info("Deleted an object that its manifest has no more", {{"file", name}, {"object", identity}});
   return deleted.is(Reason::kNotFound) || deleted.is(Reason::kConflict) ? Status() : deleted;
 }
 
