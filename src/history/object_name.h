@@ -19,6 +19,10 @@ struct ObjectName {
   std::string key() const;
 };
 
+inline bool is_namespace(const api::Value& object) {
+  return object.text_at({"apiVersion"}) == "v1" && object.text_at({"kind"}) == "Namespace";
+}
+
 /// How kubectl prints an object's name.
 std::string object_text(const api::Value& object);
 std::string text_at(const api::Value& object, std::initializer_list<std::string_view> path);

@@ -10,6 +10,7 @@
 #include "api/types/corev1.h"
 #include "backup/stored_object.h"
 #include "client/discovery.h"
+#include "history/namespace_lineage.h"
 #include "history/object_versions.h"
 
 namespace trireme::history {
@@ -52,6 +53,7 @@ class Reviver {
     }
     TRY_ASSIGN(const api::ResourceInfo* resource, resource_of(old));
     Value object = as_new_object(old, uids_);
+    if (is_namespace(old)) mark_as_successor(object, text_at(old, {"metadata", "uid"}));
     const std::string ns = text_at(object, {"metadata", "namespace"});
     const bool is_claim = resource == &api::resource_of<api::corev1::PersistentVolumeClaim>();
     TRY_ASSIGN(const bool has_volume, is_claim ? reserve_retained_volume(old) : Result<bool>(false));
@@ -136,6 +138,7 @@ struct Root {
   Value object;
   store::Revision revision = 0;
   store::Revision deletion_began = 0;  ///< What was deleted before did not go with it.
+  store::Revision deletion_ended = 0;
 };
 
 bool may_read(const Undeletion& request, const Value& object, store::Revision revision) {
@@ -153,7 +156,7 @@ bool has_owner_among(const Value& object, const std::set<std::string>& uids) {
 class Dependents {
  public:
   Dependents(const Past& past, const Root& root, const Undeletion& request)
-      : past_(past), root_(root), request_(request) {
+      : past_(past), root_(root), request_(request), lineage_(past) {
     owners_.insert(text_at(root.object, {"metadata", "uid"}));
   }
 
@@ -162,15 +165,20 @@ class Dependents {
     for (std::size_t before = 0; before != owners_.size();) {
       before = owners_.size();
       found_.clear();
+      refusals_.clear();
       TRY_ASSIGN(unreadable_, past_.deletions([&](const PastVersion& version) {
         auto object = backup::stored_object(*version.value);
-        if (!object.ok() || version.ended < root_.deletion_began || !belongs(*object)) return;
+        if (!object.ok() || !is_contemporary(version) || !belongs(*object)) return;
         if (returns_by_itself(*object) || !may_read(request_, *object, version.revision)) return;
+        if (const Status allowed = lineage_.check(*object, version.revision); !allowed.ok()) {
+          refusals_.push_back(allowed.with_context(object_text(*object)));
+          return;
+        }
         owners_.insert(text_at(*object, {"metadata", "uid"}));
         found_.push_back(*std::move(object));
       }));
     }
-    if (text_at(root_.object, {"kind"}) == "Namespace") add_default_account();
+    if (is_namespace(root_.object)) add_default_account();
     // Pods start when what they read is there.
     std::stable_partition(found_.begin(), found_.end(), [](const Value& object) {
       const std::string version = text_at(object, {"apiVersion"});
@@ -182,15 +190,23 @@ class Dependents {
   const std::vector<Value>& found() const { return found_; }
   /// The keys of deleted objects that may be dependents, too.
   const std::vector<std::string>& unreadable() const { return unreadable_; }
+  /// One for each dependent that may not return to its namespace.
+  const std::vector<Status>& refusals() const { return refusals_; }
 
  private:
+  /// A version that was written in a namespace after its deletion belongs to a later namespace of that name.
+  bool is_contemporary(const PastVersion& version) const {
+    const bool is_later = is_namespace(root_.object) && version.revision > root_.deletion_ended;
+    return version.ended >= root_.deletion_began && !is_later;
+  }
+
   /// A controller makes a blank one as soon as the namespace is back, so its key does not count as deleted.
   void add_default_account() {
     const std::string key =
         fmt::format("/registry/serviceaccounts/{}/default", text_at(root_.object, {"metadata", "name"}));
     for (const PastVersion& version : past_.versions(key, kVersionsRead).value_or({})) {
       auto account = backup::stored_object(*version.value);
-      if (!version.deleted || version.ended < root_.deletion_began || !account.ok() || returns_by_itself(*account) ||
+      if (!version.deleted || !is_contemporary(version) || !account.ok() || returns_by_itself(*account) ||
           !may_read(request_, *account, version.revision))
         continue;
       if (owners_.insert(text_at(*account, {"metadata", "uid"})).second) found_.push_back(*std::move(account));
@@ -200,7 +216,7 @@ class Dependents {
   bool belongs(const Value& object) const {
     const std::string kind = text_at(root_.object, {"kind"});
     if (text_at(object, {"metadata", "uid"}) == text_at(root_.object, {"metadata", "uid"})) return false;
-    if (kind == "Namespace" &&
+    if (is_namespace(root_.object) &&
         text_at(object, {"metadata", "namespace"}) == text_at(root_.object, {"metadata", "name"})) {
       return true;
     }
@@ -215,6 +231,8 @@ class Dependents {
   const Past& past_;
   const Root& root_;
   const Undeletion& request_;
+  NamespaceLineage lineage_;
+  std::vector<Status> refusals_;
   std::set<std::string> owners_;
   std::vector<Value> found_;
   std::vector<std::string> unreadable_;
@@ -238,13 +256,14 @@ Result<Root> choose(const std::vector<PastVersion>& versions, const ObjectName& 
                                          object.text(), where, revision, object.text()));
   }
   Root root;
-  root.deletion_began = last->ended;
+  root.deletion_began = root.deletion_ended = last->ended;
   if (chosen == nullptr) chosen = last;
   root.revision = chosen->revision;
   TRY_ASSIGN(root.object, backup::stored_object(*chosen->value));
   for (const PastVersion& each : versions) {
     const auto value = backup::stored_object(*each.value);
     if (!value.ok() || text_at(*value, {"metadata", "uid"}) != text_at(root.object, {"metadata", "uid"})) continue;
+    if (each.deleted) root.deletion_ended = each.ended;
     if (text_at(*value, {"metadata", "deletionTimestamp"}).empty()) continue;
     root.deletion_began = std::min(root.deletion_began, each.revision);
   }
@@ -266,9 +285,11 @@ std::vector<Value> owners_first(std::vector<Value> objects) {
   return ordered;
 }
 
-Status revive_dependents(Reviver& reviver, const std::vector<Value>& dependents, const Undeletion& request) {
-  int failed = 0;
-  for (const Value& each : owners_first(dependents)) {
+Status revive_dependents(Reviver& reviver, const Dependents& dependents, const Undeletion& request) {
+  for (const Status& refusal : dependents.refusals()) request.warn(refusal.message());
+  size_t failed = dependents.refusals().size();
+  const size_t total = failed + dependents.found().size();
+  for (const Value& each : owners_first(dependents.found())) {
     if (had_finished(each)) {
       request.report(fmt::format("{0} had finished and is left out; this runs it again: trireme undelete {0} -n {1}",
                                  object_text(each), text_at(each, {"metadata", "namespace"})));
@@ -284,7 +305,7 @@ Status revive_dependents(Reviver& reviver, const std::vector<Value>& dependents,
     request.warn(fmt::format("{}: {}", object_text(each), created.message()));
   }
   if (failed == 0) return {};
-  return Status::unavailable(fmt::format("{} of {} dependents did not come back", failed, dependents.size()));
+  return Status::unavailable(fmt::format("{} of {} dependents did not come back", failed, total));
 }
 
 }  // namespace
@@ -301,6 +322,7 @@ Result<std::vector<Value>> undelete(const Past& past, client::RawClient& server,
   TRY_ASSIGN(const Root root, choose(versions, object, request.revision));
   if (!may_read(request, root.object, root.revision))
     return Status(Reason::kForbidden, fmt::format("this version of {} may not be read", object.text()));
+  TRY(NamespaceLineage(past).check(root.object, root.revision));
   Reviver reviver(server, request);
   if (living.ok()) {
     TRY_ASSIGN(const Value value, api::parse_value(*living));
@@ -317,7 +339,7 @@ Result<std::vector<Value>> undelete(const Past& past, client::RawClient& server,
     for (const std::string& key : dependents.unreadable()) request.warn(key + " was deleted, and no key decrypts it");
   }
   if (object.resource.kind == "CustomResourceDefinition") reviver.expect_new_kinds();
-  TRY(revive_dependents(reviver, dependents.found(), request));
+  TRY(revive_dependents(reviver, dependents, request));
   return std::vector<Value>();
 }
 
