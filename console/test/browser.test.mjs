@@ -267,6 +267,52 @@ describe("the console", () => {
     await tab.dialog.getByText("changed by another client").waitFor();
   });
 
+  inTab("edits and reverts one value without changing texts with blanks", async (tab) => {
+    const data = { a: "info", b: "server {\n\tlisten 80;\n \n\troot /usr/share/nginx/html;\n}\n" };
+    const edges = ["", " ", "\t", "\n", "\n\n", " \n", "\n ", "\n \n", "\r\n", "\u0085", "\u2028"];
+    for (const middle of ["", "x", "a line that is long enough to be folded\n \n# and one more"]) {
+      for (const start of edges) for (const end of edges) data[`t${Object.keys(data).length}`] = start + middle + end;
+    }
+    kubectl("create -n shop -f -", JSON.stringify(object("ConfigMap", "texts", { data })));
+    const stored = () => JSON.parse(kubectl("get -n shop cm/texts -o json")).data;
+    await logIn(tab.page);
+    await tab.open("object/configmaps/shop/texts/yaml");
+    await tab.see("b: |");
+    await replaceLine(tab, /^ {2}a: info/, "a: debug");
+    await tab.press("Review changes");
+    await tab.confirm("Apply", "dry run");
+    assert.deepEqual(stored(), { ...data, a: "debug" });
+    await tab.link("History");
+    await tab.press("Diff");
+    await tab.press("Revert");
+    await tab.confirm("Revert", "dry run");
+    assert.deepEqual(stored(), data);
+  });
+
+  inTab("names the data that deleting or scaling erases", async ({ page, dialog, open, press }) => {
+    const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } };
+    const spec = {
+      ...deployment("db", "busybox", "true", { schedulerName: "none" }).spec,
+      persistentVolumeClaimRetentionPolicy: { whenDeleted: "Delete", whenScaled: "Delete" },
+      volumeClaimTemplates: [{ metadata: { name: "files" }, spec: claim }],
+    };
+    kubectl("create namespace erased");
+    apply("erased", object("StatefulSet", "db", { spec }, "apps/v1"));
+    await eventually(() => kubectl("get -n erased pvc -o jsonpath={..ownerReferences[0].kind}"), "StatefulSet");
+    await logIn(page);
+    await open("object/persistentvolumeclaims/erased/files-db-0");
+    await press("Delete");
+    await dialog.getByText(/lost for good.*StatefulSet db controls it/).waitFor();
+    await open("object/statefulsets.apps/erased/db");
+    await press("Delete");
+    await dialog.getByText("Volume claims (files) are deleted").waitFor();
+    await press("Cancel");
+    await press("Scale");
+    await dialog.getByRole("spinbutton").fill("1");
+    await dialog.getByText("Volume claims (files) are deleted").waitFor();
+    kubectl("delete -n erased statefulset/db");
+  });
+
   inTab("hides the values of a Secret until asked", async ({ page, open, see, link, press }) => {
     for (const password of ["first", "hunter2"]) apply("shop", object("Secret", "db", { stringData: { password } }));
     const isHidden = async () => assert.doesNotMatch(await page.content(), /hunter2|aHVudGVyMg/);

@@ -1,4 +1,5 @@
 import { type Document, isMap, parse, parseDocument } from "yaml";
+import { AS_WRITTEN, yamlForEditor, yamlForServer } from "../lib/yamlText";
 import { ApiError, send } from "./client";
 import { type Kind, pathOf } from "./kinds";
 import type { ObjectName } from "./types";
@@ -17,18 +18,13 @@ const WRITTEN_BY_SERVER = ["uid", "resourceVersion", "generation", "creationTime
 
 export const parseYaml: (text: string) => { message?: string } = parse;
 
-/** Scalars stay text as they were written, so that only the server decides what "on" or a large number means. */
 function read(text: string): Document {
-  const document = parseDocument(text, { schema: "failsafe" });
+  const document = parseDocument(text, AS_WRITTEN);
   const [error] = document.errors;
   if (error) throw new ApiError(400, error.message);
   if (!isMap(document.contents) || !isMap(document.get("metadata")))
     throw new ApiError(400, "The object needs a map `metadata`.");
   return document;
-}
-
-function write(document: Document): string {
-  return document.toString({ lineWidth: 0, indentSeq: false });
 }
 
 export function manifestOf(kind: Kind, yaml: string): Manifest {
@@ -40,10 +36,10 @@ export function manifestOf(kind: Kind, yaml: string): Manifest {
   if (kind.subresources.includes("status") && document.has("status")) {
     const alone = document.clone();
     alone.contents = alone.createNode({ status: document.get("status") });
-    status = write(alone);
+    status = yamlForEditor(alone);
     document.delete("status");
   }
-  return { text: write(document), status, uid, resourceVersion };
+  return { text: yamlForEditor(document), status, uid, resourceVersion };
 }
 
 export async function loadManifest(kind: Kind, name: ObjectName, signal?: AbortSignal): Promise<Manifest> {
@@ -59,7 +55,7 @@ export function asRevert(kind: Kind, oldYaml: string, current: Manifest): string
     if (now.hasIn(path)) old.setIn(path, now.getIn(path, true));
     else old.deleteIn(path);
   }
-  return write(old);
+  return yamlForEditor(old);
 }
 
 export interface Replacement {
@@ -90,7 +86,7 @@ export async function replace({ kind, name, base, text }: Replacement, dryRun: b
     }
     try {
       const query = { dryRun: dryRun ? "All" : undefined, fieldValidation: "Strict" };
-      const options = { method: "PUT", query, accept: YAML, contentType: YAML, body: write(document) };
+      const options = { method: "PUT", query, accept: YAML, contentType: YAML, body: yamlForServer(document) };
       const response = await send(pathOf(kind, name.namespace, name.name), options);
       return manifestOf(kind, await response.text());
     } catch (thrown) {

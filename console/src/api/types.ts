@@ -42,7 +42,7 @@ export interface PodSpec {
   nodeName?: string;
   containers: Container[];
   initContainers?: Container[];
-  volumes?: { name: string; emptyDir?: object; persistentVolumeClaim?: { claimName: string } }[];
+  volumes?: { name: string; emptyDir?: object; ephemeral?: object; persistentVolumeClaim?: { claimName: string } }[];
 }
 
 export interface ContainerStatus {
@@ -72,6 +72,13 @@ export interface Selector {
 
 export interface Workload extends KubeObject {
   spec: { replicas?: number; selector: Selector; template: { metadata: { labels?: Labels }; spec: PodSpec } };
+}
+
+export interface StatefulSet extends KubeObject {
+  spec: {
+    volumeClaimTemplates?: { metadata: { name: string } }[];
+    persistentVolumeClaimRetentionPolicy?: { whenDeleted?: string; whenScaled?: string };
+  };
 }
 
 export interface Service extends KubeObject {

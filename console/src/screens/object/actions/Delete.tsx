@@ -3,9 +3,10 @@ import { controllerOf, isWorkload } from "../../../api/pods";
 import { Confirm } from "../../../components/Confirm";
 import { useLoad } from "../../../lib/hooks";
 import type { ActionProps, Subject } from "../subject";
+import { dataLossOf } from "./dataLoss";
 
 const CONSEQUENCES: Record<string, string> = {
-  pods: "Its containers are stopped, and no controller replaces it.",
+  pods: "Its containers are stopped.",
   namespaces: "Everything in this namespace is deleted, including the data of its volumes unless they are retained.",
   nodes: "Its pods are deleted without eviction. The machine is not changed.",
   services: "Its name and address stop working at once.",
@@ -15,19 +16,29 @@ const CONSEQUENCES: Record<string, string> = {
   persistentvolumes: "Its data may be lost for good.",
   configmaps: "Pods that need it can no longer start.",
   secrets: "Pods that need it can no longer start.",
-  "customresourcedefinitions.apiextensions.k8s.io": "All objects of this kind are deleted, in all namespaces.",
+  "customresourcedefinitions.apiextensions.k8s.io":
+    "All objects of this kind are deleted, in all namespaces, with any volume claims that they own and their data.",
+  "helmcharts.helm.cattle.io":
+    "Unless it is marked unmanaged, its release is uninstalled, which may erase the data in its volumes.",
 };
 
-function consequenceOf({ kind, object }: Subject): string {
+function consequenceOf({ kind }: Subject): string {
+  if (isWorkload(kind)) return "All of its pods are stopped and deleted.";
+  return (
+    CONSEQUENCES[kind.id] ?? "The objects that it owns are deleted with it, including any volume claims and their data."
+  );
+}
+
+function replacementOf({ kind, object }: Subject): string {
   const owner = controllerOf(object);
   if (owner) return `${owner.kind} ${owner.name} controls it and may create a new one.`;
-  if (isWorkload(kind)) return "All of its pods are stopped and deleted.";
-  return CONSEQUENCES[kind.id] ?? "The objects that it owns are deleted with it.";
+  return kind.id === "pods" ? "No controller replaces it." : "";
 }
 
 export function Delete({ subject, onClose }: ActionProps) {
   const { kind, name, path, object } = subject;
   const past = useLoad("", (signal) => request("/console/api/timeline", { query: { ...name, before: 1 }, signal }));
+  const dataLoss = dataLossOf(subject, "whenDeleted");
   const body = { propagationPolicy: "Background", preconditions: { uid: object.metadata.uid } };
   return (
     <Confirm
@@ -37,8 +48,13 @@ export function Delete({ subject, onClose }: ActionProps) {
       run={() => send(path, { method: "DELETE", body })}
       onClose={onClose}
     >
-      <p>{consequenceOf(subject)}</p>
-      {past.data !== undefined && <p class="muted">The object can be undeleted for up to a day.</p>}
+      <p>
+        {consequenceOf(subject)} {replacementOf(subject)}
+      </p>
+      {dataLoss && <p class="failure">{dataLoss}</p>}
+      {past.data !== undefined && (
+        <p class="muted">The object can be undeleted for up to a day. Erased files do not come back.</p>
+      )}
       {past.error?.code === 405 && <p>This cannot be undone: {past.error.message}.</p>}
     </Confirm>
   );

@@ -8,6 +8,7 @@ import { Await } from "../../../components/States";
 import { count } from "../../../lib/format";
 import { useLoad } from "../../../lib/hooks";
 import type { ActionProps, Subject } from "../subject";
+import { dataLossOf } from "./dataLoss";
 
 interface Autoscaler extends KubeObject {
   spec: { scaleTargetRef: { kind: string; name: string } };
@@ -19,7 +20,8 @@ function scalingEffect(from: number, to: number): string {
   return to > from ? `This starts ${count(to - from, "more pod")}.` : `This stops ${count(from - to, "pod")}.`;
 }
 
-export function Scale({ subject: { kind, name, path }, onClose }: ActionProps) {
+export function Scale({ subject, onClose }: ActionProps) {
+  const { kind, name, path } = subject;
   const scale = useLoad("", (signal) => request<{ spec: { replicas?: number } }>(`${path}/scale`, { signal }));
   const autoscalers = useLoad("", (signal) =>
     request<ObjectList<Autoscaler>>(builtInPath("autoscaling/v2", "horizontalpodautoscalers", name.namespace), {
@@ -32,6 +34,7 @@ export function Scale({ subject: { kind, name, path }, onClose }: ActionProps) {
   const [typed, setTyped] = useState<string>();
   const from = scale.data?.spec.replicas ?? 0;
   const replicas = typed ? Number(typed) : from;
+  const dataLoss = replicas < from && dataLossOf(subject, "whenScaled");
   const run = replicas === from ? undefined : () => patch(`${path}/scale`, "merge", { spec: { replicas } });
   return (
     <Confirm title={`Scale ${name.name}`} action="Scale" run={run} onClose={onClose}>
@@ -49,6 +52,7 @@ export function Scale({ subject: { kind, name, path }, onClose }: ActionProps) {
               />
             </label>
             <p>{scalingEffect(from, replicas)}</p>
+            {dataLoss && <p class="failure">{dataLoss}</p>}
             {autoscaler && <p>Autoscaler {autoscaler.metadata.name} will set the number again.</p>}
           </>
         )}
