@@ -48,7 +48,7 @@ Result<std::vector<CertificatePtr>> certificates_from_pem(std::string_view pem) 
   ERR_clear_error();
   const BioPtr bio = read_bio(pem);
   std::vector<CertificatePtr> certificates;
-  while (CertificatePtr certificate{PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr)}) {
+  while (CertificatePtr certificate{PEM_read_bio_X509(bio.get(), nullptr, no_passphrase, nullptr)}) {
     certificates.push_back(std::move(certificate));
   }
   const unsigned long last = ERR_peek_last_error();  // NOLINT: OpenSSL's type
@@ -57,11 +57,6 @@ Result<std::vector<CertificatePtr>> certificates_from_pem(std::string_view pem) 
   ERR_clear_error();
   return certificates;
 }
-
-namespace {
-// Never prompts: an encrypted key is an error.
-int no_passphrase(char*, int, int, void*) { return -1; }
-}  // namespace
 
 Result<KeyPtr> private_key_from_pem(std::string_view pem) {
   ERR_clear_error();
@@ -92,16 +87,10 @@ std::vector<std::string> name_entries(const X509_NAME* name, int nid) {
   return values;
 }
 
-Result<StorePtr> trust_store(std::string_view pem) {
-  TRY_ASSIGN(const std::vector<CertificatePtr> certificates, certificates_from_pem(pem));
-  StorePtr store(X509_STORE_new());
-  for (const CertificatePtr& certificate : certificates) {
-    if (X509_STORE_add_cert(store.get(), certificate.get()) != 1) {
-      return openssl_status(Reason::kBadRequest, "cannot trust certificate");
-    }
-  }
-  X509_STORE_set_flags(store.get(), X509_V_FLAG_PARTIAL_CHAIN);
-  return store;
+WallTime wall_time(const ASN1_TIME* time) {
+  std::tm parts{};
+  if (ASN1_TIME_to_tm(time, &parts) != 1) return {};
+  return WallTime(Seconds(timegm(&parts)));
 }
 
 }  // namespace trireme::net

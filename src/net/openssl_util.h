@@ -5,8 +5,10 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/result.h"
 
+struct asn1_string_st;
 struct bio_st;
 struct evp_pkey_st;
 struct evp_md_ctx_st;
@@ -67,6 +69,9 @@ BioPtr read_bio(std::string_view text);
 /// The text written to a memory BIO.
 std::string bio_text(bio_st* bio);
 
+/// The callback that makes a PEM reader fail on an encrypted block, where it would prompt at the terminal.
+inline int no_passphrase(char*, int, int, void*) { return -1; }
+
 /// Certificates of a PEM bundle, in order; blocks of other kinds are skipped. At least one.
 Result<std::vector<CertificatePtr>> certificates_from_pem(std::string_view pem);
 /// The first private key of `pem`; encrypted keys are refused.
@@ -77,7 +82,7 @@ Result<KeyPtr> public_key_from_pem(std::string_view pem);
 /// All values of a subject's attribute, such as NID_organizationName, as UTF-8.
 std::vector<std::string> name_entries(const X509_name_st* name, int nid);
 
-/// A store that trusts exactly the certificates of `pem`, intermediate ones too, as Go's pools do.
-Result<StorePtr> trust_store(std::string_view pem);
+/// The start of 1970 if `time` is malformed.
+WallTime wall_time(const asn1_string_st* time);
 
 }  // namespace trireme::net

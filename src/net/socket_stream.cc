@@ -1,6 +1,5 @@
 #include "net/socket_stream.h"
 
-#include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -15,6 +14,7 @@
 
 #include "net/openssl_util.h"
 #include "net/tls_context.h"
+#include "net/trust.h"
 
 namespace trireme::net {
 namespace {
@@ -53,9 +53,8 @@ Io SocketStream::tls_outcome(int result) {
       return Io::kFailed;
     default:
       error_ = openssl_errors();
-      if (const auto verified = SSL_get_verify_result(tls_); verified != X509_V_OK && SSL_is_server(tls_) == 0) {
-        error_ += fmt::format(" ({})", X509_verify_cert_error_string(verified));
-      }
+      if (const Status verdict = server_verdict(tls_); !verdict.ok())
+        error_ = "tls: failed to verify certificate: " + verdict.message();
       return Io::kFailed;
   }
 }
@@ -173,25 +172,12 @@ std::string SocketStream::peer_certificate() const {
 std::optional<SocketStream::Verified> SocketStream::verify_peer(X509_STORE* authorities) const {
   if (authorities == nullptr || !has_peer_certificate()) return std::nullopt;
   X509* certificate = SSL_get0_peer_certificate(tls_);
-  const StoreContextPtr context(X509_STORE_CTX_new());
-  bool valid = context &&
-               X509_STORE_CTX_init(context.get(), authorities, certificate, SSL_get_peer_cert_chain(tls_)) == 1 &&
-               X509_STORE_CTX_set_default(context.get(), "ssl_client") == 1;
-  if (valid) {
-    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context.get()), SSL_get_security_level(tls_));
-    valid = X509_verify_cert(context.get()) == 1;
-  }
-  ERR_clear_error();
-  if (!valid) return std::nullopt;
-  // A time point holds fewer years than a certificate. One that lasts longer than this is verified again in a year.
-  Verified verified{.not_after = std::chrono::system_clock::now() + std::chrono::years(1)};
-  const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context.get());
-  for (int i = 0; i < sk_X509_num(chain); ++i) {
-    std::tm expiry{};
-    ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &expiry);
-    const std::time_t earliest = std::min(::timegm(&expiry), std::chrono::system_clock::to_time_t(verified.not_after));
-    verified.not_after = WallTime(Seconds(earliest));
-  }
+  std::vector<X509*> presented = {certificate};
+  const STACK_OF(X509)* others = SSL_get_peer_cert_chain(tls_);
+  for (int i = 0; i < sk_X509_num(others); ++i) presented.push_back(sk_X509_value(others, i));
+  const auto expiry = verify_chain(presented, authorities, {CertificateUse::kClient, std::chrono::system_clock::now()});
+  if (!expiry.ok()) return std::nullopt;
+  Verified verified{.not_after = *expiry};
   const X509_NAME* name = X509_get_subject_name(certificate);
   if (auto names = name_entries(name, NID_commonName); !names.empty()) {
     verified.subject.common_name = std::move(names.back());

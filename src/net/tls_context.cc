@@ -6,17 +6,16 @@
 #include <openssl/x509v3.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
 #include <fstream>
 #include <iterator>
 
 #include "base/log.h"
 #include "net/openssl_util.h"
+#include "net/trust.h"
 
 namespace trireme::net {
 namespace {
@@ -166,7 +165,40 @@ Result<SslContextPtr> server_context(const TlsServerOptions& options) {
   return context;
 }
 
+/// Belongs to a client's session, which frees it.
+struct ServerCheck {
+  std::string host;
+  Status verdict;
+};
+
+int server_check_index() {
+  static const int kIndex = SSL_get_ex_new_index(
+      0, nullptr, nullptr, nullptr,
+      [](void*, void* check, CRYPTO_EX_DATA*, int, long, void*) { delete static_cast<ServerCheck*>(check); });
+  return kIndex;
+}
+
+/// Replaces OpenSSL's verification in a client's handshake.
+int verify_server(X509_STORE_CTX* context, void*) {
+  const auto* tls = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  auto* check = static_cast<ServerCheck*>(SSL_get_ex_data(tls, server_check_index()));
+  std::vector<X509*> presented = {X509_STORE_CTX_get0_cert(context)};
+  const STACK_OF(X509)* sent = X509_STORE_CTX_get0_untrusted(context);
+  for (int i = 1; i < sk_X509_num(sent); ++i) presented.push_back(sk_X509_value(sent, i));
+  check->verdict = verify_chain(presented, X509_STORE_CTX_get0_store(context),
+                                {CertificateUse::kServer, std::chrono::system_clock::now(), check->host})
+                       .status();
+  if (check->verdict.ok()) return 1;
+  X509_STORE_CTX_set_error(context, X509_V_ERR_CERT_REJECTED);
+  return 0;
+}
+
 }  // namespace
+
+Status server_verdict(const ssl_st* tls) {
+  const auto* check = static_cast<const ServerCheck*>(SSL_get_ex_data(tls, server_check_index()));
+  return check != nullptr ? check->verdict : Status();
+}
 
 void announce_more(ssl_st* tls, bool more) {
   BIO* bio = SSL_get_wbio(tls);
@@ -265,21 +297,10 @@ Result<std::unique_ptr<TlsClientContext>> TlsClientContext::create(TlsClientOpti
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_NONE, nullptr);
   } else {
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
-    if (given.ca_pem.empty()) {
-      SSL_CTX_set_default_verify_paths(context.get());
-      // The release has Debian's OpenSSL linked in, whose folder other distributions lack.
-      if (::access(X509_get_default_cert_dir(), F_OK) != 0 &&
-          std::getenv(X509_get_default_cert_file_env()) == nullptr) {
-        for (const char* bundle :
-             {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"}) {
-          if (::access(bundle, R_OK) == 0 && SSL_CTX_load_verify_file(context.get(), bundle) == 1) break;
-        }
-      }
-    } else {
-      Result<StorePtr> store = trust_store(given.ca_pem);
-      if (!store.ok()) return store.status().with_context("certificate authority");
-      SSL_CTX_set_cert_store(context.get(), std::move(store).value().release());
-    }
+    SSL_CTX_set_cert_verify_callback(context.get(), verify_server, nullptr);
+    Result<StorePtr> store = client_trust_store(given.ca_pem);
+    if (!store.ok()) return store.status().with_context("certificate authority");
+    SSL_CTX_set_cert_store(context.get(), std::move(store).value().release());
   }
   SSL_CTX_set_alpn_protos(context.get(), kClientProtocols, sizeof kClientProtocols - 1);
   result->context_ = context.release();
@@ -295,14 +316,13 @@ Result<ssl_st*> TlsClientContext::connect(int descriptor, const std::string& hos
   in6_addr address;
   const bool is_address =
       inet_pton(AF_INET, name.c_str(), &address) == 1 || inet_pton(AF_INET6, name.c_str(), &address) == 1;
-  if (!is_address) SSL_set_tlsext_host_name(tls.get(), name.c_str());
-  if (!options_.insecure_skip_verify) {
-    X509_VERIFY_PARAM* expected = SSL_get0_param(tls.get());
-    X509_VERIFY_PARAM_set_hostflags(expected,
-                                    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    const int set = is_address ? X509_VERIFY_PARAM_set1_ip_asc(expected, name.c_str())
-                               : X509_VERIFY_PARAM_set1_host(expected, name.c_str(), name.size());
-    if (set != 1) return openssl_status(Reason::kBadRequest, "invalid server name " + name);
+  // SNI has no final dot (RFC 6066, section 3), and Go's servers refuse one.
+  const std::string indicated = name.substr(0, name.find_last_not_of('.') + 1);
+  if (!is_address) SSL_set_tlsext_host_name(tls.get(), indicated.c_str());
+  auto* check = new ServerCheck{name, {}};
+  if (SSL_set_ex_data(tls.get(), server_check_index(), check) != 1) {
+    delete check;
+    return openssl_status(Reason::kInternalError, "TLS session");
   }
   SSL_set_connect_state(tls.get());
   return tls.release();

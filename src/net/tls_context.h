@@ -82,6 +82,9 @@ class TlsClientContext {
   ssl_ctx_st* context_ = nullptr;
 };
 
+/// Why a client's session has refused the server's certificate. OK if it has not, and for a server's session.
+Status server_verdict(const ssl_st* tls);
+
 /// Tells a session of either side whether more bytes will be written right after the next ones, so that the kernel
 /// need not send them alone.
 void announce_more(ssl_st* tls, bool more);

@@ -16,6 +16,7 @@
 #include <set>
 
 #include "net/openssl_util.h"
+#include "net/trust.h"
 
 namespace trireme::net {
 namespace {
@@ -232,12 +233,6 @@ Result<CertificateRequestPtr> request_from_pem(std::string_view pem) {
     return openssl_status(Reason::kBadRequest, "certificate request is not signed by its key");
   }
   return request;
-}
-
-WallTime wall_time(const ASN1_TIME* time) {
-  std::tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return {};
-  return WallTime(Seconds(timegm(&parts)));
 }
 
 void read_subject(const X509_NAME* name, CertificateInfo& info) {
@@ -460,25 +455,8 @@ Result<CertificateInfo> parse_request(std::string_view pem) {
 }
 
 Status verify_certificate(std::string_view pem, std::string_view authorities_pem, CertificateUse use, WallTime now) {
-  TRY_ASSIGN(const std::vector<CertificatePtr> chain, certificates_from_pem(pem));
-  TRY_ASSIGN(const StorePtr store, trust_store(authorities_pem));
-  const StackPtr intermediates = intermediates_of(chain);
-  for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
-    const CertificateUse single =
-        purpose == X509_PURPOSE_SSL_SERVER ? CertificateUse::kServer : CertificateUse::kClient;
-    if (use != CertificateUse::kServerAndClient && use != single) continue;
-    const StoreContextPtr context(X509_STORE_CTX_new());
-    if (X509_STORE_CTX_init(context.get(), store.get(), chain.front().get(), intermediates.get()) != 1) {
-      return failure("cannot verify certificate");
-    }
-    X509_STORE_CTX_set_purpose(context.get(), purpose);
-    X509_STORE_CTX_set_time(context.get(), 0, std::chrono::system_clock::to_time_t(now));
-    if (X509_verify_cert(context.get()) == 1) continue;
-    const int error = X509_STORE_CTX_get_error(context.get());
-    ERR_clear_error();
-    return Status::unauthorized(std::string("certificate is not valid: ") + X509_verify_cert_error_string(error));
-  }
-  return {};
+  TRY_ASSIGN(const StorePtr roots, trust_store(authorities_pem));
+  return verify_chain(pem, roots.get(), {use, now}).status();
 }
 
 bool is_signed_by(std::string_view pem, std::string_view authority_pem) {

@@ -319,12 +319,12 @@ TEST_F(EtcdTlsRootTest, WhoIsNotTrustedIsToldWhy) {
     store::etcd::ClientOptions options = options_;
     options.ca_file = file("other-ca.crt");
     EXPECT_THAT(complaint(options), StartsWith("https://127.0.0.1:2379: etcd's certificate is not trusted: "));
-    EXPECT_THAT(complaint(options), HasSubstr("(unable to get local issuer certificate)"));
+    EXPECT_THAT(complaint(options), HasSubstr("x509: certificate signed by unknown authority"));
     options.ca_file = "";
-    EXPECT_THAT(complaint(options), HasSubstr("(unable to get local issuer certificate)"));
+    EXPECT_THAT(complaint(options), HasSubstr("x509: certificate signed by unknown authority"));
     options = options_;
     options.endpoints = {"https://localhost:2379"};
-    EXPECT_THAT(complaint(options), HasSubstr("(hostname mismatch)"));
+    EXPECT_THAT(complaint(options), testing::ContainsRegex("x509: certificate is .*valid for .*localhost"));
 
     const char* not_trusted = "https://127.0.0.1:2379: etcd does not trust the client certificate, or wants one: ";
     options = options_;

@@ -12,10 +12,10 @@
 #include "base/doubling.h"
 #include "base/log.h"
 #include "etcd.grpc.pb.h"
-#include "linux/file.h"
 #include "net/transport.h"
 #include "store/checks.h"
 #include "store/etcd/client.h"
+#include "store/etcd/tls_credentials.h"
 #include "store/etcd/tls_files.h"
 
 namespace trireme::store::etcd {
@@ -40,7 +40,6 @@ constexpr int64_t kLongestPage = 1000;
 constexpr std::size_t kRangePageBytes = 4u << 20;
 constexpr int kRangeTries = 3;
 
-constexpr const char* kSystemAuthorities = "/etc/ssl/certs/ca-certificates.crt";
 constexpr std::string_view kEveryKey("\0", 1);  ///< As a key the smallest, as a range's end "without an end".
 
 void forward_log(gpr_log_func_args* line) { log::debug("gRPC", {{"message", line->message}}); }
@@ -138,15 +137,7 @@ class Member {
   }
 
   static std::shared_ptr<grpc::ChannelCredentials> credentials(const TlsFiles::Content& content) {
-    if (!content) return grpc::InsecureChannelCredentials();
-    grpc::SslCredentialsOptions options;
-    options.pem_root_certs = content->ca_pem;
-    options.pem_cert_chain = content->certificate_pem;
-    options.pem_private_key = content->key_pem;
-    if (options.pem_root_certs.empty()) {
-      if (auto system = linux::read_file(kSystemAuthorities); system.ok()) options.pem_root_certs = *std::move(system);
-    }
-    return grpc::SslCredentials(options);
+    return content ? tls_credentials(*content) : grpc::InsecureChannelCredentials();
   }
 
   static grpc::ChannelArguments arguments() {
@@ -172,7 +163,7 @@ class Member {
     const Status status = transport->round_trip({.target = "/health"}).status();
     const auto says = [&](std::string_view words) { return status.message().find(words) != std::string::npos; };
     std::string_view hint;
-    if (says("certificate verify failed")) hint = "etcd's certificate is not trusted";
+    if (says("failed to verify certificate")) hint = "etcd's certificate is not trusted";
     if (says("alert bad certificate") || says("alert certificate required") || says("alert unknown ca")) {
       hint = "etcd does not trust the client certificate, or wants one";
     }

@@ -1,0 +1,247 @@
+#include "net/trust.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "net/certificate_fields.h"
+
+namespace trireme::net {
+namespace {
+
+// These two limits are Go's.
+constexpr int kMostLinksTried = 100;
+constexpr int kMostRsaBits = 8192;
+
+/// The root comes first.
+using Chain = std::vector<const CertificateFields*>;
+
+/// The checks that need no other certificate.
+Status check_alone(const CertificateFields& certificate, WallTime now) {
+  if (certificate.has_unhandled_critical_extension) return Status::unauthorized("x509: unhandled critical extension");
+  if (!certificate.has_usable_key) return Status::unauthorized("x509: unsupported or too short public key");
+  if (now >= certificate.not_before && now <= certificate.not_after) return {};
+  const auto utc = [](WallTime time) { return fmt::gmtime(std::chrono::system_clock::to_time_t(time)); };
+  const bool is_early = now < certificate.not_before;
+  return Status::unauthorized(
+      fmt::format("x509: certificate has expired or is not yet valid: current time {:%FT%TZ} is {} {:%FT%TZ}", utc(now),
+                  is_early ? "before" : "after", utc(is_early ? certificate.not_before : certificate.not_after)));
+}
+
+bool has_accepted_algorithm(X509* certificate) {
+  constexpr int kAccepted[] = {NID_sha256WithRSAEncryption,
+                               NID_sha384WithRSAEncryption,
+                               NID_sha512WithRSAEncryption,
+                               NID_ecdsa_with_SHA256,
+                               NID_ecdsa_with_SHA384,
+                               NID_ecdsa_with_SHA512,
+                               NID_ED25519};
+  const int algorithm = X509_get_signature_nid(certificate);
+  if (algorithm != NID_rsassaPss) return std::ranges::count(kAccepted, algorithm) > 0;
+  // Go accepts the same parameters of PSS as TLS 1.3 does.
+  uint32_t flags = 0;
+  return X509_get_signature_info(certificate, nullptr, nullptr, nullptr, &flags) == 1 &&
+         (flags & X509_SIG_INFO_TLS) != 0;
+}
+
+/// Checks that the last certificate of `chain` may sign certificates and has signed `child`.
+Status check_link(const Chain& chain, const CertificateFields& child) {
+  const auto refused = [](const std::string& why) {
+    return Status::unauthorized("x509: certificate signed by unknown authority (" + why + ")");
+  };
+  const CertificateFields& parent = *chain.back();
+  const bool is_old_root = chain.size() == 1 && parent.predates_extensions;
+  if (!(parent.is_ca || is_old_root) || !parent.key_may_certify) return refused("its issuer may not sign certificates");
+  if (!has_accepted_algorithm(child.source))
+    return refused(fmt::format("the algorithm {} is not accepted", OBJ_nid2ln(X509_get_signature_nid(child.source))));
+  if (X509_verify(child.source, X509_get0_pubkey(parent.source)) != 1)
+    return refused("the signature does not match the authority of that name");
+  return {};
+}
+
+bool allows_use(const CertificateFields& certificate, CertificateUse use) {
+  const auto has = [&](int usage) { return std::ranges::count(certificate.extended_usages, usage) > 0; };
+  if (certificate.extended_usages.empty() || has(NID_anyExtendedKeyUsage)) return true;
+  return (use == CertificateUse::kClient || has(NID_server_auth)) &&
+         (use == CertificateUse::kServer || has(NID_client_auth));
+}
+
+/// The policy processing of RFC 5280, section 6.1, for a verifier that accepts any policy.
+bool has_valid_policies(const Chain& chain) {
+  if (std::ranges::none_of(chain, &CertificateFields::restricts_policies)) return true;
+  STACK_OF(X509)* certificates = sk_X509_new_null();
+  STACK_OF(ASN1_OBJECT)* accepted = sk_ASN1_OBJECT_new_null();
+  bool valid =
+      certificates != nullptr && accepted != nullptr && sk_ASN1_OBJECT_push(accepted, OBJ_nid2obj(NID_any_policy)) > 0;
+  for (const CertificateFields* each : chain) valid = valid && sk_X509_unshift(certificates, each->source) > 0;
+  X509_POLICY_TREE* tree = nullptr;
+  int is_explicit = 0;
+  valid = valid && X509_policy_check(&tree, &is_explicit, certificates, accepted, 0) == X509_PCY_TREE_VALID;
+  X509_policy_tree_free(tree);
+  sk_ASN1_OBJECT_free(accepted);
+  sk_X509_free(certificates);
+  return valid;
+}
+
+/// Checks a chain whose links hold, and returns its earliest expiry.
+Result<WallTime> check_chain(const Chain& chain, const ChainDemands& demands) {
+  WallTime expiry = WallTime::max();
+  for (size_t i = 0; i < chain.size(); ++i) {
+    const CertificateFields& certificate = *chain[i];
+    TRY(check_alone(certificate, demands.now));
+    if (!allows_use(certificate, demands.use))
+      return Status::unauthorized("x509: certificate specifies an incompatible key usage");
+    const size_t below = chain.size() - 1 - i;
+    if (certificate.max_path_length && below > 0 && below - 1 > *certificate.max_path_length)
+      return Status::unauthorized("x509: too many intermediates for path length constraint");
+    for (size_t j = i + 1; certificate.constraints && j < chain.size(); ++j)
+      TRY(check_name_constraints(chain[j]->names, *certificate.constraints));
+    expiry = std::min(expiry, certificate.not_after);
+  }
+  if (!has_valid_policies(chain)) return Status::unauthorized("x509: the chain lacks a required certificate policy");
+  return expiry;
+}
+
+/// Tries chains until one is valid. The search goes from the roots down, so that a stranger cannot make the event loop
+/// check signatures with expensive keys of the stranger's choice.
+class ChainSearch {
+ public:
+  ChainSearch(const std::vector<CertificateFields>& presented, X509_STORE* roots, const ChainDemands& demands)
+      : presented_(presented), roots_(roots), demands_(demands) {}
+
+  Result<WallTime> run() {
+    const CertificateFields& leaf = presented_.front();
+    for (const CertificatePtr& root : roots_named(X509_get_subject_name(leaf.source))) {
+      if (X509_cmp(root.get(), leaf.source) == 0) return check_chain({&leaf}, demands_);
+    }
+    for (const CertificateFields& top : presented_) {
+      std::vector<CertificatePtr> candidates = roots_named(X509_get_issuer_name(top.source));
+      // Key identifiers decide only which root is tried first.
+      std::stable_partition(candidates.begin(), candidates.end(), [&](const CertificatePtr& root) {
+        return X509_check_issued(root.get(), top.source) == X509_V_OK;
+      });
+      for (const CertificatePtr& candidate : candidates) {
+        const auto root = fields_of(candidate.get());
+        if (!root.ok()) note(root.status().with_context("certificate authority"));
+        if (root.ok() && extend({&*root}, top)) return outcome_;
+      }
+    }
+    return outcome_;
+  }
+
+ private:
+  std::vector<CertificatePtr> roots_named(const X509_NAME* name) const {
+    const StoreContextPtr context(X509_STORE_CTX_new());
+    if (!context || X509_STORE_CTX_init(context.get(), roots_, nullptr, nullptr) != 1) return {};
+    std::vector<CertificatePtr> roots;
+    STACK_OF(X509)* found = X509_STORE_CTX_get1_certs(context.get(), name);
+    while (CertificatePtr root{sk_X509_shift(found)}) {
+      // A system's store can list a certificate in order to distrust it.
+      if (X509_check_trust(root.get(), X509_TRUST_SSL_SERVER, 0) != X509_TRUST_REJECTED)
+        roots.push_back(std::move(root));
+    }
+    sk_X509_free(found);
+    return roots;
+  }
+
+  /// Whether a valid chain begins with `chain` and `child`.
+  bool extend(Chain chain, const CertificateFields& child) {
+    if (child.issuer != chain.back()->subject) return false;
+    const bool is_loop = std::ranges::any_of(chain, [&](const CertificateFields* each) {
+      return each->subject == child.subject && each->encoded_names == child.encoded_names &&
+             ASN1_STRING_cmp(X509_get0_pubkey_bitstr(each->source), X509_get0_pubkey_bitstr(child.source)) == 0;
+    });
+    if (is_loop || ++links_tried_ > kMostLinksTried) return false;
+    if (const Status linked = check_link(chain, child); !linked.ok()) {
+      note(linked);
+      return false;
+    }
+    chain.push_back(&child);
+    if (&child != &presented_.front())
+      return std::ranges::any_of(presented_, [&](const CertificateFields& next) { return extend(chain, next); });
+    outcome_ = check_chain(chain, demands_);
+    reached_leaf_ = true;
+    return outcome_.ok();
+  }
+
+  /// The fault of a complete chain is kept, because it tells more than that of a link.
+  void note(const Status& fault) {
+    if (!reached_leaf_) outcome_ = fault;
+  }
+
+  const std::vector<CertificateFields>& presented_;
+  X509_STORE* const roots_;
+  const ChainDemands& demands_;
+  int links_tried_ = 0;
+  bool reached_leaf_ = false;
+  Result<WallTime> outcome_ = Status::unauthorized("x509: certificate signed by unknown authority");
+};
+
+Result<WallTime> verify_presented(const std::vector<X509*>& presented, X509_STORE* roots, const ChainDemands& demands) {
+  if (presented.empty()) return Status::unauthorized("x509: no certificate was presented");
+  std::vector<CertificateFields> certificates;
+  for (X509* each : presented) {
+    TRY_ASSIGN(certificates.emplace_back(), fields_of(each));
+    if (certificates.back().has_usable_key && EVP_PKEY_get_bits(X509_get0_pubkey(each)) > kMostRsaBits)
+      return Status::unauthorized(fmt::format("x509: an RSA key has more than {} bits", kMostRsaBits));
+  }
+  TRY(check_alone(certificates.front(), demands.now));
+  if (demands.host) TRY(check_host_name(certificates.front().names, *demands.host));
+  return ChainSearch(certificates, roots, demands).run();
+}
+
+}  // namespace
+
+Result<StorePtr> trust_store(std::string_view pem) {
+  StorePtr store(X509_STORE_new());
+  const BioPtr text = read_bio(pem);
+  bool has_any = false;
+  for (size_t before = 0, left = pem.size(); left != 0 && left != before; left = BIO_ctrl_pending(text.get())) {
+    before = left;
+    const CertificatePtr certificate(PEM_read_bio_X509(text.get(), nullptr, no_passphrase, nullptr));
+    ERR_clear_error();
+    if (!certificate) continue;
+    if (!store || X509_STORE_add_cert(store.get(), certificate.get()) != 1)
+      return openssl_status(Reason::kBadRequest, "cannot trust certificate");
+    has_any = true;
+  }
+  if (!has_any) return Status::bad_request("no valid PEM certificate");
+  return store;
+}
+
+Result<StorePtr> client_trust_store(std::string_view pem) {
+  if (!pem.empty()) return trust_store(pem);
+  StorePtr store(X509_STORE_new());
+  if (!store || X509_STORE_set_default_paths(store.get()) != 1)
+    return openssl_status(Reason::kInternalError, "cannot load the system's authorities");
+  // The release has Debian's OpenSSL linked in, whose folder other distributions lack.
+  if (::access(X509_get_default_cert_dir(), F_OK) != 0 && std::getenv(X509_get_default_cert_file_env()) == nullptr) {
+    for (const char* bundle :
+         {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"}) {
+      if (::access(bundle, R_OK) == 0 && X509_STORE_load_file(store.get(), bundle) == 1) break;
+    }
+  }
+  return store;
+}
+
+Result<WallTime> verify_chain(const std::vector<X509*>& presented, X509_STORE* roots, const ChainDemands& demands) {
+  Result<WallTime> outcome = verify_presented(presented, roots, demands);
+  // A candidate that did not fit leaves errors, which the next call on a TLS session would take for its own.
+  ERR_clear_error();
+  return outcome;
+}
+
+Result<WallTime> verify_chain(std::string_view presented_pem, X509_STORE* roots, const ChainDemands& demands) {
+  TRY_ASSIGN(const std::vector<CertificatePtr> owned, certificates_from_pem(presented_pem));
+  std::vector<X509*> presented(owned.size());
+  std::ranges::transform(owned, presented.begin(), [](const CertificatePtr& each) { return each.get(); });
+  return verify_chain(presented, roots, demands);
+}
+
+}  // namespace trireme::net
