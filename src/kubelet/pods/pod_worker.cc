@@ -237,12 +237,20 @@ void PodWorker::wake() {
 void PodWorker::wake_after(Duration delay) {
   std::lock_guard lock(mutex_);
   Duration due = node_.clock->monotonic() + delay;
-  if (stopped_.stop_requested() || (timer_due_ && *timer_due_ <= due && *timer_due_ > node_.clock->monotonic())) return;
+  // An earlier timer stays until it has fired, even if it is overdue. The sync that it starts asks for the later one
+  // again.
+  if (stopped_.stop_requested() || (timer_due_ && *timer_due_ <= due)) return;
   timer_due_ = due;
   // The callback must not take this worker's lock: the timer's end waits for it.
   timer_ = node_.clock->call_after(delay, [weak = weak_from_this(), &pool = node_.pool] {
     pool.post([weak] {
-      if (auto self = weak.lock()) self->wake();
+      const auto self = weak.lock();
+      if (!self) return;
+      {
+        const std::lock_guard fired(self->mutex_);
+        self->timer_due_.reset();
+      }
+      self->wake();
     });
   });
 }

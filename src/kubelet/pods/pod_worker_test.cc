@@ -704,6 +704,21 @@ TEST_F(PodWorkerTest, ADeadlineEndsThePod) {
   EXPECT_THAT(runtime_->calls(), Contains("stop:main"));
 }
 
+TEST_F(PodWorkerTest, ALaterRetryDoesNotCancelAnOverdueTimer) {
+  Pod pod = make_pod();
+  pod.spec.active_deadline_seconds = 1;
+  runtime_->set_fault([this](const std::string& call) {
+    const bool fails = call == "create_container" && clock_->sleep_for(seconds(1), {});
+    return fails ? Status::unavailable("busy") : Status();
+  });
+  // This timer holds up the deadline's until the worker has planned its retry.
+  const auto slow = clock_->call_after(seconds(1), [&] { EXPECT_TRUE(waits_with("CreateContainerError")); });
+  run(pod);
+  ASSERT_TRUE(eventually([&] { return clock_->sleepers() > 0; }));
+  clock_->advance(seconds(1));
+  EXPECT_TRUE(phase_is("Failed"));
+}
+
 TEST_F(PodWorkerTest, AFailedLivenessProbeRestartsTheContainer) {
   std::atomic<int> code = 0;
   runtime_->set_exec([&](const auto&) { return cri::ExecResult{"", "", code}; });
