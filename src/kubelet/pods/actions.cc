@@ -41,11 +41,15 @@ std::optional<int64_t> probe_grace(const Box<api::corev1::Probe>& probe) {
   return probe ? probe->termination_grace_period_seconds : std::nullopt;
 }
 
+bool definition_changed(const Container& container, const cri::ContainerStatus& status) {
+  const auto hash = status.annotations.find(std::string(labels::kHash));
+  return hash != status.annotations.end() && hash->second != container_hash(container);
+}
+
 /// Why a running container must be replaced; nothing when it may go on.
 std::optional<PodActions::Kill> replacement(const Container& container, const cri::ContainerStatus& status,
                                             const ProbeResults& probes) {
-  auto hash = status.annotations.find(std::string(labels::kHash));
-  if (hash != status.annotations.end() && hash->second != container_hash(container)) {
+  if (definition_changed(container, status)) {
     return PodActions::Kill{status.id, container.name, fmt::format("Container {} definition changed", container.name),
                             std::nullopt};
   }
@@ -95,7 +99,10 @@ bool reconcile(const Pod& pod, const Container& container, bool init, const Runt
       auto kill = replacement(container, *status, probes);
       if (!kill) return true;
       actions.kill.push_back(std::move(*kill));
-      if (api::restart_policy_of(container, pod.spec.restart_policy) == "Never") return true;
+      // A new image is started whatever the policy is. Tekton ends its sidecars that way.
+      if (api::restart_policy_of(container, pod.spec.restart_policy) == "Never" &&
+          !definition_changed(container, *status))
+        return true;
       actions.kill.back().message += ", will be restarted";
       actions.start.push_back(&container);
       return true;

@@ -490,6 +490,18 @@ TEST(Actions, ReplacesWhatChangedOrFailedItsProbe) {
   EXPECT_EQ(compute_actions(pod, view.pod, probes).kill.size(), 1u);
 }
 
+TEST(Actions, PolicyNeverStartsANewImageButNotAfterAFailedProbe) {
+  Pod pod = make_pod();
+  pod.spec.restart_policy = "Never";
+  RuntimeView view;
+  view.add(pod.spec.containers[0], cri::ContainerState::kRunning);
+  ProbeResults probes;
+  probes.set("main0", ProbeKind::kLiveness, false);
+  EXPECT_TRUE(compute_actions(pod, view.pod, probes).start.empty());
+  pod.spec.containers[0].image = "redis:8";
+  EXPECT_THAT(names(compute_actions(pod, view.pod, {}).start), ElementsAre("main"));
+}
+
 TEST(Actions, ALostSandboxIsMadeAgainUnlessAllIsDone) {
   Pod pod = make_pod();
   RuntimeView view;
