@@ -264,7 +264,15 @@ Status CsiVolumes::wait_for_attachment(Mounting& mounting, const std::stop_token
                : attachment.status();
   }
   const auto& status = attachment->status;
-  if (!status.attached && status.attach_error) return Status::unavailable(status.attach_error->message);
+  if (!status.attached && status.attach_error) {
+    constexpr int32_t kResourceExhausted = 8;  // gRPC's code
+    Status refused = Status::unavailable(status.attach_error->message);
+    if (status.attach_error->error_code != kResourceExhausted || !mounting.spec.node_allocatable_update_period_seconds)
+      return refused;
+    // With the new limit the scheduler places the pod's replacement elsewhere.
+    with_.drivers.refresh_limit(mounting.source.driver, *mounting.driver);
+    return refused.with_details({.causes = {{.type = kAttachmentLimitExceeded}}});
+  }
   if (!status.attached || !is_ready() || attachment->metadata.deletion_timestamp) {
     return Status::unavailable(fmt::format("the attacher of {} has not attached the volume yet (VolumeAttachment {})",
                                            mounting.source.driver, attachment_name));

@@ -16,6 +16,9 @@
 
 namespace trireme::kubelet {
 
+/// The type of a failure's cause when the node can attach no more volumes, and the reason with which the pod fails.
+inline constexpr const char* kAttachmentLimitExceeded = "VolumeAttachmentLimitExceeded";
+
 /// The CSI volumes of a node's pods: waits for their attachment, stages, publishes and expands them, and undoes that.
 /// What is needed to undo it is written to the pod's folder before the first call, so that a restarted kubelet finds
 /// it. Thread-safe for different pods.
@@ -26,7 +29,7 @@ class CsiVolumes {
     std::shared_ptr<Clock> clock;
     client::EventRecorder& events;
     TokenSource& tokens;
-    const CsiDriverRegistry& drivers;
+    CsiDriverRegistry& drivers;
     std::function<std::shared_ptr<const api::corev1::Node>()> node;  ///< As last seen; may return null.
     std::function<void()> on_use_changed;                            ///< `in_use()` has changed; only takes note.
   };

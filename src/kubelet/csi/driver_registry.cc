@@ -62,9 +62,7 @@ bool CsiDriverRegistry::empty() const {
 }
 
 void CsiDriverRegistry::refresh_limits(Duration now) {
-  using std::chrono::seconds;
-  constexpr seconds kLookForPeriod{60};
-  constexpr int64_t kLongestPeriod = 365 * 24 * 3600;
+  constexpr Seconds kLookForPeriod{60};
   std::unique_lock lock(mutex_);
   const auto drivers = drivers_;
   lock.unlock();
@@ -72,13 +70,16 @@ void CsiDriverRegistry::refresh_limits(Duration now) {
     if (now < next_refresh_[name]) continue;
     const auto object = client_.get<api::storagev1::CSIDriver>("", name);
     const auto period = object.ok() ? object->spec.node_allocatable_update_period_seconds : std::nullopt;
-    next_refresh_[name] = now + (period ? seconds(std::min(*period, kLongestPeriod)) : kLookForPeriod);
-    if (!period) continue;
-    const Result<CsiDriver::Info> info = driver->info();
-    const Status updated = info.ok() && find(name).ok() ? announce(name, *info) : info.status();
-    if (!updated.ok())
-      log::warning("Could not update the volume limit of a CSI driver", {{"driver", name}, {"error", updated}});
+    next_refresh_[name] = now + (period ? Seconds(*period) : kLookForPeriod);
+    if (period) refresh_limit(name, *driver);
   }
+}
+
+void CsiDriverRegistry::refresh_limit(const std::string& name, const CsiDriver& driver) {
+  const Result<CsiDriver::Info> info = driver.info();
+  const Status updated = info.ok() && find(name).ok() ? announce(name, *info) : info.status();
+  if (!updated.ok())
+    log::warning("Could not update the volume limit of a CSI driver", {{"driver", name}, {"error", updated}});
 }
 
 Status CsiDriverRegistry::announce(const std::string& name, const std::optional<CsiDriver::Info>& info) {

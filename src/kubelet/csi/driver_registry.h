@@ -31,6 +31,8 @@ class CsiDriverRegistry final : public PluginHandler {
   /// Asks again for the volume limit of each driver whose CSIDriver has a `nodeAllocatableUpdatePeriodSeconds` that has
   /// passed. `now` is of the monotonic clock. Blocks; for one thread at a time.
   void refresh_limits(Duration now);
+  /// Asks one driver now, and logs a failure.
+  void refresh_limit(const std::string& name, const CsiDriver& driver);
 
  private:
   /// Without `info` the driver is taken out.

@@ -22,6 +22,7 @@
 #include "pod_resources.grpc.pb.h"
 #include "registration.grpc.pb.h"
 #include "support/hollow_kubelet.h"
+#include "support/virtual_clock.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -185,6 +186,23 @@ TEST_F(PluginsTest, ACsiDriverIsAnnouncedWhileItIsRegistered) {
   EXPECT_EQ(node().metadata.labels.get("example.com/rack"), "r1");
   plugin_.stop();
   EXPECT_TRUE(soon([&] { return drivers().empty(); }));
+}
+
+TEST_F(PluginsTest, APodFailsWhenItsNodeCanAttachNoMoreVolumes) {
+  const auto clock = std::make_shared<test::VirtualClock>();
+  clock_ = clock;
+  restart();
+  start_csi_driver("{nodeAllocatableUpdatePeriodSeconds: 1000000}", {});
+  const std::string name = client::attachment_name("v1", "disk.example.com", "n1");
+  create<api::storagev1::VolumeAttachment>(
+      "{metadata: {name: " + name +
+      "}, spec: {attacher: disk.example.com, nodeName: n1, source: {persistentVolumeName: pv}}}");
+  set_status<api::storagev1::VolumeAttachment>("", name, "{attachError: {message: full, errorCode: 8}}");
+  create_pod_with_claim("a");
+  EXPECT_TRUE(soon([&] {
+    clock->advance(Seconds(1));
+    return client_.get<Pod>("default", "a").value_or({}).status.reason == "VolumeAttachmentLimitExceeded";
+  }));
 }
 
 TEST_F(PluginsTest, AVolumeIsStagedOnceAndUnstagedAfterItsLastPodEvenAcrossARestart) {

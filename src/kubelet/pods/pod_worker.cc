@@ -12,6 +12,7 @@
 #include "base/doubling.h"
 #include "base/log.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/csi/csi_volumes.h"
 #include "kubelet/logs/cri_log.h"
 #include "kubelet/pods/admission.h"
 #include "kubelet/pods/user_namespaces.h"
@@ -602,6 +603,8 @@ bool PodWorker::refresh_volumes(const Pod& pod, const std::vector<std::string>& 
                                          node_.clock->monotonic() - began);
     if (!volumes.ok()) {
       if (!interrupted()) node_.events->warning(pod, "FailedMount", volumes.status().message());
+      if (std::ranges::count(volumes.status().details().causes, kAttachmentLimitExceeded, &StatusCause::type) > 0)
+        fail(PodFailure::rejection(kAttachmentLimitExceeded, volumes.status().message()));
       {
         std::lock_guard lock(mutex_);
         volumes_stale_ = true;
