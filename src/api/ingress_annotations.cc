@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "api/ingress_guards.h"
+#include "api/ingress_pattern.h"
 #include "api/names.h"
 #include "base/ip_address.h"
 #include "base/text.h"
@@ -28,6 +29,7 @@ enum class Syntax : uint8_t {
   kText,
   kRegex,
   kTemplate,  ///< Text with variables, which matches `pattern` if there is one.
+  kSearch,    ///< The same, but nginx takes a first word that begins with '~' for a regular expression.
   kAuthUrl,
 };
 
@@ -60,8 +62,9 @@ constexpr AnnotationRule kAnnotationRules[] = {
     {"permanent-redirect-code temporal-redirect-code", Syntax::kChoice, "301 302 303 307 308"},
     {"app-root", Syntax::kTemplate, R"(/\S+)"},
     {"rewrite-target x-forwarded-prefix upstream-vhost upstream-hash-by auth-request-redirect", Syntax::kTemplate},
-    {"proxy-redirect-from proxy-redirect-to", Syntax::kTemplate, R"(\S+)"},
-    {"proxy-cookie-path proxy-cookie-domain", Syntax::kTemplate, R"(off|\S+ +\S.*)"},
+    {"proxy-redirect-from", Syntax::kSearch, R"(\S+)"},
+    {"proxy-redirect-to", Syntax::kTemplate, R"(\S+)"},
+    {"proxy-cookie-path proxy-cookie-domain", Syntax::kSearch, R"(off|\S+ +\S.*)"},
     {"server-alias", Syntax::kList, R"((\*\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?)"},
     // Authentication and source ranges.
     {"auth-type", Syntax::kChoice, "basic"},
@@ -160,6 +163,15 @@ Result<std::string> checked_template(std::string_view value, std::string_view ns
   return out.append(value);
 }
 
+Result<std::string> checked_search(std::string_view value, std::string_view ns) {
+  if (!value.starts_with('~')) return checked_template(value, ns);
+  const bool ignores_case = value.starts_with("~*");
+  const std::string_view word = value.substr(0, value.find(' '));
+  TRY_ASSIGN(const IngressPattern pattern, IngressPattern::parse(word.substr(ignores_case ? 2 : 1)));
+  TRY_ASSIGN(const std::string rest, checked_template(value.substr(word.size()), ns));
+  return "~" + pattern.anywhere(ignores_case) + rest;
+}
+
 /// nginx runs in the node's network, so the URL must not name the node's own services or let a client choose the host.
 Result<std::string> checked_auth_url(std::string_view value, const networkingv1::Ingress& ingress) {
   TRY_ASSIGN(const std::string url, checked_template(value, ingress.metadata.namespace_));
@@ -238,8 +250,14 @@ Result<std::string> checked_value(const AnnotationRule& rule, std::string_view v
       return expected("the name of a secret in the Ingress's namespace");
     case Syntax::kText:
       return replace_all(std::string(value), "$", "${dollar}");
-    case Syntax::kRegex:
-      return std::string(value);
+    case Syntax::kRegex: {
+      TRY_ASSIGN(const IngressPattern pattern, IngressPattern::parse(value));
+      return pattern.anywhere();
+    }
+    case Syntax::kSearch: {
+      TRY_ASSIGN(const std::string text, checked_search(value, ns));
+      return checked_pattern(text, rule.pattern);
+    }
     case Syntax::kTemplate: {
       TRY_ASSIGN(const std::string text, checked_template(value, ns));
       return rule.pattern.empty() ? text : checked_pattern(text, rule.pattern);
@@ -264,6 +282,28 @@ void check_completeness(IngressAnnotations& read) {
   need(settings.get("auth-tls-verify-client", "off") != "off", "auth-tls-verify-client", "auth-tls-secret");
   need(settings.has("auth-tls-match-cn"), "auth-tls-match-cn", "auth-tls-secret");
   need(settings.get("proxy-ssl-verify") == "on", "proxy-ssl-verify", "proxy-ssl-secret");
+  if (settings.has("auth-tls-match-cn") && settings.get("auth-tls-verify-client") == "off")
+    read.guards.push_back(fmt::format("{}auth-tls-match-cn while auth-tls-verify-client is off", kNginxAnnotations));
+}
+
+/// A canary has the guards of its main Ingress; ingress-nginx ignores the canary's own.
+void ignore_guards_of_canary(IngressAnnotations& read) {
+  read.asks_for_client_certificates = false;
+  std::erase_if(read.guards, [&](const std::string& guard) {
+    if (!guard.starts_with(kNginxAnnotations)) return false;
+    read.ignored.push_back(fmt::format("annotation {} has no effect on a canary", guard));
+    return true;
+  });
+}
+
+/// Whether the annotation has an old name, and the Ingress also has the new one. The new one counts, as in
+/// ingress-nginx.
+bool is_superseded(const Map<std::string>& annotations, const std::string& key, IngressAnnotations& read) {
+  const std::string newer = replace_all(key, "whitelist", "allowlist");
+  if (newer == key || guard_detail::is_off(annotations.get(newer))) return false;
+  if (annotations.get(newer) != annotations.get(key))
+    read.ignored.push_back(fmt::format("annotation {} is ignored, because {} is set", key, newer));
+  return true;
 }
 
 }  // namespace
@@ -288,8 +328,9 @@ IngressAnnotations read_ingress_annotations(const networkingv1::Ingress& ingress
     const bool is_nginx = key.starts_with(kNginxAnnotations);
     // Charts repeat annotations with the prefix that ingress-nginx had before 2018.
     const bool is_repeated = parts.prefix == "ingress.kubernetes.io" && annotations.get("nginx." + key) == text;
-    if (value.empty() || is_repeated) continue;
+    if (value.empty() || is_repeated || (is_nginx && is_superseded(annotations, key, read))) continue;
     const bool is_guard = is_ingress_guard(key, value) && !(is_nginx && has_name(kAuthTuning, parts.name));
+    if (parts.name == "auth-tls-secret" && is_guard) read.asks_for_client_certificates = true;
     const auto* rule = std::ranges::find_if(
         kAnnotationRules, [&](const AnnotationRule& each) { return is_nginx && has_name(each.names, parts.name); });
     if (rule == std::end(kAnnotationRules)) {
@@ -309,7 +350,15 @@ IngressAnnotations read_ingress_annotations(const networkingv1::Ingress& ingress
       read.ignored.push_back(fmt::format("annotation {} is ignored: {}", key, checked.status().message()));
     }
   }
+  // The paths stay patterns beside an invalid target, because their guards would cover nothing otherwise.
+  if (!trimmed(annotations.get(fmt::format("{}rewrite-target", kNginxAnnotations))).empty())
+    read.settings.set("use-regex", "true");
+  read.asks_for_client_certificates = (read.asks_for_client_certificates || read.settings.has("auth-tls-secret")) &&
+                                      read.settings.get("auth-tls-verify-client") != "off";
+  read.client_check_is_invalid = std::ranges::any_of(
+      read.guards, [](const std::string& guard) { return guard.find("/auth-tls-") != std::string::npos; });
   check_completeness(read);
+  if (read.settings.is_on("canary")) ignore_guards_of_canary(read);
   return read;
 }
 

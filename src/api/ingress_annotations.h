@@ -15,7 +15,8 @@ inline constexpr std::string_view kNginxAnnotations = "nginx.ingress.kubernetes.
 
 /// Checked values by the annotation's name without its prefix, in a normal form: booleans are "true" or "false", lists
 /// have no blanks, secrets have no namespace. A value has no control character. It has a '$' only in a regular
-/// expression or as a permitted variable ("${host}", "$1"); a literal one is "${dollar}".
+/// expression or as a permitted variable ("${host}", "$1"); a literal one is "${dollar}". Regular expressions are
+/// written anew (api/ingress_pattern.h).
 class IngressSettings {
  public:
   bool has(std::string_view name) const { return values_.contains(name); }
@@ -31,7 +32,7 @@ class IngressSettings {
   bool restricts_clients() const;
   /// Whether a value has a variable for the decoded path, or for a part of it.
   bool uses_path() const;
-  bool has_regex_paths() const { return is_on("use-regex") || has("rewrite-target"); }
+  bool has_regex_paths() const { return is_on("use-regex"); }
 
  private:
   std::map<std::string, std::string, std::less<>> values_;
@@ -41,6 +42,9 @@ struct IngressAnnotations {
   IngressSettings settings;
   std::vector<std::string> guards;   ///< Those that cannot be enforced, so that the Ingress is not served.
   std::vector<std::string> ignored;  ///< A message for each other annotation of a controller that has no effect.
+  /// These two also count annotations that cannot be enforced, because client certificates guard a whole host.
+  bool asks_for_client_certificates = false;
+  bool client_check_is_invalid = false;
 };
 
 IngressAnnotations read_ingress_annotations(const networkingv1::Ingress& ingress);

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <set>
-#include <tuple>
 #include <vector>
 
 #include "base/host_port.h"
@@ -73,16 +72,19 @@ std::string server_name(const std::string& host) {
   return in_quotes(host.starts_with("*.") ? "~^[^.]+" + regex_for(host.substr(1)) + "$" : host);
 }
 
-/// Whether a request must pass a check on some paths of the host that it need not pass on others.
-bool has_paths_of_different_access(const VirtualServer& server) {
-  const auto is_forbidden = [](const Location& each) { return each.access == Location::Access::kForbidden; };
-  const auto is_restricted = [](const Location& each) { return each.behavior->settings.restricts_clients(); };
-  const auto restricted = std::ranges::find_if(server.locations, is_restricted);
-  const auto is_other = [&](const Location& each) {
-    return !each.is_challenge && each.behavior != restricted->behavior;
-  };
-  return std::ranges::any_of(server.locations, is_forbidden) ||
-         (restricted != server.locations.end() && std::ranges::any_of(server.locations, is_other));
+/// Whether nginx's search for the longest literal location treats this one as the plan does. It would redirect "/a" to
+/// an exact "/a/".
+bool is_plain(const Location& location) {
+  if (location.path.size() > kLongestPlainLocation) return false;
+  if (location.match == Location::Match::kExact) return location.path == "/" || !location.path.ends_with('/');
+  return !location.ignores_case && location.rank == location.path;
+}
+
+std::string pattern_of(const Location& location) {
+  if (location.match == Location::Match::kPattern) return location.path;
+  const std::string start = "^" + regex_for(location.path);
+  if (location.match == Location::Match::kBeginning) return start;
+  return start + (location.match == Location::Match::kExact ? "\\z" : "(?:/|\\z)");
 }
 
 class ConfigWriter {
@@ -171,7 +173,7 @@ class ConfigWriter {
     // its busy clients to reconnect.
     servers_.line("if (-f $replaced_marker) {{ set $closing $close_if_reusable; }}");
     if (server.redirect_to.empty()) {
-      write_path_checks(server);
+      if (!server.app_root.empty()) servers_.line("if ($uri = /) {{ return 302 {}; }}", in_quotes(server.app_root));
       write_locations(server);
     } else {
       servers_.line(R"(if ($http_host ~ "(:\\d+)$") {{ set $host_port $1; }})");
@@ -180,63 +182,31 @@ class ConfigWriter {
     servers_.close();
   }
 
-  void write_path_checks(const VirtualServer& server) {
-    if (has_paths_of_different_access(server)) {
-      // A backend may read "//admin" as "/admin", which a wider rule must not pass on.
-      for (const char* condition : {"$request_uri ~ \"^[^?]*//\"", "$uri ~ \"//\""})
-        servers_.line("if ({}) {{ {} }}", condition, kForbid);
-    }
-    // Annotations may copy parts of the decoded path into headers.
-    if (std::ranges::any_of(server.locations, [](const Location& each) { return each.behavior->settings.uses_path(); }))
-      servers_.line(R"(if ($uri ~ "[\\r\\n]") {{ return 400; }})");
-    if (!server.app_root.empty()) servers_.line("if ($uri = /) {{ return 302 {}; }}", in_quotes(server.app_root));
-  }
-
+  /// nginx tries regular expressions in their order, so all locations become such unless all are plain.
   void write_locations(const VirtualServer& server) {
-    const auto write = [&](std::string_view modifier, const std::string& path, const Location& location) {
-      locations_.write(servers_, fmt::format("{}{}", modifier, in_quotes(path)), location, server);
-    };
-    std::set<std::string_view> exact;
-    std::vector<const Location*> prefixes;
-    const Location* root = nullptr;
+    using Match = Location::Match;
+    const bool all_are_plain = std::ranges::all_of(server.locations, is_plain);
+    std::set<std::pair<std::string_view, std::string>> written;
     for (const Location& location : server.locations) {
-      if (location.match == Location::Match::kExact) {
-        exact.insert(location.path);
-        write("= ", location.path, location);
-      } else if (location.path.empty()) {
-        root = &location;
-      } else {
-        prefixes.push_back(&location);
+      const auto write = [&](std::string_view modifier, const std::string& path) {
+        if (written.emplace(modifier, path).second)
+          locations_.write(servers_, fmt::format("{}{}", modifier, in_quotes(path)), location, server);
+      };
+      if (location.match == Match::kExact && is_plain(location)) {
+        write("= ", location.path);
+      } else if (location.rank.empty()) {
+        write("", "/");
+      } else if (!all_are_plain) {
+        write(location.ignores_case ? "~* " : "~ ", pattern_of(location));
+      } else if (location.match == Match::kBeginning) {
+        write("^~ ", location.path);
+      } else if (!written.contains({"^~ ", location.path})) {
+        write("= ", location.path);
+        write("^~ ", location.path + "/");
       }
     }
-    if (std::ranges::count(server.locations, Location::Match::kPattern, &Location::match) > 0) {
-      for (const Location* location : in_order_of_matching(std::move(prefixes)))
-        write("~* ", pattern_of(*location), *location);
-    } else {
-      for (const Location* location : prefixes) {
-        const bool is_below = location->match == Location::Match::kBelow;
-        if (is_below && !exact.contains(location->path)) write("= ", location->path, *location);
-        write("^~ ", is_below ? location->path + "/" : location->path, *location);
-      }
-    }
-    if (root != nullptr) write("", "/", *root);
-    if (root == nullptr) servers_.line(R"(location / {{ return 404 "default backend - 404\n"; }})");
+    if (!written.contains({"", "/"})) servers_.line(R"(location / {{ return 404 "default backend - 404\n"; }})");
     locations_.finish_server(servers_, server);
-  }
-
-  /// The first regular expression that matches wins, so the longest is first, as in ingress-nginx. Before them are ACME
-  /// challenges, and the paths of Ingresses that are not served.
-  static std::vector<const Location*> in_order_of_matching(std::vector<const Location*> locations) {
-    std::ranges::stable_sort(locations, {}, [](const Location* each) {
-      return std::tuple(!each->is_challenge, each->access != Location::Access::kForbidden, -std::ssize(each->rule_path),
-                        each->age_rank);
-    });
-    return locations;
-  }
-
-  static std::string pattern_of(const Location& location) {
-    if (location.match == Location::Match::kPattern) return "^" + location.path;
-    return "^" + regex_for(location.path) + (location.match == Location::Match::kBelow ? "(/|$)" : "");
   }
 
   const Plan& plan_;

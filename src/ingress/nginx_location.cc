@@ -2,11 +2,20 @@
 
 #include <algorithm>
 
+#include "api/ingress_pattern.h"
 #include "base/text.h"
 #include "net/digest.h"
 
 namespace trireme::ingress {
 namespace {
+
+constexpr std::string_view kForbid = R"(return 403 "403 Forbidden\n";)";
+/// These are maps, because a regular expression in a condition would discard the groups of the location's pattern.
+constexpr std::string_view kPathMaps[] = {
+    R"x(map $request_uri $path_goes_up { "~*^[^?]*(?:/|%2f)(?:[.]|%2e){2}(?:[/;?#]|%2f|$)" 1; })x",
+    R"x(map $request_uri $path_is_ambiguous { "~*^[^?]*(?:(?:/|%2f){2}|%0a)" 1; default $path_goes_up; })x",
+    R"x(map $uri $path_has_line_break { "~[\\r\\n]" 1; })x",
+    R"x(map $uri $rewritten_path_goes_up { "~/[.][.](?:/|$)" 1; })x"};
 
 std::string short_digest(std::string_view text) { return net::sha256_hex(text).substr(0, 16); }
 
@@ -25,6 +34,25 @@ void set_header(std::map<std::string, std::string>& headers, std::string_view na
 /// Writes `directive VALUE;` if the annotation is set.
 void pass_on(NginxText& out, const api::IngressSettings& settings, std::string_view name, std::string_view directive) {
   if (settings.has(name)) out.line("{} {};", directive, in_quotes(settings.get(name)));
+}
+
+/// nginx chooses the location by the normalized path, but backends and auth-url get the path as the client sent it.
+/// They may read "//admin" or "/admin/../open" as a path below "/admin".
+void write_path_checks(NginxText& out, const Location& location) {
+  const api::IngressSettings& settings = location.behavior->settings;
+  if (location.is_beside_guard || settings.has("auth-url"))
+    out.line("if ({}) {{ {} }}", location.is_beside_guard ? "$path_is_ambiguous" : "$path_goes_up", kForbid);
+  // Annotations may copy parts of the decoded path into headers.
+  if (settings.uses_path()) out.line("if ($path_has_line_break) {{ return 400; }}");
+}
+
+void write_rewrite(NginxText& out, const Location& location, const std::string& target) {
+  // An exact path need not be a valid pattern.
+  const auto pattern = api::IngressPattern::parse(location.rule_path);
+  out.line("rewrite {} {};", in_quotes(pattern.ok() ? pattern->anywhere(true) : "^"), in_quotes(target));
+  // With the path "/a(.*)" and the target "/public/$1", the request "/a../x" would leave that folder.
+  out.line("if ($rewritten_path_goes_up) {{ {} }}", kForbid);
+  out.line("break;");
 }
 
 void write_source_ranges(NginxText& out, const api::IngressSettings& settings) {
@@ -167,6 +195,7 @@ void LocationWriter::write(NginxText& out, std::string_view match, const Locatio
     out.line("{}", kForbid);
     return out.close();
   }
+  write_path_checks(out, location);
   write_client_checks(out, location, server);
   // A location that adds one header inherits none.
   if (settings.is_on("enable-cors") || settings.has("auth-url") || settings.has("affinity"))
@@ -429,13 +458,14 @@ void LocationWriter::write_proxy(NginxText& out, const Location& location, const
   // Last, because `break` ends the conditions above.
   if (const std::string_view rewritten = settings.get("rewrite-target", location.rule_path);
       rewritten != location.rule_path)
-    out.line("rewrite {} {} break;", in_quotes("(?i)" + location.rule_path), in_quotes(expanded(rewritten, location)));
+    write_rewrite(out, location, expanded(rewritten, location));
   // Without a path behind it: the request's own is passed on.
   out.line("{}_pass {};", module, in_quotes(protocol + "://" + target));
 }
 
 void LocationWriter::write_definitions(NginxText& out) const {
   for (const auto& [name, arguments] : usual_headers(nullptr)) out.line("proxy_set_header {};", arguments);
+  for (const std::string_view map : kPathMaps) out.line("{}", map);
   for (const std::string& definition : definitions_) out.line("{}", definition);
   if (!sticky_.empty()) write_session_maps(out);
   if (escapes_request_uri_) write_escaping_maps(out);

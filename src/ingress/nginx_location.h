@@ -15,7 +15,6 @@
 /// allocates a place for each variable of the whole configuration.
 namespace trireme::ingress {
 
-inline constexpr std::string_view kForbid = R"(return 403 "403 Forbidden\n";)";
 /// $closing is "close" in a worker that a reload is about to stop.
 inline constexpr std::string_view kAskToReconnect = "add_header Connection $closing always;";
 

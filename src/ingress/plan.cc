@@ -10,6 +10,7 @@
 
 #include "api/ingress_backends.h"
 #include "api/ingress_guards.h"
+#include "api/ingress_pattern.h"
 #include "base/host_port.h"
 #include "base/text.h"
 #include "net/digest.h"
@@ -51,28 +52,35 @@ size_t rule_count(const Ingress& ingress) {
   return count;
 }
 
-using PathKey = std::pair<Location::Match, std::string>;
+bool is_closed(const Location& location) { return location.access == Location::Access::kForbidden; }
 
-PathKey key_of(std::string path, bool exact) {
-  if (exact) return {Location::Match::kExact, std::move(path)};
-  while (path.ends_with('/')) path.pop_back();
-  return {Location::Match::kBelow, std::move(path)};
+/// Sorts by ingress-nginx's order, the longest path first, and drops the locations that repeat an earlier one.
+void put_in_order_of_matching(std::vector<Location>& locations) {
+  // A closed rule takes the place of its namespace's oldest rule for that path. It does not displace another
+  // namespace's rule, because any tenant could close the paths of all others that way.
+  std::map<std::pair<std::string, std::string>, size_t> oldest;
+  for (Location& each : locations) {
+    if (each.is_default_backend) continue;
+    const size_t age_rank = oldest.try_emplace({each.behavior->ingress.ns, each.rank}, each.age_rank).first->second;
+    if (is_closed(each)) each.age_rank = age_rank;
+  }
+  std::ranges::stable_sort(locations, std::greater(), [](const Location& each) {
+    return std::tuple(each.match == Location::Match::kExact, each.is_challenge, !each.is_default_backend,
+                      each.rank.size(), std::string_view(each.rank), SIZE_MAX - each.age_rank, is_closed(each));
+  });
+  std::set<std::tuple<Location::Match, std::string, bool>> seen;
+  std::erase_if(locations,
+                [&](const Location& each) { return !seen.emplace(each.match, each.path, each.ignores_case).second; });
 }
 
-/// A guarded path may be a pattern for the controller that it was written for. All that the pattern could match begins
-/// with the text before its first operator.
-PathKey guarded_key_of(std::string path, bool exact) {
-  size_t end = path.find_first_of("*+?{([|^$\\");
-  if (end == std::string::npos || exact) return key_of(std::move(path), exact);
-  const bool repeats = std::string_view("*+?{").find(path[end]) != std::string_view::npos;
-  if (repeats && path[end - 1] != '/') --end;
-  path.resize(end);
-  return path.ends_with('/') ? key_of(std::move(path), false) : PathKey(Location::Match::kBeginning, std::move(path));
-}
-
-bool is_challenge_path(std::string_view path) {
-  constexpr std::string_view kPrefix = "/.well-known/acme-challenge/";
-  return path.starts_with(kPrefix) && path.find_first_of("*+?{([|^$\\./", kPrefix.size()) == std::string_view::npos;
+/// The hosts of the rules within the limit. An Ingress without rules is for all hosts, which is "".
+std::set<std::string> hosts_of(const Ingress& ingress, size_t max_rules) {
+  if (ingress.spec.rules.empty()) return {""};
+  std::set<std::string> hosts;
+  for (const auto& rule : ingress.spec.rules) {
+    if (hosts.size() < max_rules && (rule.host.empty() || valid_host(rule.host))) hosts.insert(rule.host);
+  }
+  return hosts;
 }
 
 /// Whether the entry of spec.tls is for this host.
@@ -114,24 +122,28 @@ class Planner {
   Plan run() {
     const std::vector<Claim> claims = sort_out();
     servers_[""];
+    for (const Claim& claim : claims) {
+      if (!claim.is_canary()) add_host_settings(claim);
+    }
     const auto for_each_claim = [&](bool canaries, void (Planner::*add)(const Claim&)) {
       for (const Claim& claim : claims) {
-        if (claim.is_canary() == canaries) (this->*add)(claim);
+        if (claim.is_canary() == canaries && !claim.is_left_out) (this->*add)(claim);
       }
     };
     for_each_claim(false, &Planner::add_rules);
-    // After all rules: they are for what no rule is for.
     for_each_claim(false, &Planner::add_default_backend);
+    for (auto& [host, server] : servers_) {
+      server.client_check = hosts_[host].client_check;
+      server.app_root = hosts_[host].app_root;
+      mark_neighbours_of_guards(server, hosts_[host].owner);
+      put_in_order_of_matching(server.locations);
+    }
     for_each_claim(true, &Planner::add_canary);
     for_each_claim(false, &Planner::add_certificates);
     for_each_claim(false, &Planner::add_other_names);
     for (auto& [host, server] : servers_) {
-      server.planned.host = host;
-      for (auto& [key, location] : server.locations) {
-        std::tie(location.match, location.path) = key;
-        server.planned.locations.push_back(std::move(location));
-      }
-      plan_.servers.push_back(std::move(server.planned));
+      server.host = host;
+      plan_.servers.push_back(std::move(server));
     }
     for (auto& [name, upstream] : upstreams_) plan_.upstreams.push_back(std::move(upstream));
     return std::move(plan_);
@@ -143,15 +155,33 @@ class Planner {
     IngressPointer ingress;
     BehaviorPointer behavior;
     size_t age_rank;
-    bool is_guarded;
-    bool refused;  ///< Only of guarded ones, whose paths must not fall to a wider rule then.
+    bool refused;  ///< None of its values may reach nginx.
+    bool asks_for_client_certificates;
+    bool can_check_clients = false;
+    bool has_unenforced_guard = false;
+    bool is_closed = false;  ///< Its paths answer 403.
+    bool is_left_out =
+        false;  ///< It has no paths: it is refused and guards nothing, or it is a canary that is not served.
     const std::string& ns() const { return behavior->ingress.ns; }
     bool is_canary() const { return behavior->settings.is_on("canary"); }
+    bool is_for_nginx() const {
+      return !behavior->settings.empty() || ingress->spec.ingress_class_name.value_or(
+                                                ingress->metadata.annotations.get(api::kIngressClass)) == "nginx";
+    }
   };
-  struct Server {
-    VirtualServer planned;
-    std::string owner;  ///< The namespace of the host's oldest Ingress, which alone sets what holds for the whole host.
-    std::map<PathKey, Location> locations;
+  /// What Ingresses say of a whole host, served or not. The owner's word holds for all rules of the host, and that of
+  /// another namespace for its own rules.
+  struct Host {
+    using Namespaces = std::set<std::string>;
+    std::string owner;  ///< The namespace of the host's oldest Ingress.
+    Namespaces using_regex;
+    Namespaces using_tls;
+    Namespaces asking_for_client_certificates;
+    BehaviorPointer client_check;  ///< Null if the owner asks for none, or for one that cannot be enforced.
+    std::string app_root;
+    bool holds_for(const Claim& claim, const Namespaces& said_by) const {
+      return said_by.contains(owner) || said_by.contains(claim.ns());
+    }
   };
 
   void problem(const IngressPointer& ingress, std::string_view reason, std::string message) {
@@ -201,15 +231,21 @@ class Planner {
       const auto behavior = std::make_shared<Behavior>(Behavior{name_of(*ingress), std::move(read.settings)});
       const std::vector<std::string> guards = guards_of(*ingress, std::move(read.guards));
       if (!guards.empty()) problem(ingress, "GuardNotEnforced", api::unenforced_guards_message(guards));
-      const bool protects = behavior->settings.restricts_clients() || behavior->settings.has("auth-tls-secret");
-      if (!guards.empty() || (refusal.empty() ? !find_secrets(ingress, *behavior) : protects)) {
+      Claim claim{ingress, behavior, claims.size(), !refusal.empty(), read.asks_for_client_certificates};
+      const std::set<std::string_view> unusable =
+          claim.refused ? std::set<std::string_view>() : find_secrets(ingress, *behavior);
+      claim.can_check_clients =
+          !behavior->client_authority.empty() && !read.client_check_is_invalid && !unusable.contains("auth-tls-secret");
+      claim.has_unenforced_guard = !guards.empty();
+      const bool protects = behavior->settings.restricts_clients() || claim.asks_for_client_certificates;
+      claim.is_closed = !guards.empty() || !unusable.empty() || (claim.refused && protects);
+      claim.is_left_out = claim.is_closed ? claim.is_canary() : claim.refused;
+      if (claim.is_closed) {
         plan_.guarded.push_back(ingress);
-        claims.push_back(
-            {ingress, std::make_shared<Behavior>(Behavior{name_of(*ingress)}), claims.size(), true, !refusal.empty()});
-      } else if (refusal.empty()) {
+      } else if (!claim.refused) {
         plan_.claimed.push_back(ingress);
-        claims.push_back({ingress, behavior, claims.size(), false, false});
       }
+      claims.push_back(std::move(claim));
     }
     return claims;
   }
@@ -219,40 +255,38 @@ class Planner {
     return found == inputs_.secrets.end() ? SecretFile{"", "not found"} : found->second;
   }
 
-  /// False when a secret that an annotation names cannot be used.
-  bool find_secrets(const IngressPointer& ingress, Behavior& behavior) {
-    bool complete = true;
+  /// Returns the annotations whose secrets cannot be used.
+  std::set<std::string_view> find_secrets(const IngressPointer& ingress, Behavior& behavior) {
+    std::set<std::string_view> unusable;
     for_each_named_secret(*ingress, behavior.settings,
                           [&](const SecretKey& key, std::string_view annotation, std::string Behavior::*place) {
                             const SecretFile file = secret_file(key);
                             behavior.*place = file.path;
-                            if (file.problem.empty() || !std::exchange(complete, false)) return;
+                            if (file.problem.empty() || !unusable.insert(annotation).second) return;
                             problem(ingress, "InvalidSecret",
                                     fmt::format("this Ingress is not served: secret {}/{} of {}: {}", key.name.ns,
                                                 key.name.name, annotation, file.problem));
                           });
-    return complete;
+    return unusable;
   }
 
   /// An Ingress that was written for ingress-nginx gets its default, the redirect of hosts with TLS.
-  static bool needs_https(const Claim& claim, const std::string& host) {
-    const Ingress& ingress = *claim.ingress;
-    const api::IngressSettings& settings = claim.behavior->settings;
-    if (api::requires_https(ingress)) return true;
-    const std::string named =
-        ingress.spec.ingress_class_name.value_or(ingress.metadata.annotations.get(api::kIngressClass));
-    if (settings.get("ssl-redirect") == "false" || (settings.empty() && named != "nginx")) return false;
-    return std::ranges::any_of(ingress.spec.tls, [&](const auto& tls) { return covers(tls, host); });
+  static bool needs_https(const Claim& claim, const Host& host) {
+    return api::requires_https(*claim.ingress) || (claim.is_for_nginx() && host.holds_for(claim, host.using_tls) &&
+                                                   claim.behavior->settings.get("ssl-redirect") != "false");
   }
 
   Location route_to(const Claim& claim, const IngressBackend& backend, const std::string& host,
                     const std::string& path) {
-    Location location{.behavior = claim.behavior, .rule_path = path, .age_rank = claim.age_rank};
-    if (claim.is_guarded) {
+    Location location;
+    location.behavior = claim.behavior;
+    location.rule_path = path;
+    location.age_rank = claim.age_rank;
+    location.is_challenge = is_challenge_path(path);
+    if (claim.is_closed || !gets_its_client_check(claim, host)) {
       location.access = Location::Access::kForbidden;
       return location;
     }
-    location.is_challenge = is_challenge_path(path);
     if (location.is_challenge) {
       // As in ingress-nginx, of the restrictions only the source ranges hold.
       Behavior ranges{claim.behavior->ingress};
@@ -261,7 +295,7 @@ class Planner {
           ranges.settings.set(name, std::string(claim.behavior->settings.get(name)));
       }
       location.behavior = std::make_shared<Behavior>(std::move(ranges));
-    } else if (needs_https(claim, host)) {
+    } else if (needs_https(claim, hosts_.at(host))) {
       location.access = Location::Access::kHttpsOnly;
     }
     location.upstream = upstream_of(claim.ingress, backend, *location.behavior);
@@ -273,30 +307,51 @@ class Planner {
     return location;
   }
 
-  /// Takes what the claim says of the whole host. The result is guarded if its client certificates are not checked
-  /// there.
-  Claim enter_host(Claim claim, const std::string& host) {
-    Server& server = servers_[host];
-    if (server.owner.empty()) server.owner = claim.ns();
-    const bool owns = server.owner == claim.ns();
-    if (owns && server.planned.app_root.empty()) server.planned.app_root = claim.behavior->settings.get("app-root");
-    if (claim.behavior->client_authority.empty()) return claim;
-    BehaviorPointer& check = server.planned.client_check;
-    if (owns && !check && !host.empty()) check = claim.behavior;
-    if (check && client_check_of(*check) == client_check_of(*claim.behavior)) return claim;
-    problem(claim.ingress, "GuardNotEnforced",
-            host.empty() ? "a rule without a host is not served, because client certificates are checked by host"
-                         : fmt::format("host {} is not served for this Ingress, because an older Ingress decides which "
-                                       "client certificates are asked for there",
-                                       host));
-    return {claim.ingress, std::make_shared<Behavior>(Behavior{claim.behavior->ingress}), claim.age_rank, true, false};
+  void add_host_settings(const Claim& claim) {
+    const api::IngressSettings& settings = claim.behavior->settings;
+    for (const std::string& name : hosts_of(*claim.ingress, inputs_.max_rules)) {
+      Host& host = hosts_[name];
+      if (host.owner.empty()) host.owner = claim.ns();
+      const bool owns = host.owner == claim.ns();
+      if (owns && host.app_root.empty() && !claim.refused) host.app_root = settings.get("app-root");
+      if (settings.has_regex_paths()) host.using_regex.insert(claim.ns());
+      if (std::ranges::any_of(claim.ingress->spec.tls, [&](const auto& tls) { return covers(tls, name); }))
+        host.using_tls.insert(claim.ns());
+      const bool asks_first =
+          claim.asks_for_client_certificates && host.asking_for_client_certificates.insert(claim.ns()).second;
+      if (asks_first && owns && claim.can_check_clients && !name.empty()) host.client_check = claim.behavior;
+    }
   }
 
-  /// Whether `claim` gets the path. A guard does not displace another namespace's rule, because any tenant could close
-  /// the paths of all others that way.
-  static bool gets_path(const Claim& claim, const Server& server, const PathKey& key) {
-    const auto taken = server.locations.find(key);
-    return taken == server.locations.end() || (claim.is_guarded && taken->second.behavior->ingress.ns == claim.ns());
+  /// False, with an event, if the claim's rules should be behind client certificates that the host does not check.
+  bool gets_its_client_check(const Claim& claim, const std::string& name) {
+    const Host& host = hosts_.at(name);
+    const auto refuse = [&](std::string_view reason) {
+      problem(claim.ingress, "GuardNotEnforced",
+              fmt::format("{} is not served for this Ingress, because {}",
+                          name.empty() ? "a rule without a host" : "host " + name, reason));
+      return false;
+    };
+    const Host::Namespaces& asking = host.asking_for_client_certificates;
+    if (name.empty()) return !asking.contains(claim.ns()) || refuse("client certificates are checked by host");
+    if (!host.client_check && asking.contains(host.owner))
+      return refuse("another Ingress asks for client certificates there that cannot be checked");
+    const bool differs = host.client_check ? claim.asks_for_client_certificates &&
+                                                 client_check_of(*host.client_check) != client_check_of(*claim.behavior)
+                                           : asking.contains(claim.ns());
+    return !differs || refuse("an older Ingress decides which client certificates are asked for there");
+  }
+
+  static void mark_neighbours_of_guards(VirtualServer& server, const std::string& owner) {
+    std::map<std::string, std::set<BehaviorPointer>> guards;  // by namespace
+    for (const Location& each : server.locations) {
+      if (is_closed(each) || (!each.is_challenge && each.behavior->settings.restricts_clients()))
+        guards[each.behavior->ingress.ns].insert(is_closed(each) ? nullptr : each.behavior);
+    }
+    for (Location& each : server.locations) {
+      const auto has_other = [&](const std::string& ns) { return guards[ns].size() > guards[ns].count(each.behavior); };
+      each.is_beside_guard = each.is_challenge || has_other(owner) || has_other(each.behavior->ingress.ns);
+    }
   }
 
   /// The rules within the limit: all of them, unless the Ingress is refused.
@@ -305,21 +360,38 @@ class Planner {
     return std::span(rules.data(), std::min<size_t>(rules.size(), inputs_.max_rules));
   }
 
-  static PathKey key_for(const Claim& claim, const std::string& path, bool exact) {
-    if (claim.is_guarded) return guarded_key_of(path, exact);
-    const bool is_pattern =
-        claim.behavior->settings.has_regex_paths() && !exact && path != "/" && !is_challenge_path(path);
-    return is_pattern ? PathKey(Location::Match::kPattern, path) : key_of(path, exact);
+  void add_path(const Claim& claim, const std::string& name, const std::string& path,
+                const api::networkingv1::HTTPIngressPath& rule) {
+    const Host& host = hosts_.at(name);
+    const std::string type = rule.path_type.value_or("");
+    const std::vector<PathMatch> matches =
+        matches_of(path, type,
+                   {.is_for_nginx = claim.is_for_nginx(),
+                    .ingress_uses_regex = claim.behavior->settings.has_regex_paths(),
+                    .host_uses_regex = host.holds_for(claim, host.using_regex),
+                    .restricts_clients = claim.behavior->settings.restricts_clients(),
+                    .has_unenforced_guard = claim.has_unenforced_guard,
+                    .is_refused = claim.refused});
+    if (matches.empty() || (matches.back().is_estimate && !claim.is_closed)) {
+      problem(claim.ingress, "InvalidPath",
+              fmt::format("path {} is not served: {}", path, api::IngressPattern::parse(path).status().message()));
+    }
+    const Location route = route_to(claim, rule.backend, name, path);
+    for (const PathMatch& match : matches) {
+      Location& location = servers_[name].locations.emplace_back(route);
+      static_cast<PathMatch&>(location) = match;
+      location.rule_is_exact = type == "Exact";
+      if (match.is_estimate) location.access = Location::Access::kForbidden;
+    }
   }
 
-  void add_rules(const Claim& whole) {
-    for (const auto& rule : rules_of(whole)) {
+  void add_rules(const Claim& claim) {
+    for (const auto& rule : rules_of(claim)) {
       if (!rule.host.empty() && !valid_host(rule.host)) {
-        problem(whole.ingress, "InvalidHost", fmt::format("\"{}\" is no host name", rule.host));
+        problem(claim.ingress, "InvalidHost", fmt::format("\"{}\" is no host name", rule.host));
         continue;
       }
-      const Claim claim = enter_host(whole, rule.host);
-      Server& server = servers_[rule.host];
+      servers_.try_emplace(rule.host);
       if (!rule.ingress_rule_value.http) continue;
       for (const auto& each : rule.ingress_rule_value.http->paths) {
         const std::string path = each.path.empty() ? "/" : each.path;
@@ -329,23 +401,18 @@ class Planner {
               fmt::format("a path must begin with /, have no control characters and at most {} others", kLongestPath));
           continue;
         }
-        const PathKey key = key_for(claim, path, each.path_type.value_or("") == "Exact");
-        if (gets_path(claim, server, key)) server.locations[key] = route_to(claim, each.backend, rule.host, path);
+        add_path(claim, rule.host, path, each);
       }
     }
   }
 
   void add_default_backend(const Claim& claim) {
     if (!claim.ingress->spec.default_backend) return;
-    const auto add = [&](const std::string& host) {
-      const PathKey key(Location::Match::kBelow, "");
-      if (servers_[host].locations.contains(key)) return;
-      servers_[host].locations[key] =
-          route_to(enter_host(claim, host), *claim.ingress->spec.default_backend, host, "/");
-    };
-    add("");
-    for (const auto& rule : rules_of(claim)) {
-      if (valid_host(rule.host)) add(rule.host);
+    for (const std::string& host : hosts_of(*claim.ingress, inputs_.max_rules)) {
+      Location location = route_to(claim, *claim.ingress->spec.default_backend, host, "/");
+      location.match = Location::Match::kBelow;
+      location.is_default_backend = true;
+      servers_[host].locations.push_back(std::move(location));
     }
   }
 
@@ -355,20 +422,24 @@ class Planner {
       if (!rule.ingress_rule_value.http) continue;
       for (const auto& each : rule.ingress_rule_value.http->paths) {
         const std::string path = each.path.empty() ? "/" : each.path;
-        Location* main = nullptr;
+        const bool is_exact = each.path_type.value_or("") == "Exact";
+        bool has_main = false;
         if (const auto server = servers_.find(rule.host); server != servers_.end()) {
-          for (auto& [key, location] : server->second.locations) {
-            if (location.rule_path == path && location.behavior->ingress.ns == claim.ns() && !location.canary)
-              main = &location;
+          for (Location& main : server->second.locations) {
+            if (main.rule_path != path || main.rule_is_exact != is_exact || main.behavior->ingress.ns != claim.ns() ||
+                main.canary)
+              continue;
+            has_main = true;
+            if (is_closed(main)) continue;
+            main.canary = claim.behavior;
+            main.canary_upstream = upstream_of(claim.ingress, each.backend, *main.behavior);
           }
         }
-        if (main == nullptr) {
+        if (!has_main) {
           problem(claim.ingress, "InvalidCanary",
-                  fmt::format("no Ingress of this namespace has {}{}, or it has a canary already", rule.host, path));
-          continue;
+                  fmt::format("no Ingress of this namespace has {}{} with this path type, or it has a canary already",
+                              rule.host, path));
         }
-        main->canary = claim.behavior;
-        main->canary_upstream = upstream_of(claim.ingress, each.backend, *main->behavior);
       }
     }
   }
@@ -387,28 +458,29 @@ class Planner {
       // A certificate goes only to hosts that the Ingress has rules for, never to another's.
       for (const auto& rule : claim.ingress->spec.rules) {
         const auto server = servers_.find(rule.host);
-        if (server == servers_.end() || !server->second.planned.certificate.empty()) continue;
-        if (covers(tls, rule.host)) server->second.planned.certificate = file.path;
+        if (server == servers_.end() || !server->second.certificate.empty()) continue;
+        if (covers(tls, rule.host)) server->second.certificate = file.path;
       }
     }
   }
 
   /// Aliases, and the redirect from or to www. A name that a rule has is left to that rule.
   void add_other_names(const Claim& claim) {
+    if (claim.refused) return;
     const api::IngressSettings& settings = claim.behavior->settings;
     const auto take = [&](const std::string& name) {
       return valid_host(name) && !servers_.contains(name) && other_names_.insert(name).second;
     };
     for (const auto& rule : rules_of(claim)) {
       const auto server = servers_.find(rule.host);
-      if (rule.host.empty() || server == servers_.end() || server->second.owner != claim.ns()) continue;
-      VirtualServer& planned = server->second.planned;
+      if (rule.host.empty() || server == servers_.end() || hosts_[rule.host].owner != claim.ns()) continue;
+      VirtualServer& planned = server->second;
       for (const std::string_view alias : split_list(settings.get("server-alias"))) {
         if (take(std::string(alias))) planned.aliases.emplace_back(alias);
       }
       const std::string twin = rule.host.starts_with("www.") ? rule.host.substr(4) : "www." + rule.host;
       if (settings.is_on("from-to-www-redirect") && take(twin))
-        servers_[twin].planned = {.certificate = planned.certificate, .redirect_to = rule.host};
+        servers_[twin] = {.certificate = planned.certificate, .redirect_to = rule.host};
     }
   }
 
@@ -506,7 +578,8 @@ class Planner {
 
   const Inputs& inputs_;
   Plan plan_;
-  std::map<std::string, Server> servers_;
+  std::map<std::string, Host> hosts_;
+  std::map<std::string, VirtualServer> servers_;
   std::set<std::string> other_names_;
   std::map<std::string, Upstream> upstreams_;
 };
@@ -549,6 +622,14 @@ Status find_refused(Inputs& inputs, const std::function<Status(const Plan&)>& ch
     admit(some.first(some.size() / 2));
     admit(some.subspan(some.size() / 2));
   };
+  // A fault stays hidden while its host is closed or its main Ingress is absent, and would be blamed on a later
+  // Ingress.
+  std::stable_partition(claimed.begin(), claimed.end(), [](const auto& each) {
+    return api::read_ingress_annotations(*each).asks_for_client_certificates;
+  });
+  std::stable_partition(claimed.begin(), claimed.end(), [](const auto& each) {
+    return !api::read_ingress_annotations(*each).settings.is_on("canary");
+  });
   const auto suspects = std::stable_partition(claimed.begin(), claimed.end(),
                                               [&](const auto& ingress) { return !before.contains(name_of(*ingress)); });
   admit({claimed.begin(), suspects});

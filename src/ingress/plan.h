@@ -16,6 +16,7 @@
 #include "api/types/networkingv1.h"
 #include "base/ip_address.h"
 #include "base/result.h"
+#include "ingress/path_match.h"
 
 /// What Ingresses ask for, as virtual servers, locations and upstreams. Pure: everything read is passed in.
 /// https://kubernetes.io/docs/concepts/services-networking/ingress/
@@ -89,24 +90,19 @@ struct Behavior {
 };
 using BehaviorPointer = std::shared_ptr<const Behavior>;
 
-struct Location {
-  enum class Match {
-    kExact,
-    kBelow,      ///< The path itself, and all that begins with path + "/".
-    kBeginning,  ///< All that begins with the path, which has no '/' at its end.
-    kPattern,    ///< A regular expression for the beginning.
-  };
+struct Location : PathMatch {
   enum class Access {
     kOpen,
     kHttpsOnly,  ///< Plain HTTP is redirected.
     kForbidden,  ///< The Ingress has a guard that is not enforced (api/ingress_guards.h): 403.
   };
-  Match match = Match::kExact;
-  std::string path;      ///< With kBelow without a '/' at its end; "" is everything.
   std::string upstream;  ///< Empty: there is no such service or port, 503.
   Access access = Access::kOpen;
   BehaviorPointer behavior;  ///< Not null.
   std::string rule_path;     ///< As the Ingress has it.
+  bool rule_is_exact = false;
+  bool is_default_backend = false;
+  bool is_beside_guard = false;  ///< Another path of the host has a guard that a request could evade through this one.
   std::string service_name;
   std::string service_port;
   size_t age_rank = 0;        ///< 0 for the oldest Ingress.
@@ -116,9 +112,9 @@ struct Location {
 };
 
 struct VirtualServer {
-  std::string host;         ///< "www.example.com", "*.example.com" (one label for the star); empty: all others.
-  std::string certificate;  ///< A file; empty: the default certificate.
-  std::vector<Location> locations;
+  std::string host;                 ///< "www.example.com", "*.example.com" (one label for the star); empty: all others.
+  std::string certificate;          ///< A file; empty: the default certificate.
+  std::vector<Location> locations;  ///< The first that matches gets the request.
   std::vector<std::string> aliases;
   BehaviorPointer client_check;  ///< Of the Ingress that asks for client certificates; may be null.
   std::string app_root;

@@ -7,6 +7,7 @@
 
 #include "api/codec.h"
 #include "api/ingress_guards.h"
+#include "api/ingress_pattern.h"
 #include "base/text.h"
 #include "ingress/nginx_config.h"
 
@@ -30,7 +31,9 @@ std::string text_of(const Plan& plan) {
   std::string out;
   for (const VirtualServer& server : plan.servers) {
     out += fmt::format("{}{}:", server.host, server.certificate.empty() ? "" : " tls");
-    for (const Location& location : server.locations) {
+    std::vector<Location> locations = server.locations;
+    std::ranges::sort(locations, {}, [](const Location& each) { return std::pair(each.match, each.path); });
+    for (const Location& location : locations) {
       const bool exact = location.match == Location::Match::kExact;
       out += fmt::format(" {}{}{}->{}", exact ? "=" : "", location.path, exact ? "" : "/*",
                          location.upstream.empty() ? "-" : location.upstream);
@@ -131,10 +134,10 @@ TEST_F(Planning, HostsAndDefaultBackends) {
   ingress("both", rule("both.example.com", "/x", "Prefix", "a") +
                       R"(,"defaultBackend":{"service":{"name":"b","port":{"number":80}}})");
   EXPECT_EQ(plan(),
-            ": /*->shop_b_80 /any/*->shop_a_80\n"
+            ": /*->shop_c_80 /any/*->shop_a_80\n"
             "*.example.com: /*->shop_b_80\n"
             "both.example.com: /*->shop_b_80 /x/*->shop_a_80\n")
-      << "of the same age the first by name has it";
+      << "only an Ingress without rules serves unknown hosts";
 }
 
 TEST_F(Planning, AGuardedPathIsNotServedByAWiderRule) {
@@ -463,6 +466,89 @@ TEST_F(Planning, ACanaryJoinsOnlyAnIngressOfItsOwnNamespace) {
   last().metadata.namespace_ = "stranger";
   EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n");
   EXPECT_EQ(plan_.servers[1].locations[0].canary, nullptr);
+}
+
+TEST_F(Planning, AGuardOnACanaryLeavesItsMainIngressServed) {
+  ingress("main", rule("www.example.com", "/", "Prefix", "a"), 9);
+  ingress("next", rule("www.example.com", "/", "Prefix", "b"));
+  annotate("canary", "true");
+  guard();
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n");
+  EXPECT_EQ(plan_.servers[1].locations[0].canary_upstream, "shop_b_80");
+  EXPECT_EQ(problems(),
+            "AnnotationIgnored: annotation nginx.ingress.kubernetes.io/server-snippet has no effect on a canary\n");
+  last().metadata.annotations["konghq.com/plugins"] = "key-auth";
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80\n");
+  EXPECT_EQ(plan_.servers[1].locations[0].canary, nullptr);
+}
+
+TEST_F(Planning, ClientCertificatesThatCannotBeCheckedCloseTheHost) {
+  inputs_.secrets[{{"shop", "ca"}, SecretUse::kAuthority}] = {"/data/ca.pem", ""};
+  inputs_.secrets[{{"shop", "ca"}, SecretUse::kRevocations}] = {};
+  ingress("api", rule("www.example.com", "/api", "Prefix", "b"));
+  ingress("root", rule("www.example.com", "/", "Prefix", "a"));
+  annotate("auth-tls-secret", "ca");
+  EXPECT_EQ(plan(), ":\nwww.example.com: /*->shop_a_80 /api/*->shop_b_80\n");
+  const std::string closed = ":\nwww.example.com: /*->-(403) /api/*->-(403)\n";
+  inputs_.refused[{"shop", "root"}] = "a bad revocation list";
+  EXPECT_EQ(plan(), closed);
+  inputs_.refused.clear();
+  annotate("auth-tls-match-cn", "(");
+  EXPECT_EQ(plan(), closed);
+  EXPECT_TRUE(problems().ends_with("asks for client certificates there that cannot be checked\n")) << problems();
+}
+
+TEST_F(Planning, AGuardedPatternThatCannotBeUsedClosesAllThatItCouldMatch) {
+  const auto plan_of = [&](std::string_view path) {
+    inputs_.ingresses.clear();
+    ingress("x", rule("a.test", path, "ImplementationSpecific", "a"));
+    annotate("rewrite-target", "/$unknown");
+    annotate("allowlist-source-range", "10.0.0.0/8");
+    return plan();
+  };
+  EXPECT_EQ(plan_of("/ops/(a|b)(?1)"), ":\na.test: /ops/*->shop_a_80(403)\n");
+  EXPECT_TRUE(problems().ends_with("not supported at \"?1)\"\n")) << problems();
+  EXPECT_EQ(plan_of("/ops[(](?R)|/admin"), ":\na.test: /*->shop_a_80(403)\n");
+  inputs_.refused[{"shop", "x"}] = "no";
+  EXPECT_EQ(plan_of("/ops/?(a|b)"), ":\na.test: /ops/*->-(beginning)(403)\n");
+  EXPECT_EQ(plan_of("/v./ops"), ":\na.test: /v/*->-(beginning)(403)\n");
+  EXPECT_EQ(plan_of("/ops|/admin"), ":\na.test: /*->-(403)\n");
+}
+
+TEST_F(Planning, NoNameOfAGroupReachesNginx) {
+  inputs_.secrets[{{"shop", "ca"}, SecretUse::kAuthority}] = {"/data/ca.pem", ""};
+  inputs_.secrets[{{"shop", "ca"}, SecretUse::kRevocations}] = {};
+  ingress("main", rule("a.test", "/(?<named>kept1)", "ImplementationSpecific", "a"));
+  annotate("rewrite-target", "/$1");
+  annotate("auth-tls-secret", "ca");
+  annotate("auth-tls-match-cn", "(?P<named>kept2)");
+  annotate("proxy-redirect-from", "~*(?'named'kept3)$");
+  annotate("proxy-redirect-to", "/$1");
+  annotate("proxy-cookie-path", "~(?<named>kept4) /$1");
+  annotate("proxy-cookie-domain", "~(?<named>kept5) $1");
+  ingress("next", rule("a.test", "/(?<named>kept1)", "ImplementationSpecific", "b"));
+  annotate("canary", "true");
+  annotate("canary-by-header", "X");
+  annotate("canary-by-header-pattern", "(?<named>kept6)");
+  const std::string text = nginx_config(make_plan(inputs_), {});
+  EXPECT_EQ(text.find("named"), std::string::npos) << text;
+  for (int i = 1; i <= 6; ++i) EXPECT_NE(text.find(fmt::format("(kept{})", i)), std::string::npos) << i;
+}
+
+TEST(Patterns, AreWrittenAnewOrRefused) {
+  const auto written = [](std::string_view source) {
+    const auto pattern = api::IngressPattern::parse(source);
+    return pattern.ok() ? pattern->text : "refused";
+  };
+  for (const char* same : {"/api(/|$)(.*)", "/(?!admin)(?i:a+?)(?<=a)", R"(/v[0-9]{1,3}\.\d*+[^/[:upper:]]\b)"})
+    EXPECT_EQ(written(same), same);
+  EXPECT_EQ(written(R"(\/{id} "é)"), R"(/\{id\}\x20\x22\xc3\xa9)");
+  EXPECT_EQ(written(R"([](?<a>\w-.-])"), R"([\]\(\?\<a\>\w\-\.\-])");
+  for (const char* bad : {"(", ")", "[a", "a**", "\\", "[b-a]", "a{2,1}", "a{99999}", "(*ACCEPT)", "(?R)", "(a)\\1",
+                          "(?x)", "(?#a)", "\\Qa", "(?(1)a)", "(?<a>?<b>c)", "(?<a>*F)", "(?C1)"})
+    EXPECT_EQ(written(bad), "refused") << bad;
+  EXPECT_EQ(written(std::string(900, '(') + std::string(900, ')')), "refused");
+  EXPECT_EQ(written(std::string(2000, ' ')), "refused");
 }
 
 bool has_directive(const std::vector<Directive>& block, std::string_view name) {

@@ -1,4 +1,7 @@
 // The annotations of an Ingress, one "name=value" a line, on their way into nginx's configuration.
+// A line that begins with '/' is the path.
+#include <re2/re2.h>
+
 #include <string>
 
 #include "api/codec.h"
@@ -15,6 +18,8 @@ const char* const kSeeds[] = {
     "whitelist-source-range=10.0.0.0/8, ::1\nlimit-rps=5\nlimit-burst-multiplier=3\nlimit-whitelist=10.0.0.1",
     "enable-cors=true\ncors-allow-origin=https://*.a.example:8443\ncors-max-age=5\nproxy-cookie-path=/ \"/; Secure\"",
     "affinity=cookie\nsession-cookie-name=a-b\nsession-cookie-path=/x\nbackend-protocol=GRPCS\nupstream-hash-by=${uri}",
+    "/(?<upstream>[^/]+)/(.*)\nrewrite-target=/$2\nlimit-rps=1",
+    "proxy-redirect-from=~*^(?<args>.*)$\nproxy-redirect-to=/$1\nproxy-cookie-domain=~(?P<uri>a) b",
     nullptr};
 
 }  // namespace trireme::fuzz
@@ -28,6 +33,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       R"({"metadata":{"namespace":"n","name":"i"},"spec":{"ingressClassName":"trireme","rules":[{"host":"a.example","http":
       {"paths":[{"path":"/a","pathType":"ImplementationSpecific","backend":{"service":{"name":"s","port":{"number":80}}}}]}}]}})");
   for (const std::string_view line : split(fuzz::text_of(data, size), '\n')) {
+    if (line.starts_with('/')) {
+      ingress->spec.rules[0].ingress_rule_value.http->paths[0].path = std::string(line);
+      continue;
+    }
     const size_t equals = line.find('=');
     ingress->metadata.annotations[std::string(api::kNginxAnnotations).append(line.substr(0, equals))] =
         line.substr(equals + 1);
@@ -45,6 +54,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     bool is_quoted = false;
     for (size_t i = 0; i < line.size(); i += line[i] == '\\' ? 2 : 1) is_quoted = is_quoted != (line[i] == '"');
     fuzz::require(!is_quoted, "each quoted value ends in its line");
+    static const RE2 kNamedGroup(
+        R"(^ *(location ~\*? "|rewrite "|proxy_(redirect|cookie_\w+) "~)([^"\\]|\\\\\\.|\\\\[^\\])*\(\?P?[<']\w)");
+    fuzz::require(!RE2::PartialMatch(std::string(line), kNamedGroup), "no regular expression has a named group");
   }
   return 0;
 }
