@@ -11,6 +11,7 @@ if(TARGET store_storm_test)
   set_tests_properties(robustness.store_storms PROPERTIES TIMEOUT 1200 LABELS long-storms)
 endif()
 add_subdirectory(cluster_storm)
+add_subdirectory(ingress_model)
 
 # Its bounds of memory hold for the release build.
 if(CMAKE_CXX_FLAGS MATCHES "-O2")

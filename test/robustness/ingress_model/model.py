@@ -1,0 +1,250 @@
+"""The reference: which rule and which guards a request meets. Pure, and without nginx's locations.
+
+It follows ingress-nginx's pages on path matching and annotations. A comment that begins with "Ours" marks a difference
+that docs/ingress.md names. A new guard is a branch of Cluster.refusal; a setting of the controller is a field of Cluster.
+"""
+
+import dataclasses
+import ipaddress
+import re
+import urllib.parse
+from typing import NamedTuple
+
+EXACT, PREFIX, SPECIFIC = "Exact", "Prefix", "ImplementationSpecific"
+RESTRICTIONS = {"auth-type", "auth-url", "allowlist-source-range", "whitelist-source-range", "denylist-source-range"}
+CHALLENGE = "/.well-known/acme-challenge/token"
+
+
+class Rule(NamedTuple):
+    host: str
+    path: str
+    type: str = SPECIFIC
+
+
+@dataclasses.dataclass(eq=False)
+class Ingress:
+    """Each Ingress has a backend of its own, which goes by its name. Annotations have no prefix."""
+    namespace: str
+    name: str
+    rules: list[Rule]
+    annotations: dict[str, str] = dataclasses.field(default_factory=dict)
+    ingress_class: str = "nginx"
+    tls: bool = False
+    default_backend: bool = False
+
+    def __post_init__(self):
+        names = self.annotations.keys()
+        self.hosts = [rule.host for rule in self.rules] or [""]
+        self.is_canary = "canary" in names
+        self.uses_regex = bool(names & {"use-regex", "rewrite-target"})
+        self.restricts = bool(names & RESTRICTIONS)
+        # Snippets are never run, and a secret of another namespace is never read.
+        self.unenforceable = "configuration-snippet" in names or "/" in self.annotations.get("auth-tls-secret", "")
+        self.is_for_nginx = self.ingress_class == "nginx" or bool(names)
+        self.client_check = tuple(self.annotations[name] for name in ("auth-tls-secret", "auth-tls-match-cn") if name in names)
+
+
+class Request(NamedTuple):
+    host: str
+    target: str
+    https: bool = False
+    certificate: str = ""  # the common name
+    password: bool = False
+    session: bool = False  # whether auth-url accepts the request
+    source: str = "127.0.0.1"
+    canary_header: str = ""
+    canary_cookie: str = ""
+
+    @property
+    def path(self):
+        return re.sub(r"/[^/]+/\.\./", "/", urllib.parse.unquote(self.target))
+
+
+class Answer(NamedTuple):
+    status: int
+    backend: str = ""
+    path: str = ""  # as the backend got it, decoded
+
+
+def search(pattern, text, flags=0):
+    return re.search(re.sub(r"\(\?<(?=\w)", "(?P<", pattern), text, flags)
+
+
+def is_within(address, ranges):
+    return any(ipaddress.ip_address(address) in ipaddress.ip_network(each) for each in ranges.split(","))
+
+
+def claims(ingress, rule, host_uses_regex):
+    """The expressions for the paths that the rule claims, each with the text whose length ranks it."""
+    path, stem = rule.path, rule.path.rstrip("/")
+    case = "(?i)" if host_uses_regex else ""
+    operator = re.search(r"[*+?{(\[|^$\\]", path)
+    if path in ("/", CHALLENGE):
+        if rule.type != EXACT:
+            yield f"^{re.escape(stem)}(/|$)", stem
+        return
+    # Ours: beside patterns, Exact and Prefix keep Kubernetes' meaning unless they have a guard.
+    if host_uses_regex and (ingress.restricts or ingress.unenforceable):
+        yield f"(?i)^{path}", path
+    if rule.type == EXACT:
+        return
+    # Ours: a guarded path that looks like a pattern is one, even if no Ingress says so.
+    if ingress.uses_regex or (operator and (host_uses_regex or ingress.restricts)):
+        yield f"(?i)^{path}", path
+    if ingress.uses_regex:
+        return
+    if operator and ingress.unenforceable:
+        # Ours: it may be another controller's pattern, so its literal start is closed.
+        start = re.sub(r"([^/]?[*+?{]|[(\[|^$\\]).*", "", path[:operator.end()])
+        yield f"{case}^{re.escape(start.rstrip('/'))}" + ("(/|$)" if start.endswith("/") else ""), start.rstrip("/")
+        return
+    by_letters = rule.type == SPECIFIC and ingress.is_for_nginx
+    if by_letters or (host_uses_regex and path != stem):
+        yield f"{case}^{re.escape(path)}", path
+    if not by_letters or path != stem:
+        yield f"{case}^{re.escape(stem)}(/|$)", stem
+
+
+class Cluster:
+    def __init__(self, ingresses, secrets):
+        """`ingresses`: oldest first. `secrets`: the namespace and name of each usable one."""
+        self.ingresses = ingresses
+        self.secrets = secrets
+        self.by_host = {"": []}
+        for ingress in ingresses:
+            for host in dict.fromkeys([] if ingress.is_canary else ingress.hosts):
+                self.by_host.setdefault(host, []).append(ingress)
+        self.names = {host: host for host in self.by_host}
+        for ingress in ingresses:
+            for host in ingress.hosts:
+                if host and not ingress.is_canary and "server-alias" in ingress.annotations and self.owner(host) == ingress.namespace:
+                    self.names.setdefault(ingress.annotations["server-alias"], host)
+
+    def host_of(self, request):
+        return self.names.get(request.host) or self.names.get("*." + request.host.partition(".")[2], "")
+
+    def owner(self, host):
+        return next((ingress.namespace for ingress in self.by_host[host]), None)
+
+    def peers(self, host, ingress):
+        """Ours: what an Ingress says of a whole host holds for its own namespace, and the owner's for all."""
+        return [each for each in self.by_host[host] if each.namespace in (ingress.namespace, self.owner(host))]
+
+    def lacks(self, ingress, annotation):
+        return annotation in ingress.annotations and (ingress.namespace, ingress.annotations[annotation]) not in self.secrets
+
+    def client_checker(self, host):
+        """The Ingress whose client certificates the host checks."""
+        first = next((each for each in self.by_host[host] if each.client_check and each.namespace == self.owner(host)), None)
+        return first if host and first and not self.lacks(first, "auth-tls-secret") else None
+
+    def is_closed(self, host, ingress):
+        if ingress.unenforceable or self.lacks(ingress, "auth-secret") or self.lacks(ingress, "auth-tls-secret"):
+            return True
+        if checker := self.client_checker(host):
+            return ingress.client_check not in ((), checker.client_check)
+        return any(each.client_check for each in self.peers(host, ingress) if host or each.namespace == ingress.namespace)
+
+    def matching_rules(self, request):
+        """Each with its Ingress, the winner first: exact, a challenge, the longest, the oldest, a default backend."""
+        host = self.host_of(request)
+        found, oldest = [], {}
+        for age, ingress in enumerate(self.by_host[host]):
+            uses_regex = any(each.uses_regex for each in self.peers(host, ingress))
+            closed = self.is_closed(host, ingress)
+            for rule in (rule for rule in ingress.rules if rule.host == host):
+                exact = [(True, f"^{re.escape(rule.path)}$", rule.path)] if rule.type == EXACT else []
+                for is_exact, expression, rank in exact + [(False, *claim) for claim in claims(ingress, rule, uses_regex)]:
+                    # Ours: a closed rule also closes the same path of an older Ingress of its namespace.
+                    first = oldest.setdefault((ingress.namespace, rank), age)
+                    if search(expression, request.path):
+                        found.append(((is_exact, rule.path == CHALLENGE, len(rank), rank, -(first if closed else age), closed), ingress, rule))
+        found.sort(key=lambda entry: entry[0], reverse=True)
+        return [entry[1:] for entry in found] + [(each, Rule(host, "/")) for each in self.by_host[host] if each.default_backend]
+
+    def refusal(self, ingress, request):
+        """The status with which the guards of the Ingress's own paths turn the request away, or None."""
+        notes = ingress.annotations
+        allowed = notes.get("allowlist-source-range", notes.get("whitelist-source-range"))
+        verdicts = []
+        if "denylist-source-range" in notes and is_within(request.source, notes["denylist-source-range"]):
+            verdicts.append(403)
+        elif allowed:
+            verdicts.append(None if is_within(request.source, allowed) else 403)
+        if "auth-type" in notes:
+            verdicts.append(None if request.password else 401)
+        if "auth-url" in notes:
+            verdicts.append(None if request.session else 401)
+        if notes.get("satisfy") == "any":
+            return None if None in verdicts else min(verdicts, default=None)
+        return next(filter(None, verdicts), None)
+
+    def is_evasive(self, request, ingress, rule):
+        """Ours: a path that a backend or auth-url may read as another one is refused near a guard."""
+        sent = urllib.parse.unquote(request.target)
+        goes_up = re.search(r"/\.\.([/;]|$)", sent)
+
+        def guards(each):
+            has_ordinary_path = each.default_backend or any(other.host == rule.host and other.path != CHALLENGE for other in each.rules)
+            return self.is_closed(rule.host, each) or (each is not ingress and each.restricts and has_ordinary_path)
+
+        if rule.path == CHALLENGE or any(map(guards, self.peers(rule.host, ingress))):
+            return goes_up or "//" in sent
+        return goes_up and "auth-url" in ingress.annotations
+
+    def backend_of(self, request, ingress, rule):
+        def shares(other):
+            return other[:2] == rule[:2] and (other.type == EXACT) == (rule.type == EXACT)
+
+        # Ours: a canary must be in the namespace of its main Ingress.
+        canary = next((each for each in self.ingresses
+                       if each.is_canary and each.namespace == ingress.namespace and any(map(shares, each.rules))), None)
+        if not canary:
+            return ingress
+        notes, choices = canary.annotations, {"always": canary, "never": ingress}
+        if "canary-by-header-pattern" in notes:
+            if search(notes["canary-by-header-pattern"], request.canary_header):
+                return canary
+        elif "canary-by-header" in notes and request.canary_header in choices:
+            return choices[request.canary_header]
+        if "canary-by-cookie" in notes and request.canary_cookie in choices:
+            return choices[request.canary_cookie]
+        return canary if notes.get("canary-weight") == "100" else ingress
+
+    def answer(self, request):
+        host = self.host_of(request)
+        checker = self.client_checker(host)
+        if checker and request.https and not request.certificate:
+            return Answer(400)
+        matching = self.matching_rules(request)
+        if not matching:
+            return Answer(404)
+        ingress, rule = matching[0]
+        if self.is_closed(host, ingress) or self.is_evasive(request, ingress, rule):
+            return Answer(403)
+        served = Answer(200, self.backend_of(request, ingress, rule).name, urllib.parse.unquote(request.target))
+        if rule.path == CHALLENGE:
+            return Answer(403) if self.refusal(for_challenge(ingress), request) else served
+        notes = ingress.annotations
+        redirects = ingress.is_for_nginx and notes.get("ssl-redirect") != "false" and any(each.tls for each in self.peers(host, ingress))
+        if not request.https and (checker or redirects or "force-ssl-redirect" in notes):
+            return Answer(308)
+        if checker and not has_certificate_for(checker, request):
+            return Answer(403)
+        if notes.get("rewrite-target", rule.path) != rule.path and (match := search(rule.path, request.path, re.I)):
+            groups = dict(enumerate(match.groups(""), 1))
+            served = served._replace(path=re.sub(r"\$(\d)", lambda number: groups.get(int(number[1]), ""), notes["rewrite-target"]))
+            # Ours: a rewritten path cannot leave the target's folder.
+            if ".." in served.path.split("/"):
+                return Answer(403)
+        status = self.refusal(ingress, request)
+        return Answer(status) if status else served
+
+
+def for_challenge(ingress):
+    """Of the guards, only source ranges hold for an ACME challenge."""
+    return dataclasses.replace(ingress, annotations={name: value for name, value in ingress.annotations.items() if "source-range" in name})
+
+
+def has_certificate_for(ingress, request):
+    return request.certificate and search(ingress.annotations.get("auth-tls-match-cn", ""), f"CN={request.certificate}")

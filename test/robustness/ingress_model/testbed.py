@@ -1,0 +1,152 @@
+"""The real side: objects in the API server, `trireme ingress` with its nginx, and a second nginx as all backends."""
+
+import base64
+import contextlib
+import datetime
+import http.client
+import itertools
+import json
+import os
+import socket
+import ssl
+import subprocess
+import sys
+import time
+import urllib.parse
+
+from cluster.api import Api
+from cluster.processes import START_TIMEOUT, StartTimeout, last_lines, wait_until
+from model import Answer
+
+ADDRESS = "192.0.2.1"  # The machine of with_cluster.py --isolated has it.
+NAMESPACES = ["blue", "green"]
+SECRETS = frozenset((namespace, name) for namespace in NAMESPACES for name in ("users", "staff", "ca", "site"))
+PORTS = range(9000, 9250)  # Each Ingress has one.
+LOOPBACK_PORT = 8998  # No Ingress has it.
+AUTH_URL = f"http://{ADDRESS}:8999/"
+BACKENDS = f"""daemon off; pid pid; error_log log; events {{ worker_connections 1000; }} http {{ access_log off;
+server {{ listen {ADDRESS}:{PORTS[0]}-{PORTS[-1]}; listen 127.0.0.1:{LOOPBACK_PORT}; return 200 "$server_port $request_uri"; }}
+server {{ listen {ADDRESS}:8999; if ($cookie_session != True) {{ return 401; }} return 204; }} }}"""
+
+
+def ingresses_of(namespace):
+    return f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses"
+
+
+def manifest(ingress, port):
+    backend = {"service": {"name": "web", "port": {"number": port}}}
+    rules = [{"host": rule.host, "http": {"paths": [{"path": rule.path, "pathType": rule.type, "backend": backend}]}} for rule in ingress.rules]
+    annotations = {f"nginx.ingress.kubernetes.io/{name}": value for name, value in ingress.annotations.items()}
+    return {"metadata": {"name": ingress.name, "annotations": annotations},
+            "spec": {"ingressClassName": ingress.ingress_class, "rules": rules, "tls": [{"secretName": "site"}] if ingress.tls else [],
+                     "defaultBackend": backend if ingress.default_backend else None}}
+
+
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex((ADDRESS, port)) == 0
+
+
+@contextlib.contextmanager
+def running(command, port, log):
+    with open(log, "wb") as output, subprocess.Popen(command, stdout=output, stderr=output) as process:
+        try:
+            if not wait_until(lambda: is_listening(port) or process.poll() is not None, START_TIMEOUT):
+                raise StartTimeout(f"{command[0]} does not listen:\n{last_lines(log)}")
+            yield
+        finally:
+            process.terminate()
+            if process.wait() != 0:
+                sys.exit(f"{command[0]} ended with {process.returncode}:\n{last_lines(log)}")
+
+
+class Testbed:
+    def __init__(self, folder):
+        self.folder = folder
+        self.backends = {}
+        for name in ("ca", "site", "alice", "bob"):
+            issuer = [] if name == "ca" else ["-CA", "ca.crt", "-CAkey", "ca.key"]
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
+                            "-keyout", f"{name}.key", "-out", f"{name}.crt", *issuer], cwd=folder, check=True, capture_output=True)
+        api = Api()
+        for name in ("nginx", "trireme"):
+            api("POST", "/apis/networking.k8s.io/v1/ingressclasses", {"metadata": {"name": name}, "spec": {"controller": "trireme.dev/ingress"}})
+        ports = [{"name": f"p{port}", "port": port} for port in PORTS]
+        for namespace in NAMESPACES:
+            api("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+            api("POST", f"/api/v1/namespaces/{namespace}/services", {"metadata": {"name": "web"}, "spec": {"ports": ports}})
+            api("POST", f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices",
+                {"metadata": {"name": "web", "labels": {"kubernetes.io/service-name": "web"}},
+                 "addressType": "IPv4", "ports": ports, "endpoints": [{"addresses": [ADDRESS]}]})
+        self.set_secrets(SECRETS)
+
+    def run_backends(self):
+        (self.folder / "backends.conf").write_text(BACKENDS)
+        return running(["/usr/sbin/nginx", "-p", self.folder, "-c", "backends.conf"], PORTS[0], self.folder / "backends.log")
+
+    def set_secrets(self, usable, broken=frozenset()):
+        """The other secrets are deleted."""
+        files = {"ca.crt": "ca.crt", "tls.crt": "site.crt", "tls.key": "site.key"}
+        good = {"auth": "user:{PLAIN}word"} | {key: (self.folder / file).read_text() for key, file in files.items()}
+        api = Api()
+        for namespace in NAMESPACES:
+            api("DELETE", f"/api/v1/namespaces/{namespace}/secrets")
+        for namespace, name in usable | broken:
+            data = good if (namespace, name) in usable else {key: good[key][:100] for key in files}
+            api("POST", f"/api/v1/namespaces/{namespace}/secrets", {"metadata": {"name": name}, "stringData": data})
+
+    def remove_ingresses(self, namespace):
+        Api()("DELETE", ingresses_of(namespace))
+
+    def set_ingresses(self, ingresses):
+        """Creates them so that the first is the oldest."""
+        for namespace in NAMESPACES:
+            self.remove_ingresses(namespace)
+        api, previous, created = Api(), ("", ""), 0
+        for number, ingress in enumerate(ingresses):
+            if (ingress.namespace, ingress.name) < previous:
+                time.sleep(max(0, created + 1.05 - time.time()))
+            previous = (ingress.namespace, ingress.name)
+            stored = json.loads(api("POST", ingresses_of(ingress.namespace), manifest(ingress, PORTS[number])))
+            created = datetime.datetime.fromisoformat(stored["metadata"]["creationTimestamp"]).timestamp()
+            self.backends[PORTS[number]] = ingress.name
+
+    def tls_context(self, certificate):
+        """Trusts the test's authority and the controller's default certificate. Neither names the generated hosts."""
+        context = ssl.create_default_context(cafile=self.folder / "ca.crt")
+        context.load_verify_locations(self.folder / "ingress/default.pem")
+        context.verify_flags = ssl.VERIFY_X509_PARTIAL_CHAIN
+        context.check_hostname = False
+        if certificate:
+            context.load_cert_chain(self.folder / f"{certificate}.crt", self.folder / f"{certificate}.key")
+        return context
+
+    def ask(self, connection, request, context):
+        headers = {"Cookie": f"session={request.session}; canary={request.canary_cookie}", "X-Canary": request.canary_header}
+        if request.password:
+            headers["Authorization"] = "Basic " + base64.b64encode(b"user:word").decode()
+        if connection.sock is None:
+            plain = socket.create_connection((ADDRESS, 443 if request.https else 80), 60, (request.source, 0))
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            connection.sock = context.wrap_socket(plain, server_hostname=request.host) if request.https else plain
+        connection.request("GET", request.target, headers=headers)
+        response = connection.getresponse()
+        port, _, target = response.read().decode().partition(" ")
+        if response.status != 200:
+            return Answer(response.status)
+        return Answer(200, self.backends.get(int(port), f"port {port}"), urllib.parse.unquote(target))
+
+    def answers(self, requests):
+        """Asks a new controller, whose first configuration has all objects and secrets as they are now."""
+        command = ["trireme", "ingress", "--kubeconfig", os.environ["KUBECONFIG"], "--address", ADDRESS, "--state-dir", self.folder / "ingress"]
+        with running(command, 443, self.folder / "ingress.log"):
+            # nginx also listens for a moment while it checks a configuration, but writes no process id then.
+            pid = self.folder / "ingress/nginx.pid"
+            wait_until(lambda: pid.exists() and pid.stat().st_size > 0, START_TIMEOUT)
+            contexts = {name: self.tls_context(name) for name in {request.certificate for request in requests}}
+            answers = {}
+            clients = itertools.groupby(requests, lambda each: (each.host, each.certificate, each.https, each.source))
+            for (host, certificate, *_), asked in clients:
+                with contextlib.closing(http.client.HTTPConnection(host)) as connection:
+                    answers |= {request: self.ask(connection, request, contexts[certificate]) for request in asked}
+            return answers
