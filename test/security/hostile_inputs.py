@@ -110,10 +110,10 @@ def unread_answers():
 
 
 def deep_answers():
-    """Fully indented, each of these answers would have 100 MB."""
-    deep = b'{"apiVersion":"example.com/v1","kind":"Thing","metadata":{"name":"deep"},"a":' + b"[" * 250 + b"0," * 200_000 + b"0" + b"]" * 250 + b"}"
+    """Fully indented, each of these answers would have 75 MB."""
+    deep = b'{"apiVersion":"example.com/v1","kind":"Thing","metadata":{"name":"deep"},"a":' + b"[" * 190 + b"0," * 200_000 + b"0" + b"]" * 190 + b"}"
     expect(send("owner", "POST", THINGS, deep), 201, "")
-    assert len(send("owner", "GET", f"{THINGS}/deep?pretty=true")[1]) < 16_000_000
+    assert 400_000 < len(send("owner", "GET", f"{THINGS}/deep?pretty=true")[1]) < 16_000_000
     expect(send("owner", "DELETE", f"{THINGS}/deep"), 200, "")
 
 
