@@ -156,9 +156,9 @@ def largest_allowed_bodies_at_once():
 
 
 def largest_bodies_at_a_silent_webhook():
-    """Requests keep their memory while they wait, and a namespace's admin can be many users."""
+    """Requests keep their memory while they wait, and a namespace's admin can be many users. Two of these bodies just fit."""
     admin, hooks = Api(), "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
-    thing = {"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "t"}, "spec": {f"k{n}": {} for n in range(120_000)}}
+    thing = {"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "t"}, "spec": {f"k{n}": {} for n in range(93_000)}}
     users = [add_user(admin, f"twin{number}", "default") for number in range(4)]
     with socket.create_server(("127.0.0.1", 0)) as silent, concurrent.futures.ThreadPoolExecutor(len(users)) as pool:
         admin("POST", hooks, {"metadata": {"name": "silent"}, "webhooks": [{

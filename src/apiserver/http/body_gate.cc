@@ -33,6 +33,12 @@ bool is_small_proto(const api::UnwrappedProto& body) {
   return api::parse_proto(*type, body.raw, object.data(), budget).ok();
 }
 
+/// After large blocks were freed, glibc keeps up to 64 MB at the top of each arena, out of reach of malloc_trim.
+void bound_kept_memory() {
+  ::mallopt(M_MMAP_THRESHOLD, 4 << 20);
+  ::mallopt(M_TRIM_THRESHOLD, 8 << 20);
+}
+
 }  // namespace
 
 /// Holds the room that `wait_for_room` has taken.
@@ -40,6 +46,7 @@ class BodyGate::Turn final : public webhook::Waiting::Lease {
  public:
   Turn(BodyGate& gate, size_t values, std::string user) : gate_(gate), values_(values), user_(std::move(user)) {
     holds_pass = true;
+    if (is_huge()) bound_kept_memory();
   }
   ~Turn() override {
     holds_pass = false;
@@ -65,9 +72,11 @@ class BodyGate::Turn final : public webhook::Waiting::Lease {
   }
 
  private:
+  bool is_huge() const { return values_ > gate_.max_values_ / 4; }
+
   /// The next body may be decoded in another arena of the allocator, and the two peaks would add up.
   void trim_memory() const {
-    if (values_ > gate_.max_values_ / 4) ::malloc_trim(0);
+    if (is_huge()) ::malloc_trim(0);
   }
 
   BodyGate& gate_;
@@ -110,7 +119,7 @@ Result<BodyGate::Pass> BodyGate::enter(const net::Request& request, const std::s
 
 Status BodyGate::wait_for_room(size_t values, const std::string& user) {
   const auto take = [&] {
-    if (working_ + values > max_values_ || held_ + values > 2 * max_values_) return false;
+    if (working_ + values > max_values_ || held_ + values > max_values_ + max_values_ / 2) return false;
     size_t& own = held_by_user_[user];
     if (own + values > max_values_) return false;
     working_ += values;

@@ -17,7 +17,7 @@ namespace trireme::apiserver {
 /// it is decoded. Large bodies take turns, so that together they stay within the same number.
 ///
 /// A request gives up its turn while it waits for a webhook, but keeps its memory. So the requests of one user, waiting
-/// or not, stay within that number too, and those of all users within twice the number. Thread-safe.
+/// or not, stay within that number too, and those of all users within 1.5 times as many. Thread-safe.
 class BodyGate {
  public:
   /// One request's place behind the gate, which its destruction frees. Stays on the thread that has got it.

@@ -21,7 +21,7 @@ class BodyGateTest : public ::testing::Test {
     return request;
   }
   /// Has more than half of the gate's values.
-  static net::Request large_list() { return request_with(fmt::format("[{}]", fmt::join(std::vector(8000, 0), ","))); }
+  static net::Request large_list() { return request_with(fmt::format("[{}]", fmt::join(std::vector(7000, 0), ","))); }
 
   /// Whether a large request on another thread gets a pass. The clock runs until that is decided.
   bool passes(const std::string& user) {
