@@ -7,6 +7,7 @@
 #include <string>
 
 #include "api/codec.h"
+#include "api/types/corev1.h"
 #include "api/yaml.h"
 #include "kubelet/cri/hollow_runtime.h"
 #include "kubelet/kubelet.h"
