@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -51,6 +52,14 @@ void poison(std::span<std::byte>) {}
 void unpoison(std::span<std::byte>) {}
 #endif
 
+size_t alignment_for(size_t bytes) {
+#ifdef __clang__
+  return std::bit_floor(bytes);  // clang assumes that `new` aligns for every type that would fit.
+#else
+  return bytes & (~bytes + 1);  // A type's size is a multiple of its alignment.
+#endif
+}
+
 /// Where `operator new` takes memory from while this thread copies: consecutive parts of a block. What does not fit
 /// there goes to the heap until the end of the copy, which then has only measured how much is needed.
 class Parts {
@@ -67,8 +76,7 @@ class Parts {
 
   /// Null when there is no memory.
   void* take(size_t bytes) {
-    // A type's size is a multiple of its alignment.
-    const size_t alignment = std::clamp(bytes & (~bytes + 1), std::max<size_t>(kRedZone, 1), alignof(std::max_align_t));
+    const size_t alignment = std::clamp(alignment_for(bytes), std::max<size_t>(kRedZone, 1), alignof(std::max_align_t));
     const size_t start = (size_ + alignment - 1) / alignment * alignment;
     size_ = start + bytes + kRedZone;
     if (size_ <= block_.size()) {
