@@ -69,12 +69,15 @@ bool mark_namespace_deleted(api::corev1::Namespace& ns, const Clock& clock) {
 
 /// Asked again for what is being deleted: only who names a shorter period changes anything. It counts from when the
 /// deletion began; a negative one is a second.
-void shorten_grace(api::metav1::ObjectMeta& metadata, std::optional<int64_t> requested) {
+void shorten_grace(api::metav1::ObjectMeta& metadata, std::optional<int64_t> requested, WallTime now) {
   const int64_t running = metadata.deletion_grace_period_seconds.value_or(0);
   if (!requested || running == 0) return;
   const int64_t period = *requested < 0 ? 1 : *requested;
   if (period >= running) return;
-  metadata.deletion_timestamp = api::Time::from_unix(metadata.deletion_timestamp->unix_seconds() - running + period);
+  // A saturated end no longer tells when the deletion began.
+  const api::Time end = *metadata.deletion_timestamp;
+  const WallTime began = end < api::Time(WallTime::max()) ? end.wall() - Seconds(running) : now;
+  metadata.deletion_timestamp = api::Time(began + Seconds(period));
   metadata.deletion_grace_period_seconds = period;
 }
 
@@ -88,12 +91,12 @@ bool mark_deleted(api::Object& object, const api::metav1::DeleteOptions& options
     return true;
   }
   if (metadata.deletion_timestamp) {
-    shorten_grace(metadata, options.grace_period_seconds);
+    shorten_grace(metadata, options.grace_period_seconds, clock.now());
   } else {
     const std::optional<int64_t> period = strategy::grace_period(object, options.grace_period_seconds);
     const int64_t grace = period.value_or(0);
     if (!period && metadata.finalizers.empty()) return false;
-    metadata.deletion_timestamp = api::Time::from_unix(api::Time(clock.now()).unix_seconds() + grace);
+    metadata.deletion_timestamp = api::Time(clock.now() + Seconds(grace));
     metadata.deletion_grace_period_seconds = grace;
     // A deletion counts as a change of the desired state.
     if (metadata.generation > 0) metadata.generation += Saturating(1);
