@@ -3,7 +3,7 @@
 with_cluster.py. The server is restarted with each batch of objects stored. Before and after that its timers must fire, and
 it must serve another user. with_cluster.py finds crashes and sanitizers' reports.
 
-    extreme_values.py [--cases COUNT] [WORD...]      the words select cases by their titles, such as "Job spec.parallelism"
+    extreme_values.py [--first NUMBER] [--cases COUNT] [WORD...]      the words select cases by their titles, such as "Job spec.parallelism"
 """
 
 import argparse
@@ -48,7 +48,7 @@ def expect(holds, complaint):
 def send(api, method, path, body=None, headers=None):
     """Whether the server has accepted the request. It may refuse it, but not fail."""
     status, text = api.send(method, path, body, headers)
-    if status == 500:
+    if status == 500 and b"HealthCheck NodePort" not in text:  # Upstream refuses that port with 500, too.
         sys.exit(f"{method} {path} {json.dumps(body)}: {text.decode()}")
     return status < 300
 
@@ -181,6 +181,7 @@ def try_requests(choose):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--cases", type=int, help="how many of the cases, and ten times as many of the parameters")
+    parser.add_argument("--first", type=int, default=0, help="begin at this case of the seed, without the parameters")
     parser.add_argument("words", nargs="*")
     options = parser.parse_args()
     seed = storm_seed()
@@ -190,11 +191,11 @@ def main():
         "metadata": {"name": "viewer"}, "roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": [{"kind": "User", "name": "viewer"}]})
     schemas = Schemas(types.SimpleNamespace(request=lambda *request: types.SimpleNamespace(body=json.loads(api(*request)))))
     generator = Cases(schemas, seed)
-    cases = [each for each in generator.all() if any(word in each.title for word in options.words or [""])][:options.cases]
-    if not options.words:
+    cases = [each for each in generator.all() if any(word in each.title for word in options.words or [""])][options.first:][:options.cases]
+    if not options.words and not options.first:
         try_requests(lambda all_: generator.random.sample(all_, min(len(all_), 10 * len(cases))))
     batch, accepted = Batch(schemas), []
-    for number, case in enumerate(cases):
+    for number, case in enumerate(cases, options.first):
         name = f"c{number:05}"
         if batch.add(name, case.named(name)):
             accepted.append(case)
