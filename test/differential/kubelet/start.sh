@@ -45,6 +45,7 @@ enforceNodeAllocatable: []
 failSwapOn: false
 failCgroupV1: false
 maxPods: 250
+registryPullQPS: 0  # Otherwise chance decides which of many new pods report "pull QPS exceeded".
 evictionHard: {}
 containerRuntimeEndpoint: unix://$folder/containerd.sock
 authentication: {anonymous: {enabled: false}, webhook: {enabled: true}, x509: {clientCAFile: $folder/ca.crt}}
