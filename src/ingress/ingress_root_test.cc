@@ -275,11 +275,13 @@ TEST_F(IngressRootTest, FollowsEndpointsWithoutLosingRequests) {
       slice->ports[0].port = port;
       ASSERT_TRUE(client_->update(*slice).ok());
       EXPECT_EVENTUALLY(port == b.port() ? "web-b" : "web-a", get("www.example.com", "/"));
+      // The client also asks while the replaced workers end.
+      const int before = served;
+      EXPECT_TRUE(test::Eventually{}([&] { return served > before + 3; }));
     }
     asking.request_stop();
     asking.join();
     EXPECT_EQ(lost, 0);
-    EXPECT_GT(served, 10);
     // Another service's endpoints are no reason to reload.
     const int reloads = controller_->reloads();
     service("stranger", 9);
