@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "base/clock.h"
+#include "base/poll_timeout.h"
 #include "base/quantity.h"
 
 namespace trireme {
@@ -39,6 +40,13 @@ TEST(Saturating, ConversionsStopAtTheBounds) {
   EXPECT_EQ(Saturating(-2.9), -2);
   EXPECT_EQ(Saturating(INT64_MAX).to<int32_t>(), INT32_MAX);
   EXPECT_EQ(Saturating(-1).to<uint16_t>(), 0);
+}
+
+TEST(Saturating, ATimeoutForPollIsNeitherShortenedToZeroNorEndless) {
+  EXPECT_EQ(poll_timeout(Duration(1)), 1);
+  EXPECT_EQ(poll_timeout(Seconds(1 << 29)), INT32_MAX);  // The low 32 bits of its milliseconds are zero.
+  EXPECT_EQ(poll_timeout(Duration::max()), INT32_MAX);
+  EXPECT_EQ(poll_timeout(Duration::min()), 0);
 }
 
 TEST(Saturating, DurationsTimesAndQuantitiesSaturate) {

@@ -12,12 +12,14 @@
 #include <condition_variable>
 #include <fstream>
 #include <functional>
+#include <future>
 #include <map>
 #include <mutex>
 #include <set>
 #include <thread>
 #include <vector>
 
+#include "base/watched_loop.h"
 #include "client/informer_factory.h"
 #include "dns/loop.h"
 #include "dns/relay.h"
@@ -612,6 +614,17 @@ TEST_F(Server, TooManyForwardsAreRefused) {
     EXPECT_EQ(response[3] & 0xf, rcode::kRefused);
   }
   EXPECT_EQ(metric("coredns_forward_max_concurrent_rejects_total"), 6u);
+}
+
+TEST(Loop, TheWatchdogNoticesAHang) {
+  const std::unique_ptr<Loop> loop = Loop::create(real_clock()).value();
+  std::promise<void> released;
+  loop->post([&] { released.get_future().wait(); });
+  const std::jthread running([&] { loop->run(); });
+  EXPECT_TRUE(test::Eventually{}([] { return !WatchedLoop::ping_all(); }));
+  released.set_value();
+  EXPECT_TRUE(test::Eventually{}(WatchedLoop::ping_all));
+  loop->stop();
 }
 
 TEST(Upstreams, AreReadFromText) {

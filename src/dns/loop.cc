@@ -4,6 +4,9 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/poll_timeout.h"
+#include "base/watched_loop.h"
+
 namespace trireme::dns {
 
 Result<std::unique_ptr<Loop>> Loop::create(std::shared_ptr<Clock> clock) {
@@ -87,9 +90,7 @@ int Loop::run_timers() {
   while (!timers_.empty()) {
     const auto first = timers_.begin();
     const Duration wait = first->first.first - now();
-    if (wait > Duration::zero()) {
-      return static_cast<int>(std::chrono::duration_cast<std::chrono::milliseconds>(wait).count()) + 1;
-    }
+    if (wait > Duration::zero()) return poll_timeout(wait);
     const auto callback = std::move(first->second);
     due_.erase(first->first.second);
     timers_.erase(first);
@@ -99,6 +100,7 @@ int Loop::run_timers() {
 }
 
 void Loop::run() {
+  const WatchedLoop watched([this](std::function<void()> answer) { post(std::move(answer)); });
   std::array<epoll_event, 64> events;
   while (true) {
     run_posted();

@@ -4,13 +4,12 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <cerrno>
-#include <limits>
 #include <utility>
 
 #include "base/descriptor.h"
+#include "base/poll_timeout.h"
 #include "base/wakeup.h"
 #include "linux/file.h"
 
@@ -33,12 +32,10 @@ class InotifyFolders final : public FolderEvents {
 
   Outcome wait(Duration timeout, std::stop_token stop) override {
     const std::stop_callback wake(stop, [this] { stopped_.notify(); });
-    const auto asked = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
-    const int longest = static_cast<int>(std::clamp<int64_t>(asked, 0, std::numeric_limits<int>::max()));
     std::array<pollfd, 2> files{pollfd{stopped_.fd(), POLLIN, 0}, pollfd{events_.get(), POLLIN, 0}};
     int ready = 0;
     do {
-      ready = ::poll(files.data(), files.size(), longest);
+      ready = ::poll(files.data(), files.size(), poll_timeout(timeout));
     } while (ready < 0 && errno == EINTR);
     if (stop.stop_requested()) return Outcome::kStopped;
     if (ready <= 0) return Outcome::kTimeout;

@@ -23,6 +23,7 @@
 
 #include "base/cut_off.h"
 #include "base/descriptor.h"
+#include "base/poll_timeout.h"
 #include "base/wakeup.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
@@ -42,7 +43,7 @@ bool wait_for_end(int pidfd, Duration timeout) {
   const Wakeup cut;
   const std::stop_callback wake(cut_off(), [&] { cut.notify(); });
   pollfd entries[] = {{pidfd, POLLIN, 0}, {cut.fd(), POLLIN, 0}};
-  const auto milliseconds = static_cast<int>(std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count());
+  const int milliseconds = poll_timeout(timeout);
   return ::poll(entries, 2, milliseconds) > 0 &&
          ::poll(entries, 1, std::min(milliseconds, kMillisecondsAfterCutOff)) > 0;
 }
@@ -90,13 +91,9 @@ Result<std::array<std::string, 2>> read_to_end(std::array<int, 2> descriptors, s
   const std::stop_callback wake_at_cut(cut, [&] { stopped.notify(); });
   pollfd entries[] = {{descriptors[0], POLLIN, 0}, {descriptors[1], POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
   while (entries[0].fd >= 0 || entries[1].fd >= 0) {
-    int64_t milliseconds = -1;
-    if (timeout) {
-      milliseconds =
-          std::chrono::ceil<std::chrono::milliseconds>(*timeout - (std::chrono::steady_clock::now() - began)).count();
-      if (milliseconds <= 0) return Status::timeout("the program did not end in time");
-    }
-    if (::poll(entries, std::size(entries), static_cast<int>(milliseconds)) < 0) {
+    const int milliseconds = timeout ? poll_timeout(*timeout - (std::chrono::steady_clock::now() - began)) : -1;
+    if (milliseconds == 0) return Status::timeout("the program did not end in time");
+    if (::poll(entries, std::size(entries), milliseconds) < 0) {
       if (errno == EINTR) continue;
       return system_error("poll");
     }

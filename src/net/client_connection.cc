@@ -13,6 +13,7 @@
 #include <cstring>
 
 #include "base/cut_off.h"
+#include "base/poll_timeout.h"
 #include "base/wakeup.h"
 #include "net/http.h"
 #include "net/https_proxy.h"
@@ -181,12 +182,8 @@ Status ClientConnection::wait(short events, const Patience& patience) {  // NOLI
   const std::stop_callback on_stop(patience.stop, wake);
   const std::stop_callback on_cut_off(cut_off(), wake);
   for (;;) {
-    int timeout = -1;
-    if (patience.deadline) {
-      const auto left = std::chrono::ceil<std::chrono::milliseconds>(*patience.deadline - Steady::now()).count();
-      if (left <= 0) return Status::timeout("deadline exceeded");
-      timeout = static_cast<int>(std::min<int64_t>(left, INT32_MAX));
-    }
+    const int timeout = patience.deadline ? poll_timeout(*patience.deadline - Steady::now()) : -1;
+    if (timeout == 0) return Status::timeout("deadline exceeded");
     pollfd descriptors[] = {{descriptor_.get(), events, 0}, {wake_.fd(), POLLIN, 0}};
     const int ready = ::poll(descriptors, 2, timeout);
     if (is_cut_off()) return Status::timeout(kCutOffMessage);

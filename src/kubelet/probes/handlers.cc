@@ -15,6 +15,7 @@
 
 #include "base/descriptor.h"
 #include "base/host_port.h"
+#include "base/poll_timeout.h"
 #include "base/wakeup.h"
 #include "net/transport.h"
 #include "net/web_client.h"
@@ -42,8 +43,7 @@ int connect_within(const addrinfo& address, Duration timeout, const std::stop_to
       const Wakeup stopped;
       const std::stop_callback wake(stop, [&] { stopped.notify(); });
       pollfd waiting[] = {{fd.get(), POLLOUT, 0}, {stopped.fd(), POLLIN, 0}};
-      auto milliseconds = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
-      int ready = ::poll(waiting, 2, static_cast<int>(milliseconds));
+      const int ready = ::poll(waiting, 2, poll_timeout(timeout));
       socklen_t size = sizeof(error);
       if (ready == 0 || stop.stop_requested()) {
         error = ETIMEDOUT;
