@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include "api/scheme.h"
+#include "apiserver/http/metrics.h"
+#include "apiserver/http/views.h"
 #include "net/server_exchange.h"
 #include "support/virtual_clock.h"
 
@@ -13,13 +16,14 @@ class UserLoadsTest : public ::testing::Test {
   /// Null if the request is refused.
   std::unique_ptr<RequestContext> admit(const std::string& user, const std::string& verb) {
     const auto exchange = std::make_shared<net::ServerExchange>(net::Request(), std::weak_ptr<net::Waker>(), 0);
-    auto context = std::make_unique<RequestContext>(exchange, nullptr, clock_, api::system_random);
+    auto context = std::make_unique<RequestContext>(exchange, metrics_, clock_, api::system_random);
     context->user.name = user;
     context->info.verb = verb;
     return loads_.admit(*context).ok() ? std::move(context) : nullptr;
   }
 
   test::VirtualClock clock_;
+  const std::shared_ptr<Metrics> metrics_ = std::make_shared<Metrics>(clock_.now());
   UserLoads loads_{/*max_watches=*/1, /*max_unsent_bytes=*/100};
 };
 
@@ -63,6 +67,22 @@ TEST_F(UserLoadsTest, AUserWhoIsBehindGetsSmallAnswersUntilTheReserveIsUnreadToo
   EXPECT_FALSE(admit("alice", "update"));
   lease.reset();
   EXPECT_TRUE(admit("alice", "update"));
+}
+
+TEST_F(UserLoadsTest, ADeletedCollectionIsNeverAnsweredWithARefusal) {
+  const auto unread = admit("alice", "list");
+  unread->exchange()->respond(200, {}, std::string(1000, 'x'));
+  api::corev1::ConfigMap large;
+  large.data["a"] = std::string(300'000, 'x');
+  ListPage page;
+  page.items.push_back(std::make_shared<CachedObject>("key", 1, api::Object::of(large)));
+  const auto status_of = [&](const std::string& verb) {
+    const auto context = admit("alice", verb);
+    respond_list(*context, api::resource_of<api::corev1::ConfigMap>(), page, clock_);
+    return static_cast<net::ServerExchange&>(*context->exchange()).take_head()->status;
+  };
+  EXPECT_EQ(status_of("list"), 429);
+  EXPECT_EQ(status_of("deletecollection"), 200);
 }
 
 }  // namespace

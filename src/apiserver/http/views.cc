@@ -298,7 +298,10 @@ void respond_list(RequestContext& context, const api::ResourceInfo& resource, Li
   std::unique_lock<std::mutex> turn;
   if (context.load && is_large(page)) {
     if (copies_items(context)) turn = std::unique_lock(context.load->copying);
-    if (Status status = admit_large_answer(context); !status.ok()) return context.fail(status);
+    if (Status status = admit_large_answer(context); !status.ok()) {
+      if (context.info.verb != "deletecollection") return context.fail(status);
+      page.items.clear();  // The objects are deleted, so the answer must not be an error.
+    }
   }
   // A node in this process shares the server's objects, to which it has access anyway.
   if (context.slim_pods && !context.accepted.local) {
