@@ -12,6 +12,7 @@
 
 #include "base/cut_off.h"
 #include "base/log.h"
+#include "base/sanitizers.h"
 #include "base/thread_name.h"
 #include "linux/process.h"
 #include "process/watchdog.h"
@@ -20,7 +21,12 @@ namespace trireme::process {
 namespace {
 
 constexpr std::chrono::milliseconds kUntilCutOff{3000};
+#if defined(TRIREME_ASAN) || defined(TRIREME_TSAN)
+// A sanitizer needs seconds to write a report or to search for leaks, and the exit would hide its result.
+constexpr std::chrono::milliseconds kFromCutOffToExit{18'000};
+#else
 constexpr std::chrono::milliseconds kFromCutOffToExit{1500};
+#endif
 constexpr std::chrono::milliseconds kCountdownStep{20};
 constexpr useconds_t kLastLogMicroseconds = 300'000;
 

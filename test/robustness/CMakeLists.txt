@@ -32,7 +32,7 @@ function(add_extreme_values name label timeout)
   set_tests_properties(robustness.${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT ${timeout} COST 40 PROCESSORS 2 LABELS ${label})
 endfunction()
 add_extreme_values(some_extreme_values robustness 600 --cases 40)
-add_extreme_values(all_extreme_values long-asan 7200)
+add_extreme_values(all_extreme_values long-asan 1800)
 
 function(add_soak name label)
   add_test(NAME robustness.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/node_soak.py"
@@ -51,3 +51,4 @@ foreach(store embedded own-etcd external-etcd)
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/interrupted_commands.py" $<TARGET_FILE:trireme> ${store})
   set_tests_properties(robustness.interrupted_commands.${store} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 LABELS long-recovery)
 endforeach()
+trireme_scale_time_limits()

@@ -33,3 +33,4 @@ set_tests_properties(docs.configuration PROPERTIES TIMEOUT 30 LABELS "scripts;ap
 add_test(NAME harness.verdicts COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/harness_test.py" $<TARGET_FILE:trireme>)
 add_test(NAME harness.lint COMMAND "${CMAKE_SOURCE_DIR}/tools/lint_test.py")
 set_tests_properties(harness.verdicts harness.lint PROPERTIES TIMEOUT 300 COST 15 LABELS harness)
+trireme_scale_time_limits()

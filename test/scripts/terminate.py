@@ -6,8 +6,10 @@ import select
 import signal
 import sys
 
+from cluster.processes import SLOWDOWN
+
 process = os.pidfd_open(int(sys.argv[1]))
 signal.pidfd_send_signal(process, signal.SIGTERM)
-if not select.select([process], [], [], 5)[0]:
+if not select.select([process], [], [], 5 * SLOWDOWN)[0]:
     signal.pidfd_send_signal(process, signal.SIGKILL)
     sys.exit("the process still ran five seconds after SIGTERM")

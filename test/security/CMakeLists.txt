@@ -11,3 +11,4 @@ add_test(NAME security.certificates COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/certifi
 set_tests_properties(security.certificates PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 LABELS scripts)
 add_test(NAME differential.certificates COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/certificates.py" --upstream)
 set_tests_properties(differential.certificates PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 LABELS differential)
+trireme_scale_time_limits()
