@@ -315,7 +315,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     Cycle::Decision decision = cycle_.decide(filters);
     record_steps(filters, decision, prepared - started, context_.clock->monotonic() - prepared);
     if (!decision.error.ok()) {
-      fail(pod, decision.error);
+      fail(pod, decision.error, nominations_.node_of(pod->uid()));
       metrics_.record(profile.scheduler_name, Metrics::kError, context_.clock->monotonic() - started);
     } else if (decision.node) {
       auto flight = std::make_shared<Flight>();
@@ -327,8 +327,9 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
       flight->started = started;
       depart(flight, *decision.node);
     } else {
+      const std::string nominated = nominations_.node_of(pod->uid());
       if (decision.refusal.all_nodes > 0) rescue(pod, filters, decision.refusal);
-      refuse(pod, decision.refusal);
+      refuse(pod, decision.refusal, nominated);
       metrics_.record(profile.scheduler_name, Metrics::kUnschedulable, context_.clock->monotonic() - started);
     }
   }
@@ -490,7 +491,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
   void abort(const FlightPointer& flight, const Status& status) {
     cancel(flight);
     metrics_.record(flight->profile->scheduler_name, Metrics::kError, context_.clock->monotonic() - flight->started);
-    fail(flight->pod, status);
+    fail(flight->pod, status, flight->node);
     note({.kinds = kPodGone, .pod = flight->pod});
   }
 
@@ -503,7 +504,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     refusal.all_nodes = 1;
     refusal.count(message);
     refusal.plugins = 1U << plugin;
-    refuse(flight->pod, refusal);
+    refuse(flight->pod, refusal, flight->node);
     note({.kinds = kPodGone, .pod = flight->pod});
   }
 
@@ -554,18 +555,19 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     }
   }
 
-  void refuse(const PodInfoPointer& pod, const Refusal& refusal) {
+  void refuse(const PodInfoPointer& pod, const Refusal& refusal, const std::string& nominated_before) {
     queue_.requeue(pod->uid(), refusal.plugins, refusal.all_nodes == 0, context_.clock->monotonic());
     writer_.report(pod->pod, {std::string(api::corev1::kPodReasonUnschedulable), refusal.message(),
-                              nominations_.node_of(pod->uid())});
+                              nominations_.node_of(pod->uid()), nominated_before});
   }
 
-  void fail(const PodInfoPointer& pod, const Status& status) {
+  void fail(const PodInfoPointer& pod, const Status& status, const std::string& nominated_before) {
     log::warning("Cannot schedule a pod", {{"pod", client::key_of(pod->pod->metadata)}, {"error", status}});
     queue_.requeue(pod->uid(), 0, false, context_.clock->monotonic());
     give_up_promise(pod);
     if (status.is(Reason::kNotFound)) return;
-    writer_.report(pod->pod, {std::string(api::corev1::kPodReasonSchedulerError), status.message(), {}});
+    writer_.report(pod->pod,
+                   {std::string(api::corev1::kPodReasonSchedulerError), status.message(), {}, nominated_before});
   }
 
   /// Tells everybody who waits for a change.
@@ -687,7 +689,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     } else if (!pod.spec.node_name.empty()) {
       apply_assigned(change.after);
     } else if (!cache_.is_assumed(pod.metadata.uid)) {
-      apply_waiting(change.after, !change.before || replaced);
+      apply_waiting(change.after, replaced ? nullptr : change.before.get());
     } else if (queue_.place_of(pod.metadata.uid)) {
       // Being bound: should that fail, the next attempt needs the newest version.
       queue_.put(PodInfo::make(change.after), context_.clock->monotonic());
@@ -714,7 +716,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     if (kinds) note({.kinds = kinds, .pod = info, .pod_before = before});
   }
 
-  void apply_waiting(const PodPointer& pod, bool is_new) {
+  void apply_waiting(const PodPointer& pod, const Pod* before) {
     if (!find_profile(profiles_, pod->spec.scheduler_name)) return;
     if (pod->metadata.deletion_timestamp) {
       forget(*pod);
@@ -722,9 +724,13 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     }
     const PodInfoPointer info = PodInfo::make(pod);
     queue_.put(info, context_.clock->monotonic());
-    // A promise made before this process started. Later the status only repeats what was decided here, perhaps after it
-    // was given up.
-    if (is_new && !pod->status.nominated_node_name.empty()) nominations_.set(info, pod->status.nominated_node_name);
+    // A change of the status sets the nominated node, whichever component wrote it. An unchanged status does not,
+    // because it may lag behind the scheduler's last decision.
+    const std::string& stated = pod->status.nominated_node_name;
+    const bool changed = before == nullptr || before->status.nominated_node_name != stated;
+    const std::string node = changed ? stated : nominations_.node_of(info->uid());
+    give_up_promise(info, node);
+    if (!node.empty()) nominations_.set(info, node);
   }
 
   void forget(const Pod& pod) {

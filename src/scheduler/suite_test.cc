@@ -354,17 +354,20 @@ TEST_F(SchedulerSuite, PreemptsAgainWhenADeletionFailed) {
   ASSERT_TRUE(until([&] { return pod("low")->metadata.deletion_timestamp.has_value(); }));
 }
 
-TEST_F(SchedulerSuite, TakesPromisesFromAPodOnlyWhenItIsNew) {
+TEST_F(SchedulerSuite, KeepsRoomWhileAnotherComponentNominatesANode) {
   create_node(make_node("n1"));
   start_scheduler();
   create_pod("p", asking("{cpu: 3}", ", nodeSelector: {disk: ssd}"));
   ASSERT_TRUE(until([&] { return scheduled_condition("p").reason == "Unschedulable"; }));
-  // As if the scheduler had written it, and changed its mind since.
-  auto late = client_->get<Pod>("default", "p");
-  ASSERT_TRUE(late.ok());
-  late->status.nominated_node_name = "n1";
-  ASSERT_TRUE(client_->update_status(*late).ok());
+  const auto nominate = [&](const std::string& node) {
+    const std::string patch = R"({"status": {"nominatedNodeName": ")" + node + R"("}})";
+    return client_->patch<Pod>("default", "p", client::PatchType::kMerge, patch, "status").ok();
+  };
+  ASSERT_TRUE(nominate("n1"));
   create_pod("q", asking("{cpu: 3}"));
+  ASSERT_TRUE(until([&] { return scheduled_condition("q").reason == "Unschedulable"; }));
+  clock_->advance(seconds(2));
+  ASSERT_TRUE(nominate(""));
   ASSERT_TRUE(bound("q"));
 }
 

@@ -109,7 +109,9 @@ void Writer::write_report(const Pod& pod, const Failure& failure) {
   const PodCondition* before = api::find_condition(pod.status.conditions, api::corev1::kPodScheduled);
   const bool known = before && before->status == api::corev1::kConditionFalse && before->reason == failure.reason &&
                      before->message == failure.message;
-  if (known && pod.status.nominated_node_name == failure.nominated_node) return;
+  const bool same_node =
+      pod.status.nominated_node_name == failure.nominated_node && failure.nominated_before == failure.nominated_node;
+  if (known && same_node) return;
   std::string fields =
       fmt::format("\"conditions\":[{}]", condition_json(pod, api::corev1::kPodScheduled, api::corev1::kConditionFalse,
                                                         failure.reason, failure.message, clock_->now()));

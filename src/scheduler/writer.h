@@ -37,6 +37,8 @@ class Writer {
     std::string reason;  ///< Of the condition: Unschedulable or SchedulerError.
     std::string message;
     std::string nominated_node;  ///< Empty clears it.
+    /// The scheduler may have written this nominated node, although the reported pod does not show it yet.
+    std::string nominated_before;
   };
   /// Sets the condition PodScheduled=False unless it is so already, and records the event.
   void report(PodPointer pod, Failure failure);
