@@ -134,6 +134,11 @@ Fit PodFilters::check(const NodeInfo& node, Reasons& reasons, uint32_t& plugins)
   return check_bare(node, reasons, plugins);
 }
 
+Status PodFilters::node_error() const {
+  for (const Entry& entry : filters_) TRY(entry.filter->error());
+  return {};
+}
+
 bool PodFilters::local() const {
   return nominations_.empty() && !names_ &&
          std::ranges::all_of(filters_, [](const Entry& entry) { return entry.filter->local(); });
@@ -346,7 +351,8 @@ Cycle::Decision Cycle::decide(PodFilters& filters) {
     decision.evaluated = 1;
   } else {
     find_feasible(filters, decision);
-    decision.error = ask_extenders(filters.pod(), decision.refusal);
+    decision.error = filters.node_error();
+    if (decision.error.ok()) decision.error = ask_extenders(filters.pod(), decision.refusal);
     if (!decision.error.ok()) return decision;
   }
   decision.feasible = feasible_.size();

@@ -70,6 +70,8 @@ class PodFilters {
   const std::string& refused() const { return refused_; }
   Fit refused_as() const { return refused_as_; }
   uint32_t refused_by() const { return refused_by_; }
+  /// Returns the first failure of a filter on the nodes that were checked.
+  Status node_error() const;
 
   /// When set, only these nodes come into question; `narrowed_by` tells the plugins that said so.
   const std::optional<std::vector<std::string>>& names() const { return names_; }

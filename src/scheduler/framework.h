@@ -47,6 +47,8 @@ class NodeFilter {
   /// Unless it fits, appends upstream's reasons. Only `node` counts for what is on the node: it may be a copy from
   /// which pods were taken for a trial.
   virtual Fit check(const NodeInfo& node, Reasons& reasons) const = 0;
+  /// Returns the failure of an earlier `check`. It fails the attempt, even if other nodes fit.
+  virtual Status error() const { return {}; }
   /// Whether the verdict depends on nothing but the node and what PodInfo::shape tells of the pod.
   virtual bool local() const { return false; }
   /// `pod` is now thought to be on `node`, or no longer; for filters that look beyond one node.

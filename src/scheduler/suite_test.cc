@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "api/conditions.h"
+#include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "api/volumes.h"
 #include "apiserver/api_server.h"
@@ -661,6 +662,47 @@ TEST_F(SchedulerSuite, IdlesWithoutTimers) {
   ASSERT_TRUE(bound("p"));
   EXPECT_EQ(clock_->timers(), 0U) << "no pod waits for a time";
   EXPECT_EQ(clock_->sleepers(), 0U);
+}
+
+class DeviceSuite : public SchedulerSuite {
+ protected:
+  using Claim = api::resourcev1::ResourceClaim;
+
+  void SetUp() override {
+    SchedulerSuite::SetUp();
+    create<api::resourcev1::DeviceClass>("{metadata: {name: gpu}}");
+  }
+  template <typename T>
+  void create(const std::string& yaml) {
+    const Status created = client_->create(*from_yaml<T>(yaml)).status();
+    ASSERT_TRUE(created.ok()) << created.to_string();
+  }
+  void create_node_with(const std::string& name, const std::string& devices) {
+    create_node(make_node(name, "{id: " + name + "}"));
+    create<api::resourcev1::ResourceSlice>(
+        "{metadata: {name: " + name + "}, spec: {driver: a.example, nodeName: " + name +
+        ", pool: {resourceSliceCount: 1, name: " + name + "}, devices: " + devices + "}}");
+  }
+  void create_claim(const std::string& name, const std::string& more = "") {
+    create<Claim>("{metadata: {namespace: default, name: " + name +
+                  "}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpu" + more + "}}]}}}");
+  }
+  /// The pod uses the claim "c".
+  void create_consumer(const std::string& name, const std::string& more = "") {
+    create_pod(name, asking("{cpu: 1}", ", resourceClaims: [{name: c, resourceClaimName: c}]" + more));
+  }
+};
+
+TEST_F(DeviceSuite, ASelectorFailsOnlyOnNodesThatThePodCouldUse) {
+  create_node_with("n1", "[{name: old}]");
+  create_node_with("n2", "[{name: new, attributes: {fast: {bool: true}}}]");
+  create_claim("c", R"(, selectors: [{cel: {expression: 'device.attributes["a.example"].fast'}}])");
+  start_scheduler();
+  create_consumer("anywhere");
+  ASSERT_TRUE(until([&] { return scheduled_condition("anywhere").reason == "SchedulerError"; }));
+  EXPECT_THAT(scheduled_condition("anywhere").message, HasSubstr("CEL runtime error: no such key: fast"));
+  create_consumer("placed", ", nodeSelector: {id: n2}");
+  ASSERT_TRUE(bound("placed"));
 }
 
 }  // namespace

@@ -35,6 +35,12 @@ bool is_reachable(const dra::ResourceSliceSpec& slice, const dra::Device& device
 
 bool is_shareable(const dra::Device& device) { return device.allow_multiple_allocations.value_or(false); }
 
+bool fits_beside(const dra::Device& device, const api::Map<Quantity>& wanted, const api::Map<Quantity>& taken) {
+  return std::ranges::all_of(wanted, [&](const auto& each) {
+    return each.second + taken.get(each.first) <= device.capacity.find(each.first)->second.value;
+  });
+}
+
 bool has_untolerated_taint(const dra::Device& device, const std::vector<dra::DeviceToleration>& tolerations) {
   return std::ranges::any_of(device.taints, [&](const dra::DeviceTaint& taint) {
     const bool bars =
@@ -140,25 +146,26 @@ class DeviceAllocator::Search {
   bool fill(size_t request) {
     if (request == allocator_.requests_.size()) return true;
     for (const Option& option : allocator_.requests_[request].options) {
-      std::vector<const Candidate*> candidates;
-      for (const std::string& node : {node_.metadata.name, std::string()}) {
-        const auto found = option.by_node.find(node);
-        if (found == option.by_node.end()) continue;
-        for (const Candidate& each : found->second) {
-          if (is_reachable(each.slice->spec, *each.device, node_)) candidates.push_back(&each);
-        }
-      }
-      // A device that is ready at once is preferred to one that has to be attached first.
-      std::stable_partition(candidates.begin(), candidates.end(),
-                            [](const Candidate* each) { return each->device->binding_conditions.empty(); });
-      if (option.count == 0 && (candidates.empty() || misses_slices())) continue;
-      const size_t count = option.count == 0 ? candidates.size() : static_cast<size_t>(option.count);
-      if (choose(request, option, candidates, count)) return true;
+      const std::vector<const Candidate*> candidates = candidates_for(option);
+      const auto failing = std::ranges::find_if(candidates, [](const Candidate* each) { return !each->failure.ok(); });
+      const std::span<const Candidate* const> matching(candidates.begin(), failing);
+      // "All devices" is not known while a pool of this node is incomplete.
+      const bool known = option.count > 0 || (failing == candidates.end() && !reaches(allocator_.incomplete_));
+      const size_t count = option.count == 0 ? matching.size() : static_cast<size_t>(option.count);
+      if (known && count > 0 && choose(request, option, matching, count)) return true;
+      if (failure_.ok() && failing != candidates.end()) failure_ = (*failing)->failure;
+      if (!failure_.ok()) break;
     }
     return false;
   }
 
-  bool gave_up() const { return steps_ > kMaxSearchSteps; }
+  /// Tells why `fill` has failed.
+  Status failure() const {
+    if (!failure_.ok()) return failure_;
+    if (steps_ > kMaxSearchSteps) return Status::timeout("timed out trying to allocate devices");
+    return {Reason::kConflict,
+            reaches(allocator_.invalid_) ? "invalid resource pools were encountered" : "cannot allocate all claims"};
+  }
 
   dra::AllocationResult result_of(size_t claim) const {
     dra::AllocationResult result;
@@ -212,9 +219,25 @@ class DeviceAllocator::Search {
     const Candidate* candidate;
   };
 
-  /// "All devices" is not known while a pool of this node is incomplete.
-  bool misses_slices() const {
-    return std::ranges::any_of(allocator_.incomplete_, [&](const auto& slice) {
+  /// Returns the devices that the search tries on this node, in their order.
+  std::vector<const Candidate*> candidates_for(const Option& option) const {
+    std::vector<const Candidate*> candidates;
+    for (const std::string& node : {node_.metadata.name, std::string()}) {
+      const auto found = option.by_node.find(node);
+      if (found == option.by_node.end()) continue;
+      for (const Candidate& each : found->second) {
+        if (is_reachable(each.slice->spec, *each.device, node_)) candidates.push_back(&each);
+      }
+    }
+    // A device that is ready at once is preferred to one that has to be attached first.
+    std::ranges::sort(candidates, {}, [](const Candidate* each) {
+      return std::pair(!each->device->binding_conditions.empty(), each->rank);
+    });
+    return candidates;
+  }
+
+  bool reaches(const std::vector<ResourceSlicePointer>& slices) const {
+    return std::ranges::any_of(slices, [&](const auto& slice) {
       return selects(slice->spec, node_) ||
              std::ranges::any_of(slice->spec.devices, [&](const auto& each) { return selects(each, node_); });
     });
@@ -223,7 +246,7 @@ class DeviceAllocator::Search {
   /// Takes `count` of `candidates`, then fills the next request.
   bool choose(size_t request, const Option& option, std::span<const Candidate* const> candidates, size_t count) {
     if (count == 0) return fill(request + 1);
-    for (size_t i = 0; i + count <= candidates.size() && ++steps_ <= kMaxSearchSteps; ++i) {
+    for (size_t i = 0; failure_.ok() && i + count <= candidates.size() && ++steps_ <= kMaxSearchSteps; ++i) {
       const Choice choice{&allocator_.requests_[request], &option, candidates[i]};
       if (!is_possible(choice)) continue;
       chosen_.push_back(choice);
@@ -253,14 +276,13 @@ class DeviceAllocator::Search {
   }
 
   bool has_capacity(const Candidate& candidate) const {
-    return std::ranges::all_of(candidate.takes, [&](const auto& entry) {
-      const auto& [name, amount] = entry;
-      Quantity total = candidate.shares != nullptr ? amount + candidate.shares->get(name) : amount;
-      for (const Choice& other : chosen_) {
-        if (other.candidate->device == candidate.device) total += other.candidate->takes.get(name);
-      }
-      return total <= candidate.device->capacity.find(name)->second.value;
-    });
+    api::Map<Quantity> taken;
+    if (candidate.shares != nullptr) taken = *candidate.shares;
+    for (const Choice& other : chosen_) {
+      if (other.candidate->device != candidate.device) continue;
+      for (const auto& [name, amount] : other.candidate->takes) taken[name] += amount;
+    }
+    return fits_beside(*candidate.device, candidate.takes, taken);
   }
 
   /// Whether the pool has room for this partition beside those in use and those chosen. Each device counts once.
@@ -299,6 +321,7 @@ class DeviceAllocator::Search {
   const api::corev1::Node& node_;
   std::vector<Choice> chosen_;
   int steps_ = 0;
+  Status failure_;  ///< A selector's failure ends the search.
 };
 
 template <typename Wanted>
@@ -311,9 +334,11 @@ Status DeviceAllocator::add_option(const Wanted& wanted, std::string name, bool 
   option.count = wanted.count;
   option.admin = admin;
   option.tolerations = &wanted.tolerations;
+  size_t rank = 0;
   for (const ResourceSlicePointer& slice : inputs_.slices) {
     const auto& spec = slice->spec;
     std::vector<bool> matching(spec.devices.size(), true);
+    std::vector<Status> failures(spec.devices.size());
     // A claim's selectors may rely on the class': their failures count only for devices that the class has selected.
     const auto narrow = [&](const std::vector<dra::DeviceSelector>& list, const auto& owner) -> Status {
       for (size_t i = 0; i < list.size() && std::ranges::count(matching, true) > 0; ++i) {
@@ -322,8 +347,8 @@ Status DeviceAllocator::add_option(const Wanted& wanted, std::string name, bool 
         for (size_t d = 0; d < matching.size(); ++d) {
           if (!matching[d]) continue;
           if (!(*matched)[d].ok())
-            return (*matched)[d].status().with_context(fmt::format("{}: selector #{}", owner(), i));
-          matching[d] = *(*matched)[d];
+            failures[d] = (*matched)[d].status().with_context(fmt::format("{}: selector #{}", owner(), i));
+          matching[d] = (*matched)[d].ok() && *(*matched)[d];
         }
       }
       return {};
@@ -331,7 +356,7 @@ Status DeviceAllocator::add_option(const Wanted& wanted, std::string name, bool 
     TRY(narrow(option.device_class->spec.selectors, [&] { return "class " + wanted.device_class_name; }));
     TRY(narrow(wanted.selectors, [&] { return fmt::format("claim {}/{}", claim.namespace_, claim.name); }));
     for (size_t d = 0; d < matching.size(); ++d) {
-      if (!matching[d]) continue;
+      if (!matching[d] && failures[d].ok()) continue;
       const dra::Device& device = spec.devices[d];
       auto takes = capacity_taken(device, wanted.capacity.get());
       if (!takes) continue;
@@ -340,9 +365,12 @@ Status DeviceAllocator::add_option(const Wanted& wanted, std::string name, bool 
       const bool is_shared = shares != inputs_.shared.end();
       // A device whose driver has stopped sharing it is taken for as long as a share remains.
       const bool in_use = inputs_.in_use.contains(id) || (is_shared && !is_shareable(device));
+      // A request for all devices fails on a device that is taken, but leaves out one whose capacity is used up.
+      if (in_use && !admin && option.count > 0) continue;
+      if (is_shared && !in_use && !fits_beside(device, *takes, shares->second)) continue;
       option.by_node[spec.node_name.value_or(device.node_name.value_or(""))].push_back(
           {slice.get(), &device, in_use, is_shared ? &shares->second : nullptr, std::move(*takes),
-           &counters_.at({spec.driver, spec.pool.name})});
+           &counters_.at({spec.driver, spec.pool.name}), rank++, failures[d]});
     }
   }
   return {};
@@ -388,6 +416,7 @@ Result<DeviceAllocator> DeviceAllocator::create(Inputs inputs, SelectorCache& se
     auto counters = complete ? allocator.counters_left(pool) : std::nullopt;
     auto& list = counters ? allocator.inputs_.slices : allocator.incomplete_;
     list.insert(list.end(), pool.begin(), pool.end());
+    if (complete && !counters) allocator.invalid_.insert(allocator.invalid_.end(), pool.begin(), pool.end());
     if (counters) allocator.counters_[name] = std::move(*counters);
   }
   for (size_t claim = 0; claim < allocator.inputs_.claims.size(); ++claim) {
@@ -405,10 +434,7 @@ Result<DeviceAllocator> DeviceAllocator::create(Inputs inputs, SelectorCache& se
 
 Result<std::vector<dra::AllocationResult>> DeviceAllocator::allocate(const api::corev1::Node& node) const {
   Search search(*this, node);
-  if (!search.fill(0)) {
-    return search.gave_up() ? Status::timeout("timed out trying to allocate devices")
-                            : Status(Reason::kConflict, "cannot allocate all claims");
-  }
+  if (!search.fill(0)) return search.failure();
   std::vector<dra::AllocationResult> results;
   results.reserve(inputs_.claims.size());
   for (size_t claim = 0; claim < inputs_.claims.size(); ++claim) results.push_back(search.result_of(claim));

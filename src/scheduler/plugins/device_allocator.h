@@ -34,8 +34,8 @@ class SelectorCache {
   std::map<ResourceSlicePointer, std::map<std::string, Matches>> known_;
 };
 
-/// Finds devices for the claims of one pod, node by node. Deterministic: devices are tried in the order of their
-/// slices.
+/// Finds devices for the claims of one pod, node by node. Deterministic: devices are tried in the order of the names of
+/// their drivers, pools and slices.
 class DeviceAllocator {
  public:
   struct Inputs {
@@ -45,11 +45,11 @@ class DeviceAllocator {
     std::set<DeviceId> in_use;                      ///< Each by one claim alone.
     std::map<DeviceId, api::Map<Quantity>> shared;  ///< What claims take of the devices that they share.
   };
-  /// Evaluates the selectors. Fails, with the claim and the selector, when one of them does.
+  /// Evaluates the selectors. Fails, with the claim and the selector, when one of them does not compile.
   static Result<DeviceAllocator> create(Inputs inputs, SelectorCache& selectors);
 
   /// An allocation for each claim, in their order. Conflict when the node cannot have them all; Timeout when the search
-  /// took too many steps.
+  /// took too many steps. Any other failure is that of a selector on a device which the search has reached.
   Result<std::vector<api::resourcev1::AllocationResult>> allocate(const api::corev1::Node& node) const;
 
  private:
@@ -62,6 +62,8 @@ class DeviceAllocator {
     const api::Map<Quantity>* shares;  ///< What other claims take of its capacity; null when no claim shares it.
     api::Map<Quantity> takes;          ///< What the request takes of it.
     const Counters* counters;          ///< What the devices in use leave of its pool's counters.
+    size_t rank;                       ///< Lower ranks are tried first.
+    Status failure;                    ///< Why the selectors cannot tell whether the device matches.
   };
   /// A request, or one of its alternatives.
   struct Option {
@@ -88,6 +90,7 @@ class DeviceAllocator {
 
   Inputs inputs_;                                 ///< Its slices are those of each pool's newest generation.
   std::vector<ResourceSlicePointer> incomplete_;  ///< Slices of pools that are not whole or not valid.
+  std::vector<ResourceSlicePointer> invalid_;     ///< Those of them whose pool is whole.
   std::map<PoolId, Counters> counters_;
   std::vector<Request> requests_;
 };

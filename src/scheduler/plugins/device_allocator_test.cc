@@ -176,5 +176,43 @@ TEST_F(DeviceAllocatorTest, ANegativeCounterMakesNoRoom) {
   EXPECT_EQ(allocate({exactly("count: 2")}), kNone);
 }
 
+TEST_F(DeviceAllocatorTest, ASelectorFailsOnlyOnDevicesThatTheSearchReaches) {
+  add_spec(
+      "perDeviceNodeSelection: true, devices: [{name: far, nodeName: elsewhere}, {name: taken, nodeName: here}, "
+      "{name: new, nodeName: here, attributes: {fast: {bool: true}}}, {name: old, nodeName: here}]");
+  inputs_.in_use = {{"gpu.example.com", "p", "taken"}};
+  const std::string fast = R"(, selectors: [{cel: {expression: 'device.attributes["gpu.example.com"].fast'}}])";
+  EXPECT_EQ(allocate({exactly("count: 1" + fast)}), "r=new ");
+  EXPECT_THAT(allocate({exactly("count: 2" + fast)}), ::testing::EndsWith("no such key: fast"));
+  EXPECT_THAT(allocate({exactly("allocationMode: All" + fast)}), ::testing::EndsWith("no such key: fast"));
+}
+
+TEST_F(DeviceAllocatorTest, KeepsTheDriversOrderOfLocalAndSharedDevices) {
+  add_spec("perDeviceNodeSelection: true, devices: [{name: first, allNodes: true}, {name: second, nodeName: here}]");
+  EXPECT_EQ(allocate({exactly("count: 1")}), "r=first ");
+}
+
+TEST_F(DeviceAllocatorTest, AllDevicesAreThoseWithCapacityLeft) {
+  add_spec(
+      "nodeName: here, devices: [{name: full, allowMultipleAllocations: true, capacity: {speed: {value: 2}}}, "
+      "{name: free, allowMultipleAllocations: true, capacity: {speed: {value: 2}}}]");
+  inputs_.shared[{"gpu.example.com", "p", "full"}]["speed"] = Quantity::of(2);
+  EXPECT_EQ(allocate({exactly("allocationMode: All, capacity: {requests: {speed: 1}}")}), "r=free ");
+}
+
+TEST_F(DeviceAllocatorTest, SpendsNoStepsOnDevicesInUse) {
+  add_slice("here", std::string(64, '0'));
+  for (int i = 15; i < 64; ++i) inputs_.in_use.emplace("gpu.example.com", "here", fmt::format("d{}", i));
+  EXPECT_EQ(allocate({"requests: [{name: r, firstAvailable: [{name: many, deviceClassName: gpu, count: 16}, "
+                      "{name: one, deviceClassName: gpu, count: 1}]}]"}),
+            "r/one=d0 ");
+}
+
+TEST_F(DeviceAllocatorTest, ReportsAnInvalidPool) {
+  add_spec(
+      "nodeName: here, devices: [{name: a, consumesCounters: [{counterSet: unknown, counters: {c: {value: 1}}}]}]");
+  EXPECT_EQ(allocate({exactly("count: 1")}), "invalid resource pools were encountered");
+}
+
 }  // namespace
 }  // namespace trireme::scheduler::plugins

@@ -85,12 +85,17 @@ class DynamicResourcesFilter final : public NodeFilter {
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
     const Status allocated = devices_.allocate(node).status();
     if (allocated.ok()) return Fit::kFits;
-    reasons.emplace_back(allocated.message());
+    const bool refused = allocated.is(Reason::kConflict) || allocated.is(Reason::kTimeout);
+    if (!refused) error_ = allocated;
+    // Reasons are kept for ever, so they must not contain a user's text.
+    reasons.emplace_back(refused ? allocated.message() : "a device selector failed");
     return Fit::kUnresolvable;
   }
+  Status error() const override { return error_; }
 
  private:
   const PodDevices devices_;
+  mutable Status error_;
 };
 
 /// Prefers the nodes on which requests get their earlier alternatives.
