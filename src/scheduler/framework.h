@@ -137,6 +137,9 @@ class Reservation {
     bool done = true;
     /// With `done` false: when (of the clock's monotonic time) to ask again, though nothing has changed.
     std::optional<Duration> look_again{};
+    /// With `done` false and a reason, the pod gets the event "waiting for AWAITED on node NODE".
+    std::string_view event_reason{};
+    std::string_view awaited{};
   };
   /// Writes to the API what the binding depends on. Runs beside the scheduling thread, one call at a time. It must not
   /// wait for others: when something is still to come from them it returns `done` false, and is called again after the

@@ -428,6 +428,8 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
       }
       if (!progress->done) {
         announce(*flight);
+        if (!progress->event_reason.empty())
+          writer_.awaits(*flight->pod->pod, flight->node, progress->event_reason, progress->awaited);
         post(NotYet{flight, progress->look_again});
         return;
       }

@@ -705,5 +705,47 @@ TEST_F(DeviceSuite, ASelectorFailsOnlyOnNodesThatThePodCouldUse) {
   ASSERT_TRUE(bound("placed"));
 }
 
+TEST_F(DeviceSuite, PodsThatShareAClaimLeaveADeviceThatIsNeverAttached) {
+  create_node_with("n1", "[{name: slow, bindingConditions: [Attached], bindingFailureConditions: [Failed]}]");
+  create_claim("c");
+  start_scheduler();
+  // The pods back off after each refusal.
+  const auto in_time = [&](const std::function<bool()>& holds) {
+    return eventually([&] {
+      clock_->advance(std::chrono::milliseconds(200));
+      return holds();
+    });
+  };
+  create_consumer("a");
+  ASSERT_TRUE(until([&] { return event("a", "BindingConditionsPending") != nullptr; }));
+  EXPECT_EQ(event_message("a", "BindingConditionsPending"), "waiting for binding conditions for device on node n1");
+  create_consumer("b");
+  ASSERT_TRUE(in_time([&] { return event("b", "BindingConditionsPending") != nullptr; }));
+  ASSERT_TRUE(client_->remove<api::resourcev1::ResourceSlice>("", "n1").ok());
+  create_node_with("n2", "[{name: ready}]");
+  clock_->advance(std::chrono::minutes(10));
+  EXPECT_TRUE(in_time([&] { return node_of("a") == "n2" && node_of("b") == "n2"; }));
+}
+
+TEST_F(DeviceSuite, AnAllocationStaysWhileAnotherClaimOfThePodFitsNowhere) {
+  create_node_with("n1", "[{name: a}]");
+  create_node_with("n2", "[{name: b}]");
+  create_claim("c");
+  create_claim("large", ", count: 2");
+  auto claim = client_->get<Claim>("default", "c");
+  ASSERT_TRUE(claim.ok());
+  claim->status =
+      from_yaml<Claim>(
+          "{status: {allocation: {devices: {results: [{request: r, driver: a.example, pool: n1, device: a}]}, "
+          "nodeSelector: {nodeSelectorTerms: [{matchExpressions: [{key: id, operator: In, values: [n1]}]}]}}}}")
+          ->status;
+  ASSERT_TRUE(client_->update_status(*claim).ok());
+  start_scheduler();
+  create_pod("p", asking("{cpu: 1}",
+                         ", resourceClaims: [{name: c, resourceClaimName: c}, {name: l, resourceClaimName: large}]"));
+  ASSERT_TRUE(until([&] { return scheduled_condition("p").reason == "Unschedulable"; }));
+  EXPECT_TRUE(client_->get<Claim>("default", "c")->status.allocation.has_value());
+}
+
 }  // namespace
 }  // namespace trireme::scheduler

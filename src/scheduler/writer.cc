@@ -98,6 +98,11 @@ void Writer::scheduled(const Pod& pod, const std::string& node) {
       fmt::format("Successfully assigned {}/{} to {}", pod.metadata.namespace_, pod.metadata.name, node));
 }
 
+void Writer::awaits(const Pod& pod, const std::string& node, std::string_view reason, std::string_view awaited) {
+  recorder_for(pod).record(api::corev1::kEventTypeNormal, reason, "Scheduling", client::reference_to(pod), {},
+                           fmt::format("waiting for {} on node {}", awaited, node));
+}
+
 void Writer::report(PodPointer pod, Failure failure) {
   const std::string& uid = pod->metadata.uid;
   post(uid, [this, pod, failure = std::move(failure)] { write_report(*pod, failure); });

@@ -32,6 +32,8 @@ class Writer {
 
   /// Records that the pod was bound.
   void scheduled(const api::corev1::Pod& pod, const std::string& node);
+  /// Records what the pod's binding waits for.
+  void awaits(const api::corev1::Pod& pod, const std::string& node, std::string_view reason, std::string_view awaited);
 
   struct Failure {
     std::string reason;  ///< Of the condition: Unschedulable or SchedulerError.

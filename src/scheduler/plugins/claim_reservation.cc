@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/conditions.h"
 #include "api/resource_claims.h"
@@ -98,14 +99,17 @@ Status ClaimReservation::write(Entry& entry) {
   return {};
 }
 
-Result<Reservation::Progress> ClaimReservation::await_devices() const {
+Result<Reservation::Progress> ClaimReservation::await_devices() {
   for (const Entry& entry : entries_) {
     const auto& written = entry.claim->metadata;
     const bool cached = context_.claims->version() >= api::version_number(written.resource_version);
     const ResourceClaimPointer claim = cached ? context_.claims->get(written.namespace_, written.name) : entry.claim;
     if (!claim) return Status::internal(fmt::format("ResourceClaim {}: was deleted in the meantime", written.name));
     TRY_ASSIGN(const auto wait, binding_wait(*claim, context_.clock->now(), context_.binding_timeout));
-    if (wait) return Progress{false, context_.clock->monotonic() + *wait};
+    if (!wait) continue;
+    const Duration until = context_.clock->monotonic() + *wait;
+    if (std::exchange(waited_, true)) return Progress{false, until};
+    return Progress{false, until, "BindingConditionsPending", "binding conditions for device"};
   }
   return Progress{};
 }

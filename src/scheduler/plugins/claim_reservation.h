@@ -48,12 +48,13 @@ class ClaimReservation final : public Reservation {
  private:
   Status write(Entry& entry);
   Status create(Entry& entry);
-  Result<Progress> await_devices() const;
+  Result<Progress> await_devices();
 
   Context context_;
   const PodPointer pod_;
   std::vector<Entry> entries_;
   size_t written_ = 0;  ///< Of `entries_`.
+  bool waited_ = false;
 };
 
 }  // namespace trireme::scheduler::plugins

@@ -20,6 +20,8 @@ namespace {
 using api::resourcev1::AllocationResult;
 using api::resourcev1::ResourceClaim;
 
+constexpr const char* kClaimUnavailable = "resourceclaim not available on the node";
+
 bool is_available_on(const ResourceClaim& claim, const api::corev1::Node& node) {
   const auto& selector = claim.status.allocation->node_selector;
   return !selector || api::matches_selector(*selector, node);
@@ -53,11 +55,13 @@ class PodDevices {
 
   Result<std::vector<AllocationResult>> allocate(const NodeInfo& node) const {
     if (!obstacle.empty()) return Status(Reason::kConflict, obstacle);
-    if (!std::ranges::all_of(allocated, [&](const auto& claim) { return is_available_on(*claim, *node.node); }))
-      return Status(Reason::kConflict, "resourceclaim not available on the node");
     const Result<Plan>& plan = plan_for(&node);
     TRY(plan.status());
-    return plan->allocator.allocate(*node.node);
+    // The allocation comes first, because freeing an unavailable claim helps only where the other claims fit.
+    TRY_ASSIGN(std::vector<AllocationResult> results, plan->allocator.allocate(*node.node));
+    if (!std::ranges::all_of(allocated, [&](const auto& claim) { return is_available_on(*claim, *node.node); }))
+      return Status(Reason::kConflict, kClaimUnavailable);
+    return results;
   }
 
  private:
@@ -178,13 +182,16 @@ class DynamicResources final : public Plugin {
       warn_unless_ok(remove_claim(*left_over), *left_over);
       return std::nullopt;
     }
+    if (std::ranges::none_of(refusal.reasons, [](const auto& each) { return *each.first == kClaimUnavailable; }))
+      return std::nullopt;
     for (const ResourceClaimPointer& claim : *claims) {
       const auto& status = claim->status;
-      const size_t others = status.reserved_for.size() - (api::is_reserved_for(*claim, pod) ? 1 : 0);
-      if (!status.allocation || others > 0) continue;
+      if (!status.allocation || (!status.reserved_for.empty() && !api::is_reserved_for(*claim, pod))) continue;
       if (!status.allocation->node_selector && binding_wait(*claim, clock_->now(), binding_timeout_).ok()) continue;
       ResourceClaim freed = *claim;
-      freed.status = {};
+      // Each pod that shares the claim withdraws its own reservation, and the last one frees the devices.
+      std::erase_if(freed.status.reserved_for, [&](const auto& each) { return each.uid == pod.metadata.uid; });
+      if (freed.status.reserved_for.empty()) freed.status = {};
       warn_unless_ok(client_.update_status(freed).status(), *claim);
       break;
     }
@@ -329,7 +336,7 @@ class DynamicResources final : public Plugin {
         const bool full = std::ssize(claim->status.reserved_for) >= api::resourcev1::kResourceClaimReservedForMaxSize;
         if (full && !api::is_reserved_for(*claim, pod)) return wait_because("resourceclaim in use");
         if (const Status binding = binding_wait(*claim, clock_->now(), binding_timeout_).status(); !binding.ok())
-          devices.obstacle = "resourceclaim not available on the node";
+          devices.obstacle = kClaimUnavailable;
         devices.allocated.push_back(claim);
         continue;
       }
