@@ -16,6 +16,7 @@
 #include "api/yaml.h"
 #include "base/base64.h"
 #include "base/duration.h"
+#include "base/log.h"
 
 namespace trireme::scheduler {
 namespace {
@@ -198,7 +199,9 @@ void read_preemption(Reader& reader, PreemptionArgs& args) {
 }
 
 void read_dynamic_resources(Reader& reader, DynamicResourcesArgs& args) {
-  reader.take("filterTimeout");  // The search is limited by its steps.
+  // One thread schedules all pods, so no search may take the seconds that upstream allows.
+  if (reader.take("filterTimeout") != nullptr)
+    log::warning("filterTimeout has no effect, because the search for devices is limited by its steps");
   reader.read("bindingTimeout", args.binding_timeout);
   if (args.binding_timeout < std::chrono::seconds(1))
     reader.errors().invalid(reader.at("bindingTimeout"), format_duration(args.binding_timeout),

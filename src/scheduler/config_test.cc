@@ -225,5 +225,11 @@ TEST(TopologySpreadArgs, SpreadByTheirOwnDefaults) {
   EXPECT_EQ(cluster.decide(make_info("p", "{}", "{app: web}")), "a") << "one domain is always even";
 }
 
+TEST(Configuration, WarnsThatTheFilterTimeoutHasNoEffect) {
+  ::testing::internal::CaptureStderr();
+  EXPECT_EQ(error_of("profiles: [{pluginConfig: [{name: DynamicResources, args: {filterTimeout: 5s}}]}]"), "");
+  EXPECT_THAT(::testing::internal::GetCapturedStderr(), HasSubstr("filterTimeout has no effect"));
+}
+
 }  // namespace
 }  // namespace trireme::scheduler
