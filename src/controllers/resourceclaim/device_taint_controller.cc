@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/node_matching.h"
 #include "api/resource_claims.h"
 #include "base/log.h"
 #include "controllers/support/disruption.h"
@@ -22,9 +23,14 @@ std::optional<WallTime> end_of_use(const dra::DeviceTaint& taint,
                                    const std::vector<dra::DeviceToleration>& tolerations) {
   if (taint.effect != dra::kDeviceTaintEffectNoExecute) return std::nullopt;
   const WallTime added = taint.time_added ? taint.time_added->wall() : WallTime();
-  const dra::DeviceToleration* toleration = api::toleration_of(tolerations, taint);
-  if (toleration == nullptr) return added;
-  const auto allowed = finite_seconds(toleration->toleration_seconds);
+  // A toleration without a limit outranks the others, among which the shortest counts.
+  std::optional<int64_t> shortest;
+  for (const dra::DeviceToleration& each : tolerations) {
+    if (!api::tolerates_taint(each, taint)) continue;
+    if (!each.toleration_seconds) return std::nullopt;
+    shortest = std::min(shortest.value_or(INT64_MAX), *each.toleration_seconds);
+  }
+  const auto allowed = finite_seconds(shortest.value_or(0));
   return allowed ? std::optional(added + std::chrono::duration_cast<WallTime::duration>(*allowed)) : std::nullopt;
 }
 
