@@ -456,5 +456,19 @@ TEST(RolloutStatusTest, WithoutADeadlineNothingIsSaidOfProgress) {
   EXPECT_EQ(deadline_due(deployment, deployment.status, kNow), std::nullopt);
 }
 
+TEST(TerminatingReplicasTest, AreUnknownUntilEveryObservedSetReportsThem) {
+  ReplicaSet only = set_of({"a"});
+  const auto count = [&] {
+    Sets sets;
+    sets.current = std::make_shared<const ReplicaSet>(only);
+    return count_status(web(1), sets, kNow).terminating_replicas;
+  };
+  EXPECT_EQ(count(), 0);
+  only.status.observed_generation = 1;
+  EXPECT_FALSE(count().has_value());
+  only.status.terminating_replicas = 2;
+  EXPECT_EQ(count(), 2);
+}
+
 }  // namespace
 }  // namespace trireme::controllers::deployment

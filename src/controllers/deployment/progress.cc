@@ -137,7 +137,11 @@ DeploymentStatus count_status(const Deployment& deployment, const Sets& sets, Wa
   }
   status.ready_replicas = ready.to<int32_t>();
   status.available_replicas = available.to<int32_t>();
-  status.terminating_replicas = terminating.to<int32_t>();
+  // The sum is unknown while a set has a status from before its controller counted terminating pods.
+  const bool counted = std::ranges::all_of(all, [](const SetPointer& set) {
+    return set->status.terminating_replicas || set->status.observed_generation == 0;
+  });
+  if (counted) status.terminating_replicas = terminating.to<int32_t>();
   // While scaling down there can be more available than asked for.
   status.unavailable_replicas = std::max(wanted_replicas(all) - status.available_replicas, 0);
   const bool enough = status.available_replicas >= replicas_of(deployment) - fenceposts(deployment).max_unavailable;

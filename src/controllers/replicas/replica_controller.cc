@@ -115,7 +115,8 @@ Result<Outcome> ReplicaController<T>::reconcile(const std::string& key) {
   this->batch_changes(key, candidates.size());
   const std::vector<PodPointer> refused = refused_pods(object->metadata.uid, candidates);
   const auto terminating = std::ranges::count_if(candidates, [&](const PodPointer& pod) {
-    return pod->metadata.deletion_timestamp && !is_finished(*pod) && controller_of(pod->metadata) != nullptr;
+    return pod->metadata.deletion_timestamp && !is_finished(*pod) && controller_of(pod->metadata) != nullptr &&
+           owner.selector.matches(pod->metadata.labels);
   });
   const auto confirm = [&] { return confirm_alive(this->client(), *object); };
   TRY_ASSIGN(const std::vector<PodPointer> active,

@@ -296,5 +296,21 @@ void survives_scaling() {
 TEST(ReplicasRestarts, AReplicationControllerComesToTheSameEnd) { survives_scaling<ReplicationController>(); }
 TEST(ReplicasRestarts, AReplicaSetComesToTheSameEnd) { survives_scaling<ReplicaSet>(); }
 
+using TerminatingPodsSuite = ReplicasSuite<ReplicaSet>;
+
+TEST_F(TerminatingPodsSuite, CountWhileTheSelectorMatchesThem) {
+  begin();
+  ReplicaSet set = make<ReplicaSet>(1);
+  set.spec.template_.metadata.finalizers = {"example.com/hold"};
+  kubelet_.reset();
+  create(set);
+  ASSERT_TRUE(owners_->until([&] { return now() && now()->status.replicas == 1; }));
+  const std::string name = client().list<Pod, api::corev1::PodList>("default")->items.at(0).metadata.name;
+  ASSERT_TRUE(client().remove<Pod>("default", name).ok());
+  ASSERT_TRUE(owners_->until([&] { return now()->status.terminating_replicas == 1; }));
+  change<Pod>("default", name, [](Pod& pod) { pod.metadata.labels.clear(); });
+  EXPECT_TRUE(owners_->until([&] { return now()->status.terminating_replicas == 0; }));
+}
+
 }  // namespace
 }  // namespace trireme::controllers
