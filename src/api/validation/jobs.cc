@@ -6,6 +6,7 @@
 #include <charconv>
 #include <set>
 
+#include "api/conditions.h"
 #include "api/names.h"
 #include "api/validation/equal.h"
 #include "api/validation/meta.h"
@@ -167,10 +168,14 @@ void check_times(const Job& updated, const Job& old, const Path& at, ErrorList& 
     errors.required(at.child("startTime"), "startTime is required for finished job");
   }
   // A job that is resumed starts anew.
-  const bool resumed = is_true(old, batchv1::kJobSuspended) && now.start_time;
-  if (before.start_time && start_changed && !updated.spec.suspend.value_or(false) && !resumed) {
-    errors.required(at.child("startTime"), "startTime cannot be removed for unsuspended job");
-  }
+  const auto* suspended = find_condition(now.conditions, batchv1::kJobSuspended);
+  const bool resumed =
+      is_true(old, batchv1::kJobSuspended) && suspended != nullptr && suspended->status == corev1::kConditionFalse;
+  if (!before.start_time || !start_changed || updated.spec.suspend.value_or(false) || resumed) return;
+  if (!errors.level().has(Feature::kMutableSuspendedJobs))
+    return errors.required(at.child("startTime"), "startTime cannot be removed for unsuspended job");
+  errors.invalid(at.child("startTime"), now.start_time ? bad_time(*now.start_time) : BadValue::null(),
+                 "field is immutable for unsuspended job once set");
 }
 
 void check_index_lists(const Job& updated, const Job& old, const Path& at, ErrorList& errors) {
@@ -248,7 +253,10 @@ void check_job_status(const Job& updated, const Job& old, const Path& at, ErrorL
     errors.invalid(at.child("terminating"), *now.terminating, "terminating>0 is invalid for finished job");
   }
   const auto& uncounted = now.uncounted_terminated_pods;
-  if (end_changed && ended && uncounted && !(uncounted->succeeded.empty() && uncounted->failed.empty())) {
+  const bool same_uncounted =
+      uncounted && before.uncounted_terminated_pods && semantic_equal(*uncounted, *before.uncounted_terminated_pods);
+  if ((end_changed || !same_uncounted) && ended && uncounted &&
+      !(uncounted->succeeded.empty() && uncounted->failed.empty())) {
     errors.invalid(at.child("uncountedTerminatedPods"), shown_json(*uncounted), "must be empty for finished job");
   }
   if ((now.ready != before.ready || now.active != before.active) && now.ready && *now.ready > now.active) {

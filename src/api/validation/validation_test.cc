@@ -577,7 +577,14 @@ TEST(ValidationTest, JobStatuses) {
               ElementsAre("status.completedIndexes: Invalid value: \"0-9\": error parsing completedIndexes: too large "
                           "index: \"9\""));
   EXPECT_THAT(update(start, R"("startTime": "2024-01-01T00:00:09Z")"),
-              ElementsAre("status.startTime: Required value: startTime cannot be removed for unsuspended job"));
+              ElementsAre("status.startTime: Invalid value: \"2024-01-01T00:00:09Z\": field is immutable for "
+                          "unsuspended job once set"));
+  const std::string suspended = R"(, "conditions": [)" + condition("Suspended") + "]";
+  EXPECT_THAT(update(start + suspended, R"("conditions": [{"type": "Suspended", "status": "False"}])"), IsEmpty());
+  EXPECT_THAT(update(start + suspended, R"("startTime": "2024-01-01T00:00:09Z")" + suspended),
+              ElementsAre(StartsWith("status.startTime: ")));
+  EXPECT_THAT(update(complete, complete + R"(, "uncountedTerminatedPods": {"failed": ["a"]})"),
+              ElementsAre(StartsWith("status.uncountedTerminatedPods: ")));
   EXPECT_THAT(update("", R"("active": 1, "ready": 2)"),
               ElementsAre("status.ready: Invalid value: 2: cannot set more ready pods than active"));
 }
