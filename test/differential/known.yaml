@@ -688,6 +688,16 @@ meant:
       PATCH /api/v1/namespaces/generated/replicationcontrollers/seed?dryRun=All merge
         spec: {template: {spec: {imagePullSecrets: [{name: a}, {name: a}]}}}
 
+- why: Trireme warns of a field that its kubelet does not honour (docs/limits.md).
+  entries:
+  - request: '{{POST|PUT|PATCH}} /apis/storage.k8s.io/v1/csidrivers**'
+    at: headers.warning
+    upstream: (nothing)
+    trireme: ['299 - "spec.seLinuxMount: *"']
+    example: |
+      POST /apis/storage.k8s.io/v1/csidrivers?dryRun=All
+        {metadata: {name: fresh}, spec: {seLinuxMount: true}}
+
 - why: An empty list or byte string equals an absent one, and has no field manager.
   entries:
   - request: '{{POST|PUT|PATCH}} /apis/certificates.k8s.io/v1/certificatesigningrequests**'

@@ -16,6 +16,7 @@
 #include "api/types/discoveryv1.h"
 #include "api/types/networkingv1.h"
 #include "api/types/nodev1.h"
+#include "api/types/resourcev1.h"
 #include "api/types/storagev1.h"
 #include "api/validation/equal.h"
 #include "api/validation/field.h"
@@ -26,6 +27,7 @@
 #include "apiserver/strategy/certificate_texts.h"
 #include "apiserver/strategy/pod_warnings.h"
 #include "apiserver/strategy/strategy.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::strategy {
 namespace {
@@ -106,6 +108,23 @@ void warn_csi_driver(const Object& object, const Object* old, Level level, Warni
   out.add(
       "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible "
       "logging of tokens in volume attributes");
+}
+
+void warn_selinux_mount(const Object& object, const Object* old, WarningList& out) {
+  const auto* driver = object.as<storagev1::CSIDriver>();
+  if (driver == nullptr || driver->spec.se_linux_mount != true) return;
+  if (old != nullptr && old->as<storagev1::CSIDriver>()->spec.se_linux_mount == true) return;
+  out.add(
+      "spec.seLinuxMount: Trireme's kubelet mounts no volume with an SELinux context; this matters only on nodes with "
+      "SELinux");
+}
+
+void warn_resource_slice(const Object& object, Level level, WarningList& out) {
+  const auto* slice = object.as<resourcev1::ResourceSlice>();
+  if (slice == nullptr || !level.has(Feature::kDeviceExtensions) || slice->spec.driver == lowered(slice->spec.driver))
+    return;
+  out.add(fmt::format("spec.driver: driver names should be lowercase; {} contains uppercase characters",
+                      go_quote(slice->spec.driver)));
 }
 
 void warn_secret(const corev1::Secret& secret, WarningList& out) {
@@ -382,6 +401,8 @@ WarningList warnings_on_create(const Object& object, Level level) {
   warn_contents(object, level, out);
   warn_quota(object, level, out);
   warn_csi_driver(object, nullptr, level, out);
+  warn_selinux_mount(object, nullptr, out);
+  warn_resource_slice(object, level, out);
   warn_stateful_set(object, "", out);
   warn_coredns_custom(object, out);
   warn_service_account(object, nullptr, out);
@@ -397,6 +418,8 @@ WarningList warnings_on_update(const Object& updated, const Object& old, Level l
   warn_formats(updated, &old, level, out);
   if (!is_silent_update(updated, old)) warn_contents(updated, level, out);
   warn_csi_driver(updated, &old, level, out);
+  warn_selinux_mount(updated, &old, out);
+  warn_resource_slice(updated, level, out);
   if (const auto* cron_job = updated.as<batchv1::CronJob>();
       cron_job != nullptr && cron_job->spec.schedule.find("TZ") != std::string::npos) {
     out.add(

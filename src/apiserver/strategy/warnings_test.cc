@@ -9,6 +9,8 @@
 #include "api/types/appsv1.h"
 #include "api/types/batchv1.h"
 #include "api/types/corev1.h"
+#include "api/types/resourcev1.h"
+#include "api/types/storagev1.h"
 #include "apiserver/strategy/strategy.h"
 #include "integration/support/test_api_server.h"
 
@@ -55,6 +57,28 @@ TEST(WarningsTest, FinalizersOfCustomObjectsShouldHaveAPath) {
   EXPECT_THAT(warnings_on_create(custom({"a.b", "a.b/c", "orphan"})), ElementsAre(advice));
   EXPECT_THAT(warnings_on_update(custom({"a.b"}), custom({})), ElementsAre(advice));
   EXPECT_THAT(warnings_on_update(custom({"a.b"}), custom({"a.b"})), IsEmpty());
+}
+
+TEST(WarningsTest, SeLinuxMountIsNamedWhenItIsSwitchedOn) {
+  using api::storagev1::CSIDriver;
+  const api::Object off = named<CSIDriver>("a");
+  api::Object on = named<CSIDriver>("a");
+  on.as<CSIDriver>()->spec.se_linux_mount = true;
+  const auto warned = ElementsAre(testing::StartsWith("spec.seLinuxMount: "));
+  EXPECT_THAT(warnings_on_create(off), IsEmpty());
+  EXPECT_THAT(warnings_on_create(on), warned);
+  EXPECT_THAT(warnings_on_update(on, off), warned);
+  EXPECT_THAT(warnings_on_update(on, on), IsEmpty());
+}
+
+TEST(WarningsTest, DriversOfDevicesShouldBeLowercase) {
+  api::resourcev1::ResourceSlice slice;
+  slice.spec.driver = "GPU.example.com";
+  const api::Object object = api::Object::of(slice);
+  const auto warned = ElementsAre(testing::StartsWith("spec.driver: driver names should be lowercase"));
+  EXPECT_THAT(warnings_on_create(object), warned);
+  EXPECT_THAT(warnings_on_update(object, object), warned);
+  EXPECT_THAT(warnings_on_create(object, {.minor = 34}), IsEmpty());
 }
 
 /// Does something once between what another request reads and what it writes.
