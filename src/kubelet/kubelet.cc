@@ -236,6 +236,9 @@ class KubeletImpl final : public Kubelet {
         return Status::bad_request("the machine has control groups v1: boot it with v2, or set failCgroupV1: false");
     }
     TRY(unpack_journal_.recover());
+    // The markers stay after a failure, so their images are still verified.
+    if (const Status status = images_.recover(); !status.ok())
+      log::warning("Could not record the images of unfinished pulls", {{"error", status}});
     node_.runtime_name = runtime.version.runtime_name;
     node_.features = std::move(runtime.features);
     const auto allocatable = node_allocatable(machine_facts());

@@ -75,6 +75,7 @@ class PullRestrictions : public testing::Test {
     wanted.subject.uid = pod_uid;
     std::vector<api::corev1::Secret> secrets(password.empty() ? 0 : 1);
     for (api::corev1::Secret& secret : secrets) {
+      secret.metadata.uid = "secret-of-" + pod_uid;
       secret.type = "kubernetes.io/dockerconfigjson";
       secret.data[".dockerconfigjson"] =
           R"({"auths": {"docker.io": {"username": "u", "password": ")" + password + "\"}}}";
@@ -114,6 +115,43 @@ TEST_F(PullRestrictions, EachPodProvesItsRightToAnImageThatWasPulled) {
   EXPECT_EQ(pulls_for(listed, "p3", "preloaded:1"), 1);
   ImageManager always(runtime_, clock_, &events_, nullptr, verifying("AlwaysVerify"));
   EXPECT_EQ(pulls_for(always, "p4", "trusted/app:1"), 1);
+}
+
+TEST_F(PullRestrictions, ASecretKeepsItsRightWhenItsLoginIsRotated) {
+  ImageManager images(runtime_, clock_, &events_, nullptr, verifying("NeverVerifyPreloadedImages"));
+  EXPECT_EQ(pulls_for(images, "p1", "private:1", "first"), 1);
+  EXPECT_EQ(pulls_for(images, "p1", "private:1", "second"), 0);
+  EXPECT_EQ(pulls_for(images, "p2", "private:1", "second"), 1);
+}
+
+TEST_F(PullRestrictions, AnImageIsNotPreloadedBetweenItsArrivalAndItsRecord) {
+  ImageManager images(runtime_, clock_, &events_, nullptr, verifying("NeverVerifyPreloadedImages"));
+  ImageOutcome stranger;
+  runtime_->set_fault([&](const std::string& operation) {
+    if (operation != "pull_image") return Status();
+    runtime_->add_image("docker.io/library/private:1");
+    stranger = images.ensure({"private:1", "Never", {}}, [] { return std::vector<api::corev1::Secret>(); }, {});
+    return Status();
+  });
+  EXPECT_EQ(pulls_for(images, "p1", "private:1", "first"), 1);
+  EXPECT_EQ(stranger.failure.value_or(ImageFailure()).reason, "ErrImageNeverPull");
+}
+
+TEST_F(PullRestrictions, AfterACrashOnlyImagesThatAPullBroughtAreVerified) {
+  const PullSettings settings = verifying("NeverVerifyPreloadedImages");
+  runtime_->add_image("docker.io/library/preloaded:1");
+  for (const char* image : {"preloaded:1", "private:1", "imported:1"}) {
+    const ImageName name = parse_image_name(image).value();
+    ASSERT_TRUE(
+        settings.verification.begin_pull(name, runtime_->image_status(name.to_string()).value_or({}).id, 1).ok());
+  }
+  runtime_->add_image("docker.io/library/private:1");
+  ImageManager images(runtime_, clock_, &events_, nullptr, settings);
+  ASSERT_TRUE(images.recover().ok());
+  runtime_->add_image("docker.io/library/imported:1");
+  EXPECT_EQ(pulls_for(images, "p1", "private:1"), 1);
+  EXPECT_EQ(pulls_for(images, "p1", "preloaded:1"), 0);
+  EXPECT_EQ(pulls_for(images, "p1", "imported:1"), 0);
 }
 
 TEST_F(PullRestrictions, PullsBeyondTheBurstWait) {

@@ -137,10 +137,11 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
     return failed("ImageInspectError", message, std::chrono::seconds(10));
   }
   std::string key = fmt::format("{}/{}", reference.uid, wanted.name);
-  const auto pod_logins = [&] { return matching_credentials(pull_secrets(), *name); };
   if (present.ok() && (provided || policy != "Always") &&
-      !settings_.verification.is_needed(*name, present->id, pod_logins)) {
-    events_->normal(reference, "Pulled", fmt::format("Container image \"{}\" already present on machine", wanted.name));
+      !settings_.verification.is_needed(*name, *present, pull_secrets)) {
+    events_->normal(
+        reference, "Pulled",
+        fmt::format("Container image \"{}\" already present on machine and can be accessed by the pod", wanted.name));
     outcome.ref = present->id;
     outcome.image = std::move(*present);
     return outcome;
@@ -167,7 +168,9 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
   Duration started = clock_->monotonic();
   const std::vector<api::corev1::Secret> secrets = pull_secrets();
   size_t accepted = 0;
-  auto pulled = pull(*name, logins_for(*name, secrets), accepted, sandbox, stop);
+  const auto marker = settings_.verification.begin_pull(*name, present.ok() ? present->id : "", ++pulls_begun_);
+  auto pulled = marker.ok() ? pull(*name, logins_for(*name, secrets), accepted, sandbox, stop) : marker.status();
+  if (marker.ok() && !pulled.ok()) settings_.verification.end_pull(*marker);
   // No fault of the image's that would be worth an event.
   if (!pulled.ok() && stop.stop_requested()) return failed("ErrImagePull", pulled.status().message());
   if (!pulled.ok()) {
@@ -196,10 +199,13 @@ ImageOutcome ImageManager::ensure(const WantedImage& wanted,
     const std::vector<cri::AuthConfig> own = matching_credentials(secrets, *name);  // These are tried first.
     const std::lock_guard lock(mutex_);
     const Status noted =
-        settings_.verification.note_pulled(*name, image->id, accepted < own.size() ? &own[accepted] : nullptr);
-    if (!noted.ok())
-      log::warning("Could not record a pulled image; it counts as preloaded",
+        settings_.verification.note_pulled(*name, image->id, accepted < own.size() ? &own[accepted] : nullptr, secrets);
+    if (noted.ok()) {
+      settings_.verification.end_pull(*marker);
+    } else {
+      log::warning("Could not record a pulled image; the next pod pulls it again",
                    {{"image", wanted.name}, {"error", noted}});
+    }
   }
   events_->normal(reference, "Pulled",
                   fmt::format("Successfully pulled image \"{}\" in {:.3f}s ({:.3f}s including waiting). Image size: {} "

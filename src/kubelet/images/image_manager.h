@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <map>
@@ -75,6 +76,8 @@ class ImageManager {
   void restore(const std::string& image) {
     if (folder_ != nullptr) folder_->provides(image);
   }
+  /// Settles the pulls that an earlier kubelet left unfinished. Call it before the first `ensure`.
+  Status recover() { return settings_.verification.recover(*runtime_); }
   void forget_pod(const std::string& pod_uid);
 
  private:
@@ -92,6 +95,7 @@ class ImageManager {
   ImageFolder* const folder_;
   const PullSettings settings_;
   Backoff backoff_;
+  std::atomic<uint64_t> pulls_begun_ = 0;
   std::mutex mutex_;
   std::condition_variable_any pull_ended_;
   int pulls_ = 0;                              ///< Under way.
