@@ -6,8 +6,11 @@
 #include "kubelet/server/network_usage.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/static/manifest.h"
+#include "kubelet/support/backoff.h"
 #include "linux/cgroup.h"
+#include "support/hollow_kubelet.h"
 #include "support/temp_folder.h"
+#include "support/virtual_clock.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -88,6 +91,44 @@ TEST(StaticPodManifest, TheUidFollowsTheMeaningOfTheFile) {
   EXPECT_TRUE(parse_static_pod(web + "  hostAliases: [{ip: 192.0.2.010, hostnames: [a]}]\n", "/m/web.yaml", "n1").ok());
   EXPECT_THAT(uid(web + "  restartPolicy: Sometimes\n"), testing::HasSubstr("spec.restartPolicy: Unsupported value"));
   EXPECT_EQ(uid(""), "expected kind: Pod and apiVersion: v1");
+}
+
+TEST(RestartBackoff, ALowMaximumDoesNotShortenTheTimeUntilItsReset) {
+  const auto clock = std::make_shared<test::VirtualClock>();
+  Backoff backoff(clock, Seconds(5), Seconds(5));
+  backoff.next("a", clock->now());
+  clock->advance(Seconds(600));
+  EXPECT_EQ(backoff.remaining("a", clock->now()), Seconds(5));
+  clock->advance(Seconds(1));
+  EXPECT_EQ(backoff.remaining("a", clock->now()), Seconds(0));
+}
+
+class ResizeOnNode : public HollowKubeletTest {
+ protected:
+  /// Sets the requests and limits of the pod "a".
+  void resize(const std::string& amounts) {
+    const std::string patch =
+        fmt::format("spec: {{containers: [{{name: a, resources: {{requests: {0}, limits: {0}}}}}]}}", amounts);
+    const auto patched = client_.patch<Pod>("default", "a", client::PatchType::kStrategicMerge,
+                                            api::yaml_to_json(patch).value(), "resize");
+    EXPECT_TRUE(patched.ok()) << patched.status().to_string();
+  }
+};
+
+TEST_F(ResizeOnNode, EndsACrashLoopsBackOff) {
+  clock_ = std::make_shared<test::VirtualClock>(real_clock()->now());  // No back-off ends by time.
+  restart();
+  create_pod("a", "", "resources: {limits: {memory: 10Mi}}");
+  for (int starts = 1; starts <= 2; ++starts) {
+    ASSERT_TRUE(soon([&] {
+      const auto statuses = client_.get<Pod>("default", "a")->status.container_statuses;
+      return !statuses.empty() && statuses[0].state.running && statuses[0].restart_count == starts - 1;
+    }));
+    runtime_->exit(runtime_->container_id("a"), 137);
+  }
+  ASSERT_TRUE(reports("Back-off restarting"));
+  resize("{memory: 20Mi}");
+  EXPECT_TRUE(soon([&] { return config_of("a").resources.memory_limit_bytes == 20 << 20; }));
 }
 
 }  // namespace

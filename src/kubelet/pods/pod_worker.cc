@@ -786,9 +786,10 @@ Status PodWorker::admit_network(const std::shared_ptr<const Pod>& pod, const std
   return {};
 }
 
-/// Another image is no repetition of the old one's failures.
+/// A new image or new resources end the back-off, because either may remove the cause of the failures.
 std::string PodWorker::restart_key(const Container& container) const {
-  return fmt::format("{}/{}/{}", uid_, container.name, container_hash(container));
+  return fmt::format("{}/{}/{}/{}", uid_, container.name, container_hash(container),
+                     api::encode_json(container.resources));
 }
 
 bool PodWorker::in_backoff(const Pod& pod, const Container& container, const RuntimePod& runtime) {

@@ -13,7 +13,7 @@ namespace trireme::kubelet {
 /// Growing delays by key: for containers that keep failing and images that cannot be pulled. Thread-safe.
 ///
 /// A key's first failure costs no delay, the second `base`, then twice as much each time up to `maximum`. A key that
-/// was quiet for twice the maximum starts anew (KEP-4603 describes the rule and its figures).
+/// was quiet for ten minutes starts again, whatever the maximum (KEP-4603 describes the rule and its figures).
 class Backoff {
  public:
   Backoff(std::shared_ptr<Clock> clock, Duration base, Duration maximum)
@@ -33,7 +33,7 @@ class Backoff {
     Duration delay{};
     WallTime updated;
   };
-  bool expired(const Entry& entry, WallTime since) const { return since - entry.updated > 2 * maximum_; }
+  static bool expired(const Entry& entry, WallTime since) { return since - entry.updated > std::chrono::minutes(10); }
 
   const std::shared_ptr<Clock> clock_;
   const Duration base_;
