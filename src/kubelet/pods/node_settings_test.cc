@@ -131,5 +131,19 @@ TEST_F(ResizeOnNode, EndsACrashLoopsBackOff) {
   EXPECT_TRUE(soon([&] { return config_of("a").resources.memory_limit_bytes == 20 << 20; }));
 }
 
+TEST_F(ResizeOnNode, TheStaticCpuPolicyRefusesOnlyAChangeOfCpu) {
+  if (node().status.capacity.get("cpu").value() < 2) GTEST_SKIP() << "needs two CPUs";
+  options_.cpu_manager_policy = "static";
+  options_.reserved_cpus = "0";
+  restart();
+  create_pod("a", "", "resources: {limits: {cpu: 1, memory: 10Mi}}");
+  ASSERT_TRUE(runs("a"));
+  resize("{memory: 20Mi}");
+  ASSERT_TRUE(soon([&] { return config_of("a").resources.memory_limit_bytes == 20 << 20; }));
+  EXPECT_EQ(config_of("a").resources.cpu_quota, 0);
+  resize("{cpu: 500m}");
+  EXPECT_TRUE(reports("ResizeInfeasible"));
+}
+
 }  // namespace
 }  // namespace trireme::kubelet

@@ -120,7 +120,7 @@ void PodManager::admit_resizes() {
       const std::string& uid = resize.desired->metadata.uid;
       const auto node = own_node();
       auto refused = node ? resize_refusal(*worker->pod(), pods_beside(uid), *node) : std::nullopt;
-      if (needs_exclusive_resources(*worker->pod(), node_.options)) {
+      if (resizes_exclusive_resources(*worker->pod(), *resize.allocated, node_.options)) {
         refused =
             PodFailure{std::string(api::corev1::kPodReasonInfeasible),
                        "Resize is infeasible for Guaranteed Pods alongside a static CPU or memory manager policy"};

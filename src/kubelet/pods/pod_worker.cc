@@ -553,7 +553,9 @@ Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize
     TRY(node_.cgroups->apply(group, {.cpu_quota_us = -1, .memory_bytes = -1}));
   }
   for (const ContainerResize& each : plan) {
-    const cri::Resources wanted = resources_on_node(pod, *each.container, node_.node);
+    cri::Resources wanted = resources_on_node(pod, *each.container, node_.node);
+    if (node_.allocator != nullptr && !node_.allocator->placement(uid_)[each.container->name].cpus.empty())
+      wanted.cpu_quota = wanted.cpu_period = 0;  // A container with its own CPUs was created without a quota.
     const auto usage =
         node_.cgroups ? node_.cgroups->usage(container_cgroup(*node_.cgroups, group, each.id)) : linux::CgroupUsage();
     if (usage.ok() && wanted.memory_limit_bytes > 0 &&

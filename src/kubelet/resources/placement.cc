@@ -218,6 +218,18 @@ bool needs_exclusive_resources(const Pod& pod, const KubeletOptions& options) {
   return (options.cpu_manager_policy == "static" || options.memory_manager_policy == "Static") && may_be_exclusive(pod);
 }
 
+bool resizes_exclusive_resources(const Pod& desired, const Pod& allocated, const KubeletOptions& options) {
+  const auto changes = [&](std::string_view name) {
+    const auto request = [&](const Container& container) { return container.resources.requests.get(name); };
+    return may_be_exclusive(desired) != may_be_exclusive(allocated) ||
+           !std::ranges::equal(desired.spec.containers, allocated.spec.containers, {}, request, request) ||
+           !std::ranges::equal(desired.spec.init_containers, allocated.spec.init_containers, {}, request, request);
+  };
+  return (may_be_exclusive(desired) || may_be_exclusive(allocated)) &&
+         ((options.cpu_manager_policy == "static" && changes("cpu")) ||
+          (options.memory_manager_policy == "Static" && changes("memory")));
+}
+
 Result<Placement> place_pod(const Pod& pod, const PlacementInputs& inputs) {
   const auto demand = [&, exclusive = may_be_exclusive(pod)](const Container& container) {
     return demand_of(pod, container.resources.requests, exclusive, inputs.options, inputs.all);

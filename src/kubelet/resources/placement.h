@@ -45,6 +45,9 @@ struct PlacementInputs {
 
 /// Whether any container of the pod needs CPUs or memory of its own under the node's policies.
 bool needs_exclusive_resources(const api::corev1::Pod& pod, const KubeletOptions& options);
+/// Whether a resize from `allocated` to `desired` changes a resource that one of these policies assigns.
+bool resizes_exclusive_resources(const api::corev1::Pod& desired, const api::corev1::Pod& allocated,
+                                 const KubeletOptions& options);
 
 /// Chooses what each container gets, from as few NUMA nodes as possible. ServiceUnavailable when too little is free.
 /// Forbidden when a policy rejects the pod; `details().name` is then the pod's reason ("TopologyAffinityError").
