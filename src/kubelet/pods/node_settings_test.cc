@@ -45,6 +45,15 @@ TEST(SandboxConfig, KeepsTheDefaultSeccompProfileAndTellsThePodsSize) {
   EXPECT_EQ(config.overhead.cpu_shares, 1024);
 }
 
+TEST(SandboxConfig, HasThePodsOwnLimitsInTheNodesPeriod) {
+  api::corev1::Pod pod;
+  pod.spec.resources.emplace().limits["cpu"] = Quantity::of(2);
+  const cri::Resources resources = make_sandbox_config(pod, 0, {.cpu_period_us = 10'000}).resources;
+  EXPECT_EQ(resources.cpu_quota, 20'000);
+  EXPECT_EQ(resources.cpu_period, 10'000);
+  EXPECT_EQ(make_sandbox_config(pod, 0, {.cpu_quota = false}).resources.cpu_quota, 0);
+}
+
 TEST(UserNamespaces, RangesAreDistinctAcrossRestarts) {
   const test::TempFolder root;
   const char* const subuid = "alice:100000:65536\nkubelet:1048576:131072\n";

@@ -194,11 +194,15 @@ Result<cri::ContainerSecurity> container_security(const ContainerInputs& inputs,
   return security;
 }
 
-cri::Resources sandbox_resources(const api::ResourceList& requests, const api::ResourceList& limits) {
+cri::Resources sandbox_resources(const api::ResourceList& requests, const api::ResourceList& limits,
+                                 const NodeContext& node) {
   cri::Resources resources;
   resources.cpu_shares = static_cast<int64_t>(milli_cpu_to_shares(requests.get("cpu").milli_value()));
-  resources.cpu_quota = milli_cpu_to_quota(limits.get("cpu").milli_value());
-  resources.cpu_period = static_cast<int64_t>(linux::CgroupLimits().cpu_period_us);
+  if (node.cpu_quota) {
+    const int64_t quota = milli_cpu_to_quota(limits.get("cpu").milli_value());
+    resources.cpu_quota = quota > 0 ? quota_per_period(quota, node.cpu_period_us) : 0;
+    resources.cpu_period = node.cpu_period_us;
+  }
   resources.memory_limit_bytes = limits.get("memory").value();
   return resources;
 }
@@ -455,8 +459,9 @@ cri::SandboxConfig make_sandbox_config(const Pod& pod, uint32_t attempt, const N
   for (const auto& [key, value] : metadata.annotations) config.annotations[key] = value;
   config.annotations.try_emplace(std::string(labels::kConfigSource), "api");
   config.cgroup_parent = node.cgroup_parent;
-  config.resources = sandbox_resources(api::container_requests(pod.spec), api::container_limits(pod.spec));
-  if (!pod.spec.overhead.empty()) config.overhead = sandbox_resources(pod.spec.overhead, pod.spec.overhead);
+  config.resources = sandbox_resources(api::pod_requests(pod.spec, /*with_overhead=*/false),
+                                       api::pod_limits(pod.spec, /*with_overhead=*/false), node);
+  if (!pod.spec.overhead.empty()) config.overhead = sandbox_resources(pod.spec.overhead, pod.spec.overhead, node);
   config.security.namespaces = namespaces(pod, node);
   config.security.privileged = any_privileged(pod);
   if (pod.spec.security_context) {
