@@ -364,7 +364,8 @@ class KubeletImpl final : public Kubelet {
   Allocator allocator_{options_, read_topology(), device_plugins_, *runtime_};
   ResourceClaims resource_claims_{
       options_.root_dir, options_.node_name, client_, clock_, pool_, [this] { pool_.post([this] { wake_all(); }); }};
-  UserNamespaces user_namespaces_{options_.root_dir, linux::read_file("/etc/subuid").value_or("")};
+  UserNamespaces user_namespaces_{options_.root_dir, linux::read_file("/etc/subuid").value_or(""),
+                                  static_cast<uint32_t>(options_.ids_per_pod)};
   ProbeResults probe_results_;
   ProbeManager probes_{runtime_, clock_,         pool_,
                        &events_, probe_results_, [this](const std::string& uid) { manager_.wake(uid); }};

@@ -89,6 +89,7 @@ struct KubeletOptions {
   bool protect_kernel_defaults = false;
   bool local_storage_capacity_isolation = true;
   std::string swap_behavior = "NoSwap";
+  int64_t ids_per_pod = 65'536;  ///< The size of a pod's user namespace.
   int oom_score_adj = -999;
   std::string seccomp_profile_root;  ///< Empty: below root_dir.
   bool seccomp_default = false;

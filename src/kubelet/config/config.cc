@@ -31,14 +31,20 @@ constexpr std::string_view kWithoutEffect =
     "iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups "
     "makeIPTablesUtilChains maxOpenFiles memoryThrottlingFactor podCIDR qosReserved readOnlyPort rotateCertificates "
     "runOnce runtimeRequestTimeout serverTLSBootstrap showHiddenMetricsForVersion singleProcessOOMKill staticPodURL "
-    "staticPodURLHeader syncFrequency systemCgroups topologyManagerPolicyOptions tracing userNamespaces "
+    "staticPodURLHeader syncFrequency systemCgroups topologyManagerPolicyOptions tracing "
     "volumePluginDir volumeStatsAggPeriod";
 
 /// Objects whose members are settings of their own.
-constexpr std::string_view kNested[] = {
-    "authentication", "authentication.anonymous", "authentication.webhook", "authentication.x509",
-    "authorization",  "authorization.webhook",    "crashLoopBackOff",       "logging",
-    "memorySwap"};
+constexpr std::string_view kNested[] = {"authentication",
+                                        "authentication.anonymous",
+                                        "authentication.webhook",
+                                        "authentication.x509",
+                                        "authorization",
+                                        "authorization.webhook",
+                                        "crashLoopBackOff",
+                                        "logging",
+                                        "memorySwap",
+                                        "userNamespaces"};
 
 template <typename... Cases>
 struct Visitor : Cases... {

@@ -139,5 +139,15 @@ TEST(KubeletConfiguration, ConfigzCanBeReadBack) {
   EXPECT_EQ(configz(config->options), configz(options));
 }
 
+TEST(KubeletConfiguration, IdsPerPodAreWholeBlocks) {
+  const auto with = [](const std::string& ids) {
+    return parse_configuration({kConfigHead + "userNamespaces: {idsPerPod: " + ids + "}"}).value().options;
+  };
+  EXPECT_EQ(with("131072").ids_per_pod, 131072);
+  EXPECT_TRUE(validate(with("131072")).ok());
+  for (const char* wrong : {"100000", "-65536", "4294967296"})
+    EXPECT_THAT(validate(with(wrong)).message(), HasSubstr("userNamespaces.idsPerPod"));
+}
+
 }  // namespace
 }  // namespace trireme::kubelet

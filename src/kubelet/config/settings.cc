@@ -48,6 +48,7 @@ std::vector<Setting> pod_settings(KubeletOptions& o) {
        "RuntimeDefault for containers without a seccomp profile"},
       {"allowedUnsafeSysctls", "allowed-unsafe-sysctls", &o.allowed_unsafe_sysctls,
        "sysctls that pods may set besides the safe ones; a name may end with *"},
+      {"userNamespaces.idsPerPod", "", &o.ids_per_pod, ""},
       {"", "max-environment-size", Setting::Size{&o.max_environment_size},
        "variables, command and arguments of one container together, after expansion"},
       {"", "max-projected-size", Setting::Size{&o.max_projected_size},

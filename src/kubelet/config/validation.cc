@@ -52,6 +52,10 @@ void check_node_options(const KubeletOptions& options, ErrorList& errors) {
   check_between("imageGCHighThresholdPercent", options.image_gc_high_threshold_percent, 0, 100, errors);
   check_between("imageGCLowThresholdPercent", options.image_gc_low_threshold_percent, 0,
                 options.image_gc_high_threshold_percent, errors);
+  constexpr int64_t kIdBlock = 65'536;
+  check_between("userNamespaces.idsPerPod", options.ids_per_pod, kIdBlock, UINT32_MAX, errors);
+  if (options.ids_per_pod % kIdBlock != 0)
+    errors.invalid(Path("userNamespaces.idsPerPod"), options.ids_per_pod, "must be a multiple of 65536");
   for (const std::string& pattern : options.allowed_unsafe_sysctls) {
     if (sysctl_namespace(pattern).empty())
       errors.invalid(Path("allowedUnsafeSysctls"), pattern, "is not known to be namespaced");

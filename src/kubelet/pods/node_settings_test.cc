@@ -57,14 +57,24 @@ TEST(SandboxConfig, HasThePodsOwnLimitsInTheNodesPeriod) {
 TEST(UserNamespaces, RangesAreDistinctAcrossRestarts) {
   const test::TempFolder root;
   const char* const subuid = "alice:100000:65536\nkubelet:1048576:131072\n";
-  ASSERT_TRUE(UserNamespaces(root.path(), subuid).assign("a").ok());
-  UserNamespaces restarted(root.path(), subuid);
+  ASSERT_TRUE(UserNamespaces(root.path(), subuid, 65536).assign("a").ok());
+  UserNamespaces restarted(root.path(), subuid, 65536);
   ASSERT_TRUE(restarted.assign("b").ok());
   EXPECT_EQ(restarted.find("a")->host_id, 1048576U);
   EXPECT_EQ(restarted.find("b")->host_id, 1114112U);
   EXPECT_FALSE(restarted.assign("c").ok());
   restarted.release("a");
   EXPECT_TRUE(restarted.assign("c").ok());
+}
+
+TEST(UserNamespaces, APodKeepsItsRangeWhenTheSizeChanges) {
+  const test::TempFolder root;
+  const char* const subuid = "kubelet:1048576:1048576\n";
+  ASSERT_TRUE(UserNamespaces(root.path(), subuid, 131072).assign("a").ok());
+  UserNamespaces restarted(root.path(), subuid, 65536);
+  ASSERT_TRUE(restarted.assign("b").ok());
+  EXPECT_EQ(restarted.find("a")->length, 131072U);
+  EXPECT_EQ(restarted.find("b")->host_id, 1048576U + 131072U);
 }
 
 TEST(SystemdSlices, AreNamedAsUpstreamNamesThem) {

@@ -10,13 +10,13 @@
 
 namespace trireme::kubelet {
 
-/// Gives each pod with `hostUsers: false` 65,536 ids of the host that no other pod has. Thread-safe.
+/// Gives each pod with `hostUsers: false` a range of ids of the host that no other pod has. Thread-safe.
 /// https://kubernetes.io/docs/concepts/workloads/pods/user-namespaces/
 class UserNamespaces {
  public:
-  /// `subordinate_ids` is the text of /etc/subuid: the range of its user "kubelet" is used, else all ids from 65,536
-  /// on.
-  UserNamespaces(const std::string& root_dir, std::string_view subordinate_ids);
+  /// `subordinate_ids` is the text of /etc/subuid: the range of its user "kubelet" is used, else all ids from
+  /// `ids_per_pod` on. A pod that got its range under another `ids_per_pod` keeps it.
+  UserNamespaces(const std::string& root_dir, std::string_view subordinate_ids, uint32_t ids_per_pod);
 
   /// Does nothing for a pod that has its ids.
   Status assign(const std::string& pod_uid);
@@ -25,10 +25,11 @@ class UserNamespaces {
 
  private:
   const PodFiles files_;
+  const uint32_t ids_per_pod_;
   uint64_t first_ = 0;
   uint64_t end_ = 0;
   mutable std::mutex mutex_;
-  std::map<std::string, uint32_t> first_ids_;  ///< By pod uid.
+  std::map<std::string, cri::IdMapping> ranges_;  ///< By pod uid.
 };
 
 }  // namespace trireme::kubelet
