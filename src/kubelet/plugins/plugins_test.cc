@@ -19,6 +19,7 @@
 #include "device_plugin.grpc.pb.h"
 #include "dra.pb.h"
 #include "kubelet/cri/grpc_call.h"
+#include "kubelet/resources/driver_health.h"
 #include "pod_resources.grpc.pb.h"
 #include "registration.grpc.pb.h"
 #include "support/hollow_kubelet.h"
@@ -37,6 +38,11 @@ class ScriptedPlugin {
   void answer(const std::string& method, const google::protobuf::MessageLite& response) {
     const std::lock_guard lock(mutex_);
     answers_[method] = response.SerializeAsString();
+  }
+  /// Makes `method` a stream that sends `response` after its answer, and stays open.
+  void follow_with(const std::string& method, const google::protobuf::MessageLite& response) {
+    const std::lock_guard lock(mutex_);
+    sequels_[method] = response.SerializeAsString();
   }
   void refuse(const std::string& method, grpc::StatusCode code) {
     const std::lock_guard lock(mutex_);
@@ -84,6 +90,8 @@ class ScriptedPlugin {
         : plugin_(plugin), method_(method.substr(method.rfind('/') + 1)) {
       const std::lock_guard lock(plugin_.mutex_);
       hangs_ = method_ == plugin_.hanging_;
+      if (plugin_.sequels_.contains(method_)) sequel_.emplace(plugin_.sequels_[method_]);
+      is_stream_ = sequel_ || method_ == "ListAndWatch";
       StartRead(&buffer_);
     }
     void OnReadDone(bool /*ok*/) override {
@@ -98,10 +106,16 @@ class ScriptedPlugin {
       if (code != grpc::StatusCode::OK) return Finish(grpc::Status(code, "refused by the test"));
       buffer_ = grpc::ByteBuffer(&response, 1);
       StartWrite(&buffer_);
-      if (method_ != "ListAndWatch") finish();
+      if (!is_stream_) finish();
+    }
+    void OnWriteDone(bool ok) override {
+      if (!ok || !sequel_) return;
+      buffer_ = grpc::ByteBuffer(&*sequel_, 1);
+      sequel_.reset();
+      StartWrite(&buffer_);
     }
     void OnCancel() override {
-      if (hangs_ || method_ == "ListAndWatch") finish();
+      if (hangs_ || is_stream_) finish();
     }
     void OnDone() override { delete this; }
 
@@ -111,6 +125,8 @@ class ScriptedPlugin {
     ScriptedPlugin& plugin_;
     const std::string method_;
     grpc::ByteBuffer buffer_;
+    std::optional<grpc::Slice> sequel_;
+    bool is_stream_ = false;
     bool hangs_ = false;
   };
   struct Service final : grpc::CallbackGenericService {
@@ -124,6 +140,7 @@ class ScriptedPlugin {
   const std::string socket_;
   std::mutex mutex_;
   std::map<std::string, std::string> answers_;
+  std::map<std::string, std::string> sequels_;
   std::map<std::string, grpc::StatusCode> refusals_;
   std::map<std::string, std::vector<std::string>> requests_;
   std::string hanging_;
@@ -375,6 +392,15 @@ TEST_F(PluginsTest, DevicesAreCountedAllocatedOnceAndRemembered) {
 
   plugin.reset();
   EXPECT_TRUE(offers(0));
+  // A new generation shows that the status is from after the plugin's end.
+  const auto status = [&] { return client_.get<Pod>("default", "a")->status; };
+  const auto health = [&] {
+    return status().container_statuses.at(0).allocated_resources_status.at(0).resources.at(0).health;
+  };
+  ASSERT_TRUE(
+      client_.patch<Pod>("default", "a", client::PatchType::kMerge, R"({"spec":{"activeDeadlineSeconds":9999}})").ok());
+  ASSERT_TRUE(soon([&] { return status().observed_generation == 2; }));
+  EXPECT_EQ(health(), "Healthy");
   restart();
   plugin = start_plugin();
   const std::string first = runtime_->container_id("a");
@@ -388,6 +414,11 @@ TEST_F(PluginsTest, DevicesAreCountedAllocatedOnceAndRemembered) {
   ASSERT_TRUE(
       cri::call_within(std::chrono::seconds(20), [&](auto* context) { return lister->List(context, {}, &pods); }).ok());
   EXPECT_EQ(pods.pods(0).containers(0).devices(0).ids(0), "Healthy-gpu");
+
+  plugin.reset();
+  list.mutable_devices(0)->set_health("Unhealthy");
+  plugin = start_plugin();
+  EXPECT_TRUE(soon([&] { return health() == "Unhealthy"; }));
 }
 
 TEST_F(PluginsTest, PodIsReadyAgainAfterTheNodeControllerMarkedItNotReady) {
@@ -400,6 +431,30 @@ TEST_F(PluginsTest, PodIsReadyAgainAfterTheNodeControllerMarkedItNotReady) {
   ASSERT_TRUE(soon(is_ready));
   set_status<Pod>("default", "a", "{conditions: [{type: Ready, status: 'False'}]}");
   EXPECT_TRUE(soon(is_ready));
+}
+
+TEST(DriverHealthTest, ADeviceKeepsItsReportUntilThatExpires) {
+  const auto report_of = [](const char* name, const std::string& message) {
+    dra::HealthReport report;
+    dra::DeviceHealth* device = report.add_devices();
+    device->mutable_device()->set_pool_name("p");
+    device->mutable_device()->set_device_name(name);
+    device->set_health(2);
+    device->set_message(message);
+    return report;
+  };
+  const test::TempFolder folder;
+  ScriptedPlugin driver(folder.path() + "/dra.sock");
+  driver.answer("NodeWatchResources", report_of("first", ""));
+  driver.follow_with("NodeWatchResources", report_of("second", std::string(1020, 'x') + "€€"));
+  driver.start();
+  const auto clock = std::make_shared<test::VirtualClock>();
+  const DriverHealth health(folder.path() + "/dra.sock", clock, [] {});
+  ASSERT_TRUE(test::Eventually{}([&] { return health.of("p", "second").health == "Unhealthy"; }));
+  EXPECT_EQ(health.of("p", "second").message, std::string(1020, 'x') + "...");
+  EXPECT_EQ(health.of("p", "first").health, "Unhealthy");
+  clock->advance(Seconds(30));
+  EXPECT_EQ(health.of("p", "first").health, "Unknown");
 }
 
 class ClaimsTest : public PluginsTest {

@@ -32,6 +32,7 @@ class Allocator {
   Placement placement(const std::string& pod_uid) const;
   /// All that containers can get.
   Resources allocatable() const;
+  const DevicePlugins& plugins() const { return plugins_; }
 
  private:
   struct Allocation {

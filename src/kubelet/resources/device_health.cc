@@ -14,15 +14,15 @@ using api::corev1::ResourceStatus;
 
 void add_plugin_devices(const Resources& own, const Allocator& allocator, std::vector<ResourceStatus>& out) {
   if (own.devices.empty()) return;
-  Resources healthy = allocator.allocatable();
+  auto reported = allocator.plugins().devices();
   for (const auto& [resource, devices] : own.devices) {
     ResourceStatus& entry = out.emplace_back();
     entry.name = resource;
     for (const auto& [id, numa_nodes] : devices) {
       ResourceHealth& device = entry.resources.emplace_back();
       device.resource_id = id;
-      device.health = healthy.devices[resource].contains(id) ? api::corev1::kResourceHealthStatusHealthy
-                                                             : api::corev1::kResourceHealthStatusUnhealthy;
+      device.health = reported[resource].unhealthy.contains(id) ? api::corev1::kResourceHealthStatusUnhealthy
+                                                                : api::corev1::kResourceHealthStatusHealthy;
     }
   }
 }

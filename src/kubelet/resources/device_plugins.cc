@@ -112,21 +112,24 @@ void DevicePlugins::follow(const std::string& resource, Connection& connection, 
   grpc::ClientContext context;
   const std::stop_callback cancel(stop, [&] { context.TryCancel(); });
   const auto stream = connection.stub->ListAndWatch(&context, {});
-  size_t capacity = 0;
+  Devices devices;
   for (v1beta1::DeviceList list; stream->Read(&list);) {
-    capacity = static_cast<size_t>(list.devices_size());
-    Devices devices{capacity, {}};
+    devices = {static_cast<size_t>(list.devices_size()), {}, {}};
     for (const v1beta1::Device& device : list.devices()) {
-      if (device.health() != "Healthy") continue;
+      if (device.health() != "Healthy") {
+        devices.unhealthy.insert(device.id());
+        continue;
+      }
       IdSet& nodes = devices.healthy[device.id()];
       for (const v1beta1::NumaNode& node : device.topology().nodes()) nodes.insert(static_cast<int>(node.id()));
     }
-    set_devices(resource, connection, std::move(devices));
+    set_devices(resource, connection, devices);
   }
   const Status ended = cri::status_of(stream->Finish());
   if (stop.stop_requested()) return;
   log::warning("Lost a device plugin", {{"resource", resource}, {"error", ended}});
-  set_devices(resource, connection, {capacity, {}});
+  devices.healthy.clear();
+  set_devices(resource, connection, std::move(devices));
 }
 
 void DevicePlugins::set_devices(const std::string& resource, const Connection& from, Devices devices) {

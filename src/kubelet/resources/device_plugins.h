@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,8 @@ class DevicePlugins final : public PluginHandler {
  public:
   struct Devices {
     size_t capacity = 0;
-    DeviceSet healthy;  ///< Empty while the plugin is away.
+    DeviceSet healthy;                ///< Empty while the plugin is away.
+    std::set<std::string> unhealthy;  ///< As the plugin last reported them, also while it is away.
   };
 
   /// `on_change` is called when `devices()` has changed; it only takes note.

@@ -17,6 +17,16 @@ constexpr std::chrono::seconds kHealthTimeout{30};
 constexpr std::chrono::seconds kLongestHealthTimeout = std::chrono::hours(24);
 constexpr std::chrono::seconds kHealthReconnect{5};
 
+/// The cut is between two characters, because the replacement of half a character would exceed the API's limit.
+std::string fitted_health_message(const std::string& message) {
+  constexpr std::string_view kEllipsis = "...";
+  constexpr auto kLongest = static_cast<size_t>(api::corev1::kResourceHealthMessageMaxLength);
+  if (message.size() <= kLongest) return message;
+  size_t end = kLongest - kEllipsis.size();
+  while (end > 0 && (static_cast<unsigned char>(message[end]) & 0xC0) == 0x80) --end;
+  return message.substr(0, end).append(kEllipsis);
+}
+
 }  // namespace
 
 DriverHealth::DriverHealth(std::string socket, std::shared_ptr<Clock> clock, std::function<void()> on_change)
@@ -35,19 +45,19 @@ bool DriverHealth::follow(const std::stop_token& stop) {
   const std::unique_ptr<grpc::ClientReader<dra::HealthReport>> stream(
       grpc::internal::ClientReaderFactory<dra::HealthReport>::Create(channel.get(), method, &context,
                                                                      dra::HealthRequest()));
+  Reports reports;  // A device that a message leaves out keeps its report until that expires.
   for (dra::HealthReport report; stream->Read(&report);) {
-    Reports reports;
     const Duration now = clock_->monotonic();
+    std::erase_if(reports, [&](const auto& entry) { return entry.second.expires <= now; });
     for (const dra::DeviceHealth& each : report.devices()) {
       const std::chrono::seconds asked(std::min<int64_t>(each.timeout_seconds(), kLongestHealthTimeout.count()));
       reports[each.device().pool_name() + "/" + each.device().device_name()] = {
           each.health() == 1   ? api::corev1::kResourceHealthStatusHealthy
           : each.health() == 2 ? api::corev1::kResourceHealthStatusUnhealthy
                                : api::corev1::kResourceHealthStatusUnknown,
-          each.message().substr(0, api::corev1::kResourceHealthMessageMaxLength),
-          now + (asked.count() > 0 ? asked : kHealthTimeout)};
+          fitted_health_message(each.message()), now + (asked.count() > 0 ? asked : kHealthTimeout)};
     }
-    replace(std::move(reports));
+    replace(reports);
   }
   const Status ended = cri::status_of(stream->Finish());
   if (stop.stop_requested()) return false;
