@@ -189,6 +189,16 @@ class PluginsTest : public HollowKubeletTest {
     return create_pod(name, "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]",
                       "volumeMounts: [{name: v, mountPath: /data}]");
   }
+  ::v1::PodList pod_resources() {
+    ::v1::PodList pods;
+    const auto lister =
+        ::v1::PodResourcesLister::NewStub(cri::local_channel("unix://" + root_.path() + "/pod-resources/kubelet.sock"));
+    EXPECT_TRUE(cri::call_within(std::chrono::seconds(20), [&](auto* context) {
+                  context->set_wait_for_ready(true);
+                  return lister->List(context, {}, &pods);
+                }).ok());
+    return pods;
+  }
 
   ScriptedPlugin plugin_{root_.path() + "/plugins_registry/plugin.sock"};
 };
@@ -408,12 +418,7 @@ TEST_F(PluginsTest, DevicesAreCountedAllocatedOnceAndRemembered) {
   ASSERT_TRUE(soon([&] { return runtime_->container_id("a") != first; }));
   EXPECT_EQ(config_of("a").envs.at(0).name, "GPU");
   EXPECT_EQ(plugin->calls("Allocate"), 0U);
-  ::v1::PodList pods;
-  const auto lister =
-      ::v1::PodResourcesLister::NewStub(cri::local_channel("unix://" + root_.path() + "/pod-resources/kubelet.sock"));
-  ASSERT_TRUE(
-      cri::call_within(std::chrono::seconds(20), [&](auto* context) { return lister->List(context, {}, &pods); }).ok());
-  EXPECT_EQ(pods.pods(0).containers(0).devices(0).ids(0), "Healthy-gpu");
+  EXPECT_EQ(pod_resources().pods(0).containers(0).devices(0).ids(0), "Healthy-gpu");
 
   plugin.reset();
   list.mutable_devices(0)->set_health("Unhealthy");
@@ -466,16 +471,18 @@ class ClaimsTest : public PluginsTest {
     plugin_.start();
   }
   /// Creates the claim "gpu" and pods that use it, and allocates it after the kubelet has waited for that.
-  std::string create_claim_for(const std::vector<std::string>& pods) {
+  std::string create_claim_for(const std::vector<std::string>& pods, const std::string& references = "{name: e}") {
     const auto claim = create<ResourceClaim>(
         "{metadata: {name: gpu}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: c}}]}}}", "default");
     dra::PrepareResponse prepared;
-    (*prepared.mutable_claims())[claim.metadata.uid].add_devices()->add_cdi_device_ids("example.com/gpu=0");
+    dra::Device* device = (*prepared.mutable_claims())[claim.metadata.uid].add_devices();
+    device->set_share_id("share-1");
+    device->add_cdi_device_ids("example.com/gpu=0");
     plugin_.answer("NodePrepareResources", prepared);
     std::vector<std::string> consumers;
     for (const std::string& name : pods) {
-      const Pod pod =
-          create_pod(name, "resourceClaims: [{name: e, resourceClaimName: gpu}]", "resources: {claims: [{name: e}]}");
+      const Pod pod = create_pod(name, "resourceClaims: [{name: e, resourceClaimName: gpu}]",
+                                 fmt::format("resources: {{claims: [{}]}}", references));
       consumers.push_back(fmt::format("{{resource: pods, name: {}, uid: {}}}", name, pod.metadata.uid));
     }
     EXPECT_TRUE(reports("is not allowed to use ResourceClaim gpu"));
@@ -516,6 +523,17 @@ TEST_F(ClaimsTest, AResourceClaimIsPreparedUntilItsLastPodHasEnded) {
   EXPECT_EQ(plugin_.calls("NodeUnprepareResources"), 0U);
   ASSERT_TRUE(deletes("b"));
   EXPECT_EQ(plugin_.last<dra::Request>("NodeUnprepareResources").claims(0).name(), "gpu");
+}
+
+TEST_F(ClaimsTest, MonitoringSeesEachClaimOnceWithItsShare) {
+  create_claim_for({"a"}, "{name: e, request: r}, {name: e, request: s}");
+  ASSERT_TRUE(runs("a"));
+  restart();
+  ASSERT_TRUE(soon([&] { return pod_resources().pods_size() == 1; }));
+  const ::v1::Container container = pod_resources().pods(0).containers(0);
+  ASSERT_EQ(container.claims_size(), 1);
+  ASSERT_EQ(container.claims(0).devices_size(), 1);
+  EXPECT_EQ(container.claims(0).devices(0).share_id(), "share-1");
 }
 
 }  // namespace

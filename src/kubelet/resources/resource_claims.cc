@@ -64,6 +64,7 @@ api::Value claims_record(const std::vector<PreparedClaim>& claims) {
       devices.emplace_back(Value::Map{{"requests", Value::Array(device.requests.begin(), device.requests.end())},
                                       {"pool", device.pool},
                                       {"name", device.name},
+                                      {"share", device.share_id},
                                       {"cdi", Value::Array(device.cdi_ids.begin(), device.cdi_ids.end())}});
     }
     list.emplace_back(Value::Map{{"entry", claim.entry},
@@ -87,8 +88,8 @@ std::vector<PreparedClaim> recorded_claims(const api::Value& record) {
                       text(claim, "driver"),
                       {}});
     for (const api::Value& device : elements_of(claim, "devices")) {
-      claims.back().devices.push_back(
-          {strings_of(device, "requests"), text(device, "pool"), text(device, "name"), strings_of(device, "cdi")});
+      claims.back().devices.push_back({strings_of(device, "requests"), text(device, "pool"), text(device, "name"),
+                                       strings_of(device, "cdi"), text(device, "share")});
     }
   }
   return claims;
@@ -231,7 +232,8 @@ Status ResourceClaims::prepare(const api::corev1::Pod& pod) {
       claim.devices.push_back({{device.request_names().begin(), device.request_names().end()},
                                device.pool_name(),
                                device.device_name(),
-                               {device.cdi_device_ids().begin(), device.cdi_device_ids().end()}});
+                               {device.cdi_device_ids().begin(), device.cdi_device_ids().end()},
+                               device.share_id()});
     }
   }
   return record(uid, {std::move(claims), true});

@@ -22,6 +22,7 @@ struct PreparedClaim {
     std::string pool;
     std::string name;
     std::vector<std::string> cdi_ids;
+    std::string share_id;  ///< Empty unless several claims can share the device.
   };
   std::string entry;  ///< Its name in the pod's `spec.resourceClaims`; empty for the claim of extended resources.
   std::string ns;

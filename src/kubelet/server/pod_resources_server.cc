@@ -3,6 +3,10 @@
 #include <fmt/format.h>
 #include <grpcpp/grpcpp.h>
 
+#include <map>
+#include <set>
+#include <tuple>
+
 #include "kubelet/cri/grpc_call.h"
 #include "kubelet/resources/allocator.h"
 #include "kubelet/resources/resource_claims.h"
@@ -32,15 +36,24 @@ void describe_resources(const Resources& resources, Message& out) {
   }
 }
 
-void describe_claim(const PreparedClaim& claim, ::v1::Claim& out) {
-  out.set_name(claim.name);
-  out.set_ns(claim.ns);
-  for (const PreparedClaim::Device& device : claim.devices) {
-    ::v1::ClaimedDevice* entry = out.add_devices();
-    entry->set_driver(claim.driver);
-    entry->set_pool(device.pool);
-    entry->set_device(device.name);
-    for (const std::string& id : device.cdi_ids) entry->add_cdi_devices()->set_name(id);
+/// Lists each claim and each device once, however many drivers and requests it has.
+void describe_claims(const std::vector<PreparedClaim>& claims, ::v1::Container& out) {
+  std::map<std::string, ::v1::Claim*> by_name;
+  std::set<std::tuple<std::string, std::string, std::string, std::string, std::string>> listed;
+  for (const PreparedClaim& claim : claims) {
+    ::v1::Claim*& described = by_name[claim.name];
+    if (described == nullptr) described = out.add_claims();
+    described->set_name(claim.name);
+    described->set_ns(claim.ns);
+    for (const PreparedClaim::Device& device : claim.devices) {
+      if (!listed.emplace(claim.name, claim.driver, device.pool, device.name, device.share_id).second) continue;
+      ::v1::ClaimedDevice* entry = described->add_devices();
+      entry->set_driver(claim.driver);
+      entry->set_pool(device.pool);
+      entry->set_device(device.name);
+      entry->set_share_id(device.share_id);
+      for (const std::string& id : device.cdi_ids) entry->add_cdi_devices()->set_name(id);
+    }
   }
 }
 
@@ -82,7 +95,7 @@ class PodResourcesService final : public ::v1::PodResourcesLister::Service {
         ::v1::Container* entry = out.add_containers();
         entry->set_name(container.name);
         describe_resources(placement[container.name], *entry);
-        for (const PreparedClaim& claim : node_.claims->of(pod, container)) describe_claim(claim, *entry->add_claims());
+        describe_claims(node_.claims->of(pod, container), *entry);
       }
     }
   }
