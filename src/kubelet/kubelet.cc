@@ -309,6 +309,7 @@ class KubeletImpl final : public Kubelet {
     if (!factory_.wait_synced(stop)) return;
     manager_.take_over(pods);
     if (static_pods_) static_pods_->mirror_to(pods);
+    resource_claims_.expect_drivers();
   }
 
   /// Pods may have waited for a driver or a device.

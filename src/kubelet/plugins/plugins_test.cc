@@ -536,5 +536,28 @@ TEST_F(ClaimsTest, MonitoringSeesEachClaimOnceWithItsShare) {
   EXPECT_EQ(container.claims(0).devices(0).share_id(), "share-1");
 }
 
+TEST_F(ClaimsTest, SlicesOfADriverThatDoesNotReturnAfterARestartAreDeleted) {
+  using Slice = api::resourcev1::ResourceSlice;
+  ASSERT_TRUE(soon([&] { return plugin_.calls("NotifyRegistrationStatus") > 0; }));
+  kubelet_.reset();
+  for (const char* name : {"gpu", "removed"}) {
+    create<Slice>(
+        fmt::format("{{metadata: {{name: {0}}}, spec: {{driver: {0}.example.com, nodeName: n1, pool: {{name: p, "
+                    "resourceSliceCount: 1}}}}}}",
+                    name));
+  }
+  const size_t registrations = plugin_.calls("NotifyRegistrationStatus");
+  const auto clock = std::make_shared<test::VirtualClock>();
+  clock_ = clock;
+  restart();
+  ASSERT_TRUE(soon([&] { return plugin_.calls("NotifyRegistrationStatus") > registrations; }));
+  EXPECT_TRUE(soon([&] {
+    clock->advance(Seconds(5));
+    return client_.get<Slice>("", "removed").status().is(Reason::kNotFound);
+  }));
+  kubelet_.reset();
+  EXPECT_TRUE(client_.get<Slice>("", "gpu").ok());
+}
+
 }  // namespace
 }  // namespace trireme::kubelet

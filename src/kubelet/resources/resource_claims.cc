@@ -130,8 +130,24 @@ void ResourceClaims::remove(const Plugin& plugin) {
     health_.erase(plugin.socket);
   }
   on_health_();
-  wipes_[plugin.name] = clock_->call_after(
-      kSliceWipeDelay, [this, name = plugin.name] { pool_.post([this, name] { delete_slices(name); }); });
+  delete_slices_later(plugin.name);
+}
+
+void ResourceClaims::expect_drivers() {
+  const auto slices = client_.list<api::resourcev1::ResourceSlice, api::resourcev1::ResourceSliceList>(
+      "", {.field_selector = "spec.nodeName=" + node_name_});
+  if (slices.ok()) {
+    for (const auto& slice : slices->items) delete_slices_later(slice.spec.driver);
+  } else if (!slices.status().is(Reason::kNotFound) && !slices.status().is(Reason::kForbidden)) {
+    const std::lock_guard lock(mutex_);
+    next_listing_ = clock_->call_after(kSliceWipeDelay, [this] { pool_.post([this] { expect_drivers(); }); });
+  }
+}
+
+void ResourceClaims::delete_slices_later(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  wipes_[name] =
+      clock_->call_after(kSliceWipeDelay, [this, name] { pool_.post([this, name] { delete_slices(name); }); });
 }
 
 void ResourceClaims::delete_slices(const std::string& name) {
@@ -139,9 +155,10 @@ void ResourceClaims::delete_slices(const std::string& name) {
   const Status deleted = client_.raw().remove_collection(
       api::resource_of<api::resourcev1::ResourceSlice>(), "", {},
       {.field_selector = fmt::format("spec.nodeName={},spec.driver={}", node_name_, name)});
-  if (!deleted.ok())
-    log::warning("Could not delete the ResourceSlices of a driver that is gone",
-                 {{"driver", name}, {"error", deleted}});
+  if (deleted.ok() || deleted.is(Reason::kNotFound)) return;
+  log::warning("Could not delete the ResourceSlices of a driver that is gone; will try again",
+               {{"driver", name}, {"error", deleted}});
+  delete_slices_later(name);
 }
 
 Result<Plugin> ResourceClaims::driver(const std::string& name) const {

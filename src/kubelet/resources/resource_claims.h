@@ -45,6 +45,8 @@ class ResourceClaims final : public PluginHandler {
   Status add(const Plugin& plugin) override;
   /// Deletes the driver's ResourceSlices unless it comes back within half a minute.
   void remove(const Plugin& plugin) override;
+  /// Does the same for each driver that has slices of this node, because it may have gone while no kubelet ran.
+  void expect_drivers();
 
   /// Does nothing for a pod whose claims this process has prepared.
   Status prepare(const api::corev1::Pod& pod);
@@ -71,6 +73,7 @@ class ResourceClaims final : public PluginHandler {
   /// Keeps a claim from being prepared and unprepared at once. A driver that hangs holds up only the pods that use it.
   std::vector<std::unique_lock<std::mutex>> lock_drivers(const std::vector<PreparedClaim>& claims);
   void delete_slices(const std::string& driver);
+  void delete_slices_later(const std::string& driver);
 
   const std::string node_name_;
   client::Client client_;
@@ -82,7 +85,8 @@ class ResourceClaims final : public PluginHandler {
   std::map<std::string, std::mutex> calling_;                    ///< By driver; each is taken before `mutex_`.
   std::map<std::string, PodClaims> pods_;                        ///< By uid.
   std::map<std::string, std::vector<Plugin>> drivers_;           ///< By name; two during a rolling update.
-  std::map<std::string, std::unique_ptr<Clock::Timer>> wipes_;   ///< By driver; the plugin watcher's own.
+  std::map<std::string, std::unique_ptr<Clock::Timer>> wipes_;   ///< By driver.
+  std::unique_ptr<Clock::Timer> next_listing_;                   ///< Repeats `expect_drivers` after a failure.
   std::map<std::string, std::unique_ptr<DriverHealth>> health_;  ///< By socket.
 };
 
