@@ -61,6 +61,13 @@ TEST(Restrictions, APodWithItsOwnSelinuxTypeNeedsSelinux) {
   EXPECT_EQ(runtime_refusal(pod, {.selinux = false}).value_or(PodFailure()).reason, "SELinuxNotSupported");
 }
 
+TEST(Restrictions, AnExtendedResourceFromAClaimNeedsCdi) {
+  api::corev1::Pod pod;
+  pod.status.extended_resource_claim_status.emplace().resource_claim_name = "gpu";
+  EXPECT_FALSE(runtime_refusal(pod, {.cdi = true}));
+  EXPECT_EQ(runtime_refusal(pod, {.cdi = false}).value_or(PodFailure()).reason, "ResourceClaimsNotSupported");
+}
+
 class PullRestrictions : public testing::Test {
  protected:
   /// How many pulls the pod's use of the image has caused.

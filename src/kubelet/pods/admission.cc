@@ -209,9 +209,9 @@ std::optional<PodFailure> runtime_refusal(const Pod& pod, const cri::RuntimeFeat
     return PodFailure::rejection("UserNamespacesNotSupported",
                                  "spec.hostUsers: false needs containerd 2.0 and runc 1.2 or newer on the node");
   }
-  if (!pod.spec.resource_claims.empty() && !features.cdi) {
+  if ((!pod.spec.resource_claims.empty() || pod.status.extended_resource_claim_status) && !features.cdi) {
     return PodFailure::rejection("ResourceClaimsNotSupported",
-                                 "spec.resourceClaims needs containerd 2.0 on the node, or 1.7 with enable_cdi = true");
+                                 "a ResourceClaim needs containerd 2.0 on the node, or 1.7 with enable_cdi = true");
   }
   if (auto refused = image_volume_refusal(pod, features)) return refused;
   if (auto refused = features.selinux ? std::nullopt : selinux_refusal(pod)) return refused;
