@@ -85,6 +85,12 @@ FilesystemSpace filesystem_space(const std::string& path) {
   return space;
 }
 
+SwapSpace swap_space() {
+  const uint64_t total = kilobytes(value_of("/proc/meminfo", "SwapTotal", ':'));
+  const uint64_t free = std::min(total, kilobytes(value_of("/proc/meminfo", "SwapFree", ':')));
+  return {total - free, free};
+}
+
 bool apparmor_enabled() { return first_line("/sys/module/apparmor/parameters/enabled") == "Y"; }
 
 bool selinux_enabled() { return linux::exists("/sys/fs/selinux/enforce"); }

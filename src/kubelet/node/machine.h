@@ -37,6 +37,12 @@ FilesystemSpace filesystem_space(const std::string& path);
 
 uint64_t available_memory();
 
+struct SwapSpace {
+  uint64_t used_bytes = 0;
+  uint64_t free_bytes = 0;
+};
+SwapSpace swap_space();
+
 /// Processes and threads.
 struct ProcessCounts {
   uint64_t limit = 0;
