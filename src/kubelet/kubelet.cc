@@ -252,8 +252,7 @@ class KubeletImpl final : public Kubelet {
     TRY(set_up_node_cgroups(cgroups, options_, node_capacity(machine_facts()))
             .with_context("cannot set up the pods' control groups"));
     node_.node.cgroup_v2 = cgroups.v2();
-    node_.node.limits_swap =
-        machine_.swap_bytes > 0 && cgroups.limits_swap(qos_cgroup(options_.cgroup_root, QosClass::kGuaranteed));
+    node_.node.limits_swap = cgroups.limits_swap(qos_cgroup(options_.cgroup_root, QosClass::kGuaranteed));
     node_.cgroups = std::move(cgroups);
     return {};
   }

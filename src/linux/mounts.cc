@@ -71,7 +71,12 @@ Status mount_tmpfs(const std::string& target, uint64_t size_bytes, mode_t mode) 
   } else {
     std::snprintf(options, sizeof(options), "mode=%o", static_cast<unsigned>(mode));
   }
-  if (::mount("tmpfs", target.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, options) != 0) {
+  const auto mount_with = [&](const std::string& all) {
+    return ::mount("tmpfs", target.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, all.c_str()) == 0;
+  };
+  // Secrets must not reach a disk through swap. Linux refuses the option before 6.4, and in a user namespace.
+  const std::string without_swap = std::string(options) + ",noswap";
+  if (!mount_with(without_swap) && (errno != EINVAL || !mount_with(options))) {
     return errno_status("mount tmpfs on", target, errno);
   }
   return {};

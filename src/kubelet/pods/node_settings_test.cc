@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/mount.h>
 
 #include "api/yaml.h"
 #include "kubelet/pods/user_namespaces.h"
@@ -8,6 +9,7 @@
 #include "kubelet/static/manifest.h"
 #include "kubelet/support/backoff.h"
 #include "linux/cgroup.h"
+#include "linux/mounts.h"
 #include "support/hollow_kubelet.h"
 #include "support/temp_folder.h"
 #include "support/virtual_clock.h"
@@ -32,6 +34,17 @@ TEST(ResourcesOnNode, SwapIsSharedByRequestAndUnusedHugePagesAreDenied) {
   EXPECT_EQ(resources.cpu_quota, 0);
   container.resources.limits["memory"] = Quantity::of(100);
   EXPECT_EQ(resources_on_node(pod, container, node).unified.at("memory.swap.max"), "0");
+}
+
+TEST(MemoryVolumes, AreNotSwappedWhereTheKernelCanPreventIt) {
+  const test::TempFolder folder;
+  const bool is_possible = ::mount("tmpfs", folder.path().c_str(), "tmpfs", 0, "noswap") == 0;
+  if (!is_possible && errno != EINVAL) GTEST_SKIP() << "needs a tmpfs";
+  ASSERT_TRUE(linux::unmount(folder.path()).ok());
+  ASSERT_TRUE(linux::mount_tmpfs(folder.path(), 0, 0700).ok());
+  const auto has_noswap = testing::ContainsRegex(folder.path() + " tmpfs [^ ]*noswap");
+  EXPECT_EQ(testing::Value(linux::read_file("/proc/self/mounts").value(), has_noswap), is_possible);
+  EXPECT_TRUE(linux::unmount(folder.path()).ok());
 }
 
 TEST(SandboxConfig, KeepsTheDefaultSeccompProfileAndTellsThePodsSize) {

@@ -28,7 +28,7 @@ struct NodeContext {
   bool cpu_quota = true;  ///< Whether CPU limits are enforced.
   int64_t cpu_period_us = 100'000;
   bool seccomp_default = false;
-  bool limits_swap = false;                  ///< The node has swap, and the kernel can limit its use.
+  bool limits_swap = false;                  ///< The kernel can limit swap, which may be switched on at any time.
   uint64_t shared_swap_bytes = 0;            ///< What burstable pods share; 0 with the behavior NoSwap.
   std::vector<std::string> huge_pages;       ///< The node's sizes, as resources: "hugepages-2Mi".
   std::vector<std::string> thermal_folders;  ///< The CPUs' throttle counters, a side channel between containers.
