@@ -451,11 +451,13 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
     return;
   }
   PodActions actions = compute_actions(*pod, *runtime, node_.probe_results);
-  if (actions.finished || !resume_stops(*runtime, actions)) {
+  if (actions.finished || (may_have_begun_stops_ && !resume_stops(*runtime, actions))) {
     terminate(pod);
     return;
   }
   resize(*pod, *runtime, actions);
+  // A start counts, because a failed postStart hook stops its container.
+  may_have_begun_stops_ = !actions.kill.empty() || actions.stop_sandboxes || !actions.start.empty();
   sync_probes(pod, *runtime);
   // A container that runs again has nothing left to wait for.
   std::erase_if(waiting_, [&](const auto& entry) {

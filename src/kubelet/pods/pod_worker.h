@@ -188,6 +188,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::map<std::string, std::string> termination_messages_;
   std::optional<linux::CgroupLimits> cgroup_limits_;  ///< Of the pod's control group, once it has been made.
   std::string admitted_sandbox_;                      ///< The one that the network's hook has let pass.
+  bool may_have_begun_stops_ = true;  ///< The previous sync or an earlier kubelet may have left a `StopRecord`.
   int failures_ = 0;
 };
 
