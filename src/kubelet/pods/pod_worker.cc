@@ -60,6 +60,16 @@ const char* container_type(const Pod& pod, const std::string& name) {
                                                                                   : "ephemeral_container";
 }
 
+/// Fails if the group uses `limit` or more already. A limit of 0 is none.
+Status check_memory_limit(const linux::Cgroups& cgroups, const std::string& group, std::string_view subject,
+                          int64_t limit) {
+  const auto usage = cgroups.usage(group);
+  if (limit <= 0 || !usage.ok() || std::cmp_less(usage->memory_working_set_bytes, limit)) return {};
+  return {Reason::kConflict,
+          fmt::format("cannot decrease memory limits: attempting to set {} memory limit ({}) below current usage ({})",
+                      subject, limit, usage->memory_working_set_bytes)};
+}
+
 }  // namespace
 
 PodWorker::PodWorker(NodeServices& node, std::shared_ptr<const Pod> pod,
@@ -540,33 +550,23 @@ void PodWorker::resize(const Pod& pod, const RuntimePod& runtime, PodActions& ac
 }
 
 Status PodWorker::apply_resize(const Pod& pod, const std::vector<ContainerResize>& plan) {
-  const std::string group = pod_cgroup(node_.options.cgroup_root, pod);
   if (node_.cgroups) {
-    const int64_t limit = pod_limits(pod).memory_bytes.value_or(0);
-    const auto usage = pod.spec.resources && limit > 0 ? node_.cgroups->usage(group) : linux::CgroupUsage();
-    if (usage.ok() && limit > 0 && std::cmp_greater_equal(usage->memory_working_set_bytes, limit)) {
-      return Status(
-          Reason::kConflict,
-          fmt::format("cannot decrease memory limits: attempting to set pod memory limit ({}) below current usage ({})",
-                      limit, usage->memory_working_set_bytes));
+    const std::string group = pod_cgroup(node_.options.cgroup_root, pod);
+    if (pod.spec.resources)
+      TRY(check_memory_limit(*node_.cgroups, group, "pod", pod_limits(pod).memory_bytes.value_or(0)));
+    for (const ContainerResize& each : plan) {
+      TRY(check_memory_limit(*node_.cgroups, container_cgroup(*node_.cgroups, group, each.id),
+                             fmt::format("container \"{}\"", each.container->name),
+                             resources_on_node(pod, *each.container, node_.node).memory_limit_bytes));
     }
-    // The kernel refuses a container more than its pod has, so the pod is unlimited until all containers have changed.
+    // The kernel refuses a container more CPU than its pod has, so the pod has no quota until all have changed.
     cgroup_limits_.reset();
-    TRY(node_.cgroups->apply(group, {.cpu_quota_us = -1, .memory_bytes = -1}));
+    TRY(node_.cgroups->apply(group, {.cpu_quota_us = -1}));
   }
   for (const ContainerResize& each : plan) {
     cri::Resources wanted = resources_on_node(pod, *each.container, node_.node);
     if (node_.allocator != nullptr && !node_.allocator->placement(uid_)[each.container->name].cpus.empty())
       wanted.cpu_quota = wanted.cpu_period = 0;  // A container with its own CPUs was created without a quota.
-    const auto usage =
-        node_.cgroups ? node_.cgroups->usage(container_cgroup(*node_.cgroups, group, each.id)) : linux::CgroupUsage();
-    if (usage.ok() && wanted.memory_limit_bytes > 0 &&
-        std::cmp_greater_equal(usage->memory_working_set_bytes, wanted.memory_limit_bytes)) {
-      return Status(Reason::kConflict,
-                    fmt::format("cannot decrease memory limits: attempting to set container \"{}\" memory limit ({}) "
-                                "below current usage ({})",
-                                each.container->name, wanted.memory_limit_bytes, usage->memory_working_set_bytes));
-    }
     TRY(node_.runtime->update_container(each.id, wanted));
     std::lock_guard lock(mutex_);
     resize_.applied[each.id] = wanted_resources(pod, *each.container);
