@@ -67,6 +67,12 @@ TEST(SandboxConfig, HasThePodsOwnLimitsInTheNodesPeriod) {
   EXPECT_EQ(make_sandbox_config(pod, 0, {.cpu_quota = false}).resources.cpu_quota, 0);
 }
 
+TEST(SandboxConfig, AnOverriddenHostNameIsCutLikeAnyOther) {
+  api::corev1::Pod pod;
+  pod.spec.hostname_override = std::string(62, 'a') + ".b";
+  EXPECT_EQ(make_sandbox_config(pod, 0, {}).hostname, std::string(62, 'a'));
+}
+
 TEST(UserNamespaces, RangesAreDistinctAcrossRestarts) {
   const test::TempFolder root;
   const char* const subuid = "alice:100000:65536\nkubelet:1048576:131072\n";

@@ -300,18 +300,15 @@ cri::DnsConfig parse_resolv_conf(std::string_view text) {
 
 HostNames host_names(const Pod& pod, const std::string& cluster_domain) {
   HostNames names;
-  if (pod.spec.hostname_override) {
-    names.host_name = *pod.spec.hostname_override;
-    return names;
-  }
-  names.host_name = pod.spec.hostname.empty() ? pod.metadata.name : pod.spec.hostname;
+  names.host_name =
+      pod.spec.hostname_override.value_or(pod.spec.hostname.empty() ? pod.metadata.name : pod.spec.hostname);
   if (names.host_name.size() > kMaxHostName) {
     names.host_name.resize(kMaxHostName);
     while (!names.host_name.empty() && (names.host_name.back() == '-' || names.host_name.back() == '.')) {
       names.host_name.pop_back();
     }
   }
-  if (!pod.spec.subdomain.empty()) {
+  if (!pod.spec.subdomain.empty() && !pod.spec.hostname_override) {
     names.domain = fmt::format("{}.{}.svc.{}", pod.spec.subdomain, pod.metadata.namespace_, cluster_domain);
   }
   return names;
