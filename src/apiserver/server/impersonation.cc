@@ -43,6 +43,7 @@ std::string never_allowed(const authn::UserInfo& wanted) {
     api::validation::ErrorList errors;
     api::validation::check_domain_prefixed_path(key, SIZE_MAX, {}, errors);
     if (!errors.empty()) return "impersonating an invalid key in extra is not allowed: " + api::go_quote(key);
+    if (key != lowered(key)) return "impersonating a non-lowercase key in extra is not allowed: " + api::go_quote(key);
     if (std::ranges::count(values, "") > 0) return "impersonating the empty string value in extra is not allowed";
   }
   return "";
