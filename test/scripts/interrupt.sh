@@ -16,7 +16,8 @@ trap 'rm "$output"' EXIT
 killed=137
 for ((step = 1; ; step += 1 + step / 12)); do
   # In a subshell, because bash reports a killed child. With a file, because a pipe would wait for the command's children.
-  (strace -o /dev/null -e "trace=$calls" -e "inject=$calls:signal=KILL:when=$step" "$@" >"$output" 2>&1; exit) 2>/dev/null
+  # LeakSanitizer does not work under strace.
+  (LSAN_OPTIONS=detect_leaks=0 strace -o /dev/null -e "trace=$calls" -e "inject=$calls:signal=KILL:when=$step" "$@" >"$output" 2>&1; exit) 2>/dev/null
   code=$?
   [ $code = $killed ] || break
 done
