@@ -1,0 +1,7 @@
+file(GLOB fixtures CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/fixtures/*.tar.xz")
+foreach(fixture ${fixtures})
+  get_filename_component(commit "${fixture}" NAME_WE)
+  add_test(NAME released.${commit} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/released_test.py" $<TARGET_FILE:trireme> "${fixture}")
+  set_tests_properties(released.${commit} PROPERTIES TIMEOUT 300 COST 10 LABELS "scripts;api")
+endforeach()
+trireme_scale_time_limits()

@@ -1,0 +1,61 @@
+"""A control plane on the data folder `data` of the working directory, and what it holds."""
+
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+
+from cluster.api import Api, endpoint
+from cluster.processes import START_TIMEOUT, STOP_TIMEOUT, free_port, last_lines, wait_until
+
+LOG = pathlib.Path("server.log")
+KEYS = pathlib.Path("encryption.yaml")
+NO_CONTROLLERS = "--controllers="
+
+
+def encryption_flags():
+    return [f"--encryption-provider-config={KEYS.resolve()}"] if KEYS.exists() else []
+
+
+@contextlib.contextmanager
+def serving(program, *flags, kill=False):
+    """Yields the administrator's connection. With `kill` the server ends as in a crash."""
+    ready = pathlib.Path("ready")
+    ready.unlink(missing_ok=True)
+    command = [program, "up", "--no-node", "--data-dir=data", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+               f"--https-port={free_port()}", f"--ready-file={ready}", *encryption_flags(), *flags]
+    with LOG.open("a", encoding="utf-8") as log, subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log) as server:
+        try:
+            wait_until(lambda: ready.exists() or server.poll() is not None, START_TIMEOUT)
+            assert ready.exists(), f"the server does not start:\n{last_lines(LOG)}"
+            os.environ["KUBECONFIG"] = "data/admin.kubeconfig"
+            endpoint.cache_clear()
+            yield Api()
+            if not kill:
+                server.terminate()
+                assert server.wait(STOP_TIMEOUT) == 0, f"the server has failed:\n{last_lines(LOG)}"
+        finally:
+            server.kill()
+
+
+def root_of(version):
+    return "/api/v1" if version == "v1" else f"/apis/{version}"
+
+
+def stored_resources(api, version):
+    status, body = api.send("GET", root_of(version))
+    return [resource for resource in json.loads(body)["resources"] if "watch" in resource["verbs"]] if status == 200 else []
+
+
+def collection_of(version, resource, namespace):
+    return root_of(version) + (f"/namespaces/{namespace}" if resource["namespaced"] else "") + f"/{resource['name']}"
+
+
+def all_objects(api):
+    """Every object by its path. Events are left out, because they expire."""
+    groups = json.loads(api("GET", "/apis"))["groups"]
+    return {f"{collection_of(version, resource, item['metadata'].get('namespace'))}/{item['metadata']['name']}": item
+            for version in ["v1", *(group["preferredVersion"]["groupVersion"] for group in groups)]
+            for resource in stored_resources(api, version) if resource["name"] != "events"
+            for item in json.loads(api("GET", f"{root_of(version)}/{resource['name']}"))["items"]}
