@@ -137,6 +137,21 @@ def restart(bench):
     bench.check_same_containers()
 
 
+def watchdog(bench):
+    """systemd replaces a frozen server, and restarts no container"""
+    machine = bench.machine
+    show = "systemctl show --value trireme --property"
+    fed = machine.run(f"{show} WatchdogTimestampMonotonic")
+    bench.wait("the server feeds the watchdog", f"[ $({show} WatchdogTimestampMonotonic) -gt {fed} ]")
+    bench.check("the watchdog has left the healthy server alone", machine.run(f"{show} NRestarts") == "0")
+    bench.check_no_crash()
+    machine.run(f"kill -STOP $({show} MainPID); sleep 90")
+    bench.wait("systemd has restarted the service", f"[ $({show} NRestarts) = 1 ] && systemctl is-active trireme")
+    # systemd ends the process with SIGABRT, whose report later scenarios would take for a crash.
+    machine.run("journalctl --unit trireme --grep 'Watchdog timeout'; journalctl --rotate; journalctl --vacuum-size=1")
+    bench.check_same_containers()
+
+
 def names(bench):
     """a pod resolves and reaches a service all through systemctl restart trireme"""
     answers = bench.machine.run(f"""systemctl restart trireme &
@@ -257,6 +272,7 @@ SCENARIOS = {
     "wireguard": ("booted", wireguard),
     "install": ("booted", install),
     "restart": ("cluster", restart),
+    "watchdog": ("cluster", watchdog),
     "names": ("cluster", names),
     "networkd": ("cluster", networkd),
     "nftables": ("cluster", nftables),
