@@ -29,6 +29,14 @@ inline std::string_view trimmed(std::string_view text) {
 
 inline bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
+/// Whether a byte of UTF-8 is the first of its character.
+inline bool starts_character(char byte) { return (static_cast<unsigned char>(byte) & 0xc0) != 0x80; }
+
+/// The number of characters in UTF-8 text.
+inline size_t count_characters(std::string_view text) {
+  return static_cast<size_t>(std::ranges::count_if(text, starts_character));
+}
+
 /// `text` with its ASCII letters in lower case.
 inline std::string lowered(std::string_view text) {
   std::string out(text);

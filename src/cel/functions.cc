@@ -180,8 +180,7 @@ Outcome is_in(const Arguments& a) {
 std::vector<std::string> characters(std::string_view given) {
   std::vector<std::string> out;
   for (const char c : given) {
-    const bool continues = (static_cast<unsigned char>(c) & 0xc0) == 0x80;
-    if (continues && !out.empty()) {
+    if (!starts_character(c) && !out.empty()) {
       out.back() += c;
     } else {
       out.emplace_back(1, c);

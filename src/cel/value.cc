@@ -10,6 +10,7 @@
 #include "api/time.h"
 #include "base/base64.h"
 #include "base/duration.h"
+#include "base/text.h"
 #include "cel/format.h"
 
 namespace trireme::cel {
@@ -42,11 +43,6 @@ const Schema* schema_of_member(const Schema* schema, std::string_view name) {
 /// A field of a schema that is null counts as not set.
 bool is_absent(const Json& object, std::string_view name, const api::Value& member) {
   return member.is_null() && object.schema != nullptr && object.schema->properties.contains(name);
-}
-
-size_t count_characters(std::string_view text) {
-  return static_cast<size_t>(
-      std::ranges::count_if(text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; }));
 }
 
 /// Numbers of all three types, in one order.

@@ -8,6 +8,7 @@
 #include <limits>
 
 #include "api/go_number.h"
+#include "base/text.h"
 
 namespace trireme::api::structural {
 namespace {
@@ -35,10 +36,7 @@ bool is_whole(double number) {
   return number == whole || (whole > 0 && (number - whole) / (number + whole) < kTolerance);
 }
 
-/// Characters, of which a byte that continues one is none.
-int64_t length_of(std::string_view text) {
-  return std::ranges::count_if(text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; });
-}
+int64_t length_of(std::string_view text) { return static_cast<int64_t>(count_characters(text)); }
 
 /// Whether an enumerated value allows `value`: numbers are compared in the type of the enumerated one, as upstream.
 bool allows(const Value& enumerated, const Value& value) {

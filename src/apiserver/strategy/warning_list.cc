@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+
 namespace trireme::apiserver {
 namespace {
-
-bool starts_character(char byte) { return (static_cast<unsigned char>(byte) & 0xc0) != 0x80; }
 
 std::string_view first_characters(std::string_view text, size_t limit) {
   size_t end = 0;
@@ -19,7 +19,7 @@ std::string_view first_characters(std::string_view text, size_t limit) {
 
 void WarningList::add(std::string warning) {
   if (full() || std::ranges::find(warnings_, warning) != warnings_.end()) return;
-  const auto characters = static_cast<size_t>(std::ranges::count_if(warning, starts_character));
+  const size_t characters = count_characters(warning);
   characters_ += characters;
   cut_characters_ += std::min(characters, kMaxCharactersOfOne);
   warnings_.push_back(std::move(warning));

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/text.h"
 #include "base/thread_name.h"
 #include "dra.pb.h"
 #include "kubelet/cri/grpc_call.h"
@@ -23,7 +24,7 @@ std::string fitted_health_message(const std::string& message) {
   constexpr auto kLongest = static_cast<size_t>(api::corev1::kResourceHealthMessageMaxLength);
   if (message.size() <= kLongest) return message;
   size_t end = kLongest - kEllipsis.size();
-  while (end > 0 && (static_cast<unsigned char>(message[end]) & 0xC0) == 0x80) --end;
+  while (end > 0 && !starts_character(message[end])) --end;
   return message.substr(0, end).append(kEllipsis);
 }
 
