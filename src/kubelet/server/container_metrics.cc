@@ -9,6 +9,7 @@
 #include "kubelet/node/machine.h"
 #include "kubelet/server/metric_text.h"
 #include "kubelet/server/network_usage.h"
+#include "kubelet/server/swap_usage.h"
 #include "kubelet/spec/resources.h"
 
 namespace trireme::kubelet {
@@ -211,16 +212,15 @@ Result<std::string> resource_metrics(NodeServices& node, PodManager& pods) {
     out.add("container_memory_working_set_bytes", "Working set of the container.", labels,
             stats.memory_working_set_bytes);
   }
-  const SwapSpace swap = swap_space();
-  const bool is_swapping = node.cgroups && swap.used_bytes > 0;
-  out.add("node_swap_usage_bytes", "Swap used by the node.", "", swap.used_bytes);
+  const SwapUsage swap(node);
+  out.add("node_swap_usage_bytes", "Swap used by the node.", "", swap.of_node().used_bytes);
   for (const api::corev1::Pod& pod : pods.pods()) {
     const std::string group = pod_cgroup(node.options.cgroup_root, pod);
     for (const RunningContainer& container : running_containers(pod)) {
       const std::string labels = labels_of(container.name, pod.metadata.namespace_, pod.metadata.name);
       out.add("container_start_time_seconds", "When the container was started.", labels, container.started);
       out.add("container_swap_usage_bytes", "Swap used by the container.", labels,
-              is_swapping ? node.cgroups->details(container_cgroup(*node.cgroups, group, container.id)).swap_bytes : 0);
+              swap.of_container(group, container.id));
       const api::corev1::Container* spec = api::find_container(pod, container.name);
       if (spec == nullptr) continue;
       const auto settings = resources_on_node(pod, *spec, node.node).unified;
@@ -231,8 +231,7 @@ Result<std::string> resource_metrics(NodeServices& node, PodManager& pods) {
     if (!usage.ok()) continue;
     const std::string labels = metrics::label_text({"namespace", "pod"}, {pod.metadata.namespace_, pod.metadata.name});
     out.add("pod_cpu_usage_seconds_total", "CPU time used by the pod.", labels, in_seconds(usage->cpu_nanoseconds));
-    out.add("pod_swap_usage_bytes", "Swap used by the pod.", labels,
-            is_swapping ? node.cgroups->details(group).swap_bytes : 0);
+    out.add("pod_swap_usage_bytes", "Swap used by the pod.", labels, swap.of_pod(group));
     out.add("pod_memory_working_set_bytes", "Working set of the pod.", labels, usage->memory_working_set_bytes);
   }
   if (const auto usage = node.cgroups ? node.cgroups->usage("/") : no_cgroups(); usage.ok()) {

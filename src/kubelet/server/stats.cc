@@ -6,6 +6,7 @@
 #include "kubelet/cri/labels.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/server/network_usage.h"
+#include "kubelet/server/swap_usage.h"
 #include "kubelet/spec/resources.h"
 #include "linux/file.h"
 
@@ -201,10 +202,9 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
   Value& node = summary["node"];
   node["nodeName"] = node_.options.node_name;
   node["startTime"] = api::Time(started_).to_string();
-  const SwapSpace swap = swap_space();
-  node["swap"] = swap_value(swap.used_bytes, time);
-  node["swap"]["swapAvailableBytes"] = count_value(swap.free_bytes);
-  const bool is_swapping = node_.cgroups && swap.used_bytes > 0;
+  const SwapUsage swap(node_);
+  node["swap"] = swap_value(swap.of_node().used_bytes, time);
+  node["swap"]["swapAvailableBytes"] = count_value(swap.of_node().free_bytes);
   if (now.node) {
     node["cpu"] = cpu_value("/", now.node->cpu_nanoseconds, time);
     node["memory"] = memory_value(*now.node, time);
@@ -233,9 +233,7 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     Value container_list = Value::array();
     for (const cri::ContainerStats* stats : by_pod[pod.metadata.uid]) {
       Value container = container_value(*stats);
-      container["swap"] = swap_value(
-          is_swapping ? node_.cgroups->details(container_cgroup(*node_.cgroups, cgroup, stats->id)).swap_bytes : 0,
-          time);
+      container["swap"] = swap_value(swap.of_container(cgroup, stats->id), time);
       if (with_pressure)
         add_pressure(*node_.cgroups, container_cgroup(*node_.cgroups, cgroup, stats->id), time, container);
       const auto* status = api::find_container_status(pod.status, stats->name);
@@ -247,7 +245,7 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     if (const auto group = now.pod_groups.find(pod.metadata.uid); group != now.pod_groups.end()) {
       entry["cpu"] = cpu_value(pod.metadata.uid, group->second.cpu_nanoseconds, time);
       entry["memory"] = memory_value(group->second, time);
-      entry["swap"] = swap_value(is_swapping ? node_.cgroups->details(cgroup).swap_bytes : 0, time);
+      entry["swap"] = swap_value(swap.of_pod(cgroup), time);
       entry["process_stats"]["process_count"] = count_value(group->second.processes);
       if (with_pressure) add_pressure(*node_.cgroups, cgroup, time, entry);
     }
