@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "api/node_matching.h"
-
 namespace trireme::api {
 
 std::vector<corev1::PodResourceClaim> claim_entries(const corev1::Pod& pod) {
@@ -64,12 +62,6 @@ void reserve_for(resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {
   consumer.resource = "pods";
   consumer.name = pod.metadata.name;
   consumer.uid = pod.metadata.uid;
-}
-
-const resourcev1::DeviceToleration* toleration_of(const std::vector<resourcev1::DeviceToleration>& tolerations,
-                                                  const resourcev1::DeviceTaint& taint) {
-  const auto found = std::ranges::find_if(tolerations, [&](const auto& each) { return tolerates_taint(each, taint); });
-  return found == tolerations.end() ? nullptr : &*found;
 }
 
 }  // namespace trireme::api

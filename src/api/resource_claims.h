@@ -41,8 +41,4 @@ bool is_reserved_for(const resourcev1::ResourceClaim& claim, const corev1::Pod& 
 /// Adds the pod to `status.reservedFor`, unless it is listed already.
 void reserve_for(resourcev1::ResourceClaim& claim, const corev1::Pod& pod);
 
-/// The first of `tolerations` that applies to a device's taint; null when none does.
-const resourcev1::DeviceToleration* toleration_of(const std::vector<resourcev1::DeviceToleration>& tolerations,
-                                                  const resourcev1::DeviceTaint& taint);
-
 }  // namespace trireme::api

@@ -45,7 +45,8 @@ bool has_untolerated_taint(const dra::Device& device, const std::vector<dra::Dev
   return std::ranges::any_of(device.taints, [&](const dra::DeviceTaint& taint) {
     const bool bars =
         taint.effect == dra::kDeviceTaintEffectNoSchedule || taint.effect == dra::kDeviceTaintEffectNoExecute;
-    return bars && api::toleration_of(tolerations, taint) == nullptr;
+    return bars &&
+           std::ranges::none_of(tolerations, [&](const auto& each) { return api::tolerates_taint(each, taint); });
   });
 }
 
