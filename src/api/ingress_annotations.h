@@ -16,7 +16,7 @@ inline constexpr std::string_view kNginxAnnotations = "nginx.ingress.kubernetes.
 /// Checked values by the annotation's name without its prefix, in a normal form: booleans are "true" or "false", lists
 /// have no blanks, secrets have no namespace. A value has no control character. It has a '$' only in a regular
 /// expression or as a permitted variable ("${host}", "$1"); a literal one is "${dollar}". Regular expressions are
-/// written anew (api/ingress_pattern.h).
+/// rewritten (api/ingress_pattern.h).
 class IngressSettings {
  public:
   bool has(std::string_view name) const { return values_.contains(name); }

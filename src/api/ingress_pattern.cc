@@ -155,7 +155,7 @@ class IngressPatternParser {
 Result<IngressPattern> IngressPattern::parse(std::string_view source) { return IngressPatternParser(source).run(); }
 
 std::string IngressPattern::anywhere(bool ignores_case) const {
-  // The expression is anchored, because PCRE would grant the limit anew at each position.
+  // The expression is anchored, because PCRE would reset the limit at each position.
   return fmt::format("{}^(?s:.*?)(?{}:{})", kBacktrackingLimit, ignores_case ? "i" : "", text);
 }
 

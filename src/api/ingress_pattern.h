@@ -7,7 +7,7 @@
 
 namespace trireme::api {
 
-/// A regular expression of an Ingress, parsed and written anew for nginx. The original must never reach nginx, because
+/// A regular expression of an Ingress, parsed and rewritten for nginx. The original must never reach nginx, because
 /// a named group there sets the variable of that name for all hosts. RE2 cannot parse it, because it has no lookahead.
 ///
 /// The syntax is PCRE's without back references, recursion, conditions, verbs and Unicode properties. A named group

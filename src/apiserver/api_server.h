@@ -44,7 +44,7 @@ struct Options {
   size_t max_body_values = 250'000;   ///< In one request body, and in all large bodies that are decoded at a time.
   size_t max_streams_per_user = 250;  ///< Logs, exec, port forwarding and proxies; as many again to aggregated APIs.
   size_t max_watches_per_user = 10'000;
-  size_t max_unsent_bytes = 64 << 20;          ///< Of one user's answers; beyond it that user's requests are refused.
+  size_t max_unsent_bytes = 64 << 20;          ///< Of one user's answers; beyond it that user gets no large ones.
   size_t max_connection_bytes_per_second = 0;  ///< Of upgraded connections to pods and services. 0: no limit.
   /// In lower case: the headers in which an authenticating proxy names a user. They are never passed on.
   std::vector<std::string> identity_headers;
