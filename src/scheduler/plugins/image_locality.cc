@@ -53,16 +53,17 @@ class ImageLocality final : public Plugin {
                                          std::span<const NodeInfo* const>) const override {
     std::vector<Image> images;
     const auto all = static_cast<double>(cache.nodes().size());
-    const auto add = [&](const std::vector<api::corev1::Container>& containers) {
-      for (const auto& container : containers) {
-        std::string name = normalized(container.image);
-        const int64_t holders = cache.nodes_with_image(name);
-        if (holders > 0) images.push_back({std::move(name), static_cast<double>(holders) / all});
-      }
+    const auto add = [&](const std::string& image) {
+      std::string name = normalized(image);
+      const int64_t holders = cache.nodes_with_image(name);
+      if (holders > 0) images.push_back({std::move(name), static_cast<double>(holders) / all});
     };
     const auto& spec = pod.pod->spec;
-    add(spec.init_containers);
-    add(spec.containers);
+    for (const auto& container : spec.init_containers) add(container.image);
+    for (const auto& container : spec.containers) add(container.image);
+    for (const auto& volume : spec.volumes) {
+      if (volume.volume_source.image) add(volume.volume_source.image->reference);
+    }
     if (images.empty()) return nullptr;
     return std::make_unique<ImageLocalityScorer>(
         std::move(images), static_cast<int64_t>(spec.init_containers.size() + spec.containers.size()));

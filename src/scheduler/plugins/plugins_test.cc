@@ -221,6 +221,8 @@ TEST(ImageLocality, PrefersNodesThatHoldTheImage) {
   EXPECT_THAT(cluster.scores(*plugin, *pod, {"has", "none"}), ElementsAre(48, 0));
   EXPECT_THAT(cluster.scores(*plugin, *make_info("q", "{containers: [{image: 'app:v2'}]}"), {"has", "none"}),
               IsEmpty());
+  const auto mounts = make_info("r", "{containers: [{image: other}], volumes: [{name: v, image: {reference: app}}]}");
+  EXPECT_THAT(cluster.scores(*plugin, *mounts, {"has", "none"}), ElementsAre(48, 0));
 }
 
 }  // namespace
