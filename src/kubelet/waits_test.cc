@@ -161,6 +161,25 @@ TEST_F(WaitsTest, ARestartResumesTheStopForAProbeThatPassesAgain) {
   expect_resumed(1);
 }
 
+TEST_F(WaitsTest, ARestartKeepsAContainerReadyOnlyIfItsPodStillIs) {
+  const auto is_ready = [&](const std::string& name) {
+    const auto statuses = client_.get<Pod>("default", name).value().status.container_statuses;
+    return !statuses.empty() && statuses[0].ready;
+  };
+  for (const char* name : {"kept", "marked"}) {
+    create_pod(name, "", "readinessProbe: {exec: {command: [check]}, failureThreshold: 1000}");
+    ASSERT_TRUE(soon([&] { return is_ready(name); }));
+  }
+  kubelet_.reset();
+  exit_code_ = 1;
+  // The node lifecycle controller does this for the pods of a silent node.
+  const std::string mark = R"({"status": {"conditions": [{"type": "Ready", "status": "False"}]}})";
+  ASSERT_TRUE(client_.patch<Pod>("default", "marked", client::PatchType::kMerge, mark, "status").ok());
+  restart();
+  EXPECT_TRUE(soon([&] { return !is_ready("marked"); }));
+  EXPECT_TRUE(is_ready("kept"));
+}
+
 TEST_F(WaitsTest, ARestartCompletesAnEviction) {
   const Pod pod = create_pod("app", kGraceOfAnHour, "");
   ASSERT_TRUE(runs("app"));

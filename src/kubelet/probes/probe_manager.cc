@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "api/conditions.h"
 #include "api/containers.h"
 #include "base/metrics.h"
 #include "kubelet/images/image_manager.h"
@@ -42,8 +43,11 @@ const api::corev1::Probe* spec_of(const Container& container, ProbeKind kind) {
 Seconds at_least_one(int32_t seconds) { return Seconds(std::max(seconds, 1)); }
 
 /// Whether the pod's last status shows this very container ready or started: after the kubelet's own restart such a
-/// container keeps its verdict until the probe says otherwise.
+/// container keeps its verdict until the probe says otherwise. In a pod that is not Ready, as after an outage of the
+/// node, readiness is probed first.
 bool was(const Pod& pod, const std::string& container_id, ProbeKind kind) {
+  if (kind == ProbeKind::kReadiness && !api::is_condition_true(pod.status.conditions, api::corev1::kPodReady))
+    return false;
   for (const auto* list : {&pod.status.container_statuses, &pod.status.init_container_statuses}) {
     for (const auto& status : *list) {
       if (!status.container_id.ends_with("//" + container_id)) continue;
