@@ -85,5 +85,13 @@ TEST(EvictionRanking, TheMessageNamesTheContainer) {
             "request is 10Mi, has larger consumption of memory. ");
 }
 
+TEST(EvictionMessage, NamesThePodsOwnRequest) {
+  auto pod = std::make_shared<api::corev1::Pod>();
+  pod->metadata.name = "a";
+  pod->spec.resources.emplace().requests["memory"] = *Quantity::parse("10Mi");
+  EXPECT_THAT(eviction_message({"memory.available", 100 * kMebibyte, 50 * kMebibyte, true}, {pod, 64 * kMebibyte}),
+              testing::EndsWith("Pod a was using 64Mi, request is 10Mi, has larger consumption of memory. "));
+}
+
 }  // namespace
 }  // namespace trireme::kubelet

@@ -34,6 +34,11 @@ std::string eviction_message(const Breach& breach, const Consumer& victim) {
   };
   std::string message = fmt::format("The node was low on resource: {}. Threshold quantity: {}, available: {}. ",
                                     resource, text(breach.threshold), text(breach.available));
+  if (const auto& own = victim.pod->spec.resources; own && resource == "memory" && own->requests.contains(resource)) {
+    message +=
+        fmt::format("Pod {} was using {}, request is {}, has larger consumption of {}. ", victim.pod->metadata.name,
+                    text(victim.usage), own->requests.get(resource).to_string(), resource);
+  }
   for (const auto& [name, usage] : victim.containers) {
     const api::corev1::Container* container = api::find_container(*victim.pod, name);
     const Quantity request = container == nullptr ? Quantity() : container->resources.requests.get(resource);
