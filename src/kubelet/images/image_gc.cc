@@ -104,7 +104,8 @@ void ImageCollector::collect(WallTime now) {
   const auto filesystems = runtime_.image_filesystems();
   if (!look(now).ok() || !filesystems.ok()) return;
   if (const Duration maximum = options_.image_maximum_gc_age; maximum > Duration::zero()) {
-    std::vector<std::string> old = choose_images(images_, containers_, ages_, UINT64_MAX, now, maximum);
+    const Duration age = std::max(maximum, options_.image_minimum_gc_age);
+    std::vector<std::string> old = choose_images(images_, containers_, ages_, UINT64_MAX, now, age);
     std::erase_if(old, [&](const std::string& id) { return now - ages_.by_id[id].used < maximum; });
     remove(old);
   }

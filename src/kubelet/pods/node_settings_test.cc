@@ -3,6 +3,7 @@
 #include <sys/mount.h>
 
 #include "api/yaml.h"
+#include "kubelet/images/image_gc.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/server/network_usage.h"
 #include "kubelet/spec/container_config.h"
@@ -181,6 +182,27 @@ TEST_F(ResizeOnNode, TheStaticCpuPolicyRefusesOnlyAChangeOfCpu) {
   EXPECT_EQ(config_of("a").resources.cpu_quota, 0);
   resize("{cpu: 500m}");
   EXPECT_TRUE(reports("ResizeInfeasible"));
+}
+
+using ImageAgesOnNode = HollowKubeletTest;
+
+TEST_F(ImageAgesOnNode, TheMaximumAgeRemovesNoImageBeforeTheMinimumAge) {
+  kubelet_.reset();
+  options_.image_maximum_gc_age = std::chrono::minutes(1);
+  options_.image_minimum_gc_age = std::chrono::minutes(10);
+  client::EventBroadcaster broadcaster(client_, clock_, client::EventBroadcaster::Mode::kStepped);
+  client::EventRecorder events = broadcaster.recorder("kubelet");
+  ImageCollector collector(*runtime_, options_, events, "");
+  const WallTime start = clock_->now();
+  const auto is_kept_after = [&](int minutes) {
+    collector.collect(start + std::chrono::minutes(minutes));
+    return runtime_->image_status("docker.io/library/unused:1").ok();
+  };
+  collector.collect(start);
+  runtime_->add_image("docker.io/library/unused:1");
+  EXPECT_TRUE(is_kept_after(0));
+  EXPECT_TRUE(is_kept_after(9));
+  EXPECT_FALSE(is_kept_after(11));
 }
 
 }  // namespace
