@@ -133,6 +133,7 @@ struct KubeletOptions {
   int registry_qps = 0;  ///< Pulls that may begin each second. Zero: any number.
   int registry_burst = 10;
   std::string image_pull_credentials_verification_policy = "NeverVerifyPreloadedImages";
+  bool enable_system_log_handler = true;  ///< False overrides `enable_system_log_query`.
   bool enable_system_log_query = false;
   std::vector<std::string> preloaded_images_verification_allowlist;
   int image_gc_high_threshold_percent = 85;

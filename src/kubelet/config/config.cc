@@ -26,7 +26,7 @@ using api::Value;
 constexpr std::string_view kWithoutEffect =
     "configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers containerLogMonitorInterval contentType "
     "cpuManagerReconcilePeriod enableContentionProfiling "
-    "enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogHandler "
+    "enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler "
     "eventBurst eventRecordQPS featureGates hairpinMode httpCheckFrequency imageServiceEndpoint "
     "iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups "
     "makeIPTablesUtilChains maxOpenFiles memoryThrottlingFactor podCIDR qosReserved readOnlyPort rotateCertificates "

@@ -74,6 +74,7 @@ std::vector<Setting> image_settings(KubeletOptions& o) {
       {"registryPullQPS", "registry-qps", &o.registry_qps, "pulls that may begin each second; 0: any number"},
       {"registryBurst", "registry-burst", &o.registry_burst, "pulls that may begin at once under registry-qps"},
       {"crashLoopBackOff.maxContainerRestartPeriod", "", &o.max_container_restart_period, ""},
+      {"enableSystemLogHandler", "", &o.enable_system_log_handler, ""},
       {"enableSystemLogQuery", "", &o.enable_system_log_query, ""},
       {"imagePullCredentialsVerificationPolicy", "", &o.image_pull_credentials_verification_policy, ""},
       {"preloadedImagesVerificationAllowlist", "", &o.preloaded_images_verification_allowlist, ""},

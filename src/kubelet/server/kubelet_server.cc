@@ -134,7 +134,7 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
                            {"kubelet", started_, node_.clock->now(), {"/configz", "/healthz", "/metrics"}});
       return exchange.respond(page.code, {{"Content-Type", page.content_type}}, std::move(page.body));
     }
-    if (path == "logs" && node_.options.enable_system_log_query && node_.options.enable_debugging_handlers)
+    if (path == "logs" && serves_node_logs(node_.options))
       return respond_generated(exchange, "text/plain;charset=UTF-8",
                                query_node_logs(net::Query(exchange.request().query())));
     if (path == "metrics") return respond_generated(exchange, kMetricsType, node_metrics(node_, pods_, started_));

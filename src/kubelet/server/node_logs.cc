@@ -50,6 +50,20 @@ Result<std::string> read_log_file(const std::string& folder, const std::string& 
   return text;
 }
 
+bool is_in_journal(const std::string& service) {
+  const auto units = linux::run_program({"journalctl", "--field", "_SYSTEMD_UNIT"}, {.timeout = kJournalTimeout});
+  return units.ok() && std::ranges::count(split(*units, '\n'), service + ".service") > 0;
+}
+
+/// Nothing if the service has no file, or writes to the journal.
+std::optional<std::string> read_service_file(const std::string& folder, const std::string& service) {
+  for (const std::string& name : {service, service + ".log", fmt::format("{0}/{0}.log", service)}) {
+    if (auto text = read_log_file(folder, name); text.ok())
+      return is_in_journal(service) ? std::nullopt : std::optional(std::move(*text));
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Result<std::vector<std::string>> journal_command(const net::Query& query) {
@@ -72,7 +86,9 @@ Result<std::vector<std::string>> journal_command(const net::Query& query) {
   TRY_ASSIGN(const auto lines, query.number("tailLines"));
   if (lines && (*lines < 0 || *lines > kMostJournalLines))
     return bad_parameter("tailLines", fmt::format("must be between 0 and {}, inclusive", kMostJournalLines));
-  words.push_back(fmt::format("--lines={}", lines.value_or(kMostJournalLines)));
+  // With both --grep and --lines, journalctl prints the newest line first.
+  if (lines || query.get("pattern").empty())
+    words.push_back(fmt::format("--lines={}", lines.value_or(kMostJournalLines)));
   TRY_ASSIGN(const auto boot, query.number("boot"));
   if (boot && *boot > 0) return bad_parameter("boot", "must be less than 1");
   if (boot) words.push_back(fmt::format("--boot={}", *boot));
@@ -86,7 +102,21 @@ Result<std::string> query_node_logs(const net::Query& query, const std::string& 
     return read_log_file(folder, name);
   }
   TRY_ASSIGN(const std::vector<std::string> command, journal_command(query));
-  return linux::run_program(command, {.timeout = kJournalTimeout});
+  const std::vector<std::string> services = query.all("query");
+  std::optional<std::string> files;
+  for (const std::string& service : services) {
+    const auto text = read_service_file(folder, service);
+    if (!text) continue;
+    if (query.pairs().size() > services.size())
+      return bad_parameter("query", fmt::format("{} logs to a file, which cannot be combined with options", service));
+    files = std::move(files).value_or("") + *text;
+  }
+  if (files) return std::move(*files);
+  auto journal = linux::run_program(command, {.timeout = kJournalTimeout, .quote_arguments = false});
+  // journalctl fails without a message if no line matches the pattern.
+  if (!journal.ok() && journal.status().message() == "journalctl: exit code 1")
+    return std::string("-- No entries --\n");
+  return journal;
 }
 
 }  // namespace trireme::kubelet
