@@ -691,6 +691,7 @@ meant:
 - why: Trireme warns of a field that its kubelet does not honour (docs/limits.md).
   entries:
   - request: '{{POST|PUT|PATCH}} /apis/storage.k8s.io/v1/csidrivers**'
+    with: seLinuxMount
     at: headers.warning
     upstream: (nothing)
     trireme: ['299 - "spec.seLinuxMount: *"']

@@ -61,7 +61,9 @@ TEST(WarningsTest, FinalizersOfCustomObjectsShouldHaveAPath) {
 
 TEST(WarningsTest, SeLinuxMountIsNamedWhenItIsSwitchedOn) {
   using api::storagev1::CSIDriver;
-  const api::Object off = named<CSIDriver>("a");
+  api::Object off = named<CSIDriver>("a");
+  EXPECT_THAT(warnings_on_create(off), IsEmpty());
+  off.as<CSIDriver>()->spec.se_linux_mount = false;
   api::Object on = named<CSIDriver>("a");
   on.as<CSIDriver>()->spec.se_linux_mount = true;
   const auto warned = ElementsAre(testing::StartsWith("spec.seLinuxMount: "));
