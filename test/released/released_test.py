@@ -41,6 +41,7 @@ def check_contents(api, objects):
     now = all_objects(api)
     losses = [loss for path, item in objects.items() if not is_kept_by_server(path, item) for loss in lost(item, now.get(path), path)]
     assert not losses, "\n".join(losses)
+    assert objects.keys() <= now.keys(), f"objects that the server keeps are missing: {objects.keys() - now.keys()}"
     review = api("POST", "/apis/authentication.k8s.io/v1/tokenreviews", {"spec": {"token": pathlib.Path("token").read_text(encoding="utf-8")}})
     assert json.loads(review)["status"].get("authenticated"), f"the service account's token is refused: {review}"
 
