@@ -2,7 +2,7 @@
 
 import time
 
-from bench import COMPONENTS, CURL, DATA, KEEPER
+from bench import COMPONENTS, CURL, DATA, JOURNAL, KEEPER
 from cluster.processes import ROOT
 from inputs import commands_of
 from machine import ADDRESS
@@ -147,6 +147,8 @@ def watchdog(bench):
     bench.check_no_crash()
     machine.run(f"kill -STOP $({show} MainPID); sleep 90")
     bench.wait("systemd has restarted the service", f"[ $({show} NRestarts) = 1 ] && systemctl is-active trireme")
+    reports = machine.run(f"{JOURNAL} --grep 'Fatal signal|Failed with result'").splitlines()
+    bench.check("the watchdog's abort is the only failure", all("SIGABRT" in line or "'watchdog'" in line for line in reports), reports)
     # systemd ends the process with SIGABRT, whose report later scenarios would take for a crash.
     machine.run("journalctl --unit trireme --grep 'Watchdog timeout'; journalctl --rotate; journalctl --vacuum-size=1")
     bench.check_same_containers()
