@@ -127,9 +127,7 @@ FlagSet::Flag& FlagSet::add(std::string name, std::vector<std::string>* value, s
   const auto is_old = std::make_shared<bool>(true);
   const auto set = [value, is_old](std::string_view text) {
     if (std::exchange(*is_old, false)) value->clear();
-    for (const std::string_view part : split(text, ',')) {
-      if (!part.empty()) value->emplace_back(part);
-    }
+    for (const std::string_view part : split_list(text)) value->emplace_back(part);
     return Status();
   };
   return insert({.name = std::move(name),

@@ -43,6 +43,14 @@ TEST_F(FlagsTest, ListsReplaceTheDefaultAndThenAppend) {
   ASSERT_TRUE(flags.parse({"--controllers="}).ok());
 }
 
+TEST(Flags, BlanksAroundTheItemsOfAListAreDropped) {
+  std::vector<std::string> names;
+  FlagSet flags("");
+  flags.add("names", &names, "");
+  ASSERT_TRUE(flags.set("names", {"a.example, b.example "}).ok());
+  EXPECT_THAT(names, ElementsAre("a.example", "b.example"));
+}
+
 TEST_F(FlagsTest, AnEmptyListIsEmpty) {
   ASSERT_TRUE(flags.parse({"--controllers="}).ok());
   EXPECT_TRUE(controllers.empty());
