@@ -20,6 +20,25 @@
 namespace trireme::dns {
 namespace {
 
+Result<Zones> zones_of(const DnsOptions& options) {
+  TRY_ASSIGN(Zones zones, make_zones(options.domain, options.reverse_ranges, options.addresses));
+  TRY(add_hosts(options.hosts, zones));
+  if (options.addresses.empty()) return Status::bad_request("the DNS server has no address to listen on");
+  return zones;
+}
+
+Result<ForwardOptions> forwarding_of(const DnsOptions& options) {
+  ForwardOptions forward;
+  forward.resolv_conf = options.resolv_conf;
+  forward.max_concurrent = options.max_concurrent;
+  forward.cache_bytes = options.cache_bytes;
+  for (const std::string& text : options.upstreams) {
+    TRY_ASSIGN(forward.servers.emplace_back(), parse_endpoint(text));
+  }
+  TRY_ASSIGN(forward.stub_domains, parse_stub_domains(options.stub_domains));
+  return forward;
+}
+
 class DnsServerImpl final : public DnsServer, net::Handler {
  public:
   DnsServerImpl(DnsOptions options, DnsDeps deps) : options_(std::move(options)), deps_(std::move(deps)) {}
@@ -33,18 +52,8 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   }
 
   Status begin() {
-    TRY_ASSIGN(zones_, make_zones(options_.domain, options_.reverse_ranges, options_.addresses));
-    TRY(add_hosts(options_.hosts, zones_));
-    if (options_.addresses.empty()) return Status::bad_request("the DNS server has no address to listen on");
-    ForwardOptions forward;
-    forward.resolv_conf = options_.resolv_conf;
-    forward.max_concurrent = options_.max_concurrent;
-    forward.cache_bytes = options_.cache_bytes;
-    for (const std::string& text : options_.upstreams) {
-      TRY_ASSIGN(Endpoint endpoint, parse_endpoint(text));
-      forward.servers.push_back(endpoint);
-    }
-    TRY_ASSIGN(forward.stub_domains, parse_stub_domains(options_.stub_domains));
+    TRY_ASSIGN(zones_, zones_of(options_));
+    TRY_ASSIGN(ForwardOptions forward, forwarding_of(options_));
     TRY_ASSIGN(loop_, Loop::create(deps_.clock));
     // The serial number must not go back when the process restarts.
     const auto now = std::chrono::duration_cast<std::chrono::seconds>(deps_.clock->now().time_since_epoch()).count();
@@ -148,6 +157,11 @@ class DnsServerImpl final : public DnsServer, net::Handler {
 };
 
 }  // namespace
+
+Status check_options(const DnsOptions& options) {
+  TRY(zones_of(options).status());
+  return forwarding_of(options).status();
+}
 
 Result<std::unique_ptr<DnsServer>> DnsServer::start(DnsOptions options, DnsDeps deps) {
   auto server = std::make_unique<DnsServerImpl>(std::move(options), std::move(deps));

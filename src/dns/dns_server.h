@@ -33,6 +33,9 @@ struct DnsOptions {
   int metrics_port = 9153;  ///< Of /metrics, /health and /ready on the first address; 0: any free; negative: none.
 };
 
+/// BadRequest for the options that `DnsServer::start` would refuse.
+Status check_options(const DnsOptions& options);
+
 struct DnsDeps {
   /// Services, EndpointSlices, Namespaces and Nodes; started by its owner. Null: only `saved_state` is served.
   client::InformerFactory* informers = nullptr;

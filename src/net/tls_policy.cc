@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <openssl/ssl.h>
 
+#include <memory>
 #include <string_view>
 
 #include "base/flags.h"
@@ -49,6 +50,11 @@ Status apply_policy(const TlsPolicy& policy, ssl_ctx_st* context) {
     return openssl_status(Reason::kBadRequest, "flag --tls-cipher-suites: OpenSSL offers none of these");
   }
   return {};
+}
+
+Status check_policy(const TlsPolicy& policy) {
+  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_server_method()), &SSL_CTX_free);
+  return context ? apply_policy(policy, context.get()) : openssl_status(Reason::kInternalError, "SSL_CTX_new");
 }
 
 }  // namespace trireme::net

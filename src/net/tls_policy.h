@@ -27,4 +27,7 @@ void add_tls_flags(FlagSet& flags, TlsPolicy& policy);
 /// suites as they are, because upstream cannot choose them. BadRequest names the flag.
 Status apply_policy(const TlsPolicy& policy, ssl_ctx_st* context);
 
+/// BadRequest for a policy that `apply_policy` would refuse.
+Status check_policy(const TlsPolicy& policy);
+
 }  // namespace trireme::net
