@@ -28,8 +28,7 @@ std::string recorded_api_version(const std::string& data_dir) {
 }
 
 Status record_api_version(const std::string& data_dir, const std::string& version) {
-  if (recorded_api_version(data_dir) == version) return {};
-  return linux::replace_file(api_version_file(data_dir), version + "\n");
+  return linux::update_file(api_version_file(data_dir), version + "\n");
 }
 
 Result<api::Level> settle_api_level(const ClusterOptions& options) {

@@ -15,10 +15,6 @@ namespace {
 
 std::string node_name_file(const std::string& data_dir) { return data_dir + "/node-name"; }
 
-Status write_if_changed(const std::string& file, const std::string& text) {
-  return linux::read_file(file).value_or("") == text ? Status() : linux::replace_file(file, text);
-}
-
 std::vector<IpPrefix> ranges_of(std::string_view list) {
   std::vector<IpPrefix> ranges;
   for (const std::string_view each : split_list(list)) {
@@ -62,7 +58,7 @@ Status write_cluster_record(const std::string& data_dir, const ClusterRecord& re
   const api::Value value = api::Value::Map{{"cluster-cidr", record.cluster_cidr},
                                            {"service-cluster-ip-range", record.service_cidr},
                                            {"cluster-domain", record.cluster_domain}};
-  return write_if_changed(cluster_record_file(data_dir), api::to_json(value) + "\n");
+  return linux::update_file(cluster_record_file(data_dir), api::to_json(value) + "\n");
 }
 
 Status check_compatible(const ClusterRecord& recorded, const ClusterRecord& wanted) {
@@ -85,7 +81,7 @@ std::string recorded_node_name(const std::string& data_dir) {
 }
 
 Status record_node_name(const std::string& data_dir, const std::string& name) {
-  return write_if_changed(node_name_file(data_dir), name + "\n");
+  return linux::update_file(node_name_file(data_dir), name + "\n");
 }
 
 }  // namespace trireme::config

@@ -164,10 +164,8 @@ class InProcessControlPlane final : public ControlPlane {
     if (!front_proxy.ok() && !front_proxy.status().is(Reason::kForbidden)) return front_proxy.status();
     if (front_proxy.ok()) credentials.front_proxy_client = *front_proxy;
     TRY(read_api_credentials(options_.api, credentials));
-    const std::string bundle = pki.path(kClientAuthorities);
-    if (!options_.api.client_ca_file.empty() &&
-        linux::read_file(bundle).value_or("") != credentials.authorities.clients)
-      TRY(linux::replace_file(bundle, credentials.authorities.clients, 0644));
+    if (!options_.api.client_ca_file.empty())
+      TRY(linux::update_file(pki.path(kClientAuthorities), credentials.authorities.clients, 0644));
     return credentials;
   }
 

@@ -74,9 +74,8 @@ SecretFile SecretFiles::write(const SecretKey& key, const api::corev1::Secret& s
   const std::string identity = fmt::format("{}/{} {}", key.name.ns, key.name.name, static_cast<int>(key.use));
   const std::string path = is_passwords ? fmt::format("{}/{}", workers_folder_, net::sha256_hex(identity))
                                         : fmt::format("{}/{}.pem", private_folder_, net::sha256_hex(*content));
-  if (linux::read_file(path).value_or("") == *content) return {path, ""};
   // The workers' folder is closed to other users.
-  const Status written = linux::replace_file(path, *content, is_passwords ? 0644 : 0600);
+  const Status written = linux::update_file(path, *content, is_passwords ? 0644 : 0600);
   return {written.ok() ? path : "", written.message()};
 }
 

@@ -82,7 +82,7 @@ Status write_membership(const std::string& file, const Membership& membership) {
   value["flags"] = array_of(membership.flags);
   value["apiServers"] = array_of(membership.known_servers);
   value["invitationHashes"] = array_of(membership.invitation_hashes);
-  return linux::replace_file(file, api::to_json(value) + "\n", 0600);
+  return linux::update_file(file, api::to_json(value) + "\n", 0600);
 }
 
 std::vector<std::string> lasting_flags(const std::vector<std::string>& words, const std::string& address) {

@@ -117,6 +117,11 @@ Status replace_file(const std::string& path, std::string_view data, mode_t mode)
   }
 }
 
+Status update_file(const std::string& path, std::string_view data, mode_t mode) {
+  const auto present = read_file(path);
+  return present.ok() && *present == data ? Status() : replace_file(path, data, mode);
+}
+
 Status move_durably(const std::string& from, const std::string& to) {
   if (::rename(from.c_str(), to.c_str()) != 0) return errno_status("move", from + " to " + to, errno);
   TRY(sync_parent(to));

@@ -23,6 +23,8 @@ Status write_file(const std::string& path, std::string_view data, mode_t mode = 
 Status write_existing(const std::string& path, std::string_view data);
 /// Replaces `path` in one step, durably, through a temporary file beside it.
 Status replace_file(const std::string& path, std::string_view data, mode_t mode = 0600);
+/// The same unless the file has this content already, so that it succeeds on a full disk and wakes no reader.
+Status update_file(const std::string& path, std::string_view data, mode_t mode = 0600);
 /// Syncs the folder that holds `path`, which makes a rename to or from it durable. It is no failure when the file
 /// system cannot sync folders.
 Status sync_parent(const std::string& path);

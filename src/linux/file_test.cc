@@ -27,5 +27,15 @@ TEST(ReplaceFile, ConcurrentWritersNeitherFailNorMixTheirContents) {
   EXPECT_TRUE(remove_tree(path).ok());
 }
 
+TEST(UpdateFile, WritesOnlyAnotherContent) {
+  const std::string path = ::testing::TempDir() + "updated-" + std::to_string(::getpid());
+  ASSERT_TRUE(update_file(path, "").ok());
+  EXPECT_TRUE(exists(path));
+  ASSERT_TRUE(make_dirs(path + ".new").ok());  // Any write fails from now on.
+  EXPECT_TRUE(update_file(path, "").ok());
+  EXPECT_FALSE(update_file(path, "other").ok());
+  EXPECT_TRUE(remove_tree(path).ok() && remove_tree(path + ".new").ok());
+}
+
 }  // namespace
 }  // namespace trireme::linux

@@ -207,7 +207,7 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
     // Containers do not need it, and the next one finds them.
     containerd->stop();
   }
-  TRY(linux::replace_file(containerd->configuration_file_, wanted, 0600));  // It may hold logins.
+  TRY(linux::update_file(containerd->configuration_file_, wanted, 0600));  // It may hold logins.
   remove_torn_cni_files(kCniResultsFolder, options.cni_leases_folder);
   TRY(containerd->launch());
   return containerd;

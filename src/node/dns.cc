@@ -103,7 +103,7 @@ Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, c
   }
   // Written before anything is assigned: a crash must not leave an address that nobody knows of.
   if (informers != nullptr) {
-    TRY(linux::replace_file(record_file(options.folder), fmt::format("{}\n", fmt::join(recorded, "\n")), 0644));
+    TRY(linux::update_file(record_file(options.folder), fmt::format("{}\n", fmt::join(recorded, "\n")), 0644));
   }
   TRY(assign(options.addresses));
 

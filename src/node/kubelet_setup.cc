@@ -145,8 +145,8 @@ Status prepare_kubelet_folders(const config::ClusterOptions& options, const Kube
       {options.logs_folder() + "/pods", kubelet.pod_logs_dir}};
   std::string folders;
   for (const char* entry : kKubeletEntries) folders += fmt::format("{}/{}\n", kubelet.root_dir, entry);
-  TRY(linux::replace_file(folders_file(options),
-                          fmt::format("{}{}\n{}\n", folders, kubelet.pod_logs_dir, kubelet.container_logs_dir), 0644));
+  TRY(linux::update_file(folders_file(options),
+                         fmt::format("{}{}\n{}\n", folders, kubelet.pod_logs_dir, kubelet.container_logs_dir), 0644));
   if (kubelet.root_dir != options.kubelet_folder() && !linux::list_dir(moved[0].first).empty()) {
     // Before the mounts below it, which a later mount of the root on itself would hide and duplicate.
     TRY(linux::make_dirs(kubelet.root_dir, 0750));

@@ -82,9 +82,8 @@ Result<Registries> registries_of(const config::ClusterOptions& options) {
 Status provide_sandbox_image(const config::ClusterOptions& options) {
   const std::string file = options.images_folder() + "/trireme-pause.tar";
   if (options.sandbox_image != config::kBuiltInSandboxImage) return linux::remove_tree(file);
-  if (linux::read_file(file).value_or("") == embedded::pause_image()) return {};
   TRY(linux::make_dirs(options.images_folder()));
-  return linux::replace_file(file, embedded::pause_image(), 0644);
+  return linux::update_file(file, embedded::pause_image(), 0644);
 }
 
 std::string networks_file(const config::ClusterOptions& options) { return options.network_folder() + "/networks"; }

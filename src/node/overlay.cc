@@ -121,7 +121,7 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const config::Clust
   // The device of another backend would keep the node's address, and VXLAN's would still accept unencrypted packets.
   const auto before = overlay::parse_network_config(linux::read_file(config_file(options)).value_or(""));
   if (before.ok() && before->backend != leases.config.backend) TRY(remove_node_overlay(options));
-  TRY(linux::replace_file(config_file(options), overlay::network_config_json(leases.config) + "\n", 0600));
+  TRY(linux::update_file(config_file(options), overlay::network_config_json(leases.config) + "\n", 0600));
 
   overlay::OverlayOptions overlay;
   overlay.interface.iface = options.node_addresses();

@@ -165,8 +165,8 @@ Status write_hosts_files(const Registries& registries, const std::string& folder
   }
   for (const auto& [host, urls] : mirrors) {
     TRY(linux::make_dirs(folder_of(host)));
-    TRY(linux::replace_file(folder_of(host) + "/hosts.toml",
-                            std::string(kGeneratedComment) + hosts_file_text(registries, host, urls), 0644));
+    TRY(linux::update_file(folder_of(host) + "/hosts.toml",
+                           std::string(kGeneratedComment) + hosts_file_text(registries, host, urls), 0644));
   }
   return {};
 }

@@ -297,11 +297,9 @@ class RunningOverlay final : public Overlay {
   }
 
   static Status write_if_changed(const std::string& path, const std::string& text) {
-    const auto before = linux::read_file(path);
-    if (before.ok() && *before == text) return {};
     const size_t slash = path.rfind('/');
     if (slash != std::string::npos && slash > 0) TRY(linux::make_dirs(path.substr(0, slash)));
-    return linux::replace_file(path, text, 0644);
+    return linux::update_file(path, text, 0644);
   }
 
   /// Rules that somebody else deletes are written again.

@@ -77,16 +77,6 @@ Status ensure_server_certificate(const config::ClusterOptions& options, Pki& pki
   return pki.ensure(identity).status();
 }
 
-namespace {
-
-/// Only when it says something new: whoever uses the file reads it again when it has changed.
-Status replace_if_different(const std::string& file, const std::string& text) {
-  if (linux::read_file(file).value_or("") == text) return {};
-  return linux::replace_file(file, text);
-}
-
-}  // namespace
-
 Status write_client_kubeconfig(Pki& pki, const config::ClusterOptions& options, uint16_t port, const std::string& name,
                                const std::string& common_name, std::vector<std::string> organizations) {
   TRY_ASSIGN(net::CertifiedKey pair, pki.ensure({.name = name,
@@ -102,8 +92,8 @@ Status write_client_kubeconfig(Pki& pki, const config::ClusterOptions& options, 
   client::KubeconfigUser user;
   user.certificate_pem = pair.certificate_pem;
   user.key_pem = pair.key_pem;
-  return replace_if_different(fmt::format("{}/{}.kubeconfig", options.data_dir, name),
-                              client::kubeconfig_text("trireme", common_name, cluster, user));
+  return linux::update_file(fmt::format("{}/{}.kubeconfig", options.data_dir, name),
+                            client::kubeconfig_text("trireme", common_name, cluster, user));
 }
 
 Status write_component_kubeconfigs(Pki& pki, const config::ClusterOptions& options, uint16_t port) {
@@ -128,7 +118,7 @@ Status refresh_kubeconfig(const Pki& pki, const std::string& file, const std::st
   cluster.ca_pem = pki.authority_pem();
   user.certificate_pem = pair.certificate_pem;
   user.key_pem = pair.key_pem;
-  return replace_if_different(file, client::kubeconfig_text(cluster_name, user_name, cluster, user));
+  return linux::update_file(file, client::kubeconfig_text(cluster_name, user_name, cluster, user));
 }
 
 }  // namespace trireme::pki

@@ -172,8 +172,7 @@ Status ComponentServer::prepare(const ServingOptions& options, client::Client& c
   keep_authorities_ = [client, file = tls.client_ca_file]() mutable -> Status {
     TRY_ASSIGN(const auto now, client.get<api::corev1::ConfigMap>("kube-system", kAuthenticationMap));
     const std::string authorities = now.data.get(kClientCa);
-    if (authorities.empty() || linux::read_file(file).value_or("") == authorities) return {};
-    return linux::replace_file(file, authorities, 0644);
+    return authorities.empty() ? Status() : linux::update_file(file, authorities, 0644);
   };
   return linux::write_file(tls.client_ca_file, authority->second, 0644);
 }

@@ -121,7 +121,7 @@ Status Standby::keep(const std::string& copy) {
   }
   for (const auto& [name, data] : keys) {
     const std::string path = options_.folder + "/pki/" + name;
-    if (linux::read_file(path).value_or("") != data) TRY(linux::replace_file(path, data));
+    TRY(linux::update_file(path, data));
   }
   return linux::move_durably(unchecked, file);
 }
