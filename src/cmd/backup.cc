@@ -14,7 +14,7 @@
 namespace trireme::cmd {
 namespace {
 
-Status write_backup_file(const config::ClusterOptions& options, const std::vector<std::string>& arguments,
+Status write_backup_file(const config::DataFolder& options, const std::vector<std::string>& arguments,
                          const store::EtcdOptions& given) {
   if (arguments.size() != 1) return Status::bad_request("name one file for the backup: trireme backup FILE");
   // The cluster's own etcd runs only with its control plane; the lock tells.
@@ -48,7 +48,7 @@ int backup_command(const std::vector<std::string>& words) {
       "It does not hold the key of encrypted objects (--encryption-provider-config): keep that apart.");
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     return write_backup_file(data, arguments, etcd);
   });
 }

@@ -4,7 +4,6 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "config/cluster_options.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
 #include "pki/certificate_report.h"

@@ -14,8 +14,8 @@
 namespace trireme::cmd {
 
 int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
-                     const std::function<Status(const config::ClusterOptions&, const std::vector<std::string>&)>& run) {
-  config::ClusterOptions options;
+                     const std::function<Status(const config::DataFolder&, const std::vector<std::string>&)>& run) {
+  config::DataFolder options;
   options.data_dir = config::installed_data_dir();
   flags.add("data-dir", &options.data_dir, "folder of the control plane's state");
   if (process::print_help_if_asked(flags, words)) return 0;

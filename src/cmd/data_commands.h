@@ -7,7 +7,7 @@
 #include "backup/restore.h"
 #include "base/flags.h"
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "recovery/state_keys.h"
 
 /// What the commands about a data folder have in common: backup, restore, history and the like.
@@ -16,7 +16,7 @@ namespace trireme::cmd {
 /// Adds --data-dir to `flags`, parses `words`, runs `run` with the folder (a full path) and the arguments,
 /// and prints its failure. Returns the exit code: 0, or 1 for any failure.
 int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
-                     const std::function<Status(const config::ClusterOptions&, const std::vector<std::string>&)>& run);
+                     const std::function<Status(const config::DataFolder&, const std::vector<std::string>&)>& run);
 
 void add_dry_run_flag(FlagSet& flags, bool& dry_run);
 

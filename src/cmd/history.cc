@@ -17,7 +17,7 @@ int history_command(const std::vector<std::string>& words) {
   flags.add("revision", &options.revision, "print the object as it was at this revision");
   flags.add("diff", &options.diff, "print what each change changed; with --revision only that one");
   process::add_access_flags(flags, options.access, "as administrator");
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     return recovery::print_history(data, arguments, options);
   });
 }

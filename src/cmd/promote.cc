@@ -10,7 +10,7 @@
 namespace trireme::cmd {
 namespace {
 
-Status promote_standby(const config::ClusterOptions& data, const std::vector<std::string>& arguments, bool force,
+Status promote_standby(const config::DataFolder& data, const std::vector<std::string>& arguments, bool force,
                        const recovery::KeyOptions& keys, bool dry_run) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   const auto membership = join::read_membership(data.membership_file());
@@ -58,7 +58,7 @@ int promote_command(const std::vector<std::string>& words) {
   add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     return promote_standby(data, arguments, force, keys, dry_run);
   });
 }

@@ -23,7 +23,7 @@ Status name_a_backup(const std::string& folder) {
   return Status::bad_request(text);
 }
 
-Status restore_file(const config::ClusterOptions& options, const std::vector<std::string>& arguments,
+Status restore_file(const config::DataFolder& options, const std::vector<std::string>& arguments,
                     const store::EtcdOptions& given, const recovery::KeyOptions& keys, bool dry_run) {
   if (arguments.size() != 1) return name_a_backup(options.snapshot_folder());
   if (linux::exists(options.membership_file())) {
@@ -60,7 +60,7 @@ int restore_command(const std::vector<std::string>& words) {
   recovery::add_key_flags(flags, keys);
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     return restore_file(data, arguments, etcd, keys, dry_run);
   });
 }

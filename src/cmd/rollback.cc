@@ -11,13 +11,12 @@
 namespace trireme::cmd {
 namespace {
 
-Status roll_back(const config::ClusterOptions& options, const std::vector<std::string>& arguments,
+Status roll_back(const config::DataFolder& options, const std::vector<std::string>& arguments,
                  const recovery::KeyOptions& keys, bool dry_run) {
   if (!arguments.empty()) return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
-  const config::DataFolder& folder = options;
-  const auto snapshots = backup::list_snapshots(folder.snapshot_folder(), backup::kBeforeUpgrade);
+  const auto snapshots = backup::list_snapshots(options.snapshot_folder(), backup::kBeforeUpgrade);
   if (snapshots.empty()) {
-    return Status::not_found(fmt::format("there is no snapshot of an upgrade in {}", folder.snapshot_folder()));
+    return Status::not_found(fmt::format("there is no snapshot of an upgrade in {}", options.snapshot_folder()));
   }
   const backup::SnapshotFile& newest = snapshots.front();
   if (dry_run) return recovery::describe_restore(options, newest.path, recovery::no_etcd(), keys);
@@ -52,7 +51,7 @@ int rollback_command(const std::vector<std::string>& words) {
   add_dry_run_flag(flags, dry_run);
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     return roll_back(data, arguments, keys, dry_run);
   });
 }

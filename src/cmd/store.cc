@@ -9,7 +9,7 @@
 namespace trireme::cmd {
 namespace {
 
-Status run_store_command(const config::ClusterOptions& options, const std::vector<std::string>& arguments,
+Status run_store_command(const config::DataFolder& options, const std::vector<std::string>& arguments,
                          const std::string& target, const store::EtcdOptions& etcd, const recovery::KeyOptions& keys,
                          bool dry_run) {
   const std::string verb = arguments.empty() ? "" : arguments.front();
@@ -43,7 +43,7 @@ int store_command(const std::vector<std::string>& words) {
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
   controlplane::add_etcd_flags(flags, etcd);
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     if (arguments == std::vector<std::string>{"check"}) return recovery::check_store(data, output == "json");
     if (output == "json") return Status::bad_request("flag --output: only `store check` has JSON");
     return run_store_command(data, arguments, target, etcd, keys, dry_run);

@@ -7,7 +7,6 @@
 #include "base/flags.h"
 #include "client/client.h"
 #include "cmd/commands.h"
-#include "config/cluster_options.h"
 #include "config/data_folder.h"
 #include "config/settings_file.h"
 #include "join/bootstrap_token.h"

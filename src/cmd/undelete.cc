@@ -19,7 +19,7 @@ int undelete_command(const std::vector<std::string>& words) {
             "also what was deleted with it: a namespace's objects, the objects of a custom kind, what it owned");
   flags.add("dry-run", &options.dry_run, "print what would come back, and change nothing");
   process::add_access_flags(flags, options.access, "as administrator");
-  return run_data_command(flags, words, [&](const config::ClusterOptions& data, const auto& arguments) {
+  return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
     return recovery::undelete_object(data, arguments, options);
   });
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "config/cluster_options.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "controlplane/open_store.h"
@@ -18,7 +19,7 @@ namespace trireme::recovery {
 namespace {
 
 /// The options with which the control plane was started last, as far as they are those of `trireme server`.
-Result<config::ClusterOptions> last_options(const config::ClusterOptions& data) {
+Result<config::ClusterOptions> last_options(const config::DataFolder& data) {
   config::ClusterOptions options;
   const auto start = config::read_last_start(data.last_start_file());
   if (start.ok() && start->command.size() > 2) {
@@ -45,7 +46,7 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
 }
 
 /// The --etcd-prefix of the store that a restore would write to.
-std::string target_prefix(const config::ClusterOptions& data, const store::EtcdOptions& given) {
+std::string target_prefix(const config::DataFolder& data, const store::EtcdOptions& given) {
   return config::etcd_prefix_of(given.servers.empty() ? last_etcd(data) : std::vector{"--etcd-prefix=" + given.prefix});
 }
 
@@ -56,7 +57,7 @@ std::vector<std::string> last_etcd(const config::DataFolder& folder) {
   return start.ok() ? std::move(start->etcd) : std::vector<std::string>();
 }
 
-Status check_control_plane(const config::ClusterOptions& options) {
+Status check_control_plane(const config::DataFolder& options) {
   if (linux::exists(options.database_file())) return {};
   if (linux::exists(options.membership_file())) {
     return Status::not_found(fmt::format(
@@ -66,7 +67,7 @@ Status check_control_plane(const config::ClusterOptions& options) {
       fmt::format("there is no control plane's data in {}: --data-dir names its folder", options.data_dir));
 }
 
-Result<process::InstanceLock> lock_stopped(const config::ClusterOptions& data) {
+Result<process::InstanceLock> lock_stopped(const config::DataFolder& data) {
   TRY(linux::make_dirs(data.data_dir, 0700));
   auto lock = process::InstanceLock::take(data.data_dir);
   if (!lock.ok()) return Status::unavailable(lock.status().message() + ": stop it first");
@@ -74,7 +75,7 @@ Result<process::InstanceLock> lock_stopped(const config::ClusterOptions& data) {
   return lock;
 }
 
-Result<EtcdState> start_own_etcd(const config::ClusterOptions& data) {
+Result<EtcdState> start_own_etcd(const config::DataFolder& data) {
   TRY_ASSIGN(const config::ClusterOptions options, last_options(data));
   const auto clock = real_clock();
   std::vector<std::string> addresses = options.node_addresses();
@@ -95,7 +96,7 @@ Result<EtcdState> start_own_etcd(const config::ClusterOptions& data) {
   return state;
 }
 
-Result<EtcdState> state_in_etcd(const config::ClusterOptions& data, store::EtcdOptions given, bool stopped) {
+Result<EtcdState> state_in_etcd(const config::DataFolder& data, store::EtcdOptions given, bool stopped) {
   if (!given.servers.empty()) {
     return open_by_flags({fmt::format("--etcd-servers={}", fmt::join(given.servers, ",")),
                           "--etcd-cafile=" + given.ca_file, "--etcd-certfile=" + given.certificate_file,
@@ -106,28 +107,27 @@ Result<EtcdState> state_in_etcd(const config::ClusterOptions& data, store::EtcdO
   return flags.empty() ? EtcdState() : open_by_flags(std::move(flags));
 }
 
-Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::ClusterOptions& data, store::Store* etcd) {
+Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::DataFolder& data, store::Store* etcd) {
   if (etcd != nullptr) return store::snapshot_of(*etcd);
   TRY(check_control_plane(data));
   return store::sqlite_snapshot(data.database_file());
 }
 
-Result<RestoredState> restore_state(const config::ClusterOptions& data, const std::string& file,
-                                    store::EtcdOptions given, const KeyOptions& keys) {
+Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file, store::EtcdOptions given,
+                                    const KeyOptions& keys) {
   // A backup that can't be read or decrypted must not leave an empty data folder behind.
   TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY(config::claim_data_folder(data.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(data));
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
-  const config::DataFolder& folder = data;
   const auto clock = real_clock();
   TRY_ASSIGN(backup::Restored restored,
-             etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, folder, *clock, checked.filter)
-                        : backup::restore(file, folder, *clock, checked.filter));
+             etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, data, *clock, checked.filter)
+                        : backup::restore(file, data, *clock, checked.filter));
   return RestoredState{std::move(restored), std::move(checked), etcd.store != nullptr};
 }
 
-Status describe_restore(const config::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
+Status describe_restore(const config::DataFolder& data, const std::string& file, const store::EtcdOptions& given,
                         const KeyOptions& keys) {
   TRY_ASSIGN(const CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY_ASSIGN(const backup::BackupSummary summary, backup::read_backup(file));
@@ -139,7 +139,7 @@ Status describe_restore(const config::ClusterOptions& data, const std::string& f
   return {};
 }
 
-Status check_embedded(const config::ClusterOptions& data) {
+Status check_embedded(const config::DataFolder& data) {
   if (last_etcd(data).empty()) return check_control_plane(data);
   return Status::bad_request(
       "the cluster's state is in etcd, which keeps no old versions for this: restore a backup into another --data-dir, "

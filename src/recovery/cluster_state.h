@@ -6,7 +6,7 @@
 
 #include "backup/restore.h"
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "controlplane/etcd_member.h"
 #include "process/instance_lock.h"
 #include "recovery/state_keys.h"
@@ -18,11 +18,11 @@
 namespace trireme::recovery {
 
 /// NotFound, with the remedy, when the folder has no embedded store.
-Status check_control_plane(const config::ClusterOptions& options);
+Status check_control_plane(const config::DataFolder& options);
 
 /// Keeps a control plane or node from starting in the folder, and settles an interrupted move between the stores.
 /// ServiceUnavailable while one runs there.
-Result<process::InstanceLock> lock_stopped(const config::ClusterOptions& data);
+Result<process::InstanceLock> lock_stopped(const config::DataFolder& data);
 
 /// EtcdOptions of a command whose user has not named an etcd.
 inline store::EtcdOptions no_etcd() {
@@ -41,13 +41,13 @@ struct EtcdState {
 
 /// The etcd that `given` names, else the one that the control plane in `data` uses. `stopped`: the control plane does
 /// not run, and the caller holds its lock; then the cluster's own etcd is started for as long as the result lives.
-Result<EtcdState> state_in_etcd(const config::ClusterOptions& data, store::EtcdOptions given, bool stopped);
+Result<EtcdState> state_in_etcd(const config::DataFolder& data, store::EtcdOptions given, bool stopped);
 
 /// Starts the cluster's own etcd on this machine, a new one where there is none. The control plane must not run.
-Result<EtcdState> start_own_etcd(const config::ClusterOptions& data);
+Result<EtcdState> start_own_etcd(const config::DataFolder& data);
 
 /// All of the state: of `etcd`, which must outlive the snapshot, or of the embedded store when it is null.
-Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::ClusterOptions& data, store::Store* etcd);
+Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::DataFolder& data, store::Store* etcd);
 
 struct RestoredState {
   backup::Restored restored;
@@ -57,11 +57,11 @@ struct RestoredState {
 
 /// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run. Nothing changes
 /// unless the backup's encrypted objects can be decrypted.
-Result<RestoredState> restore_state(const config::ClusterOptions& data, const std::string& file,
-                                    store::EtcdOptions given, const KeyOptions& keys);
+Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file, store::EtcdOptions given,
+                                    const KeyOptions& keys);
 
 /// Checks what `restore_state` would check of the backup, changes nothing, and prints what a restore would do.
-Status describe_restore(const config::ClusterOptions& data, const std::string& file, const store::EtcdOptions& given,
+Status describe_restore(const config::DataFolder& data, const std::string& file, const store::EtcdOptions& given,
                         const KeyOptions& keys);
 
 /// The flags about etcd with which the control plane was started last; none when its store is a file.
@@ -69,6 +69,6 @@ std::vector<std::string> last_etcd(const config::DataFolder& folder);
 
 /// For commands that read old versions, which only the embedded store keeps: fails, with the remedy, where there is
 /// none.
-Status check_embedded(const config::ClusterOptions& data);
+Status check_embedded(const config::DataFolder& data);
 
 }  // namespace trireme::recovery

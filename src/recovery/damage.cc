@@ -58,7 +58,7 @@ void print_salvage(const store::Salvage& salvage) {
 
 }  // namespace
 
-Status check_store(const config::ClusterOptions& options, bool as_json) {
+Status check_store(const config::DataFolder& options, bool as_json) {
   TRY(check_control_plane(options));
   const std::string& path = options.database_file();
   TRY_ASSIGN(const std::vector<std::string> damage, store::sqlite_damage(path, kMostLines));
@@ -89,7 +89,7 @@ Status check_store(const config::ClusterOptions& options, bool as_json) {
       path, options.snapshot_folder()));
 }
 
-Status salvage_store(const config::ClusterOptions& options, const std::string& file) {
+Status salvage_store(const config::DataFolder& options, const std::string& file) {
   TRY(check_control_plane(options));
   TRY_ASSIGN(store::Salvage salvage, store::sqlite_salvage(options.database_file()));
   WholeObjects objects(*salvage.state, salvage.lost);

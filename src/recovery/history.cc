@@ -30,7 +30,7 @@ std::string diff_of(const ObjectChange& change) {
 
 }  // namespace
 
-Status print_history(const config::ClusterOptions& data, const std::vector<std::string>& arguments,
+Status print_history(const config::DataFolder& data, const std::vector<std::string>& arguments,
                      const HistoryOptions& options) {
   TRY(check_embedded(data));
   const auto server = connect_as_administrator(data, options.access);

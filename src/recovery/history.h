@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "process/user_access.h"
 
 namespace trireme::recovery {
@@ -19,7 +19,7 @@ struct HistoryOptions {
 };
 
 /// Prints the versions that the embedded store keeps of the object that `arguments` name ("KIND/NAME").
-Status print_history(const config::ClusterOptions& data, const std::vector<std::string>& arguments,
+Status print_history(const config::DataFolder& data, const std::vector<std::string>& arguments,
                      const HistoryOptions& options);
 
 }  // namespace trireme::recovery

@@ -34,21 +34,21 @@ class FilteredImport final : public store::Import {
   const backup::EntryFilter filter_;
 };
 
-Result<store::Revision> copy_into(const EtcdState& etcd, const config::ClusterOptions& options) {
+Result<store::Revision> copy_into(const EtcdState& etcd, const config::DataFolder& options) {
   TRY_ASSIGN(const auto state, store::sqlite_snapshot(options.database_file()));
   TRY_ASSIGN(const store::Revision revision, store::copy_entries(*state, *store::import_into(*etcd.store)));
   TRY(commit_move(options, etcd.flags));
   return revision;
 }
 
-Status check_no_own_etcd(const config::ClusterOptions& options) {
+Status check_no_own_etcd(const config::DataFolder& options) {
   if (!linux::exists(options.etcd_folder() + "/data") || last_etcd(options).empty()) return {};
   return {Reason::kAlreadyExists,
           fmt::format("the control plane ran on the etcd in {} last, so the store in {} is out of date",
                       options.etcd_folder(), options.store_folder())};
 }
 
-Result<store::Revision> move_into_own_etcd(const config::ClusterOptions& options) {
+Result<store::Revision> move_into_own_etcd(const config::DataFolder& options) {
   TRY(check_no_own_etcd(options));
   const std::string certificates = options.pki_folder() + "/etcd";
   const bool had_certificates = linux::exists(certificates);
@@ -66,7 +66,7 @@ Result<store::Revision> move_into_own_etcd(const config::ClusterOptions& options
 }
 
 /// Whether the etcd has the namespace kube-system of another cluster than the embedded store's.
-Result<bool> has_another_cluster(store::Store& etcd, const config::ClusterOptions& options) {
+Result<bool> has_another_cluster(store::Store& etcd, const config::DataFolder& options) {
   constexpr std::string_view kKey = "/registry/namespaces/kube-system";
   const auto theirs = etcd.get(kKey);
   if (theirs.status().is(Reason::kNotFound)) return false;
@@ -81,7 +81,7 @@ Result<bool> has_another_cluster(store::Store& etcd, const config::ClusterOption
 }
 
 /// The etcd must be empty, or hold what an interrupted move of this cluster has written.
-Status check_target(const EtcdState& etcd, const config::ClusterOptions& options) {
+Status check_target(const EtcdState& etcd, const config::DataFolder& options) {
   const Status empty = store::check_empty(*etcd.store);
   if (empty.is(Reason::kAlreadyExists) && is_target_of_unfinished_move(options, etcd.flags)) {
     TRY_ASSIGN(const bool foreign, has_another_cluster(*etcd.store, options));
@@ -90,7 +90,7 @@ Status check_target(const EtcdState& etcd, const config::ClusterOptions& options
   return empty.with_context("the state can only move to an empty etcd");
 }
 
-Result<store::Revision> move_into_other_etcd(const config::ClusterOptions& options, store::EtcdOptions given) {
+Result<store::Revision> move_into_other_etcd(const config::DataFolder& options, store::EtcdOptions given) {
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
   TRY(check_target(etcd, options));
   TRY(begin_move(options, etcd.flags));
@@ -101,20 +101,20 @@ Result<store::Revision> move_into_other_etcd(const config::ClusterOptions& optio
   return moved.status().with_context("the state has not moved");
 }
 
-Status check_in_file(const config::ClusterOptions& options) {
+Status check_in_file(const config::DataFolder& options) {
   const std::vector<std::string> etcd = last_etcd(options);
   if (etcd.empty() || linux::exists(options.database_file())) return check_control_plane(options);
   return {Reason::kAlreadyExists, fmt::format("the state is in etcd already ({})", etcd.front())};
 }
 
-Status check_not_in_file(const config::ClusterOptions& options) {
+Status check_not_in_file(const config::DataFolder& options) {
   if (!linux::exists(options.database_file())) return {};
   return {Reason::kAlreadyExists,
           fmt::format("there is a store in {} already: move it away if it is not needed", options.store_folder())};
 }
 
 /// Checks that the etcd has a state, and that the keys for it are at hand where they are needed.
-Result<CheckedKeys> check_source(const EtcdState& etcd, const config::ClusterOptions& options, const KeyOptions& keys) {
+Result<CheckedKeys> check_source(const EtcdState& etcd, const config::DataFolder& options, const KeyOptions& keys) {
   if (!etcd.store) return Status::bad_request("which etcd? --etcd-servers names it");
   const Status empty = store::check_empty(*etcd.store);
   if (empty.ok()) return Status::not_found("that etcd has no objects: check --etcd-servers and --etcd-prefix");
@@ -123,8 +123,7 @@ Result<CheckedKeys> check_source(const EtcdState& etcd, const config::ClusterOpt
   return prefix.empty() ? CheckedKeys() : check_etcd_keys(*etcd.store, prefix, options, keys);
 }
 
-Result<store::Revision> copy_out_of(store::Store& etcd, const config::ClusterOptions& options,
-                                    backup::EntryFilter filter) {
+Result<store::Revision> copy_out_of(store::Store& etcd, const config::DataFolder& options, backup::EntryFilter filter) {
   const std::string unfinished = unfinished_store_folder(options);
   TRY(linux::remove_tree(unfinished));
   TRY_ASSIGN(const auto state, store::snapshot_of(etcd));
@@ -137,7 +136,7 @@ Result<store::Revision> copy_out_of(store::Store& etcd, const config::ClusterOpt
   return revision;
 }
 
-Status describe_move_to_etcd(const config::ClusterOptions& options, store::EtcdOptions given) {
+Status describe_move_to_etcd(const config::DataFolder& options, store::EtcdOptions given) {
   TRY(check_in_file(options));
   std::string target = fmt::format("the etcd at {}", fmt::join(given.servers, ","));
   if (given.servers.empty()) {
@@ -153,7 +152,7 @@ Status describe_move_to_etcd(const config::ClusterOptions& options, store::EtcdO
   return {};
 }
 
-Status describe_move_to_file(const config::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys) {
+Status describe_move_to_file(const config::DataFolder& options, store::EtcdOptions given, const KeyOptions& keys) {
   TRY(check_not_in_file(options));
   // The cluster's own etcd is not read, because starting it would change its files.
   if (!given.servers.empty() || !controlplane::EtcdMember::exists(options.etcd_folder())) {
@@ -167,7 +166,7 @@ Status describe_move_to_file(const config::ClusterOptions& options, store::EtcdO
 
 }  // namespace
 
-Status migrate_to_etcd(const config::ClusterOptions& options, store::EtcdOptions given, bool dry_run) {
+Status migrate_to_etcd(const config::DataFolder& options, store::EtcdOptions given, bool dry_run) {
   if (dry_run) return describe_move_to_etcd(options, std::move(given));
   if (!linux::exists(options.last_start_file())) TRY(check_control_plane(options));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
@@ -185,7 +184,7 @@ Status migrate_to_etcd(const config::ClusterOptions& options, store::EtcdOptions
   return {};
 }
 
-Status migrate_to_file(const config::ClusterOptions& options, store::EtcdOptions given, const KeyOptions& keys,
+Status migrate_to_file(const config::DataFolder& options, store::EtcdOptions given, const KeyOptions& keys,
                        bool dry_run) {
   if (dry_run) return describe_move_to_file(options, std::move(given), keys);
   if (!given.servers.empty()) TRY(config::claim_data_folder(options.data_dir));

@@ -26,7 +26,7 @@ Result<history::ObjectName> object_argument(const std::vector<std::string>& argu
   return result;
 }
 
-Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const config::ClusterOptions& options,
+Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const config::DataFolder& options,
                                                                     const process::UserAccess& access) {
   TRY_ASSIGN(process::UserConnection connection, process::connect_as_user(access, options.kubeconfig_file()));
   return std::move(connection.client);

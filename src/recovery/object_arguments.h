@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 #include "client/client.h"
-#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "history/object_name.h"
 #include "process/user_access.h"
 
@@ -19,7 +19,7 @@ Result<history::ObjectName> object_argument(const std::vector<std::string>& argu
                                             client::RawClient* server);
 
 /// A client that speaks JSON, as the administrator of the control plane in `options.data_dir`, or as `kubeconfig` says.
-Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const config::ClusterOptions& options,
+Result<std::shared_ptr<client::RawClient>> connect_as_administrator(const config::DataFolder& options,
                                                                     const process::UserAccess& access);
 
 }  // namespace trireme::recovery

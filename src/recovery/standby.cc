@@ -126,9 +126,9 @@ Status Standby::keep(const std::string& copy) {
   return linux::move_durably(unchecked, file);
 }
 
-std::string standby_copy(const config::ClusterOptions& data) { return copy_file(data.standby_folder()); }
+std::string standby_copy(const config::DataFolder& data) { return copy_file(data.standby_folder()); }
 
-Result<WallTime> check_promotion(const config::ClusterOptions& data, const std::string& server, bool force) {
+Result<WallTime> check_promotion(const config::DataFolder& data, const std::string& server, bool force) {
   struct stat info = {};
   if (::stat(standby_copy(data).c_str(), &info) != 0) {
     return Status::not_found(
@@ -144,7 +144,7 @@ Result<WallTime> check_promotion(const config::ClusterOptions& data, const std::
   return WallTime(Seconds(info.st_mtime));
 }
 
-Result<Promoted> promote(const config::ClusterOptions& data, const std::string& server, const join::ClusterFacts& facts,
+Result<Promoted> promote(const config::DataFolder& data, const std::string& server, const join::ClusterFacts& facts,
                          bool force, const KeyOptions& keys) {
   TRY_ASSIGN(const WallTime current_until, check_promotion(data, server, force));
   const std::string file = standby_copy(data);

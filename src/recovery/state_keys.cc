@@ -33,7 +33,7 @@ struct KeyCandidate {
 
 bool is_encrypted(const SharedBytes& value) { return value->starts_with(store::kEncryptedMarker); }
 
-std::string last_config(const config::ClusterOptions& data) {
+std::string last_config(const config::DataFolder& data) {
   return backup::KeyFiles(config::read_last_start(data.last_start_file()).value_or({})).config();
 }
 
@@ -136,7 +136,7 @@ void add_key_flags(FlagSet& flags, KeyOptions& options) {
   flags.add("drop-undecryptable", &options.drop_unreadable, "leave out the encrypted objects whose key is lost");
 }
 
-Result<CheckedKeys> check_backup_keys(const std::string& file, const config::ClusterOptions& data,
+Result<CheckedKeys> check_backup_keys(const std::string& file, const config::DataFolder& data,
                                       const KeyOptions& options, const std::string& target_prefix) {
   std::vector<KeyCandidate> copies;
   backup::BackupVisitor visitor;
@@ -162,7 +162,7 @@ Result<CheckedKeys> check_backup_keys(const std::string& file, const config::Clu
                      info.etcd_prefix != target_prefix);
 }
 
-Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::ClusterOptions& data,
+Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::DataFolder& data,
                                     const KeyOptions& options) {
   const EntrySource source = [&](const EntryVisitor& visit) -> Status {
     TRY_ASSIGN(const auto state, store::snapshot_of(etcd));
@@ -175,7 +175,7 @@ Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefi
   return choose_keys(source, {{last_config(data), {}}}, options, "", prefix, /*rebind=*/true);
 }
 
-history::Past past_of(const config::ClusterOptions& data) {
+history::Past past_of(const config::DataFolder& data) {
   const auto keys = std::make_shared<std::optional<Keyring>>();
   return {data.database_file(), [keys, config = last_config(data)]() -> Result<const Keyring*> {
             if (!config.empty() && !*keys) {

@@ -5,7 +5,7 @@
 #include "backup/restore.h"
 #include "base/flags.h"
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "history/past.h"
 
 /// The keys of encrypted objects, for the commands that work on the state itself. No backup holds them.
@@ -30,14 +30,14 @@ struct CheckedKeys {
 
 /// Finds the configuration that decrypts all of the backup at `file`, and changes nothing. BadRequest, with the remedy,
 /// when there is none. `target_prefix` is the --etcd-prefix of the store that the backup is for.
-Result<CheckedKeys> check_backup_keys(const std::string& file, const config::ClusterOptions& data,
+Result<CheckedKeys> check_backup_keys(const std::string& file, const config::DataFolder& data,
                                       const KeyOptions& options, const std::string& target_prefix);
 
 /// The same for the state in an etcd with `prefix` that moves into the embedded store.
-Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::ClusterOptions& data,
+Result<CheckedKeys> check_etcd_keys(store::Store& etcd, const std::string& prefix, const config::DataFolder& data,
                                     const KeyOptions& options);
 
 /// The past of the control plane in `data`, with the keys of its last start, which are read at first need.
-history::Past past_of(const config::ClusterOptions& data);
+history::Past past_of(const config::DataFolder& data);
 
 }  // namespace trireme::recovery

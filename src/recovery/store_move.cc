@@ -14,24 +14,24 @@ namespace trireme::recovery {
 namespace {
 
 // Both files have the form of last-start.json, whose place the second one takes.
-std::string begun_file(const config::ClusterOptions& data) { return data.data_dir + "/move-begun.json"; }
-std::string committed_file(const config::ClusterOptions& data) { return data.data_dir + "/move-committed.json"; }
+std::string begun_file(const config::DataFolder& data) { return data.data_dir + "/move-begun.json"; }
+std::string committed_file(const config::DataFolder& data) { return data.data_dir + "/move-committed.json"; }
 
 /// Returns the new path, "DATA-DIR/NAME-20261225T181500Z".
-Result<std::string> set_aside(const config::ClusterOptions& data, const std::string& folder, std::string_view name) {
+Result<std::string> set_aside(const config::DataFolder& data, const std::string& folder, std::string_view name) {
   const std::string aside = data.stamped_folder(name, real_clock()->now());
   TRY(linux::move_durably(folder, aside));
   return aside;
 }
 
-Result<std::string> set_own_etcd_aside(const config::ClusterOptions& data, std::string_view name) {
+Result<std::string> set_own_etcd_aside(const config::DataFolder& data, std::string_view name) {
   if (!linux::exists(data.etcd_folder() + "/data")) return std::string();
   controlplane::EtcdMember::end_leftover(data.etcd_folder());
   return set_aside(data, data.etcd_folder(), name);
 }
 
 /// A server that has joined others would connect to their etcd again.
-Status forget_joined_etcd(const config::ClusterOptions& data) {
+Status forget_joined_etcd(const config::DataFolder& data) {
   if (!linux::exists(data.control_plane_file())) return {};
   TRY_ASSIGN(const std::string json, linux::read_file(data.control_plane_file()));
   TRY_ASSIGN(join::Handover settings, join::read_settings(json));
@@ -39,7 +39,7 @@ Status forget_joined_etcd(const config::ClusterOptions& data) {
   return linux::replace_file(data.control_plane_file(), join::handover_json(settings) + "\n");
 }
 
-Result<std::string> replace_etcd_by_file(const config::ClusterOptions& data) {
+Result<std::string> replace_etcd_by_file(const config::DataFolder& data) {
   if (linux::exists(unfinished_store_folder(data))) {
     TRY(linux::remove_tree(data.store_folder()));
     TRY(linux::move_durably(unfinished_store_folder(data), data.store_folder()));
@@ -49,11 +49,11 @@ Result<std::string> replace_etcd_by_file(const config::ClusterOptions& data) {
 }
 
 /// So that no control plane starts on the old store by mistake.
-Result<std::string> retire_file(const config::ClusterOptions& data) {
+Result<std::string> retire_file(const config::DataFolder& data) {
   return linux::exists(data.store_folder()) ? set_aside(data, data.store_folder(), "store-before-etcd") : std::string();
 }
 
-Status discard_uncommitted_etcd(const config::ClusterOptions& data) {
+Status discard_uncommitted_etcd(const config::DataFolder& data) {
   const auto start = config::read_last_start(data.last_start_file());
   if (!linux::exists(data.database_file()) || !start.ok() || !start->etcd.empty()) return {};
   TRY_ASSIGN(const std::string aside, set_own_etcd_aside(data, "etcd-of-unfinished-move"));
@@ -64,23 +64,23 @@ Status discard_uncommitted_etcd(const config::ClusterOptions& data) {
 
 }  // namespace
 
-std::string unfinished_store_folder(const config::ClusterOptions& data) { return data.store_folder() + ".unfinished"; }
+std::string unfinished_store_folder(const config::DataFolder& data) { return data.store_folder() + ".unfinished"; }
 
-Status begin_move(const config::ClusterOptions& data, const std::vector<std::string>& etcd) {
+Status begin_move(const config::DataFolder& data, const std::vector<std::string>& etcd) {
   return config::write_last_start(begun_file(data), {.etcd = etcd});
 }
 
-bool is_target_of_unfinished_move(const config::ClusterOptions& data, const std::vector<std::string>& etcd) {
+bool is_target_of_unfinished_move(const config::DataFolder& data, const std::vector<std::string>& etcd) {
   return config::read_last_start(begun_file(data)).value_or({}).etcd == etcd;
 }
 
-Status commit_move(const config::ClusterOptions& data, std::vector<std::string> etcd) {
+Status commit_move(const config::DataFolder& data, std::vector<std::string> etcd) {
   config::LastStart start = config::read_last_start(data.last_start_file()).value_or({});
   start.etcd = std::move(etcd);
   return config::write_last_start(committed_file(data), start);
 }
 
-Result<std::string> settle_move(const config::ClusterOptions& data) {
+Result<std::string> settle_move(const config::DataFolder& data) {
   const auto committed = config::read_last_start(committed_file(data));
   if (committed.status().is(Reason::kNotFound)) {
     TRY(discard_uncommitted_etcd(data));

@@ -18,7 +18,7 @@ namespace {
 using history::object_text;
 using history::text_at;
 
-Status list_deleted(const config::ClusterOptions& data, const std::string& ns, const std::string& format) {
+Status list_deleted(const config::DataFolder& data, const std::string& ns, const std::string& format) {
   std::vector<std::pair<store::Revision, std::array<std::string, 3>>> lines;
   TRY_ASSIGN(const auto unreadable, past_of(data).deletions([&](const store::PastVersion& version) {
     const auto object = backup::stored_object(*version.value);
@@ -41,7 +41,7 @@ Status list_deleted(const config::ClusterOptions& data, const std::string& ns, c
 
 }  // namespace
 
-Status undelete_object(const config::ClusterOptions& data, const std::vector<std::string>& arguments,
+Status undelete_object(const config::DataFolder& data, const std::vector<std::string>& arguments,
                        const UndeleteOptions& options) {
   TRY(check_embedded(data));
   if (arguments.empty()) return list_deleted(data, options.ns, options.output);

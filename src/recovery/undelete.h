@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "config/data_folder.h"
 #include "process/user_access.h"
 
 namespace trireme::recovery {
@@ -21,7 +21,7 @@ struct UndeleteOptions {
 
 /// Recreates the object that `arguments` name ("KIND/NAME") from its last version in the embedded store, through the
 /// API server, and prints what it did. Without arguments it lists the deleted objects.
-Status undelete_object(const config::ClusterOptions& data, const std::vector<std::string>& arguments,
+Status undelete_object(const config::DataFolder& data, const std::vector<std::string>& arguments,
                        const UndeleteOptions& options);
 
 }  // namespace trireme::recovery
