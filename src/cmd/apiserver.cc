@@ -2,7 +2,6 @@
 
 #include "base/log.h"
 #include "cmd/commands.h"
-#include "config/cluster_options.h"
 #include "config/folder_marker.h"
 #include "controlplane/control_plane.h"
 #include "linux/file.h"
@@ -15,28 +14,32 @@
 #include "process/instance_lock.h"
 #include "process/stop_signals.h"
 #include "process/upstream_flags.h"
+#include "settings/resolve.h"
 
 namespace trireme::cmd {
 namespace {
 
-Status serve_api(const config::ClusterOptions& options) {
+Status serve_api(const settings::Input& input) {
   const std::stop_token stop = process::listen_for_stop();
-  const process::StopDelay delay(options.security.shutdown_delay + options.security.watch_drain_period);
-  TRY(config::claim_data_folder(options.data_dir));
-  TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(options.data_dir));
+  TRY_ASSIGN(const settings::Settings settings, settings::resolve_here(input).checked());
+  const config::Machine& machine = settings.machine;
+  const config::SecurityOptions& security = settings.server->api.security;
+  const process::StopDelay delay(security.shutdown_delay + security.watch_drain_period);
+  TRY(config::claim_data_folder(machine.data_dir));
+  TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(machine.data_dir));
   auto clock = real_clock();
-  TRY_ASSIGN(pki::Pki pki, pki::Pki::open(options.pki_folder(), *clock));
-  TRY_ASSIGN(auto control_plane, controlplane::ControlPlane::start(options, pki, clock));
+  TRY_ASSIGN(pki::Pki pki, pki::Pki::open(machine.pki_folder(), *clock));
+  TRY_ASSIGN(auto control_plane, controlplane::ControlPlane::start(*settings.server, pki, clock));
   uint16_t port = control_plane->port();
-  TRY(pki::write_component_kubeconfigs(pki, options, port));
-  TRY(pki.ensure(pki::kubelet_server_identity(options)).status());
+  TRY(pki::write_component_kubeconfigs(pki, machine, port));
+  TRY(pki.ensure(pki::kubelet_server_identity(machine)).status());
   TRY_ASSIGN(const auto keeper, pki::CertificateKeeper::start({pki.folder()}, [&]() -> Status {
                TRY(pki.reload());
-               TRY(control_plane->renew_certificates(pki));
-               return pki::write_component_kubeconfigs(pki, options, port);
+               TRY(control_plane->renew_certificates(pki, machine));
+               return pki::write_component_kubeconfigs(pki, machine, port);
              }));
-  log::info("Serving the API", {{"address", options.bind_address}, {"port", port}, {"kubeconfigs", options.data_dir}});
-  if (!options.ready_file.empty()) TRY(linux::write_file(options.ready_file, "", 0644));
+  log::info("Serving the API", {{"address", machine.bind_address}, {"port", port}, {"kubeconfigs", machine.data_dir}});
+  if (!settings.ready_file.empty()) TRY(linux::write_file(settings.ready_file, "", 0644));
   linux::notify_service_manager("READY=1");
   process::wait_for_stop(stop);
   linux::notify_service_manager("STOPPING=1");
@@ -47,16 +50,15 @@ Status serve_api(const config::ClusterOptions& options) {
 }  // namespace
 
 int apiserver(const std::vector<std::string>& words) {
-  config::ClusterOptions options;
-  FlagSet flags = config::cluster_flags("apiserver [flags]", options);
+  settings::Input input(settings::Role::kApiServer, "apiserver [flags]");
+  FlagSet& flags = input.flags();
   flags.add_ignored("logtostderr");
   process::add_upstream_flags(flags, "apiserver");
   flags.set_common("config data-dir https-port bind-address apiserver-cert-extra-sans etcd-servers");
   if (process::print_help_if_asked(flags, words)) return 0;
-  Status status = process::parse_with_files(flags, words, options.config_files).status();
-  if (status.ok()) status = config::complete(options);
-  process::begin_log(flags, options.verbosity);
-  if (status.ok()) status = serve_api(options);
+  Status status = input.read_named_files(words).status();
+  input.begin_log();
+  if (status.ok()) status = serve_api(input);
   return status.ok() ? 0 : process::fail("apiserver", status);
 }
 

@@ -21,12 +21,7 @@ int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
   if (process::print_help_if_asked(flags, words)) return 0;
   const auto arguments = flags.parse(words);
   Status status = arguments.status();
-  if (status.ok()) {
-    std::string path = std::filesystem::absolute(options.data_dir).lexically_normal().string();
-    while (path.size() > 1 && path.ends_with('/')) path.pop_back();
-    options.data_dir = std::move(path);
-    status = run(options, *arguments);
-  }
+  if (status.ok()) status = run(config::DataFolder::at(options.data_dir), *arguments);
   return exit_code(status);
 }
 

@@ -7,14 +7,12 @@
 #include "cmd/command_table.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "cmd/machine_flags.h"
-#include "config/settings_file.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/discovery.h"
 #include "linux/file.h"
-#include "node/kubelet_setup.h"
 #include "process/command_line.h"
+#include "settings/resolve.h"
 
 namespace trireme::cmd {
 namespace {
@@ -26,18 +24,18 @@ constexpr const char* kInstallUsage =
     "unit for this program, and starts it. Run it again after an upgrade.";
 
 /// What stays in the unit's environment file, after a check that lets no other characters through.
-Result<std::string> join_arguments(const machine::JoinOptions& options, const std::vector<std::string>& arguments) {
-  if (arguments.empty() && linux::exists(options.node.membership_file())) return std::string();
-  if (arguments.size() != 1 || options.invitation.token.empty() || options.invitation.ca_hashes.empty())
+Result<std::string> join_arguments(const settings::Settings& settings, const std::vector<std::string>& arguments) {
+  if (arguments.empty() && linux::exists(settings.machine.membership_file())) return std::string();
+  if (arguments.size() != 1 || settings.invitation.token.empty() || settings.invitation.ca_hashes.empty())
     return Status::bad_request(
         "install join needs the address, --token and --ca-hash that `trireme token create --print-join-command` "
         "prints");
   TRY(join::server_url(arguments.front()).status());
   if (arguments.front().find_first_of(" \"\\$\n") != std::string::npos)
     return Status::bad_request("the address is not HOST:PORT");
-  TRY_ASSIGN(const join::BootstrapToken token, join::BootstrapToken::parse(options.invitation.token));
+  TRY_ASSIGN(const join::BootstrapToken token, join::BootstrapToken::parse(settings.invitation.token));
   std::string text = fmt::format("{} --token {}", arguments.front(), token.text());
-  for (const std::string& hash : options.invitation.ca_hashes) {
+  for (const std::string& hash : settings.invitation.ca_hashes) {
     TRY_ASSIGN(const std::string normal, join::normal_ca_hash(hash));
     text += " --ca-hash " + normal;
   }
@@ -70,10 +68,8 @@ Status run_install(std::vector<std::string> words) {
   setup::Installation installation;
   installation.is_node = !words.empty() && words.front() == "join";
   if (!words.empty() && (installation.is_node || words.front() == "server")) words.erase(words.begin());
-  machine::JoinOptions given;
-  given.node.many_machines = true;
-  controlplane::ServerInvitation invitation;
-  FlagSet flags = installation.is_node ? join_flags(given) : server_flags(kInstallUsage, given.node, invitation);
+  settings::Input input(installation.is_node ? settings::Role::kJoin : settings::Role::kServer, kInstallUsage);
+  FlagSet& flags = input.flags();
   bool no_start = false;
   flags.section("Installing");
   flags.add("no-start", &no_start, "enable the service, and do not start it");
@@ -81,20 +77,16 @@ Status run_install(std::vector<std::string> words) {
   flags.set_common("node-name node-ip network ingress disable apiserver-cert-extra-sans no-start dry-run");
   if (process::print_help_if_asked(flags, words)) return {};
 
-  config::ClusterOptions unused;
-  const FlagSet of_servers = config::cluster_flags("", unused);
-  TRY(process::parse_with_files(flags, {}, config::default_settings_files({}), &of_servers).status());
+  TRY(input.read({}).status());
   std::vector<std::string> arguments;
-  TRY_ASSIGN(installation.settings, changed_settings(flags, words, installation.is_node, arguments));
-  TRY(config::complete(given.node));
-  if (!given.node.no_node) TRY(config::check_node_name(given.node.node_name));
-  if (!given.node.no_node) TRY(node::kubelet_configuration(given.node).status());
+  TRY_ASSIGN(installation.more_settings, changed_settings(flags, words, installation.is_node, arguments));
+  TRY(setup::check_role(input.folder(), installation.is_node));
+  TRY_ASSIGN(installation.settings, settings::resolve_here(input).checked());
   if (installation.is_node) {
-    TRY_ASSIGN(installation.join_arguments, join_arguments(given, arguments));
+    TRY_ASSIGN(installation.join_arguments, join_arguments(installation.settings, arguments));
   } else if (!arguments.empty()) {
     return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   }
-  installation.options = given.node;
   installation.starts = !no_start;
   installation.manuals = manual_files();
   return setup::install(installation);

@@ -1,88 +1,38 @@
-#include <fmt/format.h>
-#include <unistd.h>
-
+#include <string>
 #include <utility>
+#include <vector>
 
-#include "base/log.h"
 #include "cmd/commands.h"
-#include "cmd/machine_flags.h"
-#include "config/settings_file.h"
 #include "join/membership.h"
-#include "linux/file.h"
 #include "machine/joined_node.h"
-#include "node/kubelet_setup.h"
 #include "process/command_line.h"
+#include "settings/input.h"
 
 namespace trireme::cmd {
 namespace {
 
-using machine::JoinOptions;
-
-/// A node's settings file may have the options of a server, too: one file then serves all machines, and a standby.
-Result<std::vector<std::string>> parse_join_flags(FlagSet& flags, const std::vector<std::string>& words,
-                                                  JoinOptions& options) {
-  config::ClusterOptions unused;
-  const FlagSet of_servers = config::cluster_flags("", unused);
-  if (options.node.config_files.empty()) options.node.config_files = config::default_settings_files(words);
-  return process::parse_with_files(flags, words, options.node.config_files, &of_servers);
-}
-
-/// Reads the command line; the flags of an earlier join come first, so that what is given now counts for more.
-Result<JoinOptions> read_options(const std::vector<std::string>& words) {
-  JoinOptions options;
-  options.node.many_machines = true;
-  FlagSet flags = join_flags(options);
-  TRY_ASSIGN(auto arguments, parse_join_flags(flags, words, options));
-  if (arguments.size() > 1) return Status::bad_request("unexpected argument \"" + arguments[1] + "\"");
+Status run_join(const std::vector<std::string>& words) {
+  settings::Input given(settings::Role::kJoin,
+                        "trireme join [ADDRESS:PORT --token ID.SECRET --ca-hash sha256:HASH] [flags]\n\nWithout "
+                        "arguments it starts the node that has joined before.");
+  given.flags().set_common("config data-dir node-name node-ip node-labels node-taints ingress token ca-hash standby");
+  if (process::print_help_if_asked(given.flags(), words)) return {};
+  TRY_ASSIGN(const auto arguments, given.read(words, 1));
   const std::string address = arguments.empty() ? "" : arguments.front();
-  const std::string asked_name = options.node.node_name;
-  TRY(config::complete(options.node));
 
-  auto before = join::read_membership(options.node.membership_file());
-  if (before.ok()) {
-    if (!asked_name.empty() && asked_name != before->node_name) {
-      return Status::bad_request(
-          fmt::format("{} belongs to node {}; `trireme reset` lets the machine join by another name",
-                      options.node.data_dir, before->node_name));
-    }
-    JoinOptions again;
-    again.node.many_machines = true;
-    FlagSet all = join_flags(again);
-    const std::vector<std::string> kept = join::flags_left(before->flags, words);
-    TRY(all.parse(kept).status().with_context(options.node.membership_file()));
-    TRY(parse_join_flags(all, words, again).status());
-    again.lasting_flags = kept;
-    again.node.node_name = before->node_name;
-    TRY(config::complete(again.node));
-    options = std::move(again);
-  } else if (linux::exists(options.node.database_file())) {
-    return Status::bad_request(
-        fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it", options.node.data_dir));
-  }
-  TRY(config::check_node_name(options.node.node_name));
-  TRY(node::kubelet_configuration(options.node).status());
-  options.invitation.address = address;
-  for (std::string& word : join::lasting_flags(words, address)) options.lasting_flags.push_back(std::move(word));
-  return options;
+  // The flags of an earlier join come first, so that files and `words` override them.
+  const std::string membership_file = given.folder().membership_file();
+  std::vector<std::string> flags = join::flags_left(join::read_membership(membership_file).value_or({}).flags, words);
+  settings::Input input(settings::Role::kJoin, "");
+  TRY(input.flags().parse(flags).status().with_context(membership_file));
+  TRY(input.read(words, 1).status());
+  for (std::string& word : join::lasting_flags(words, address)) flags.push_back(std::move(word));
+  input.begin_log();
+  return machine::run_joined_node(input, address, std::move(flags));
 }
 
 }  // namespace
 
-int join(const std::vector<std::string>& words) {
-  JoinOptions defaults;
-  if (process::print_help_if_asked(join_flags(defaults), words)) return 0;
-  auto options = read_options(words);
-  Status status = options.status();
-  if (status.ok() && ::geteuid() != 0) {
-    status = Status(Reason::kForbidden, "a node needs root to start containers");
-  }
-  if (status.ok()) {
-    if (options->node.verbosity >= 2) log::set_level(log::Level::kDebug);
-    log::set_json(options->node.log_format == "json");
-    if (!options->node.ready_file.empty()) ::unlink(options->node.ready_file.c_str());
-    status = machine::run_joined_node(*options);
-  }
-  return exit_code(status);
-}
+int join(const std::vector<std::string>& words) { return exit_code(run_join(words)); }
 
 }  // namespace trireme::cmd

@@ -118,7 +118,8 @@ int kube_apiserver(const std::vector<std::string>& words) {
   const Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
     TRY(complete(given, *clock));
     if (given.etcd.servers.empty()) return Status::bad_request("flag --etcd-servers is needed: URLs of etcd's members");
-    TRY_ASSIGN(given.settings.event_store, controlplane::open_event_store(given.etcd_overrides, given.etcd, clock));
+    TRY_ASSIGN(auto event_servers, controlplane::event_servers(given.etcd_overrides));
+    TRY_ASSIGN(given.settings.event_store, controlplane::open_event_store(std::move(event_servers), given.etcd, clock));
     TRY_ASSIGN(given.settings.store, controlplane::open_etcd(given.etcd, clock));
     given.settings.store_traits = {.etcd_prefix = given.etcd.prefix,
                                    .may_compact = given.etcd.compaction_interval > Duration::zero()};

@@ -1,23 +1,23 @@
 #include <fmt/format.h>
 
 #include "cmd/commands.h"
-#include "cmd/machine_flags.h"
 #include "linux/file.h"
 #include "pki/user_kubeconfig.h"
 #include "process/command_line.h"
+#include "settings/resolve.h"
 
 namespace trireme::cmd {
 namespace {
 
 Status write_kubeconfig(const std::vector<std::string>& words) {
-  config::ClusterOptions options;
   pki::KubeconfigRequest request;
   std::string file;
-  FlagSet flags = config::cluster_flags(
+  settings::Input input(
+      settings::Role::kInspect,
       "trireme kubeconfig [USER] [flags]\n\nPrints a kubeconfig with a new client certificate, which cannot be "
       "revoked. USER has no rights until you bind a role to it. "
-      "Without USER it is an administrator's, with all rights. Run it on a server.",
-      options);
+      "Without USER it is an administrator's, with all rights. Run it on a server.");
+  FlagSet& flags = input.flags();
   flags.add("groups", &request.groups, "groups of the user");
   flags.add("server", &request.server,
             "host or URL by which the user reaches the API server (default: this machine's address)");
@@ -26,12 +26,14 @@ Status write_kubeconfig(const std::vector<std::string>& words) {
   flags.add("output-file", &file, "write this file, with mode 0600, instead of printing");
   flags.hide_all_but("config data-dir groups server namespace validity output-file");
   if (process::print_help_if_asked(flags, words)) return {};
-  TRY_ASSIGN(const auto arguments, read_settings(flags, words, options, 1));
+  TRY_ASSIGN(const auto arguments, input.read(words, 1));
   // An empty variable in a script must not make an administrator.
   if (arguments.empty() ? !request.groups.empty() : arguments.front().empty())
     return Status::bad_request("name the user");
   if (!arguments.empty()) request.user = arguments.front();
-  TRY_ASSIGN(const std::string text, pki::user_kubeconfig(options, request, *real_clock()));
+  const settings::Settings settings = settings::resolve_here(input).settings;
+  if (settings.server) request.serving_certificate_file = settings.server->api.tls.certificate_file;
+  TRY_ASSIGN(const std::string text, pki::user_kubeconfig(settings.machine, request, *real_clock()));
   if (!file.empty()) return linux::replace_file(file, text, 0600);
   fmt::print("{}", text);
   return {};

@@ -12,7 +12,7 @@
 #include "client/following_transport.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
-#include "config/cluster_options.h"
+#include "config/cluster_record.h"
 #include "linux/file.h"
 #include "overlay/etcd_leases.h"
 #include "overlay/kube_leases.h"
@@ -47,9 +47,9 @@ FlagSet flanneld_flags(FlanneldOptions& options) {
   options.overlay.subnet_file = "/run/flannel/subnet.env";
   if (const char* file = std::getenv("WIREGUARD_KEY_FILE")) options.overlay.wireguard_key_file = file;
   // Those that `trireme up` would have, and `trireme reset` removes.
-  const std::string network_folder = config::ClusterOptions().network_folder();
-  options.overlay.cni_bridge = config::bridge_name(network_folder);
-  options.overlay.cni_address_folder = network_folder + "/leases";
+  const config::DataFolder usual;
+  options.overlay.cni_bridge = usual.bridge_name();
+  options.overlay.cni_address_folder = usual.cni_leases_folder();
   flags.add("kube-subnet-mgr", &options.kube_subnet_mgr,
             "take the node's subnets from its Node object, instead of leasing them from etcd");
   flags.add("kubeconfig-file", &options.common.kubeconfig, "the same as --kubeconfig, by flannel's name");
@@ -127,9 +127,8 @@ Result<std::shared_ptr<client::RawClient>> connect(const FlanneldOptions& option
 /// flanneld in a pod is told by NODE_NAME; elsewhere nodes bear their machine's name.
 std::string own_node_name() {
   if (const char* name = std::getenv("NODE_NAME"); name != nullptr && *name != '\0') return name;
-  config::ClusterOptions defaults;
-  defaults.node_ip = "127.0.0.1";
-  return config::complete(defaults).ok() ? defaults.node_name : "";
+  const std::string recorded = config::recorded_node_name(config::DataFolder().data_dir);
+  return recorded.empty() ? config::default_node_name() : recorded;
 }
 
 /// In the order of its making.

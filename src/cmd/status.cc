@@ -4,24 +4,26 @@
 
 #include "base/version.h"
 #include "cmd/commands.h"
-#include "cmd/machine_flags.h"
 #include "linux/build_id.h"
 #include "process/command_line.h"
 #include "process/table.h"
+#include "settings/resolve.h"
 
 namespace trireme::cmd {
 
 int status_command(const std::vector<std::string>& words) {
-  config::ClusterOptions options;
+  settings::Input input(settings::Role::kInspect,
+                        "trireme status [flags]\n\nThe exit code is 1 if there is a problem.");
   process::UserAccess access;
   std::string output;
-  FlagSet flags = config::cluster_flags("trireme status [flags]\n\nThe exit code is 1 if there is a problem.", options);
+  FlagSet& flags = input.flags();
   process::add_access_flags(flags, access, "as administrator, else as kubectl does");
   process::add_output_flag(flags, output);
   flags.hide_all_but("config data-dir kubeconfig context output");
   if (process::print_help_if_asked(flags, words)) return 0;
-  if (const auto read = read_settings(flags, words, options); !read.ok()) return exit_code(read.status());
-  const diagnosis::StatusReport report = diagnosis::find_status(options, access, real_clock()->now());
+  if (const auto read = input.read(words); !read.ok()) return exit_code(read.status());
+  const diagnosis::StatusReport report =
+      diagnosis::find_status(settings::resolve_here(input).settings, access, real_clock()->now());
   if (output == "json") {
     fmt::print("{}\n", api::to_json(report.facts));
   } else {

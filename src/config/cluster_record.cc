@@ -40,6 +40,10 @@ Status contradiction(std::string_view flag, std::string_view recorded, std::stri
 
 }  // namespace
 
+ClusterRecord record_of(const ClusterNetwork& network) {
+  return {joined_ranges(network.pod_ranges), joined_ranges(network.service_ranges), network.domain};
+}
+
 std::string cluster_record_file(const std::string& data_dir) { return data_dir + "/cluster.json"; }
 
 Result<ClusterRecord> read_cluster_record(const std::string& data_dir) {

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "config/machine.h"
 
 /// What a data folder records at a start, so that a later start with a forgotten or changed setting does no harm.
 namespace trireme::config {
@@ -15,6 +16,8 @@ struct ClusterRecord {
 
   bool operator==(const ClusterRecord&) const = default;
 };
+
+ClusterRecord record_of(const ClusterNetwork& network);
 
 std::string cluster_record_file(const std::string& data_dir);
 /// NotFound for a folder without a record: a new one, or one of a release that wrote none.

@@ -2,10 +2,25 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+#include <utility>
+
 #include "api/time.h"
+#include "base/hash.h"
 #include "linux/file.h"
 
 namespace trireme::config {
+
+DataFolder DataFolder::at(const std::string& path) {
+  std::error_code error;
+  std::string full = std::filesystem::absolute(path.empty() ? "/" : path, error).lexically_normal().string();
+  while (full.size() > 1 && full.ends_with('/')) full.pop_back();
+  return {std::move(full)};
+}
+
+std::string DataFolder::bridge_name() const {
+  return fmt::format("{}{:08x}", kBridgePrefix, fnv1a_32(network_folder()));
+}
 
 std::string DataFolder::stamped_folder(std::string_view name, WallTime time) const {
   const std::string stamped = fmt::format("{}/{}-{}", data_dir, name, name_stamp(time));

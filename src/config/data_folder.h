@@ -8,9 +8,14 @@
 
 namespace trireme::config {
 
+inline constexpr std::string_view kBridgePrefix = "tri";
+
 /// The layout of the folder in which a machine keeps all its state.
 struct DataFolder {
   std::string data_dir = std::string(kDefaultDataDir);
+
+  /// With the full path of `path`, which does not end with a slash.
+  static DataFolder at(const std::string& path);
 
   /// Clusters in other folders keep the kubelet's files, logs and control groups apart from the machine's usual ones.
   bool in_default_folder() const { return data_dir == kDefaultDataDir; }
@@ -35,6 +40,8 @@ struct DataFolder {
   std::string standby_folder() const { return data_dir + "/standby"; }
   /// Exists from the moment a restore moves the old state away until the new one is complete.
   std::string restore_mark() const { return data_dir + "/restore-under-way"; }
+  /// Exists from the moment a move between the stores is decided until it is complete.
+  std::string committed_move_file() const { return data_dir + "/move-committed.json"; }
 
   /// Objects that the control plane applies.
   std::string manifests_folder() const { return data_dir + "/manifests"; }
@@ -51,8 +58,15 @@ struct DataFolder {
   std::string local_path_folder() const { return data_dir + "/volumes"; }
   std::string network_folder() const { return data_dir + "/cni"; }
   std::string cni_leases_folder() const { return network_folder() + "/leases"; }
+  /// Exists if the node uses the machine's usual folders for CNI and containerd.
+  std::string usual_places_mark() const { return network_folder() + "/usual-places"; }
   std::string dns_folder() const { return data_dir + "/dns"; }
   std::string ingress_folder() const { return data_dir + "/ingress"; }
+
+  /// The bridge of the pods. Its name follows from the folder, so that each cluster of a machine has its own.
+  std::string bridge_name() const;
+  /// Below which "/kubepods" is made. Clusters in other than the default folder keep to groups of their own.
+  std::string cgroup_root() const { return in_default_folder() ? "" : "/" + bridge_name(); }
 
   /// "DATA-DIR/NAME-20261225T181500Z", with a number behind it if that exists: for what a command sets aside.
   std::string stamped_folder(std::string_view name, WallTime time) const;

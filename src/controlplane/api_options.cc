@@ -64,6 +64,15 @@ Status read_api_credentials(const config::ApiServerOptions& options, ApiCredenti
   return {};
 }
 
+Status check_signed_by_cluster(const std::string& certificate_pem, const std::string& authority_file,
+                               const std::string& authority_pem, WallTime now) {
+  const Status verified = net::verify_certificate(certificate_pem, authority_pem, net::CertificateUse::kServer, now);
+  if (verified.ok()) return {};
+  return Status::bad_request(
+      fmt::format("flag --tls-cert-file: nodes and pods need a certificate of an authority in {}: {}", authority_file,
+                  verified.message()));
+}
+
 std::vector<std::string> credential_folders(const config::ApiServerOptions& options,
                                             std::vector<std::string> more_files) {
   more_files.insert(more_files.end(), options.token_key_files.begin(), options.token_key_files.end());

@@ -17,6 +17,11 @@ Status apply_api_options(const config::ApiServerOptions& options, ApiSettings& s
 /// sign and certificates replace them.
 Status read_api_credentials(const config::ApiServerOptions& options, ApiCredentials& credentials);
 
+/// BadRequest unless the certificate of --tls-cert-file is from the cluster's authority, which alone nodes and pods
+/// trust.
+Status check_signed_by_cluster(const std::string& certificate_pem, const std::string& authority_file,
+                               const std::string& authority_pem, WallTime now);
+
 /// The folders of those files and of `more_files`.
 std::vector<std::string> credential_folders(const config::ApiServerOptions& options,
                                             std::vector<std::string> more_files);

@@ -13,10 +13,7 @@
 #include "backup/snapshots.h"
 #include "base/host_name.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "config/api_level.h"
-#include "config/cluster_options.h"
-#include "controllers/all.h"
 #include "controllers/certificates/server_names.h"
 #include "controllers/runtime/manager.h"
 #include "controlplane/api_options.h"
@@ -40,68 +37,47 @@
 namespace trireme::controlplane {
 namespace {
 
-constexpr int64_t kDefaultStoreQuota = int64_t{2} << 30;
 /// In the PKI folder: the cluster's authorities together with those of --client-ca-file.
 constexpr std::string_view kClientAuthorities = "client-authorities.pem";
 
 class InProcessControlPlane final : public ControlPlane {
  public:
-  InProcessControlPlane(const config::ClusterOptions& options, std::shared_ptr<Clock> clock)
-      : options_(options), clock_(std::move(clock)), address_(options.advertise_address) {}
+  InProcessControlPlane(ServerSettings settings, std::shared_ptr<Clock> clock)
+      : settings_(std::move(settings)), clock_(std::move(clock)), address_(settings_.machine.advertise_address) {}
   ~InProcessControlPlane() override { stop(); }
 
   Status start(pki::Pki& pki) {
-    TRY(pki::ensure_server_certificate(options_, pki));
-    ApiSettings settings;
-    if (shares_store()) TRY(connect_to_etcd(settings));
+    TRY(pki::ensure_server_certificate(machine_, pki));
+    ApiSettings settings = settings_.api;
+    if (settings_.store.etcd) TRY(connect_to_etcd(*settings_.store.etcd, settings));
     TRY(check_state_is_present(settings));
     TRY(prepare_snapshots(settings));
-    TRY_ASSIGN(level_, config::settle_api_level(options_));
-    if (const std::string advice = config::api_upgrade_advice(options_.data_dir); !advice.empty())
+    TRY(config::record_api_version(machine_.data_dir, settings_.api_version));
+    if (const std::string advice = config::api_upgrade_advice(machine_.data_dir); !advice.empty())
       log::info("A newer API is available", {{"advice", advice}});
     if (!shares_store()) TRY(open_file(settings));
     settings.sole_writer = !shares_store();
     if (shares_store()) settings.compaction_interval = Duration::zero();  // the store sees to it
-    settings.bind_address = options_.bind_address;
-    settings.port = static_cast<uint16_t>(options_.https_port);
-    settings.advertise_address = options_.advertise_address;
-    settings.tls = {pki.path("apiserver.crt"), pki.path("apiserver.key"), pki.path("ca.crt")};
     TRY_ASSIGN(settings.credentials, credentials_of(pki));
     controllers_credentials_->set(controllers_credentials_of(pki, settings.credentials));
-    settings.token_auth_file = options_.token_auth_file;
-    settings.admission = {options_.enable_admission_plugins, options_.disable_admission_plugins,
-                          options_.admission_control_config_file};
-    settings.security = options_.security;
-    settings.level = level_;
-    TRY(apply_api_options(options_.api, settings));
-    TRY(check_own_serving_certificate(pki));
-    if (!options_.api.client_ca_file.empty()) settings.tls.client_ca_file = pki.path(kClientAuthorities);
-    if (!options_.security.authorization_webhook_file.empty() &&
-        std::ranges::count(settings.authorization, "Webhook") == 0)
-      settings.authorization.emplace_back("Webhook");
-    if (!options_.runs(config::BuiltIn::kMetrics))
-      TRY(settings.level.apply_runtime_config({"metrics.k8s.io/v1beta1=false"}));
-    api::Level::log_fixed_gates(options_.feature_gates);
-    settings.service_cidr = options_.service_cidr;
-    if (options_.runs(config::BuiltIn::kConsole)) {
-      settings.console = {shares_store() ? "" : options_.database_file(),
-                          [this, store = settings.store] { return server_facts(options_, *store, clock_->now()); }};
-    }
-    if (shares_store()) {
-      TRY_ASSIGN(security_, security_digests(options_));
+    TRY(choose_tls_files(pki, settings.tls));
+    api::Level::log_fixed_gates(settings_.feature_gates);
+    if (settings_.serves_console) {
+      settings.console = {shares_store() ? "" : machine_.database_file(),
+                          [this, store = settings.store] { return server_facts(settings_, *store, clock_->now()); }};
     }
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);
                  api.add_path(std::string(join::kHandoverPath),
-                              handover_handler(options_.pki_folder(), [this] { return handover(); }),
+                              handover_handler(machine_.pki_folder(), [this] { return handover(); }),
                               /*authorize=*/true);
                  api.add_path(std::string(join::kStandbyPath), standbys_, /*authorize=*/true);
                }));
     return publish_names(pki);
   }
 
-  Status renew_certificates(pki::Pki& pki) override {
-    TRY(pki::ensure_server_certificate(options_, pki));
+  Status renew_certificates(pki::Pki& pki, const config::Machine& machine) override {
+    TRY(pki::ensure_server_certificate(machine, pki));
     TRY_ASSIGN(ApiCredentials credentials, credentials_of(pki));
     TRY(api_->replace_credentials(credentials));
     controllers_credentials_->set(controllers_credentials_of(pki, credentials));
@@ -163,8 +139,8 @@ class InProcessControlPlane final : public ControlPlane {
     // A cluster whose authorities are kept elsewhere starts without it.
     if (!front_proxy.ok() && !front_proxy.status().is(Reason::kForbidden)) return front_proxy.status();
     if (front_proxy.ok()) credentials.front_proxy_client = *front_proxy;
-    TRY(read_api_credentials(options_.api, credentials));
-    if (!options_.api.client_ca_file.empty())
+    TRY(read_api_credentials(settings_.credential_files, credentials));
+    if (!settings_.credential_files.client_ca_file.empty())
       TRY(linux::update_file(pki.path(kClientAuthorities), credentials.authorities.clients, 0644));
     return credentials;
   }
@@ -175,16 +151,16 @@ class InProcessControlPlane final : public ControlPlane {
             pki.cross_certificates()};
   }
 
-  /// Nodes and pods trust the cluster's authority alone.
-  Status check_own_serving_certificate(const pki::Pki& pki) const {
-    if (options_.api.tls_cert_file.empty()) return {};
-    TRY_ASSIGN(const std::string pem, linux::read_file(options_.api.tls_cert_file));
-    const Status verified =
-        net::verify_certificate(pem, pki.authority_pem(), net::CertificateUse::kServer, clock_->now());
-    if (verified.ok()) return {};
-    return Status::bad_request(
-        fmt::format("flag --tls-cert-file: nodes and pods need a certificate of an authority in {}: {}",
-                    pki.path("ca.crt"), verified.message()));
+  /// Those of the PKI folder, unless the settings name others.
+  Status choose_tls_files(const pki::Pki& pki, net::TlsServerOptions& tls) const {
+    tls.client_ca_file = pki.path(settings_.credential_files.client_ca_file.empty() ? "ca.crt" : kClientAuthorities);
+    if (tls.certificate_file.empty()) {
+      tls.certificate_file = pki.path("apiserver.crt");
+      tls.key_file = pki.path("apiserver.key");
+      return {};
+    }
+    TRY_ASSIGN(const std::string pem, linux::read_file(tls.certificate_file));
+    return check_signed_by_cluster(pem, pki.path("ca.crt"), pki.authority_pem(), clock_->now());
   }
 
   /// No node gets a serving certificate for these names without an administrator's approval.
@@ -193,9 +169,8 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(const net::CertificateInfo certificate, net::parse_certificate(pem));
     std::vector<std::string> names = certificate.dns_names;
     names.insert(names.end(), certificate.ip_addresses.begin(), certificate.ip_addresses.end());
-    names.push_back(options_.service_cidr);
-    server_names_.publish(admin(),
-                          {pki::server_address(options_.advertise_address, port()), std::move(names), !shares_store()});
+    names.push_back(settings_.api.service_cidr);
+    server_names_.publish(admin(), {own_url(), std::move(names), !shares_store()});
     return {};
   }
 
@@ -204,41 +179,37 @@ class InProcessControlPlane final : public ControlPlane {
     return pki::server_address(address_, port());
   }
 
-  bool shares_store() const { return !options_.etcd_servers.empty(); }
+  bool shares_store() const { return settings_.store.etcd.has_value(); }
 
   /// A server that has run must not begin an empty cluster, because its nodes would accept the keys and end all pods.
   Status check_state_is_present(const ApiSettings& settings) const {
-    if (!linux::exists(options_.kubeconfig_file()) || linux::exists(options_.restore_mark())) return {};
+    if (!linux::exists(machine_.kubeconfig_file()) || linux::exists(machine_.restore_mark())) return {};
     const bool is_empty =
-        settings.store ? store::check_empty(*settings.store).ok() : !linux::exists(options_.database_file());
+        settings.store ? store::check_empty(*settings.store).ok() : !linux::exists(machine_.database_file());
     if (!is_empty) return {};
     return {Reason::kConflict,
             fmt::format("a cluster has run in {}, but {}. Name the store that has its objects, restore a backup with "
                         "`trireme restore`, or begin a new cluster after `trireme reset`",
-                        options_.data_dir,
-                        settings.store ? "this etcd is empty" : options_.database_file() + " is missing")};
+                        machine_.data_dir,
+                        settings.store ? "this etcd is empty" : machine_.database_file() + " is missing")};
   }
 
   /// A store in a file is opened only afterwards.
   Status prepare_snapshots(ApiSettings& settings) {
-    const config::DataFolder& folder = options_;
-    backup::OpenState open = [this] { return store::sqlite_snapshot(options_.database_file()); };
+    const config::DataFolder& folder = machine_;
+    backup::OpenState open = [this] { return store::sqlite_snapshot(machine_.database_file()); };
     std::vector<std::string> etcd;
-    if (settings.store) {
+    if (const auto& options = settings_.store.etcd) {
       open = [store = settings.store] { return store::snapshot_of(*store); };
-      etcd = {fmt::format("--etcd-servers={}", fmt::join(options_.etcd_servers, ",")),
-              "--etcd-cafile=" + options_.etcd_ca_file, "--etcd-certfile=" + options_.etcd_certificate_file,
-              "--etcd-keyfile=" + options_.etcd_key_file};
-      if (options_.etcd_prefix != store::EtcdOptions().prefix) etcd.push_back("--etcd-prefix=" + options_.etcd_prefix);
+      etcd = {fmt::format("--etcd-servers={}", fmt::join(options->servers, ",")), "--etcd-cafile=" + options->ca_file,
+              "--etcd-certfile=" + options->certificate_file, "--etcd-keyfile=" + options->key_file};
+      if (options->prefix != store::EtcdOptions().prefix) etcd.push_back("--etcd-prefix=" + options->prefix);
     }
     standbys_ = std::make_shared<StandbySource>(
         folder, open, [this](const std::string& url) { return announce_standby(url); }, clock_);
     TRY(standbys_->check_not_replaced());
-    TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, options_.security.encryption_config));
-    const std::string snapshots = options_.scheduled_snapshot_folder();
-    TRY_ASSIGN(snapshots_, backup::SnapshotSchedule::create({snapshots, options_.snapshot_schedule,
-                                                             options_.snapshot_retention, options_.snapshot_command},
-                                                            folder, std::move(open), clock_));
+    TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, settings_.api.security.encryption_config));
+    TRY_ASSIGN(snapshots_, backup::SnapshotSchedule::create(settings_.snapshots, folder, std::move(open), clock_));
     settings.at_interval = [this] {
       snapshots_->tick();
       server_names_.refresh();
@@ -275,39 +246,25 @@ class InProcessControlPlane final : public ControlPlane {
   }
 
   Status open_file(ApiSettings& settings) const {
-    if (!options_.etcd_servers_overrides.empty()) {
-      return Status::bad_request("flag --etcd-servers-overrides needs --etcd or --etcd-servers for the other objects");
-    }
-    TRY_ASSIGN(const int64_t quota, config::store_quota_bytes(options_, kDefaultStoreQuota));
-    TRY_ASSIGN(OpenedStore opened,
-               open_embedded(options_.database_file(), quota, options_.security.encryption_config, clock_));
+    TRY_ASSIGN(OpenedStore opened, open_embedded(machine_.database_file(), settings_.store.embedded_quota,
+                                                 settings_.api.security.encryption_config, clock_));
     settings.store = std::move(opened.store);
     settings.store_traits = std::move(opened.traits);
     return {};
   }
 
-  Status connect_to_etcd(ApiSettings& settings) const {
-    if (!options_.etcd && !options_.store_quota.empty()) {
-      return Status::bad_request(
-          "flag --store-quota cannot limit an etcd that runs elsewhere: set that etcd's --quota-backend-bytes");
-    }
-    store::EtcdOptions etcd;
-    etcd.servers = options_.etcd_servers;
-    etcd.ca_file = options_.etcd_ca_file;
-    etcd.certificate_file = options_.etcd_certificate_file;
-    etcd.key_file = options_.etcd_key_file;
-    etcd.prefix = options_.etcd_prefix;
-    etcd.compaction_interval = options_.etcd_compaction_interval;
+  Status connect_to_etcd(store::EtcdOptions etcd, ApiSettings& settings) const {
     if (etcd.prefix != store::EtcdOptions().prefix) settings.store_traits.etcd_prefix = etcd.prefix;
     settings.store_traits.may_compact = etcd.compaction_interval > Duration::zero();
-    TRY_ASSIGN(settings.event_store, open_event_store(options_.etcd_servers_overrides, etcd, clock_));
+    TRY_ASSIGN(settings.event_store, open_event_store(settings_.store.event_servers, etcd, clock_));
     TRY_ASSIGN(settings.store, open_etcd(std::move(etcd), clock_));
     return {};
   }
 
   /// What a server that joins gets besides the keys.
   Result<join::Handover> handover() {
-    if (!shares_store()) {
+    const auto& etcd = settings_.store.etcd;
+    if (!etcd) {
       return Status(Reason::kConflict,
                     "the cluster's objects are in a file of this server, which no other one can use; a server that was "
                     "started with --etcd lets others join");
@@ -315,16 +272,15 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(const auto map, admin().get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts));
     join::Handover handover;
     handover.facts = join::read_facts(map);
-    handover.facts.api_version = fmt::format("1.{}", level_.minor);
-    handover.security = security_;
-    if (!options_.etcd) {
-      handover.etcd_servers = options_.etcd_servers;
+    handover.facts.api_version = fmt::format("1.{}", settings_.api.level.minor);
+    handover.security = settings_.security;
+    if (!settings_.store.runs_member) {
+      handover.etcd_servers = etcd->servers;
       return handover;
     }
     // As other machines reach them.
-    TRY_ASSIGN(const net::TlsClientOptions tls,
-               etcd_client_tls({options_.etcd_ca_file, options_.etcd_certificate_file, options_.etcd_key_file}));
-    TRY_ASSIGN(EtcdMembers members, EtcdMembers::connect(options_.etcd_servers, tls));
+    TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(settings_.store.member.files));
+    TRY_ASSIGN(EtcdMembers members, EtcdMembers::connect(etcd->servers, tls));
     TRY_ASSIGN(const auto peers, members.list());
     for (const EtcdPeer& peer : peers) {
       if (peer.is_learner) continue;
@@ -344,18 +300,12 @@ class InProcessControlPlane final : public ControlPlane {
 
   Status work_as_controllers(const std::shared_ptr<client::RawClient>& raw,
                              const std::shared_ptr<const client::LeaderGuard>& guard, std::stop_token stop) {
-    std::string selection = fmt::format("{}", fmt::join(options_.controllers, ","));
-    TRY_ASSIGN(auto selected, controllers::select_controllers(controllers::all_controllers(), selection));
     controllers::ControllerContext context{client::Client(raw),
                                            std::make_shared<client::InformerFactory>(raw, clock_),
                                            std::make_shared<client::EventBroadcaster>(client::Client(raw), clock_),
                                            clock_,
                                            {}};
-    context.options = options_.controller_options;
-    for (const std::string_view range : split_list(options_.cluster_cidr)) {
-      context.options.cluster_cidrs.emplace_back(range);
-    }
-    context.options.level = level_;
+    context.options = settings_.controller_options;
     context.credentials = controllers_credentials_;
     // Within the process a caller needs no token to be a service account.
     context.connect_as = [this, guard, agent = raw->user_agent()](std::string_view account) {
@@ -365,14 +315,14 @@ class InProcessControlPlane final : public ControlPlane {
           std::make_shared<client::RawClient>(guard ? client::guarded_transport(own, guard) : own, agent));
     };
     auto manager = std::make_unique<controllers::Manager>(std::move(context));
-    for (const auto* descriptor : selected) manager->add(*descriptor);
+    for (const auto* descriptor : settings_.controllers) manager->add(*descriptor);
     return start(controllers_, std::move(manager), std::move(stop));
   }
 
   Status work_as_scheduler(const std::shared_ptr<client::RawClient>& raw, std::stop_token stop) {
     scheduler::SchedulerOptions options;
     options.host = host_name();
-    options.level = level_;
+    options.level = settings_.controller_options.level;
     return start(
         scheduler_,
         scheduler::Scheduler::create({client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock_),
@@ -406,7 +356,7 @@ class InProcessControlPlane final : public ControlPlane {
       if (controllers_) out += controllers_->metrics();
       if (scheduler_) out += scheduler_->metrics();
     });
-    api.add_metrics([this](std::string& out) { out += pki::certificate_metrics(options_.data_dir); });
+    api.add_metrics([this](std::string& out) { out += pki::certificate_metrics(machine_.data_dir); });
     api.add_component("scheduler", [this] {
       const std::lock_guard lock(components_mutex_);
       return scheduler_ != nullptr;
@@ -417,16 +367,15 @@ class InProcessControlPlane final : public ControlPlane {
     });
   }
 
-  const config::ClusterOptions& options_;
+  const ServerSettings settings_;
+  const config::Machine& machine_ = settings_.machine;
   std::shared_ptr<Clock> clock_;
   std::mutex address_mutex_;
-  std::string address_;  ///< For the threads of requests, because the owner of `options_` changes the address there.
+  std::string address_;  ///< The advertised one, which may change.
   const std::shared_ptr<controllers::Credentials> controllers_credentials_ =
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
   std::shared_ptr<StandbySource> standbys_;
-  api::Level level_;
-  SecurityDigests security_;  ///< Of the settings as they were read at the start.
   controllers::ServerNamesPublisher server_names_;
   std::mutex components_mutex_;  ///< What the server's threads read: the components.
   std::unique_ptr<controllers::Manager> controllers_;
@@ -438,9 +387,9 @@ class InProcessControlPlane final : public ControlPlane {
 
 }  // namespace
 
-Result<std::unique_ptr<ControlPlane>> ControlPlane::start(const config::ClusterOptions& options, pki::Pki& pki,
+Result<std::unique_ptr<ControlPlane>> ControlPlane::start(ServerSettings settings, pki::Pki& pki,
                                                           std::shared_ptr<Clock> clock) {
-  auto plane = std::make_unique<InProcessControlPlane>(options, std::move(clock));
+  auto plane = std::make_unique<InProcessControlPlane>(std::move(settings), std::move(clock));
   TRY(plane->start(pki));
   return std::unique_ptr<ControlPlane>(std::move(plane));
 }

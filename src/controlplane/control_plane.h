@@ -7,20 +7,17 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "client/client.h"
+#include "controlplane/settings.h"
 #include "net/transport.h"
 #include "pki/pki.h"
 
-namespace trireme::config {
-struct ClusterOptions;
-}
-
 namespace trireme::controlplane {
 
-/// API server, controllers and scheduler in this process, on the embedded store.
+/// API server, controllers and scheduler in this process.
 class ControlPlane {
  public:
   /// Opens the store and serves; returns when requests are answered.
-  static Result<std::unique_ptr<ControlPlane>> start(const config::ClusterOptions& options, pki::Pki& pki,
+  static Result<std::unique_ptr<ControlPlane>> start(ServerSettings settings, pki::Pki& pki,
                                                      std::shared_ptr<Clock> clock);
   virtual ~ControlPlane() = default;
 
@@ -33,8 +30,8 @@ class ControlPlane {
                                                     std::vector<std::string> organizations = {}) = 0;
   /// A client in this process with all rights.
   virtual client::Client admin() = 0;
-  /// Makes certificates anew whose time is nearly over; connections from then on use them.
-  virtual Status renew_certificates(pki::Pki& pki) = 0;
+  /// Renews the certificates that expire soon or lack an address of `machine`; later connections use them.
+  virtual Status renew_certificates(pki::Pki& pki, const config::Machine& machine) = 0;
   /// These return when the component works; Timeout when `stop` was requested before that.
   virtual Status start_controllers(std::stop_token stop = {}) = 0;
   virtual Status start_scheduler(std::stop_token stop = {}) = 0;

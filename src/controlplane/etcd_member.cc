@@ -57,12 +57,19 @@ pid_t running_member(const std::string& folder) {
 
 }  // namespace
 
-Result<EtcdFiles> ensure_etcd_certificates(const std::string& pki_folder, const std::string& name,
-                                           std::vector<std::string> addresses, Clock& clock) {
-  const std::string folder = pki_folder + "/etcd";
+EtcdFiles etcd_files(const config::DataFolder& folder) {
+  const std::string own = folder.pki_folder() + "/etcd";
+  return {own + "/ca.crt", own + "/member.crt", own + "/member.key"};
+}
+
+Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
+  const std::string folder = machine.pki_folder() + "/etcd";
   TRY(linux::make_dirs(folder, 0700));
-  const EtcdFiles files{folder + "/ca.crt", folder + "/member.crt", folder + "/member.key"};
+  const EtcdFiles files = etcd_files(machine);
   const std::string authority_key = folder + "/ca.key";
+  const std::string& name = machine.node_name;
+  std::vector<std::string> addresses = machine.addresses;
+  addresses.push_back(machine.advertise_address);
   const WallTime now = clock.now();
   if (!linux::exists(files.authority)) {
     TRY_ASSIGN(const net::CertifiedKey made, net::create_authority("etcd-ca", now - kBackdate, now + 10 * kYear));
@@ -74,7 +81,7 @@ Result<EtcdFiles> ensure_etcd_certificates(const std::string& pki_folder, const 
     const auto has = [&](const std::string& address) {
       return std::ranges::find(info->ip_addresses, address) != info->ip_addresses.end();
     };
-    if (info.ok() && info->not_after > now + kRenewBefore && std::ranges::all_of(addresses, has)) return files;
+    if (info.ok() && info->not_after > now + kRenewBefore && std::ranges::all_of(addresses, has)) return {};
   }
   TRY_ASSIGN(const net::CertifiedKey authority, load_pair(files.authority, authority_key));
   net::CertificateSpec spec;
@@ -84,8 +91,7 @@ Result<EtcdFiles> ensure_etcd_certificates(const std::string& pki_folder, const 
   spec.not_before = now - kBackdate;
   spec.not_after = now + kYear;
   TRY_ASSIGN(const net::CertifiedKey pair, net::issue_certificate(authority, spec));
-  TRY(save_pair(files.certificate, files.key, pair));
-  return files;
+  return save_pair(files.certificate, files.key, pair);
 }
 
 Result<net::TlsClientOptions> etcd_client_tls(const EtcdFiles& files) {
@@ -102,7 +108,7 @@ void EtcdMember::end_leftover(const std::string& folder) {
 
 bool EtcdMember::exists(const std::string& folder) { return linux::exists(folder + "/data/member"); }
 
-std::string EtcdMember::client_url() const { return "https://" + host_port("127.0.0.1", options_.client_port); }
+std::string EtcdMemberOptions::client_url() const { return "https://" + host_port("127.0.0.1", client_port); }
 std::string EtcdMember::peer_url() const { return "https://" + host_port(options_.address, options_.peer_port); }
 
 Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options, std::shared_ptr<Clock> clock,
@@ -121,7 +127,7 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
   std::string initial = own.name + "=" + member->peer_url();
   if (joins) TRY(member->join_others(initial, stop));
 
-  std::string listening = member->client_url();
+  std::string listening = own.client_url();
   if (own.address != "127.0.0.1") listening += "," + advertised;
   member->words_ = {"etcd",
                     "--name=" + own.name,
@@ -160,7 +166,7 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
 
 Status EtcdMember::start_upkeep(const std::stop_token& stop) {
   TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
-  TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({client_url()}, tls, kTendTimeout));
+  TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({options_.client_url()}, tls, kTendTimeout));
   auto upkeep = std::make_shared<EtcdUpkeep>(std::move(own), options_.quota, clock_);
   // Once before the server starts, which then finds a writable etcd if its quota was raised.
   static_cast<void>(upkeep->tend(stop));
@@ -175,7 +181,7 @@ Status EtcdMember::start_upkeep(const std::stop_token& stop) {
       // The certificate may have been renewed.
       const auto renewed = etcd_client_tls(options_.files);
       if (!renewed.ok()) continue;
-      auto again = EtcdMembers::connect({client_url()}, *renewed, kTendTimeout);
+      auto again = EtcdMembers::connect({options_.client_url()}, *renewed, kTendTimeout);
       if (again.ok()) upkeep->reconnect(*std::move(again));
     }
   });
@@ -221,7 +227,7 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
 
 Status EtcdMember::wait_ready(bool alone, const std::stop_token& stop) const {
   TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
-  TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({client_url()}, tls));
+  TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({options_.client_url()}, tls));
   const Duration began = clock_->monotonic();
   for (bool reported = false;;) {
     const Status works = own.check();

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "config/machine.h"
 #include "linux/process_keeper.h"
 #include "net/tls.h"
 
@@ -23,9 +24,10 @@ struct EtcdFiles {
   std::string key;
 };
 
-/// Makes what is missing below PKI-FOLDER/etcd, and the pair anew that runs out within a month or lacks an address.
-Result<EtcdFiles> ensure_etcd_certificates(const std::string& pki_folder, const std::string& name,
-                                           std::vector<std::string> addresses, Clock& clock);
+EtcdFiles etcd_files(const config::DataFolder& folder);
+
+/// Makes those that are missing, and renews a pair that expires within a month or lacks an address.
+Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock);
 
 /// What a client of that etcd shows.
 Result<net::TlsClientOptions> etcd_client_tls(const EtcdFiles& files);
@@ -40,6 +42,9 @@ struct EtcdMemberOptions {
   /// URLs of the members of an etcd that this one joins; empty: it is the first.
   std::vector<std::string> join;
   int64_t quota = int64_t{8} << 30;  ///< Bytes; 0 for none. The default is the largest that etcd suggests.
+
+  /// Where it serves clients of this machine.
+  std::string client_url() const;
 };
 
 /// An etcd of Debian's package etcd-server that the control plane runs and minds. It runs in a session of its own, so
@@ -57,8 +62,6 @@ class EtcdMember {
                                                    const std::stop_token& stop = {});
   ~EtcdMember() { stop(); }
 
-  /// Where it serves clients of this machine.
-  std::string client_url() const;
   /// Ends it; it can start again.
   void stop();
 

@@ -7,7 +7,6 @@
 
 #include "api/status_convert.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/security_digests.h"
 #include "join/discovery.h"
@@ -47,11 +46,6 @@ class HandoverHandler final : public apiserver::PathHandler {
   const std::function<Result<join::Handover>()> describe_;
 };
 
-Status check_security(const join::Handover& handover, const config::ClusterOptions& options) {
-  TRY_ASSIGN(const SecurityDigests own, security_digests(options));
-  return check_same_security(own, *handover.security);
-}
-
 }  // namespace
 
 Status check_may_have_keys(const apiserver::authn::UserInfo& user) {
@@ -66,11 +60,13 @@ std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
   return std::make_shared<HandoverHandler>(std::move(pki_folder), std::move(describe));
 }
 
-Status join_control_plane(const ServerInvitation& invitation, const config::ClusterOptions& options, Clock& clock) {
-  if (linux::exists(options.control_plane_file())) return {};
-  if (linux::exists(options.pki_folder() + "/ca.crt")) {
+Status join_control_plane(const join::Invitation& invitation, const ServerSettings& settings, bool has_node,
+                          Clock& clock) {
+  const config::Machine& machine = settings.machine;
+  if (linux::exists(machine.control_plane_file())) return {};
+  if (linux::exists(machine.pki_folder() + "/ca.crt")) {
     return Status(Reason::kConflict, fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it",
-                                                 options.data_dir));
+                                                 machine.data_dir));
   }
   if (invitation.token.empty() || invitation.ca_hashes.empty()) {
     return Status::bad_request(
@@ -87,48 +83,30 @@ Status join_control_plane(const ServerInvitation& invitation, const config::Clus
   TRY_ASSIGN(const join::ClusterAddress cluster, join::discover(discovery, clock));
   TRY_ASSIGN(join::Handover handover, join::fetch_handover(cluster, discovery.token));
   if (handover.security) {
-    TRY(check_security(handover, options));
+    TRY(check_same_security(settings.security, *handover.security));
   } else {
     log::warning("The running server is of an older release: compare the two servers' security settings yourself");
   }
   TRY_ASSIGN(const client::Client bootstrap, join::bootstrap_client(cluster, discovery.token));
-  if (!options.no_node) TRY(join::check_name_is_free(bootstrap, options.node_name));
+  if (has_node) TRY(join::check_name_is_free(bootstrap, machine.node_name));
   for (const auto& [name, content] : handover.files) {
-    const std::string file = options.pki_folder() + "/" + name;
+    const std::string file = machine.pki_folder() + "/" + name;
     TRY(linux::make_dirs(std::filesystem::path(file).parent_path().string(), 0700));
     TRY(linux::replace_file(file, content, name.ends_with(".key") ? 0600 : 0644));
   }
   // Last: it says that the others were written.
   handover.files.clear();
-  return linux::replace_file(options.control_plane_file(), join::handover_json(handover) + "\n", 0600);
+  return linux::replace_file(machine.control_plane_file(), join::handover_json(handover) + "\n", 0600);
 }
 
-Status check_security_before_first_start(const config::ClusterOptions& options) {
+Status check_security_before_first_start(const ServerSettings& settings) {
+  const config::Machine& machine = settings.machine;
   // Servers that have run may differ for a while: a change of settings reaches them one after the other.
-  const bool has_run = linux::exists(options.kubeconfig_file()) || EtcdMember::exists(options.etcd_folder());
-  if (has_run || !linux::exists(options.control_plane_file())) return {};
-  TRY_ASSIGN(const std::string json, linux::read_file(options.control_plane_file()));
+  const bool has_run = linux::exists(machine.kubeconfig_file()) || EtcdMember::exists(machine.etcd_folder());
+  if (has_run || !linux::exists(machine.control_plane_file())) return {};
+  TRY_ASSIGN(const std::string json, linux::read_file(machine.control_plane_file()));
   TRY_ASSIGN(const join::Handover handover, join::read_settings(json));
-  return handover.security ? check_security(handover, options) : Status();
-}
-
-Status use_cluster_settings(config::ClusterOptions& options) {
-  const auto json = linux::read_file(options.control_plane_file());
-  if (json.status().is(Reason::kNotFound)) return {};
-  TRY(json.status());
-  auto handover = join::read_settings(*json);
-  if (!handover.ok()) return handover.status().with_context(options.control_plane_file());
-  const join::ClusterFacts& facts = handover->facts;
-  options.cluster_cidr = facts.cluster_cidr;
-  options.service_cidr = facts.service_cidr;
-  options.cluster_domain = facts.cluster_domain;
-  options.network = facts.network;
-  options.api_version_at_join = facts.api_version;
-  options.cluster_dns.clear();
-  for (const std::string_view address : split_list(facts.cluster_dns)) options.cluster_dns.emplace_back(address);
-  join::use_dns_facts(facts, options);
-  if (options.etcd_servers.empty()) options.etcd_servers = handover->etcd_servers;
-  return {};
+  return handover.security ? check_same_security(settings.security, *handover.security) : Status();
 }
 
 }  // namespace trireme::controlplane

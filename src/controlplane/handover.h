@@ -8,8 +8,9 @@
 #include "apiserver/api_server.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "controlplane/settings.h"
 #include "join/control_plane.h"
+#include "join/joining.h"
 
 /// One more server for a control plane: what a running one gives, and what the new one does with it.
 namespace trireme::controlplane {
@@ -23,21 +24,13 @@ Status check_may_have_keys(const apiserver::authn::UserInfo& user);
 std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
                                                          std::function<Result<join::Handover>()> describe);
 
-struct ServerInvitation {
-  std::string address;
-  std::string token;
-  std::vector<std::string> ca_hashes;
-};
-
 /// Obtains the keys and settings that the servers of a cluster share. Does nothing on a machine that has them, so that
 /// the same command starts it again. Conflict, with nothing written, when the data folder holds another cluster or the
-/// security settings in `options` are not the cluster's.
-Status join_control_plane(const ServerInvitation& invitation, const config::ClusterOptions& options, Clock& clock);
+/// security settings are not the cluster's.
+Status join_control_plane(const join::Invitation& invitation, const ServerSettings& settings, bool has_node,
+                          Clock& clock);
 
 /// The same comparison for a machine that has the keys and has never served: its flags may have changed since.
-Status check_security_before_first_start(const config::ClusterOptions& options);
-
-/// Puts what the cluster has decided in place of the options' defaults, on a machine that has joined one.
-Status use_cluster_settings(config::ClusterOptions& options);
+Status check_security_before_first_start(const ServerSettings& settings);
 
 }  // namespace trireme::controlplane

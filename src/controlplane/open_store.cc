@@ -55,9 +55,8 @@ Result<std::shared_ptr<store::Store>> open_etcd(store::EtcdOptions options, std:
   return quick_to_refuse(std::move(opened));
 }
 
-Result<std::shared_ptr<store::Store>> open_event_store(const std::vector<std::string>& overrides,
-                                                       store::EtcdOptions main, std::shared_ptr<Clock> clock) {
-  if (overrides.empty()) return std::shared_ptr<store::Store>();
+Result<std::vector<std::string>> event_servers(const std::vector<std::string>& overrides) {
+  std::vector<std::string> named;
   for (const std::string& each : overrides) {
     const std::vector<std::string_view> parts = split(each, '#');
     const bool is_events = parts.size() == 2 && (parts[0] == "/events" || parts[0] == "events.k8s.io/events");
@@ -68,11 +67,18 @@ Result<std::shared_ptr<store::Store>> open_event_store(const std::vector<std::st
           each));
     }
     const std::vector<std::string> servers(urls.begin(), urls.end());
-    if (&each != &overrides.front() && servers != main.servers) {
+    if (&each != &overrides.front() && servers != named) {
       return Status::bad_request("flag --etcd-servers-overrides: events are stored once, so name one etcd for them");
     }
-    main.servers = servers;
+    named = servers;
   }
+  return named;
+}
+
+Result<std::shared_ptr<store::Store>> open_event_store(std::vector<std::string> servers, store::EtcdOptions main,
+                                                       std::shared_ptr<Clock> clock) {
+  if (servers.empty()) return std::shared_ptr<store::Store>();
+  main.servers = std::move(servers);
   return open_etcd(std::move(main), std::move(clock));
 }
 

@@ -14,10 +14,11 @@ namespace trireme::controlplane {
 /// Binds upstream's flags about etcd.
 void add_etcd_flags(FlagSet& flags, store::EtcdOptions& options);
 
-/// The etcd that --etcd-servers-overrides names for events, reached with the credentials of `main`. Null without the
-/// flag; BadRequest for other resources.
-Result<std::shared_ptr<store::Store>> open_event_store(const std::vector<std::string>& overrides,
-                                                       store::EtcdOptions main, std::shared_ptr<Clock> clock);
+/// The URLs that --etcd-servers-overrides names for events. BadRequest for other resources.
+Result<std::vector<std::string>> event_servers(const std::vector<std::string>& overrides);
+/// The etcd at those URLs, reached with the credentials of `main`. Null without URLs.
+Result<std::shared_ptr<store::Store>> open_event_store(std::vector<std::string> servers, store::EtcdOptions main,
+                                                       std::shared_ptr<Clock> clock);
 
 /// What `trireme etcd` answers at /version in place of a version of etcd.
 inline constexpr const char* kMemoryStore = "trireme-memory";

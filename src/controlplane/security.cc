@@ -46,7 +46,45 @@ Result<apiserver::audit::Mode> audit_mode_of(std::string_view flag, const std::s
   return Status::bad_request(fmt::format("flag --{}: \"{}\" is not batch, blocking or blocking-strict", flag, name));
 }
 
+Status check_mode(const std::string& mode) {
+  constexpr std::string_view kModes[] = {"Node", "RBAC", "Webhook", "AlwaysAllow", "AlwaysDeny"};
+  if (std::ranges::count(kModes, mode) > 0) return {};
+  return Status::bad_request(
+      fmt::format("flag --authorization-mode: \"{}\" is not Node, RBAC, Webhook, AlwaysAllow or AlwaysDeny", mode));
+}
+
+/// What the audit flags say, before any file is written.
+struct AuditPlan {
+  std::vector<apiserver::audit::Rule> policy;
+  std::optional<apiserver::audit::LogSettings> log;
+  std::optional<apiserver::webhook::Remote> webhook;
+  apiserver::audit::Mode webhook_mode = apiserver::audit::Mode::kBatch;
+};
+
+Result<AuditPlan> audit_plan_of(const config::SecurityOptions& options) {
+  const bool has_sink = !options.audit_log_path.empty() || !options.audit_webhook_file.empty();
+  if (has_sink == options.audit_policy_file.empty()) {
+    return Status::bad_request("flag --audit-policy-file goes with --audit-log-path or --audit-webhook-config-file");
+  }
+  AuditPlan plan;
+  if (!has_sink) return plan;
+  TRY_ASSIGN(plan.policy, apiserver::audit::read_policy(options.audit_policy_file));
+  if (!options.audit_log_path.empty()) {
+    TRY_ASSIGN(const auto mode, audit_mode_of("audit-log-mode", options.audit_log_mode));
+    plan.log = {options.audit_log_path, options.audit_log_max_megabytes, options.audit_log_max_backups,
+                options.audit_log_max_age_days, mode};
+  }
+  if (!options.audit_webhook_file.empty()) {
+    TRY_ASSIGN(plan.webhook,
+               apiserver::webhook::Remote::from_kubeconfig(options.audit_webhook_file, std::chrono::seconds(10)));
+    TRY_ASSIGN(plan.webhook_mode, audit_mode_of("audit-webhook-mode", options.audit_webhook_mode));
+  }
+  return plan;
+}
+
 }  // namespace
+
+Status check_audit(const config::SecurityOptions& options) { return audit_plan_of(options).status(); }
 
 void apply_restrictions(const config::SecurityOptions& security, apiserver::Options& options) {
   options.max_body_values = static_cast<size_t>(security.max_request_values);
@@ -98,7 +136,9 @@ Result<std::vector<apiserver::authz::Mode>> authorization_of(const config::Secur
   if (!options.authorization_config.empty()) {
     if (has_webhook)
       return Status::bad_request("flag --authorization-config excludes --authorization-webhook-config-file");
-    return apiserver::authz::read_modes(options.authorization_config);
+    TRY_ASSIGN(auto chain, apiserver::authz::read_modes(options.authorization_config));
+    for (const auto& [mode, webhook] : chain) TRY(check_mode(mode));
+    return chain;
   }
   if (has_webhook && std::ranges::count(modes, "Webhook") == 0) {
     return Status::bad_request("flag --authorization-webhook-config-file needs Webhook in --authorization-mode");
@@ -106,6 +146,7 @@ Result<std::vector<apiserver::authz::Mode>> authorization_of(const config::Secur
   std::vector<apiserver::authz::Mode> chain;
   chain.reserve(modes.size());
   for (const std::string& mode : modes) {
+    TRY(check_mode(mode));
     chain.push_back({mode,
                      {.kubeconfig_file = options.authorization_webhook_file,
                       .version = options.authorization_webhook_version,
@@ -118,26 +159,14 @@ Result<std::vector<apiserver::authz::Mode>> authorization_of(const config::Secur
 Result<std::shared_ptr<apiserver::audit::Auditor>> auditor_of(const config::SecurityOptions& options,
                                                               const std::shared_ptr<Clock>& clock) {
   namespace audit = apiserver::audit;
-  const bool has_sink = !options.audit_log_path.empty() || !options.audit_webhook_file.empty();
-  if (has_sink == options.audit_policy_file.empty()) {
-    return Status::bad_request("flag --audit-policy-file goes with --audit-log-path or --audit-webhook-config-file");
-  }
-  if (!has_sink) return std::shared_ptr<audit::Auditor>();
-  TRY_ASSIGN(auto policy, audit::read_policy(options.audit_policy_file));
+  TRY_ASSIGN(AuditPlan plan, audit_plan_of(options));
   std::vector<std::unique_ptr<audit::Sink>> sinks;
-  if (!options.audit_log_path.empty()) {
-    TRY_ASSIGN(const audit::Mode mode, audit_mode_of("audit-log-mode", options.audit_log_mode));
-    const audit::LogSettings log{options.audit_log_path, options.audit_log_max_megabytes, options.audit_log_max_backups,
-                                 options.audit_log_max_age_days, mode};
-    TRY_ASSIGN(sinks.emplace_back(), audit::log_sink(log, clock));
+  if (plan.log) {
+    TRY_ASSIGN(sinks.emplace_back(), audit::log_sink(*plan.log, clock));
   }
-  if (!options.audit_webhook_file.empty()) {
-    TRY_ASSIGN(auto remote,
-               apiserver::webhook::Remote::from_kubeconfig(options.audit_webhook_file, std::chrono::seconds(10)));
-    TRY_ASSIGN(const audit::Mode mode, audit_mode_of("audit-webhook-mode", options.audit_webhook_mode));
-    sinks.push_back(audit::webhook_sink(std::move(remote), mode, clock));
-  }
-  return std::make_shared<audit::Auditor>(std::move(policy), std::move(sinks), clock,
+  if (plan.webhook) sinks.push_back(audit::webhook_sink(*std::move(plan.webhook), plan.webhook_mode, clock));
+  if (sinks.empty()) return std::shared_ptr<audit::Auditor>();
+  return std::make_shared<audit::Auditor>(std::move(plan.policy), std::move(sinks), clock,
                                           static_cast<size_t>(options.max_audit_object_bytes));
 }
 

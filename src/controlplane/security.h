@@ -23,6 +23,8 @@ apiserver::authn::RequestHeaderOptions request_headers_of(const config::Security
 Result<std::vector<apiserver::authz::Mode>> authorization_of(const config::SecurityOptions& options,
                                                              const std::vector<std::string>& modes);
 
+/// What `auditor_of` checks before it opens the log.
+Status check_audit(const config::SecurityOptions& options);
 /// Null when no audit is asked for.
 Result<std::shared_ptr<apiserver::audit::Auditor>> auditor_of(const config::SecurityOptions& options,
                                                               const std::shared_ptr<Clock>& clock);

@@ -10,6 +10,7 @@
 #include "api/value.h"
 #include "api/yaml.h"
 #include "base/text.h"
+#include "config/security_options.h"
 #include "linux/file.h"
 #include "net/digest.h"
 
@@ -117,16 +118,12 @@ Result<std::string> compared_content(const std::vector<std::string>& values, Com
 
 }  // namespace
 
-Result<SecurityDigests> security_digests(const config::ClusterOptions& options) {
+Result<SecurityDigests> security_digests(const FlagSet& flags, const FlagSet& unset) {
   config::SecurityOptions unused;
   FlagSet security("");
   config::add_security_flags(security, unused);
-  // The flags are bound to `bound`, so they show the defaults first and then the options.
-  config::ClusterOptions bound;
-  const FlagSet flags = config::cluster_flags("", bound);
   std::map<std::string, std::vector<std::string>> defaults;
-  for (const FlagSet::Flag* flag : flags.visible()) defaults[flag->name] = flag->value();
-  bound = options;
+  for (const FlagSet::Flag* flag : unset.visible()) defaults[flag->name] = flag->value();
 
   SecurityDigests digests;
   for (const FlagSet::Flag* flag : flags.visible()) {

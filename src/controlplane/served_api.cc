@@ -249,10 +249,7 @@ Result<std::shared_ptr<apiserver::authz::Authorizer>> ServedApi::authorizer() {
       asks_others_ = true;
     } else if (mode == "AlwaysAllow") {
       all.push_back(apiserver::authz::always_allow());
-    } else if (mode != "AlwaysDeny") {  // which has no opinion of its own, so that nobody else is let in
-      return Status::bad_request(
-          fmt::format("flag --authorization-mode: \"{}\" is not Node, RBAC, Webhook, AlwaysAllow or AlwaysDeny", mode));
-    }
+    }  // AlwaysDeny has no opinion, so it needs no authorizer.
   }
   return apiserver::authz::union_of(std::move(all));
 }

@@ -8,21 +8,21 @@
 
 namespace trireme::controlplane {
 
-api::Value server_facts(const config::ClusterOptions& options, store::Store& store, WallTime now) {
+api::Value server_facts(const ServerSettings& settings, store::Store& store, WallTime now) {
   api::Value facts = api::Value::Map{{"version", kRelease},
                                      {"kubernetesVersion", kVersion},
-                                     {"store", options.etcd_servers.empty() ? "embedded" : "etcd"},
-                                     {"snapshotSchedule", options.snapshot_schedule},
+                                     {"store", settings.store.etcd ? "etcd" : "embedded"},
+                                     {"snapshotSchedule", settings.snapshots.schedule},
                                      {"problems", api::Value::array()}};
   if (const auto size = store.size_bytes(); size.ok()) facts["storeBytes"] = *size;
 
-  const std::string folder = options.scheduled_snapshot_folder();
+  const std::string& folder = settings.snapshots.folder;
   const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
   if (!snapshots.empty()) facts["lastSnapshot"] = snapshots.front().info.created.to_string();
   if (const auto failure = linux::read_file(folder + "/" + std::string(backup::kCommandFailure)); failure.ok())
     facts["problems"].push_back("The snapshot command failed: " + *failure);
 
-  const std::vector<pki::KeptCertificate> certificates = pki::kept_certificates(options.data_dir);
+  const std::vector<pki::KeptCertificate> certificates = pki::kept_certificates(settings.machine.data_dir);
   const auto first = std::ranges::min_element(certificates, {}, [](const auto& each) { return each.info.not_after; });
   if (first != certificates.end()) {
     facts["firstCertificate"] =

@@ -18,7 +18,6 @@
 #include "linux/cgroup.h"
 #include "linux/file.h"
 #include "linux/process.h"
-#include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "pki/certificates.h"
 #include "process/connect.h"
@@ -41,23 +40,21 @@ bool is_running(std::string_view program) {
 
 class Doctor {
  public:
-  Doctor(const config::ClusterOptions& options, WallTime now) : options_(options), now_(now) {}
+  Doctor(const settings::Settings& settings, WallTime now) : settings_(settings), now_(now) {}
 
   std::vector<Finding> run() {
-    const auto kubelet = node::kubelet_configuration(options_);
-    if (!kubelet.ok()) add("settings", Level::kProblem, kubelet.status().message());
     if (::geteuid() != 0)
       add("user", Level::kWarning, "not root: a node needs root, and some checks see less without it");
     check_kernel();
     check_cgroups();
     check_forwarding();
     check_firewalls();
-    check_disk(kubelet.ok() ? kubelet->options : kubelet::KubeletOptions());
+    check_disk(node_ ? node_->kubelet.options : kubelet::KubeletOptions());
     check_clock();
     check_ports();
     check_certificates();
     check_runtime();
-    if (std::string advice = config::api_upgrade_advice(options_.data_dir); !advice.empty())
+    if (std::string advice = config::api_upgrade_advice(data_.data_dir); !advice.empty())
       add("API version", Level::kWarning, std::move(advice));
     if (started_) check_node();
     return std::move(findings_);
@@ -110,14 +107,13 @@ class Doctor {
 
   void check_forwarding() {
     if (setting("/proc/sys/net/ipv4/ip_forward") == "1") return add("forwarding", Level::kOk, "on");
-    if (!started_ || options_.no_node)
-      return add("forwarding", Level::kOk, "off; a node switches it on when it starts");
+    if (!started_ || !node_) return add("forwarding", Level::kOk, "off; a node switches it on when it starts");
     add("forwarding", Level::kProblem,
         "another program has switched it off, so pods reach nothing: sysctl -w net.ipv4.ip_forward=1");
   }
 
   void check_firewalls() {
-    const std::string_view pods = split(options_.cluster_cidr, ',').front();
+    const std::string pods = settings_.machine.network.pod_ranges.front().to_string();
     if (mentions("/etc/ufw/ufw.conf", "\nENABLED=yes") && !mentions("/etc/ufw/user.rules", pods)) {
       add("firewall", Level::kWarning, fmt::format("ufw is enabled and has no rule for pods: ufw allow from {}", pods));
     }
@@ -130,13 +126,13 @@ class Doctor {
   }
 
   void check_disk(const kubelet::KubeletOptions& kubelet) {
-    std::string path = options_.data_dir;
+    std::string path = data_.data_dir;
     while (!linux::exists(path + "/")) path.resize(path.rfind('/'));
     const kubelet::FilesystemSpace space = kubelet::filesystem_space(path + "/");
     const uint64_t threshold = kubelet::amount_of(kubelet.eviction_hard, "nodefs.available", space.capacity_bytes);
     const std::string free =
         fmt::format("{:.1f} of {:.1f} GB free for {}", static_cast<double>(space.available_bytes) / 1e9,
-                    static_cast<double>(space.capacity_bytes) / 1e9, options_.data_dir);
+                    static_cast<double>(space.capacity_bytes) / 1e9, data_.data_dir);
     if (space.available_bytes < threshold + threshold / 2) {
       add("disk", space.available_bytes < threshold ? Level::kProblem : Level::kWarning,
           fmt::format("{}, and pods are evicted below {:.1f} GB: free some, or lower --kubelet-arg eviction-hard", free,
@@ -163,12 +159,12 @@ class Doctor {
 
   void check_ports() {
     std::vector<std::pair<int, const char*>> ports;
-    if (!linux::exists(options_.membership_file())) ports.emplace_back(options_.https_port, "--https-port");
-    if (!options_.no_node) ports.emplace_back(options_.kubelet_port, "--kubelet-port");
+    if (settings_.server) ports.emplace_back(settings_.server->api.port, "--https-port");
+    if (node_) ports.emplace_back(node_->kubelet.options.port, "--kubelet-port");
     // The cluster's own nginx keeps its ports while the cluster is stopped.
-    if (options_.ingress && !linux::executable_of(linux::read_pid_file(options_.ingress_folder() + "/nginx.pid")))
-      ports.insert(ports.end(), {{options_.ingress_http_port, "--ingress-http-port"},
-                                 {options_.ingress_https_port, "--ingress-https-port"}});
+    if (node_ && node_->ingress && !linux::executable_of(linux::read_pid_file(data_.ingress_folder() + "/nginx.pid")))
+      ports.insert(ports.end(), {{node_->ingress->http_port, "--ingress-http-port"},
+                                 {node_->ingress->https_port, "--ingress-https-port"}});
     for (const auto& [port, flag] : started_ ? decltype(ports)() : ports) {
       const std::string listener = port == 0 ? "" : listener_on(port);
       if (!listener.empty())
@@ -190,19 +186,19 @@ class Doctor {
   }
 
   void check_runtime() {
-    if (options_.no_node) return;
-    std::string endpoint = options_.container_runtime_endpoint;
+    if (!node_) return;
+    std::string endpoint = node_->runtime.endpoint;
     if (endpoint.empty()) {
       for (const char* program : {"containerd", "runc"}) {
         if (!linux::find_program(program, {"/usr/sbin"}))
           add("runtime", Level::kProblem, fmt::format("{0} is not installed: apt-get install {0}", program));
       }
-      if (const auto plugins = node::cni_program_folder(options_.cni_bin_dir); !plugins.ok())
+      if (const auto plugins = node::cni_program_folder(node_->runtime.cni_bin_dir); !plugins.ok())
         add("runtime", Level::kProblem, plugins.status().message());
       if (!started_) return otherwise("runtime", "containerd, runc and the CNI plugins are installed");
       // The units of the single components use the machine's own containerd.
-      const bool has_own = linux::exists(options_.containerd_folder());
-      endpoint = has_own ? "unix://" + options_.containerd_folder() + "/containerd.sock"
+      const bool has_own = linux::exists(data_.containerd_folder());
+      endpoint = has_own ? "unix://" + data_.containerd_folder() + "/containerd.sock"
                          : "unix:///run/containerd/containerd.sock";
     }
     const auto runtime = kubelet::check_runtime(*kubelet::cri::grpc_runtime(endpoint), endpoint);
@@ -211,8 +207,8 @@ class Doctor {
   }
 
   void check_node() {
-    if (!linux::exists(options_.kubeconfig_file())) return;  // A node that has joined has none.
-    const auto raw = process::connect_by_kubeconfig(options_.kubeconfig_file(), "trireme-doctor", kApiPatience);
+    if (!linux::exists(data_.kubeconfig_file())) return;  // A node that has joined has none.
+    const auto raw = process::connect_by_kubeconfig(data_.kubeconfig_file(), "trireme-doctor", kApiPatience);
     const auto nodes =
         raw.ok() ? client::Client(*raw).list<api::corev1::Node, api::corev1::NodeList>("") : raw.status();
     if (!nodes.ok())
@@ -228,16 +224,18 @@ class Doctor {
     otherwise("cluster", fmt::format("the API server answers; nodes ready: {}", nodes->items.size()));
   }
 
-  const config::ClusterOptions& options_;
+  const settings::Settings& settings_;
+  const config::DataFolder& data_ = settings_.machine;
+  const std::optional<node::NodeSettings>& node_ = settings_.node;
   const WallTime now_;
-  const bool started_ = running_process(options_.data_dir) != 0;
+  const bool started_ = running_process(data_.data_dir) != 0;
   const kubelet::MachineInfo machine_ = kubelet::read_machine_info();
-  const std::vector<pki::KeptCertificate> certificates_ = pki::kept_certificates(options_.data_dir);
+  const std::vector<pki::KeptCertificate> certificates_ = pki::kept_certificates(data_.data_dir);
   std::vector<Finding> findings_;
 };
 
 }  // namespace
 
-std::vector<Finding> examine(const config::ClusterOptions& options, WallTime now) { return Doctor(options, now).run(); }
+std::vector<Finding> examine(const settings::Settings& settings, WallTime now) { return Doctor(settings, now).run(); }
 
 }  // namespace trireme::diagnosis

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "config/cluster_options.h"
+#include "settings/settings.h"
 
 namespace trireme::diagnosis {
 
@@ -15,8 +15,8 @@ struct Finding {
   std::string text;  ///< What was found and, unless it is fine, what to do.
 };
 
-/// Checks whether this machine can be, or is, a working node with these options. Changes nothing, and connects only to
+/// Checks whether this machine can be, or is, a working node with these settings. Changes nothing, and connects only to
 /// the container runtime and to the API server of the data folder.
-std::vector<Finding> examine(const config::ClusterOptions& options, WallTime now);
+std::vector<Finding> examine(const settings::Settings& settings, WallTime now);
 
 }  // namespace trireme::diagnosis

@@ -21,15 +21,16 @@ void add_line(StatusReport& report, std::string label, std::string text) {
   report.lines.push_back({std::move(label), std::move(text)});
 }
 
-void add_server(StatusReport& report, const config::ClusterOptions& options, const config::LastStart& start) {
+void add_server(StatusReport& report, const controlplane::ServerSettings& server, const config::LastStart& start) {
   report.facts["machine"]["lastStartedVersion"] = start.program;
   if (start.program != config::program_version()) add_line(report, "Started with", start.program);
   report.facts["machine"]["store"] = start.etcd.empty() ? "embedded" : "etcd";
   add_line(report, "Store",
-           start.etcd.empty() ? fmt::format("embedded, {:.1f} MB",
-                                            static_cast<double>(linux::tree_usage(options.store_folder()).bytes) / 1e6)
-                              : "etcd");
-  const std::string folder = options.scheduled_snapshot_folder();
+           start.etcd.empty()
+               ? fmt::format("embedded, {:.1f} MB",
+                             static_cast<double>(linux::tree_usage(server.machine.store_folder()).bytes) / 1e6)
+               : "etcd");
+  const std::string& folder = server.snapshots.folder;
   const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
   if (!snapshots.empty()) report.facts["machine"]["lastSnapshot"] = snapshots.front().info.created.to_string();
   add_line(report, "Last snapshot", snapshots.empty() ? "none yet" : snapshots.front().info.created.to_string());
@@ -49,21 +50,22 @@ void add_certificates(StatusReport& report, const std::string& data_dir, WallTim
 }
 
 /// False when this machine has no installation that the user may read.
-bool add_machine(StatusReport& report, const config::ClusterOptions& options, WallTime now) {
-  const auto start = config::read_last_start(options.last_start_file());
-  const auto membership = join::read_membership(options.membership_file());
+bool add_machine(StatusReport& report, const settings::Settings& settings, WallTime now) {
+  const auto start = config::read_last_start(settings.machine.last_start_file());
+  const auto membership = join::read_membership(settings.machine.membership_file());
   if (!start.ok() && !membership.ok()) return false;
-  const pid_t pid = running_process(options.data_dir);
+  const pid_t pid = running_process(settings.machine.data_dir);
   const char* role = membership.ok() ? "node" : "server";
-  report.facts["machine"] = api::Value::Map{{"role", role}, {"running", pid != 0}, {"dataDir", options.data_dir}};
+  report.facts["machine"] =
+      api::Value::Map{{"role", role}, {"running", pid != 0}, {"dataDir", settings.machine.data_dir}};
   add_line(report, "This machine",
-           fmt::format("{}{} in {}, {}", role, membership.ok() ? " of " + membership->server : "", options.data_dir,
-                       pid == 0 ? "stopped" : fmt::format("running (process {})", pid)));
+           fmt::format("{}{} in {}, {}", role, membership.ok() ? " of " + membership->server : "",
+                       settings.machine.data_dir, pid == 0 ? "stopped" : fmt::format("running (process {})", pid)));
   if (pid == 0)
     report.problems.push_back(
         fmt::format("Trireme does not run here: systemctl start {}", membership.ok() ? "trireme-node" : "trireme"));
-  if (!membership.ok()) add_server(report, options, *start);
-  add_certificates(report, options.data_dir, now);
+  if (settings.server && start.ok()) add_server(report, *settings.server, *start);
+  add_certificates(report, settings.machine.data_dir, now);
   return true;
 }
 
@@ -102,13 +104,14 @@ pid_t running_process(const std::string& data_dir) {
   return pid != 0 && linux::executable_of(pid).value_or("").ends_with("trireme") ? pid : 0;
 }
 
-StatusReport find_status(const config::ClusterOptions& options, const process::UserAccess& access, WallTime now) {
+StatusReport find_status(const settings::Settings& settings, const process::UserAccess& access, WallTime now) {
   StatusReport report;
   report.facts["version"] = kRelease;
   report.facts["commit"] = build_commit();
   add_line(report, "Trireme", fmt::format("{}, Kubernetes {}", release_text(), kVersion));
-  const bool is_installed = add_machine(report, options, now);
-  const auto connection = process::connect_as_user(access, options.kubeconfig_file(), std::chrono::seconds(10));
+  const bool is_installed = add_machine(report, settings, now);
+  const auto connection =
+      process::connect_as_user(access, settings.machine.kubeconfig_file(), std::chrono::seconds(10));
   if (connection.ok()) {
     add_cluster(report, *connection);
   } else if (!is_installed || !access.kubeconfig.empty() || !access.context.empty()) {

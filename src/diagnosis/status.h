@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "api/value.h"
-#include "config/cluster_options.h"
 #include "process/user_access.h"
+#include "settings/settings.h"
 
 namespace trireme::diagnosis {
 
@@ -23,6 +23,6 @@ struct StatusReport {
 };
 
 /// What runs on this machine, and how the cluster is. Only reads; what the user may not read is left out.
-StatusReport find_status(const config::ClusterOptions& options, const process::UserAccess& access, WallTime now);
+StatusReport find_status(const settings::Settings& settings, const process::UserAccess& access, WallTime now);
 
 }  // namespace trireme::diagnosis

@@ -11,7 +11,6 @@
 #include "client/get_or_create.h"
 #include "client/kubeconfig.h"
 #include "client/retry.h"
-#include "config/cluster_options.h"
 #include "net/jwt.h"
 #include "net/x509.h"
 
@@ -224,15 +223,6 @@ ClusterFacts read_facts(const ConfigMap& map) {
     for (const std::string_view url : split_list(urls)) (facts.servers.*list).emplace_back(url);
   }
   return facts;
-}
-
-void use_dns_facts(const ClusterFacts& facts, config::ClusterOptions& options) {
-  const auto take = [](std::string_view list, std::vector<std::string>& own) {
-    const auto entries = split_list(list);
-    if (own.empty()) own.assign(entries.begin(), entries.end());
-  };
-  take(facts.dns_stub_domains, options.dns_stub_domains);
-  take(facts.dns_hosts, options.dns_hosts);
 }
 
 namespace {

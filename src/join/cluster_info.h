@@ -11,10 +11,6 @@
 #include "client/client.h"
 #include "join/bootstrap_token.h"
 
-namespace trireme::config {
-struct ClusterOptions;
-}
-
 /// What a machine that joins may know of the cluster before it trusts it, and after.
 namespace trireme::join {
 
@@ -77,8 +73,6 @@ struct ClusterFacts {
 };
 api::corev1::ConfigMap facts_map(const ClusterFacts& facts);
 ClusterFacts read_facts(const api::corev1::ConfigMap& map);
-/// Takes the cluster's stub domains and host entries, each unless this machine has its own.
-void use_dns_facts(const ClusterFacts& facts, config::ClusterOptions& options);
 
 /// Lets machines join: writes the two maps and the roles and bindings by which bootstrap tokens may ask for node
 /// certificates and nodes renew theirs (under kubeadm's names, so that its tokens work too). Acts as `client`, who

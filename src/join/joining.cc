@@ -32,7 +32,7 @@ void tell_how_to_approve(const std::string& request) {
 
 }  // namespace
 
-Result<Joined> join_cluster(const Invitation& invitation, const config::ClusterOptions& node,
+Result<Joined> join_cluster(const Invitation& invitation, const config::Machine& node,
                             const std::vector<std::string>& flags, std::shared_ptr<Clock> clock, std::stop_token stop) {
   if (invitation.address.empty()) {
     return Status::bad_request(

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "config/machine.h"
 #include "join/membership.h"
 #include "join/node_certificates.h"
 
@@ -30,7 +30,7 @@ struct Joined {
 /// Finds the cluster and obtains the node's certificate and the cluster's facts. What later starts need is written at
 /// the end: a join that fails leaves nothing that they would take for a cluster's. `stop` ends the wait for somebody
 /// who approves the machine.
-Result<Joined> join_cluster(const Invitation& invitation, const config::ClusterOptions& node,
+Result<Joined> join_cluster(const Invitation& invitation, const config::Machine& node,
                             const std::vector<std::string>& flags, std::shared_ptr<Clock> clock,
                             std::stop_token stop = {});
 

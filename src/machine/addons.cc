@@ -4,20 +4,20 @@
 
 namespace trireme::machine {
 
-Addons::Addons(const config::ClusterOptions& options, controlplane::ControlPlane& control_plane,
+Addons::Addons(const settings::Settings& settings, controlplane::ControlPlane& control_plane,
                client::EventBroadcaster& events, std::shared_ptr<Clock> clock)
-    : folder_(options),
-      shares_store_(!options.etcd_servers.empty()),
+    : folder_(settings.machine),
+      shares_store_(settings.server && settings.server->store.etcd),
       transport_(control_plane.transport("system:trireme-addons", {"system:masters"})),
       client_(std::make_shared<client::RawClient>(transport_, "trireme-addons", /*protobuf=*/false)),
       events_(events),
       clock_(std::move(clock)) {
-  if (options.helm_controller || addons::has_own_helm_kinds(*client_)) {
+  if (settings.addons.helm_controller || addons::has_own_helm_kinds(*client_)) {
     if (const Status started = start_helm(); !started.ok())
       log::error("The Helm controller has not started", {{"error", started}});
   }
-  manifests_.emplace(options.manifests_dir.empty() ? options.manifests_folder() : options.manifests_dir, client_,
-                     events_.recorder("trireme-manifests"), [this] { return start_helm(); });
+  manifests_.emplace(settings.addons.manifests_folder, client_, events_.recorder("trireme-manifests"),
+                     [this] { return start_helm(); });
 }
 
 Status Addons::start_helm() {

@@ -5,9 +5,9 @@
 
 #include "addons/helm_controller.h"
 #include "addons/manifests.h"
-#include "config/cluster_options.h"
 #include "controlplane/control_plane.h"
 #include "controlplane/elected.h"
+#include "settings/settings.h"
 
 namespace trireme::machine {
 
@@ -15,7 +15,7 @@ namespace trireme::machine {
 class Addons {
  public:
   /// `control_plane` and `events` must outlive the object.
-  Addons(const config::ClusterOptions& options, controlplane::ControlPlane& control_plane,
+  Addons(const settings::Settings& settings, controlplane::ControlPlane& control_plane,
          client::EventBroadcaster& events, std::shared_ptr<Clock> clock);
 
  private:

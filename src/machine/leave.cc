@@ -27,11 +27,9 @@ struct Member {
 };
 
 /// Nothing if the machine has no member. Conflict for the last one, without which the cluster's objects would be lost.
-Result<std::optional<Member>> find_member(const config::ClusterOptions& options) {
-  if (!controlplane::EtcdMember::exists(options.etcd_folder())) return std::optional<Member>();
-  const std::string folder = options.pki_folder() + "/etcd/";
-  TRY_ASSIGN(const net::TlsClientOptions tls,
-             controlplane::etcd_client_tls({folder + "ca.crt", folder + "member.crt", folder + "member.key"}));
+Result<std::optional<Member>> find_member(const config::DataFolder& machine) {
+  if (!controlplane::EtcdMember::exists(machine.etcd_folder())) return std::optional<Member>();
+  TRY_ASSIGN(const net::TlsClientOptions tls, controlplane::etcd_client_tls(controlplane::etcd_files(machine)));
   TRY_ASSIGN(auto members, controlplane::EtcdMembers::connect({kLocalEtcd}, tls));
   TRY_ASSIGN(const auto peers, members.list());
   // By its id, because the machine may have had another name when the member joined.
@@ -51,14 +49,15 @@ Result<std::optional<Member>> find_member(const config::ClusterOptions& options)
 
 }  // namespace
 
-Status leave_control_plane(const config::ClusterOptions& options, bool dry_run) {
-  const std::string file = options.kubeconfig_file();
+Status leave_control_plane(const controlplane::ServerSettings& server, bool dry_run) {
+  const config::Machine& machine = server.machine;
+  const std::string file = machine.kubeconfig_file();
   if (!linux::exists(file)) {
-    return Status::not_found(fmt::format("{} does not exist: no server of {} runs here", file, options.data_dir));
+    return Status::not_found(fmt::format("{} does not exist: no server of {} runs here", file, machine.data_dir));
   }
   TRY_ASSIGN(const auto raw, process::connect_by_kubeconfig(file, "trireme-server"));
   const client::Client admin(raw);
-  const std::string own = pki::server_address(options.advertise_address, static_cast<uint16_t>(options.https_port));
+  const std::string own = pki::server_address(machine.advertise_address, server.api.port);
   std::vector<std::string> left;
   const auto retire = [&](join::ServerList& servers) {
     if (servers.active.size() > 1) servers.retire(own);
@@ -71,7 +70,7 @@ Status leave_control_plane(const config::ClusterOptions& options, bool dry_run) 
   // All checks come before the first change: this retires the server in a copy of the list.
   TRY(join::change_servers(admin, *real_clock(), [&](join::ServerList copy) { retire(copy); }));
   TRY(check_others_remain());
-  TRY_ASSIGN(std::optional<Member> member, find_member(options));
+  TRY_ASSIGN(std::optional<Member> member, find_member(machine));
   if (dry_run) {
     fmt::print("Would point nodes to {}\n", fmt::join(left, ", "));
     if (member) fmt::print("Would remove this machine's member of etcd, which leaves {}\n", member->others);
@@ -80,7 +79,7 @@ Status leave_control_plane(const config::ClusterOptions& options, bool dry_run) 
   TRY(join::change_servers(admin, *real_clock(), retire));
   TRY(check_others_remain());
   // Machines that join later ask a server that stays.
-  TRY_ASSIGN(const std::string authority, linux::read_file(options.pki_folder() + "/ca.crt"));
+  TRY_ASSIGN(const std::string authority, linux::read_file(machine.pki_folder() + "/ca.crt"));
   if (!left.empty()) TRY(join::update_cluster_address(admin, {left.front(), authority}));
   fmt::print("  nodes use {} from now on\n", fmt::join(left, ", "));
   if (member) {

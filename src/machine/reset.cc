@@ -8,7 +8,6 @@
 
 #include "config/folder_marker.h"
 #include "controlplane/etcd_member.h"
-#include "controlplane/handover.h"
 #include "ingress/nginx.h"
 #include "join/membership.h"
 #include "linux/cgroup.h"
@@ -21,20 +20,31 @@
 #include "node/network.h"
 #include "node/node.h"
 #include "node/overlay.h"
+#include "node/runtime.h"
 #include "node/usual_places.h"
 #include "policy/kernel_table.h"
 #include "process/instance_lock.h"
 #include "process/progress.h"
 #include "proxy/proxy.h"
+#include "settings/resolve.h"
 
 namespace trireme::machine {
 namespace {
 
 constexpr auto kContainerdTimeout = std::chrono::seconds(30);
 
+/// The runtime that the settings name, or the flags of a join; empty for the node's own containerd.
+std::string given_endpoint(const settings::Settings& settings) {
+  if (settings.node && !settings.node->runtime.endpoint.empty()) return settings.node->runtime.endpoint;
+  settings::Input joined(settings::Role::kJoin, "");
+  const auto membership = join::read_membership(settings.machine.membership_file());
+  if (!membership.ok() || !joined.flags().parse(membership->flags).ok()) return {};
+  return settings::resolve(joined, {}, {}).settings.node.value_or(node::NodeSettings()).runtime.endpoint;
+}
+
 /// Removes the pods through containerd, so that sandboxes, addresses and port rules are undone by those who made them.
-Status remove_pods(const config::ClusterOptions& options) {
-  if (!options.container_runtime_endpoint.empty()) return node::remove_all_pods(options.container_runtime_endpoint);
+Status remove_pods(const config::DataFolder& options, const std::string& endpoint) {
+  if (!endpoint.empty()) return node::remove_all_pods(endpoint);
   if (!linux::exists(options.containerd_folder() + "/root")) return {};
   // With the network plugin that has made them.
   TRY_ASSIGN(node::ContainerdOptions containerd_options, node::last_containerd_options(options.containerd_folder()));
@@ -52,7 +62,7 @@ Status remove_pods(const config::ClusterOptions& options) {
   return status;
 }
 
-Status remove_network(const config::ClusterOptions& options, const node::NodeNetworkOptions& network) {
+Status remove_network(const config::DataFolder& options, const node::NodeNetworkOptions& network) {
   TRY(proxy::remove_proxy_rules());
   TRY(node::remove_node_dns(options.dns_folder()));
   TRY(node::remove_node_overlay(options));
@@ -63,7 +73,7 @@ Status remove_network(const config::ClusterOptions& options, const node::NodeNet
 
 /// Ends what the runtime did not: shims that their containerd knows nothing of any more, and processes still in the
 /// cluster's control groups. A crash in the middle of a removal can leave both.
-void end_leftovers(const config::ClusterOptions& options, const linux::Cgroups& cgroups, const std::string& cgroup) {
+void end_leftovers(const config::DataFolder& options, const linux::Cgroups& cgroups, const std::string& cgroup) {
   std::string address = options.containerd_folder() + "/containerd.sock";
   for (const pid_t pid : linux::all_processes()) {
     std::vector<std::string> words = linux::command_line_of(pid);
@@ -83,7 +93,7 @@ std::vector<std::string> own_entries(const std::string& folder, const std::vecto
 }
 
 /// Unmounts what the kubelet and containerd have mounted in the data folder. The administrator's disks stay.
-Status unmount_for_pods(const config::ClusterOptions& options) {
+Status unmount_for_pods(const config::DataFolder& options) {
   const std::string kubelet = options.kubelet_folder();
   const std::string containerd = options.containerd_folder();
   for (const std::string& folder :
@@ -107,7 +117,7 @@ Status remove_files(const std::string& folder, const std::vector<std::string>& f
   return linux::remove_tree(folder);
 }
 
-void describe_reset(const config::ClusterOptions& options, const std::vector<std::string>& foreign, bool keep_data) {
+void describe_reset(const config::DataFolder& options, const std::vector<std::string>& foreign, bool keep_data) {
   fmt::print("Would end the pods of {}, and remove their control groups, network and mounts\n", options.data_dir);
   if (keep_data) return;
   fmt::print("Would delete from it: {}\n", fmt::join(own_entries(options.data_dir, foreign), ", "));
@@ -119,7 +129,8 @@ void describe_reset(const config::ClusterOptions& options, const std::vector<std
 
 }  // namespace
 
-Status reset(const config::ClusterOptions& options, bool keep_data, bool dry_run) {
+Status reset(const settings::Settings& settings, bool keep_data, bool dry_run) {
+  const config::DataFolder& options = settings.machine;
   const bool is_empty = linux::is_directory(options.data_dir) && ::access(options.data_dir.c_str(), R_OK) == 0 &&
                         linux::list_dir(options.data_dir).empty();
   if (!linux::exists(options.data_dir) || is_empty) {
@@ -135,17 +146,7 @@ Status reset(const config::ClusterOptions& options, bool keep_data, bool dry_run
   // A folder of an earlier release gets its marker, since this removes what it was recognised by. A full disk must not
   // keep it from being reset.
   static_cast<void>(config::claim_data_folder(options.data_dir));
-  config::ClusterOptions joined = options;
-  if (auto membership = join::read_membership(options.membership_file()); membership.ok()) {
-    config::ClusterOptions given;
-    if (joined.container_runtime_endpoint.empty() && config::node_flags("", given).parse(membership->flags).ok()) {
-      joined.container_runtime_endpoint = given.container_runtime_endpoint;
-    }
-    joined.cluster_cidr = membership->facts.cluster_cidr;
-    joined.service_cidr = membership->facts.service_cidr;
-  }
-  TRY(controlplane::use_cluster_settings(joined));
-  Status pods = process::step("pods", [&] { return remove_pods(joined); });
+  Status pods = process::step("pods", [&] { return remove_pods(options, given_endpoint(settings)); });
   TRY(process::step("control groups", [&]() -> Status {
     TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
     std::string cgroup = options.cgroup_root().empty() ? "/kubepods" : options.cgroup_root();
@@ -156,7 +157,8 @@ Status reset(const config::ClusterOptions& options, bool keep_data, bool dry_run
   ingress::Nginx::end_leftover(options.ingress_folder());
   controlplane::EtcdMember::end_leftover(options.etcd_folder());
   if (linux::exists(options.network_folder())) {
-    node::NodeNetworkOptions network = node::node_network_options(joined);
+    node::NodeNetworkOptions network =
+        node::node_network_options(settings.node.value_or(node::NodeSettings{settings.machine}));
     for (std::string& each : node::remembered_networks(options)) network.networks.push_back(std::move(each));
     TRY(process::step("network", [&] { return remove_network(options, network); }));
   }

@@ -10,5 +10,5 @@ add_custom_command(OUTPUT "${pause}.tar" DEPENDS pause/pause.c pause/write_image
 trireme_embed(trireme_node pause_image "${pause}.tar")
 
 if(TARGET node_test)
-  target_link_libraries(node_test PRIVATE trireme_controlplane trireme_test_support)
+  target_link_libraries(node_test PRIVATE trireme_test_support)
 endif()

@@ -16,9 +16,9 @@
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "base/wakeup.h"
-#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
+#include <algorithm>
 
 namespace trireme::node {
 namespace {
@@ -68,8 +68,9 @@ class KernelWatcher final : public AddressWatcher {
   }
 
   bool usable(const std::vector<std::string>& addresses) const {
-    return !addresses.empty() && addresses.front() != "127.0.0.1" &&
-           !config::in_networks(options_.cluster_cidr, addresses.front());
+    if (addresses.empty() || addresses.front() == "127.0.0.1") return false;
+    const IpAddress first = IpAddress::parse(addresses.front()).value_or(IpAddress());
+    return std::ranges::none_of(options_.pod_ranges, [&](const IpPrefix& range) { return range.contains(first); });
   }
 
   void run() {

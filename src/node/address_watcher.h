@@ -5,13 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "base/ip_address.h"
 #include "base/result.h"
 
 namespace trireme::node {
 
 struct AddressWatcherOptions {
   std::vector<std::string> present;  ///< What the caller knows.
-  std::string cluster_cidr;          ///< Addresses of pods and of their bridges are no machine's.
+  std::vector<IpPrefix> pod_ranges;  ///< Addresses of pods and of their bridges are no machine's.
 };
 
 /// Tells when the addresses by which others reach this machine change, by the kernel's events; between those nothing

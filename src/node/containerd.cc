@@ -178,6 +178,15 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
   return options;
 }
 
+Status check_containerd_folder(const std::string& folder) {
+  const std::string socket = folder + "/containerd.sock";
+  if (socket.size() + sizeof ".ttrpc" < sizeof sockaddr_un::sun_path) return {};
+  return Status::bad_request(fmt::format(
+      "the data folder's path is too long: a Unix socket's name may have {} characters, {} has {}; choose a shorter "
+      "--data-dir",
+      sizeof sockaddr_un::sun_path - sizeof ".ttrpc" - 1, socket, socket.size()));
+}
+
 pid_t running_containerd(const std::string& folder) {
   return linux::find_daemon(folder + "/containerd.pid", "containerd", folder + "/config.toml");
 }
@@ -192,12 +201,7 @@ Containerd::Containerd(const std::string& folder)
 Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& options) {
   auto containerd = std::unique_ptr<Containerd>(new Containerd(options.folder));
   const std::string& socket = containerd->socket_;
-  if (socket.size() + sizeof ".ttrpc" >= sizeof sockaddr_un::sun_path) {
-    return Status::bad_request(fmt::format(
-        "the data folder's path is too long: a Unix socket's name may have {} characters, {} has {}; choose a shorter "
-        "--data-dir",
-        sizeof sockaddr_un::sun_path - sizeof ".ttrpc" - 1, socket, socket.size()));
-  }
+  TRY(check_containerd_folder(options.folder));
   TRY(linux::make_dirs(options.folder, 0711));
   TRY(write_hosts_files(options.registries, options.folder + "/registries"));
   const std::string wanted = configuration(options, socket);

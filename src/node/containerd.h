@@ -55,6 +55,9 @@ class Containerd {
 /// How containerd was started last in this folder, as far as removing its pods needs it. NotFound: it never was.
 Result<ContainerdOptions> last_containerd_options(const std::string& folder);
 
+/// BadRequest if the path is too long for containerd's sockets.
+Status check_containerd_folder(const std::string& folder);
+
 /// The process id of the containerd that runs on `folder`'s configuration, 0 when none does.
 pid_t running_containerd(const std::string& folder);
 

@@ -8,10 +8,9 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "linux/process.h"
-#include "node/node.h"
+#include "node/runtime.h"
 #include "support/raw_listener.h"
 #include "support/virtual_clock.h"
 
@@ -26,7 +25,6 @@ class ContainerdTest : public ::testing::Test {
  protected:
   void SetUp() override {
     options_.data_dir = folder_;
-    options_.cni_bin_dir = folder_;
     ::setenv("PATH", (folder_ + "/bin:" + path_).c_str(), /*replace=*/1);
   }
   void TearDown() override {
@@ -58,20 +56,21 @@ class ContainerdTest : public ::testing::Test {
 
   const std::string folder_ = make_folder();
   const std::string path_ = std::getenv("PATH");
-  config::ClusterOptions options_;
+  config::DataFolder options_;
 };
 
 TEST_F(ContainerdTest, OneIsLeftWhenItIsStartedAnew) {
   const test::RawListener socket(folder_ + "/socket");
   install("ln -s " + folder_ + "/socket " + options_.containerd_folder() + "/containerd.sock");
   // On this clock a keeper does not wait before it starts again what has ended.
-  Node node(options_, std::make_shared<VirtualClock>(VirtualClock::kDefaultStart, VirtualClock::Sleep::kAdvances));
+  Runtime runtime(std::make_shared<VirtualClock>(VirtualClock::kDefaultStart, VirtualClock::Sleep::kAdvances));
   for (const char* network : {"/one", "/another"}) {
-    const Status prepared = node.prepare_runtime(network);
+    const Status prepared =
+        runtime.prepare({.machine = {options_}, .runtime = {.cni_config_folder = network, .cni_bin_dir = folder_}});
     ASSERT_TRUE(prepared.ok()) << prepared.to_string();
     EXPECT_THAT(running(), SizeIs(1));
   }
-  node.stop(/*remove_pods=*/false);
+  runtime.stop(/*remove_pods=*/false);
   EXPECT_THAT(running(), IsEmpty());
 }
 

@@ -81,6 +81,18 @@ Status assign(const std::vector<std::string>& addresses) {
 
 }  // namespace
 
+dns::DnsOptions server_options(const NodeDnsOptions& options) {
+  return {.addresses = options.addresses,
+          .port = kDnsListenPort,
+          .public_port = kDnsPort,
+          .domain = options.domain,
+          .reverse_ranges = options.ranges,
+          .resolv_conf = options.resolv_conf,
+          .upstreams = options.upstreams,
+          .stub_domains = options.stub_domains,
+          .hosts = options.hosts};
+}
+
 NodeDns::NodeDns() = default;
 
 NodeDns::~NodeDns() {
@@ -108,16 +120,7 @@ Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, c
   TRY(assign(options.addresses));
 
   std::unique_ptr<NodeDns> node(new NodeDns());
-  dns::DnsOptions server;
-  server.addresses = options.addresses;
-  server.port = kDnsListenPort;
-  server.public_port = kDnsPort;
-  server.domain = options.domain;
-  server.reverse_ranges = options.ranges;
-  server.resolv_conf = options.resolv_conf;
-  server.upstreams = options.upstreams;
-  server.stub_domains = options.stub_domains;
-  server.hosts = options.hosts;
+  dns::DnsOptions server = server_options(options);
   const std::string names = names_file(options.folder);
   dns::DnsDeps deps{informers, std::move(clock), linux::read_file(names, kLargestNamesFile).value_or("")};
   if (informers != nullptr) deps.save = [names](std::string_view state) { save_names(names, state); };

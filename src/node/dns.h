@@ -13,7 +13,8 @@ class InformerFactory;
 }
 namespace trireme::dns {
 class DnsServer;
-}
+struct DnsOptions;
+}  // namespace trireme::dns
 namespace trireme::linux {
 class NetlinkMonitor;
 }
@@ -36,6 +37,8 @@ struct NodeDnsOptions {
   std::string fallback_program;
   bool yields = false;  ///< To the ready pods of the service kube-dns, to which the node's service proxy leads.
 };
+
+dns::DnsOptions server_options(const NodeDnsOptions& options);
 
 /// The cluster's DNS on this node: its addresses on the loopback interface, where pods and processes of the node reach
 /// them without any rule of the service proxy, and the server that listens there.

@@ -6,9 +6,7 @@
 #include <utility>
 
 #include "api/types/networkingv1.h"
-#include "base/text.h"
 #include "client/client.h"
-#include "config/cluster_options.h"
 #include "ingress/ingress_controller.h"
 #include "linux/netlink_client.h"
 
@@ -30,33 +28,21 @@ Status assign_to_bridge(const std::string& name, const IpPrefix& address) {
 
 }  // namespace
 
-Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const config::ClusterOptions& options,
+Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const NodeSettings& node,
+                                                                       ingress::IngressOptions ingress,
                                                                        std::shared_ptr<net::Transport> transport,
                                                                        std::shared_ptr<Clock> clock) {
-  ingress::IngressOptions ingress;
-  ingress.folder = options.ingress_folder();
-  ingress.http_port = options.ingress_http_port;
-  ingress.https_port = options.ingress_https_port;
-  ingress.max_rules = options.ingress_max_rules;
-  ingress.published = options.node_addresses();
-  ingress.resolvers = options.dns_addresses();
-  ingress.trusted_proxies = options.ingress_trusted_proxies;
-  ingress.node_name = options.node_name;
-  for (const std::string_view range : split_list(options.cluster_cidr)) {
-    if (const auto network = IpPrefix::parse(range); network && options.network != "none")
-      ingress.pod_networks.push_back(*network);
-  }
-  const auto assign = [bridge = config::bridge_name(options.network_folder())](const IpPrefix& address) {
+  const auto assign = [bridge = node.machine.bridge_name()](const IpPrefix& address) {
     return assign_to_bridge(bridge, address);
   };
   auto raw = std::make_shared<client::RawClient>(std::move(transport), "trireme-ingress");
   TRY_ASSIGN(auto controller,
              ingress::IngressController::start(std::move(ingress), {std::move(raw), std::move(clock), assign}));
-  if (!options.stop_pods) controller->leave_running();
+  if (!node.stop_pods) controller->leave_running();
   return controller;
 }
 
-std::string missing_ingress_grant(const config::ClusterOptions& options, std::shared_ptr<net::Transport> transport) {
+std::string missing_ingress_grant(const std::string& node_name, std::shared_ptr<net::Transport> transport) {
   client::Client client(std::make_shared<client::RawClient>(std::move(transport), "trireme-ingress"));
   client::ListOptions one;
   one.limit = 1;
@@ -65,7 +51,7 @@ std::string missing_ingress_grant(const config::ClusterOptions& options, std::sh
   return fmt::format(
       "kubectl create clusterrolebinding trireme-ingress:{0} --clusterrole=system:trireme-ingress "
       "--user=system:node:{0}",
-      options.node_name);
+      node_name);
 }
 
 }  // namespace trireme::node

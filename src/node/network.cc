@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "base/log.h"
-#include "config/cluster_options.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
 #include "linux/nat_tables.h"
@@ -133,7 +132,7 @@ Result<std::unique_ptr<linux::NetlinkMonitor>> keep_unreachable_routes(const Nod
 }
 
 Status remove_node_network(const NodeNetworkOptions& options) {
-  TRY(linux::delete_link(config::bridge_name(options.folder)));
+  TRY(linux::delete_link(options.bridge));
   TRY(remove_idle_portmap_chains());
   TRY(linux::remove_new_nat_tables(options.folder + "/nat_tables.before"));
   for (const std::string& network : options.networks) TRY(linux::remove_unreachable_route(network));

@@ -12,6 +12,7 @@ namespace trireme::node {
 /// What a node's network needs of the machine, whoever makes its pods' interfaces.
 struct NodeNetworkOptions {
   std::string folder;                 ///< CNI configuration and address leases live below it.
+  std::string bridge;                 ///< Of the pods.
   std::vector<std::string> networks;  ///< Addresses of pods and services, in CIDR notation.
 };
 

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "base/result.h"
-#include "node/containerd.h"
+#include "node/settings.h"
 
 namespace trireme::client {
 class EventBroadcaster;
@@ -23,8 +23,7 @@ class Kubelet;
 
 namespace trireme::proxy {
 class Announcer;
-class Proxy;
-}  // namespace trireme::proxy
+}
 
 namespace trireme::linux {
 class NetlinkMonitor;
@@ -46,10 +45,6 @@ namespace trireme::policy {
 class Enforcer;
 }
 
-namespace trireme::config {
-struct ClusterOptions;
-}
-
 namespace trireme::node {
 
 class NodeDns;
@@ -63,19 +58,16 @@ struct NodeIdentity {
   const metrics::Source* certificate_metrics = nullptr;  ///< Outlives the node's kubelet; may be null.
 };
 
-/// This machine as a node: its network, its containerd and its kubelet.
+/// This machine as a node: its network and its kubelet.
 class Node {
  public:
-  Node(const config::ClusterOptions& options, std::shared_ptr<Clock> clock);
+  Node(NodeSettings settings, std::shared_ptr<Clock> clock);
   ~Node();
 
-  /// What needs no control plane: containerd, and what the kernel must do for pods. The network when the ranges of
-  /// addresses are known.
-  /// `cni_config_folder`: where containerd looks for the network's configuration. Called again with another folder it
-  /// starts containerd anew.
-  Status prepare_runtime(const std::string& cni_config_folder, const std::stop_token& stop = {});
+  /// What the kernel must do for pods. It needs no control plane.
   Status prepare_network();
-  Status start(const NodeIdentity& identity);
+  /// `endpoint` is that of the container runtime.
+  Status start(const NodeIdentity& identity, const std::string& endpoint);
   /// Calls `changed`, which only takes note, with the URLs of the API servers that are alive, and again when others
   /// are. After `start`.
   void on_api_servers(std::function<void(std::vector<std::string> urls)> changed);
@@ -87,17 +79,15 @@ class Node {
   /// If the machine shuts down, stops the containers in order and keeps their pods. The process calls this before it
   /// stops anything else, because the runtime cannot be reached after the cut-off.
   void begin_stop();
-  /// Stops the kubelet, with `remove_pods` also the containers, and the containerd that was started here.
-  void stop(bool remove_pods);
+  /// Stops the kubelet and the network's components. Containers continue.
+  void stop();
 
  private:
   Status start_dns();
 
-  const config::ClusterOptions& options_;
+  const NodeSettings settings_;
   std::shared_ptr<Clock> clock_;
   std::unique_ptr<linux::NetlinkMonitor> route_keeper_;
-  std::unique_ptr<Containerd> containerd_;  ///< Null with --container-runtime-endpoint.
-  std::string endpoint_;
   std::shared_ptr<client::RawClient> client_;
   std::unique_ptr<client::InformerFactory> informers_;  ///< Shared by all network modules of the node.
   std::unique_ptr<overlay::Overlay> overlay_;           ///< Null with --network=none.
@@ -111,12 +101,9 @@ class Node {
 };
 
 /// What the user reads about a node's start: "node NAME Ready", unless somebody else makes it Ready.
-std::string node_step_name(const config::ClusterOptions& options);
+std::string node_step_name(const NodeSettings& node);
 
 /// The ranges of addresses that this machine's network was ever set up for, in this data folder: what `reset` undoes.
-std::vector<std::string> remembered_networks(const config::ClusterOptions& options);
-
-/// Stops and removes every pod sandbox that the runtime has.
-Status remove_all_pods(const std::string& endpoint);
+std::vector<std::string> remembered_networks(const config::DataFolder& options);
 
 }  // namespace trireme::node

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "node/network.h"
+#include "node/settings.h"
 
 namespace trireme::client {
 class InformerFactory;
@@ -15,26 +16,20 @@ namespace trireme::overlay {
 class Overlay;
 }
 
-namespace trireme::config {
-struct ClusterOptions;
-}
-
 namespace trireme::node {
 
-/// What the machine must do for the pods and services of a cluster with these options.
-NodeNetworkOptions node_network_options(const config::ClusterOptions& options);
-
-/// What machines that join are told of the network: "none", or a net-conf.json.
-Result<std::string> network_fact(const config::ClusterOptions& options);
+/// What the machine must do for the pods and services of its cluster.
+NodeNetworkOptions node_network_options(const NodeSettings& node);
 
 /// The node's overlay: it writes the CNI configuration once the node has its range of pod addresses, and the ways to
 /// other nodes as they come. Null with --network=none.
-Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const config::ClusterOptions& options,
+Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(const NodeSettings& node,
+                                                             const std::vector<std::string>& addresses,
                                                              std::shared_ptr<client::RawClient> client,
                                                              client::InformerFactory& informers,
                                                              std::shared_ptr<Clock> clock);
 
 /// Removes what the overlay of this data folder has put into the kernel; its files go with the folder.
-Status remove_node_overlay(const config::ClusterOptions& options);
+Status remove_node_overlay(const config::DataFolder& data);
 
 }  // namespace trireme::node

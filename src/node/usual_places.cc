@@ -4,7 +4,6 @@
 
 #include <filesystem>
 
-#include "config/cluster_options.h"
 #include "linux/file.h"
 #include "node/network.h"
 
@@ -15,20 +14,21 @@ constexpr const char* kDebianCniPrograms = "/usr/lib/cni";
 constexpr const char* kUsualCniPrograms = "/opt/cni/bin";
 constexpr const char* kCrictlFile = "/etc/crictl.yaml";
 
-std::string crictl_settings(const config::ClusterOptions& options) {
+std::string crictl_settings(const config::DataFolder& data) {
   return fmt::format(
       "# Written by trireme; `trireme reset` removes it unless it was changed.\nruntime-endpoint: "
       "unix://{}/containerd.sock\n",
-      options.containerd_folder());
+      data.containerd_folder());
 }
 
 }  // namespace
 
-Status claim_usual_places(const config::ClusterOptions& options) {
-  if (!options.uses_usual_places()) return {};
-  TRY(linux::make_dirs(options.network_folder()));
-  if (!linux::exists(options.usual_places_mark())) TRY(linux::replace_file(options.usual_places_mark(), "", 0644));
-  for (const char* folder : {config::kUsualCniConfigFolder, kUsualCniPrograms, kUsualDropInFolder})
+Status claim_usual_places(const NodeSettings& node) {
+  if (!node.uses_usual_places) return {};
+  const config::DataFolder& data = node.machine;
+  TRY(linux::make_dirs(data.network_folder()));
+  if (!linux::exists(data.usual_places_mark())) TRY(linux::replace_file(data.usual_places_mark(), "", 0644));
+  for (const char* folder : {kUsualCniConfigFolder, kUsualCniPrograms, kUsualDropInFolder})
     TRY(linux::make_dirs(folder, 0755));
   for (const std::string& name : linux::list_dir(kDebianCniPrograms)) {
     std::error_code error;
@@ -36,25 +36,25 @@ Status claim_usual_places(const config::ClusterOptions& options) {
     std::filesystem::create_symlink(fmt::format("{}/{}", kDebianCniPrograms, name), link, error);
     if (error && error != std::errc::file_exists) return linux::errno_status("link", link, error.value());
   }
-  return linux::exists(kCrictlFile) ? Status() : linux::replace_file(kCrictlFile, crictl_settings(options), 0644);
+  return linux::exists(kCrictlFile) ? Status() : linux::replace_file(kCrictlFile, crictl_settings(data), 0644);
 }
 
-Status release_usual_places(const config::ClusterOptions& options) {
-  if (!linux::exists(options.usual_places_mark())) return {};
-  TRY(linux::remove_tree(fmt::format("{}/{}", config::kUsualCniConfigFolder, kOwnConflist)));
+Status release_usual_places(const config::DataFolder& data) {
+  if (!linux::exists(data.usual_places_mark())) return {};
+  TRY(linux::remove_tree(fmt::format("{}/{}", kUsualCniConfigFolder, kOwnConflist)));
   for (const std::string& name : linux::list_dir(kUsualCniPrograms)) {
     std::error_code error;
     const std::filesystem::path link = std::filesystem::path(kUsualCniPrograms) / name;
     if (std::filesystem::read_symlink(link, error).parent_path() == kDebianCniPrograms)
       std::filesystem::remove(link, error);
   }
-  return linux::read_file(kCrictlFile).value_or("") == crictl_settings(options) ? linux::remove_tree(kCrictlFile)
-                                                                                : Status();
+  return linux::read_file(kCrictlFile).value_or("") == crictl_settings(data) ? linux::remove_tree(kCrictlFile)
+                                                                             : Status();
 }
 
-Result<std::string> cni_programs_of(const config::ClusterOptions& options) {
-  TRY_ASSIGN(std::string folder, cni_program_folder(options.cni_bin_dir));
-  return options.cni_bin_dir.empty() && options.uses_usual_places() ? kUsualCniPrograms : folder;
+Result<std::string> cni_programs_of(const NodeSettings& node) {
+  TRY_ASSIGN(std::string folder, cni_program_folder(node.runtime.cni_bin_dir));
+  return node.runtime.cni_bin_dir.empty() && node.uses_usual_places ? kUsualCniPrograms : folder;
 }
 
 }  // namespace trireme::node

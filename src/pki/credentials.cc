@@ -15,23 +15,23 @@ namespace trireme::pki {
 
 std::string server_address(const std::string& host, uint16_t port) { return "https://" + host_port(host, port); }
 
-Result<Pki::Identity> server_identity(const config::ClusterOptions& options) {
-  TRY_ASSIGN(std::string service_address, config::first_address(options.service_cidr));
+Pki::Identity server_identity(const config::Machine& machine) {
+  const std::string service_address = machine.network.service_ranges.front().address.plus(1).to_string();
   Pki::Identity identity{
       .name = "apiserver",
       .common_name = "kube-apiserver",
       .organizations = {},
       .use = net::CertificateUse::kServer,
       .dns_names = {"kubernetes", "kubernetes.default", "kubernetes.default.svc",
-                    "kubernetes.default.svc." + options.cluster_domain, "localhost", options.node_name},
+                    "kubernetes.default.svc." + machine.network.domain, "localhost", machine.node_name},
       .ip_addresses = {"127.0.0.1", "::1", service_address}};
   const auto add = [&](const std::string& name) {
     auto& names = IpAddress::parse(name) ? identity.ip_addresses : identity.dns_names;
     if (std::ranges::find(names, name) == names.end()) names.push_back(name);
   };
-  add(options.advertise_address);
-  for (const std::string& address : options.node_addresses()) add(address);
-  for (const std::string& name : options.extra_names) add(name);
+  add(machine.advertise_address);
+  for (const std::string& address : machine.addresses) add(address);
+  for (const std::string& name : machine.extra_names) add(name);
   return identity;
 }
 
@@ -39,13 +39,13 @@ Pki::Identity kubelet_client_identity() {
   return {.name = "apiserver-kubelet-client", .common_name = "kube-apiserver-kubelet-client"};
 }
 
-Pki::Identity kubelet_server_identity(const config::ClusterOptions& options) {
+Pki::Identity kubelet_server_identity(const config::Machine& machine) {
   Pki::Identity identity{.name = "kubelet-server",
-                         .common_name = "system:node:" + options.node_name,
+                         .common_name = "system:node:" + machine.node_name,
                          .organizations = {"system:nodes"},
                          .use = net::CertificateUse::kServer,
-                         .dns_names = {options.node_name, "localhost"},
-                         .ip_addresses = options.node_addresses()};
+                         .dns_names = {machine.node_name, "localhost"},
+                         .ip_addresses = machine.addresses};
   identity.ip_addresses.emplace_back("127.0.0.1");
   return identity;
 }
@@ -54,11 +54,10 @@ Pki::Identity admin_identity() {
   return {.name = "admin", .common_name = "kubernetes-admin", .organizations = {"system:masters"}};
 }
 
-Status check_external_certificates(const config::ClusterOptions& options, Pki& pki) {
+Status check_external_certificates(const config::Machine& machine, bool has_node, Pki& pki) {
   if (!pki.authority().key_pem.empty()) return {};
-  TRY_ASSIGN(Pki::Identity server, server_identity(options));
-  std::vector<Pki::Identity> needed = {std::move(server), kubelet_client_identity(), admin_identity()};
-  if (!options.no_node) needed.push_back(kubelet_server_identity(options));
+  std::vector<Pki::Identity> needed = {server_identity(machine), kubelet_client_identity(), admin_identity()};
+  if (has_node) needed.push_back(kubelet_server_identity(machine));
   std::vector<std::string> missing;
   for (const Pki::Identity& identity : needed) {
     const Status found = pki.ensure(identity).status();
@@ -72,12 +71,11 @@ Status check_external_certificates(const config::ClusterOptions& options, Pki& p
                             pki.folder(), fmt::join(missing, ", ")));
 }
 
-Status ensure_server_certificate(const config::ClusterOptions& options, Pki& pki) {
-  TRY_ASSIGN(const Pki::Identity identity, server_identity(options));
-  return pki.ensure(identity).status();
+Status ensure_server_certificate(const config::Machine& machine, Pki& pki) {
+  return pki.ensure(server_identity(machine)).status();
 }
 
-Status write_client_kubeconfig(Pki& pki, const config::ClusterOptions& options, uint16_t port, const std::string& name,
+Status write_client_kubeconfig(Pki& pki, const config::Machine& machine, uint16_t port, const std::string& name,
                                const std::string& common_name, std::vector<std::string> organizations) {
   TRY_ASSIGN(net::CertifiedKey pair, pki.ensure({.name = name,
                                                  .common_name = common_name,
@@ -86,24 +84,24 @@ Status write_client_kubeconfig(Pki& pki, const config::ClusterOptions& options, 
                                                  .dns_names = {},
                                                  .ip_addresses = {}}));
   client::KubeconfigCluster cluster;
-  bool everywhere = options.bind_address == "0.0.0.0" || options.bind_address == "::";
-  cluster.server = server_address(everywhere ? "127.0.0.1" : options.bind_address, port);
+  bool everywhere = machine.bind_address == "0.0.0.0" || machine.bind_address == "::";
+  cluster.server = server_address(everywhere ? "127.0.0.1" : machine.bind_address, port);
   cluster.ca_pem = pki.authority_pem();
   client::KubeconfigUser user;
   user.certificate_pem = pair.certificate_pem;
   user.key_pem = pair.key_pem;
-  return linux::update_file(fmt::format("{}/{}.kubeconfig", options.data_dir, name),
+  return linux::update_file(fmt::format("{}/{}.kubeconfig", machine.data_dir, name),
                             client::kubeconfig_text("trireme", common_name, cluster, user));
 }
 
-Status write_component_kubeconfigs(Pki& pki, const config::ClusterOptions& options, uint16_t port) {
+Status write_component_kubeconfigs(Pki& pki, const config::Machine& machine, uint16_t port) {
   const auto write = [&](const char* name, const std::string& user, std::vector<std::string> groups = {}) {
-    return write_client_kubeconfig(pki, options, port, name, user, std::move(groups));
+    return write_client_kubeconfig(pki, machine, port, name, user, std::move(groups));
   };
   TRY(write("admin", "kubernetes-admin", {"system:masters"}));
   TRY(write("controller-manager", "system:kube-controller-manager"));
   TRY(write("scheduler", "system:kube-scheduler"));
-  TRY(write("kubelet", "system:node:" + options.node_name, {"system:nodes"}));
+  TRY(write("kubelet", "system:node:" + machine.node_name, {"system:nodes"}));
   return write("ingress", "system:trireme-ingress");
 }
 

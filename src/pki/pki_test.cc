@@ -120,10 +120,10 @@ TEST_F(PkiTest, ANewNameOrAddressMakesANewCertificate) {
 
 TEST_F(PkiTest, TheServersNamesAreOfTheClustersDomain) {
   Pki pki = open();
-  config::ClusterOptions options;
-  options.advertise_address = options.node_ip = "192.0.2.1";
-  options.service_cidr = "10.96.0.0/16";
-  options.cluster_domain = "example.test";
+  config::Machine options;
+  options.advertise_address = options.addresses.emplace_back("192.0.2.1");
+  options.network.service_ranges = {*IpPrefix::parse("10.96.0.0/16")};
+  options.network.domain = "example.test";
   ASSERT_TRUE(pki::ensure_server_certificate(options, pki).ok());
   const auto names = net::parse_certificate(*linux::read_file(pki.path("apiserver.crt")))->dns_names;
   EXPECT_EQ(std::ranges::count(names, "kubernetes.default.svc.example.test"), 1);
@@ -162,10 +162,11 @@ TEST_F(PkiTest, AnAuthorityWhoseKeyIsElsewhereIsAskedByRequests) {
   ASSERT_TRUE(linux::make_dirs(folder_ + "/pki", 0700).ok());
   ASSERT_TRUE(linux::write_file(folder_ + "/pki/ca.crt", authority.certificate_pem).ok());
   Pki pki = open();
-  config::ClusterOptions options;
+  config::Machine options;
   options.node_name = "n1";
-  options.advertise_address = options.node_ip = "192.0.2.1";
-  const Status missing = check_external_certificates(options, pki);
+  options.advertise_address = options.addresses.emplace_back("192.0.2.1");
+  options.network.service_ranges = {*IpPrefix::parse("10.96.0.0/16")};
+  const Status missing = check_external_certificates(options, /*has_node=*/true, pki);
   EXPECT_TRUE(missing.is(Reason::kForbidden));
   EXPECT_TRUE(missing.message().ends_with("NAME is apiserver, apiserver-kubelet-client, admin, kubelet-server"))
       << missing.message();
@@ -187,7 +188,7 @@ TEST_F(PkiTest, AnAuthorityWhoseKeyIsElsewhereIsAskedByRequests) {
   for (const char* name : {"apiserver", "apiserver-kubelet-client", "admin", "kubelet-server"}) {
     sign(name, clock_.now() + kDay * 100);
   }
-  EXPECT_TRUE(check_external_certificates(options, pki).ok());
+  EXPECT_TRUE(check_external_certificates(options, /*has_node=*/true, pki).ok());
   const std::string first = pki.ensure(admin_identity())->certificate_pem;
 
   // A month before its end it is asked for again, and stays in use until it has ended.
@@ -211,10 +212,11 @@ TEST_F(PkiTest, AnAuthorityWhoseKeyIsElsewhereIsAskedByRequests) {
 
 TEST_F(PkiTest, EveryCertificateIsListedAndCanBeRenewedAtAnyTime) {
   Pki pki = open();
-  config::ClusterOptions options;
+  config::Machine options;
   options.data_dir = folder_;
   options.node_name = "n1";
-  options.advertise_address = options.node_ip = "192.0.2.1";
+  options.advertise_address = options.addresses.emplace_back("192.0.2.1");
+  options.network.service_ranges = {*IpPrefix::parse("10.96.0.0/16")};
   ASSERT_TRUE(ensure_server_certificate(options, pki).ok());
   ASSERT_TRUE(write_client_kubeconfig(pki, options, 6443, "admin", "kubernetes-admin", {"system:masters"}).ok());
   const auto all = kept_certificates(folder_);

@@ -21,7 +21,8 @@ class RotationTest : public testing::Test {
     std::string name = testing::TempDir() + "rotation-XXXXXX";
     options_.data_dir = ::mkdtemp(name.data());
     options_.node_name = "n1";
-    options_.advertise_address = options_.node_ip = "192.0.2.1";
+    options_.advertise_address = options_.addresses.emplace_back("192.0.2.1");
+    options_.network.service_ranges = {*IpPrefix::parse("10.96.0.0/16")};
   }
   ~RotationTest() override { std::filesystem::remove_all(options_.data_dir); }
 
@@ -36,7 +37,7 @@ class RotationTest : public testing::Test {
   }
 
   test::VirtualClock clock_;
-  config::ClusterOptions options_;
+  config::Machine options_;
 };
 
 TEST_F(RotationTest, TheNextAccountKeyIsAcceptedBeforeItSigns) {
@@ -140,7 +141,7 @@ TEST_F(RotationTest, CertificatesAndKubeconfigsFollowTheAuthority) {
   }
   const auto names = net::parse_certificate(*linux::read_file(pki.path("apiserver.crt")));
   EXPECT_EQ(names->ip_addresses,
-            net::parse_certificate(pki.ensure(*server_identity(options_))->certificate_pem)->ip_addresses);
+            net::parse_certificate(pki.ensure(server_identity(options_))->certificate_pem)->ip_addresses);
   // What the running cluster then does finds nothing more to do.
   const std::string after = *linux::read_file(options_.kubeconfig_file());
   ASSERT_TRUE(write_component_kubeconfigs(pki, options_, 6443).ok());

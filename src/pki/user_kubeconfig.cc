@@ -12,14 +12,16 @@
 namespace trireme::pki {
 namespace {
 
-Result<std::string> server_for_user(const config::ClusterOptions& options, const Pki& pki, const std::string& given) {
+Result<std::string> server_for_user(const config::Machine& machine, const Pki& pki, const KubeconfigRequest& request) {
+  const std::string& given = request.server;
+  const std::string& own_certificate = request.serving_certificate_file;
   if (given.find("://") != std::string::npos) return given;
-  TRY_ASSIGN(const client::Kubeconfig own, client::load_kubeconfig({options.kubeconfig_file()}));
+  TRY_ASSIGN(const client::Kubeconfig own, client::load_kubeconfig({machine.kubeconfig_file()}));
   TRY_ASSIGN(const client::ClientConfig local, client::client_config(own));
   const std::string& url = local.transport.base_url;
-  const std::string host = given.empty() ? options.advertise_address : given;
-  TRY_ASSIGN(const std::string pem, linux::read_file(options.api.tls_cert_file.empty() ? pki.path("apiserver.crt")
-                                                                                       : options.api.tls_cert_file));
+  const std::string host = given.empty() ? machine.advertise_address : given;
+  TRY_ASSIGN(const std::string pem,
+             linux::read_file(own_certificate.empty() ? pki.path("apiserver.crt") : own_certificate));
   TRY_ASSIGN(const net::CertificateInfo served, net::parse_certificate(pem));
   if (std::ranges::count(served.dns_names, host) + std::ranges::count(served.ip_addresses, host) == 0) {
     return Status::bad_request(
@@ -32,19 +34,18 @@ Result<std::string> server_for_user(const config::ClusterOptions& options, const
 
 }  // namespace
 
-Result<std::string> user_kubeconfig(const config::ClusterOptions& options, const KubeconfigRequest& request,
-                                    Clock& clock) {
+Result<std::string> user_kubeconfig(const config::Machine& machine, const KubeconfigRequest& request, Clock& clock) {
   if (request.validity < std::chrono::minutes(1)) return Status::bad_request("flag --validity: at least 1m");
-  if (!linux::exists(options.kubeconfig_file())) {
+  if (!linux::exists(machine.kubeconfig_file())) {
     return Status::not_found(
-        fmt::format("{} has no cluster that you may read: run this as root on a server", options.data_dir));
+        fmt::format("{} has no cluster that you may read: run this as root on a server", machine.data_dir));
   }
-  TRY_ASSIGN(const Pki pki, Pki::open(options.pki_folder(), clock));
+  TRY_ASSIGN(const Pki pki, Pki::open(machine.pki_folder(), clock));
   if (pki.authority().key_pem.empty())
     return Status(Reason::kForbidden,
                   "the key of the certificate authority is kept elsewhere: have that authority sign a certificate");
   client::KubeconfigCluster cluster{.ca_pem = pki.authority_pem()};
-  TRY_ASSIGN(cluster.server, server_for_user(options, pki, request.server));
+  TRY_ASSIGN(cluster.server, server_for_user(machine, pki, request));
   const Pki::Identity admin = admin_identity();
   const net::CertificateSpec spec{.common_name = request.user.empty() ? admin.common_name : request.user,
                                   .organizations = request.user.empty() ? admin.organizations : request.groups,

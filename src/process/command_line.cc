@@ -22,13 +22,9 @@ thread_local FlagSet* described_flags = nullptr;
 
 std::string text_of(const Value& value) { return value.is_string() ? value.as_string() : api::to_json(value); }
 
-Status read_options(FlagSet& flags, std::string_view document, const std::string& file, const FlagSet* skipped) {
-  auto parsed = api::parse_yaml(document);
-  if (!parsed.ok()) return parsed.status().with_context(file);
-  if (parsed->is_null()) return {};  // nothing but comments
-  if (!parsed->is_object()) return Status::bad_request(file + ": must be a map of options, such as `https-port: 6443`");
+Status set_from(FlagSet& flags, const Value& options, const std::string& file, const FlagSet* skipped) {
   std::vector<std::string> errors;
-  for (const auto& [name, value] : parsed->as_object()) {
+  for (const auto& [name, value] : options.as_object()) {
     if (value.is_null() || (skipped != nullptr && !flags.has(name) && skipped->has(name))) continue;
     if (name == "config") return Status::bad_request(file + ": a file cannot name further ones");
     std::vector<std::string> values;
@@ -40,6 +36,14 @@ Status read_options(FlagSet& flags, std::string_view document, const std::string
     if (const Status set = flags.set(name, values); !set.ok()) errors.push_back(set.with_context(file).message());
   }
   return errors.empty() ? Status() : Status::bad_request(fmt::format("{}", fmt::join(errors, "\n")));
+}
+
+Status read_options(FlagSet& flags, std::string_view document, const std::string& file, const FlagSet* skipped) {
+  auto parsed = api::parse_yaml(document);
+  if (!parsed.ok()) return parsed.status().with_context(file);
+  if (parsed->is_null()) return {};  // nothing but comments
+  if (!parsed->is_object()) return Status::bad_request(file + ": must be a map of options, such as `https-port: 6443`");
+  return set_from(flags, *parsed, file, skipped);
 }
 
 Status read_options_file(FlagSet& flags, const std::string& file, const FlagSet* skipped) {
@@ -130,6 +134,8 @@ std::string yaml_value(const FlagSet::Flag& flag) {
   const std::string value = flag.value().front();
   return flag.type == FlagSet::Type::kText ? api::to_json(Value(value)) : value;
 }
+
+Status set_options(FlagSet& flags, const Value& options) { return set_from(flags, options, "settings", nullptr); }
 
 void add_config_flag(FlagSet& flags, std::vector<std::string>& files) {
   flags.add("config", &files,

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/value.h"
 #include "base/flags.h"
 #include "base/result.h"
 
@@ -20,6 +21,9 @@ void add_config_flag(FlagSet& flags, std::vector<std::string>& files);
 Result<std::vector<std::string>> parse_with_files(FlagSet& flags, const std::vector<std::string>& words,
                                                   const std::vector<std::string>& files,
                                                   const FlagSet* skipped = nullptr);
+
+/// Sets flags by a map of options, as a settings file has it.
+Status set_options(FlagSet& flags, const api::Value& options);
 
 /// With --help or -h among `words`: prints the common options, and returns true. --help=all prints every option,
 /// --help=yaml a configuration file with every option as a comment, --help=markdown a table.

@@ -1,1 +1,1 @@
-trireme_module(recovery SMALL DEPS trireme_controlplane trireme_history trireme_backup)
+trireme_module(recovery SMALL DEPS trireme_settings trireme_controlplane trireme_history trireme_backup)

@@ -6,31 +6,30 @@
 #include <vector>
 
 #include "base/log.h"
-#include "config/cluster_options.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
-#include "process/command_line.h"
 #include "recovery/store_move.h"
+#include "settings/resolve.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::recovery {
 namespace {
 
-/// The options with which the control plane was started last, as far as they are those of `trireme server`.
-Result<config::ClusterOptions> last_options(const config::DataFolder& data) {
-  config::ClusterOptions options;
+/// The settings with which the control plane was started last, as far as they are those of `trireme server`.
+Result<controlplane::ServerSettings> last_settings(const config::DataFolder& data) {
+  settings::Input input(settings::Role::kServer, "");
   const auto start = config::read_last_start(data.last_start_file());
   if (start.ok() && start->command.size() > 2) {
-    FlagSet flags = config::cluster_flags("", options);
-    const std::vector<std::string> words(start->command.begin() + 2, start->command.end());
-    const auto parsed = process::parse_with_files(flags, words, options.config_files);
+    const auto parsed = input.read_named_files({start->command.begin() + 2, start->command.end()});
     if (!parsed.ok()) log::warning("Not all options of the last start are understood", {{"error", parsed.status()}});
   }
-  options.data_dir = data.data_dir;
-  TRY(config::complete(options));
-  return options;
+  TRY(input.flags().set("data-dir", {data.data_dir}));
+  // The member needs only a few settings, so errors in others do not matter.
+  settings::Resolved resolved = settings::resolve_here(input);
+  if (!resolved.settings.server) return Status::bad_request(data.data_dir + " belongs to a node, not to a server");
+  return *std::move(resolved.settings.server);
 }
 
 Result<EtcdState> open_by_flags(std::vector<std::string> words) {
@@ -76,21 +75,15 @@ Result<process::InstanceLock> lock_stopped(const config::DataFolder& data) {
 }
 
 Result<EtcdState> start_own_etcd(const config::DataFolder& data) {
-  TRY_ASSIGN(const config::ClusterOptions options, last_options(data));
+  TRY_ASSIGN(const controlplane::ServerSettings server, last_settings(data));
   const auto clock = real_clock();
-  std::vector<std::string> addresses = options.node_addresses();
-  addresses.push_back(options.advertise_address);
-  controlplane::EtcdMemberOptions member;
-  TRY_ASSIGN(member.files, controlplane::ensure_etcd_certificates(options.pki_folder(), options.node_name,
-                                                                  std::move(addresses), *clock));
-  member.folder = options.etcd_folder();
-  member.name = options.node_name;
-  member.address = options.advertise_address;
-  TRY_ASSIGN(member.quota, config::store_quota_bytes(options, member.quota));
-  const controlplane::EtcdFiles files = member.files;
-  TRY_ASSIGN(auto started, controlplane::EtcdMember::start(std::move(member), clock));
+  TRY(controlplane::ensure_etcd_certificates(server.machine, *clock));
+  controlplane::EtcdMemberOptions member = server.store.member;
+  member.join.clear();
+  const controlplane::EtcdFiles& files = member.files;
+  TRY_ASSIGN(auto started, controlplane::EtcdMember::start(member, clock));
   TRY_ASSIGN(EtcdState state,
-             open_by_flags({"--etcd-servers=" + started->client_url(), "--etcd-cafile=" + files.authority,
+             open_by_flags({"--etcd-servers=" + member.client_url(), "--etcd-cafile=" + files.authority,
                             "--etcd-certfile=" + files.certificate, "--etcd-keyfile=" + files.key}));
   state.member = std::move(started);
   return state;

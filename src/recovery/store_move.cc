@@ -13,9 +13,8 @@
 namespace trireme::recovery {
 namespace {
 
-// Both files have the form of last-start.json, whose place the second one takes.
+// This file and that of a committed move have the form of last-start.json, whose place the latter takes.
 std::string begun_file(const config::DataFolder& data) { return data.data_dir + "/move-begun.json"; }
-std::string committed_file(const config::DataFolder& data) { return data.data_dir + "/move-committed.json"; }
 
 /// Returns the new path, "DATA-DIR/NAME-20261225T181500Z".
 Result<std::string> set_aside(const config::DataFolder& data, const std::string& folder, std::string_view name) {
@@ -77,11 +76,11 @@ bool is_target_of_unfinished_move(const config::DataFolder& data, const std::vec
 Status commit_move(const config::DataFolder& data, std::vector<std::string> etcd) {
   config::LastStart start = config::read_last_start(data.last_start_file()).value_or({});
   start.etcd = std::move(etcd);
-  return config::write_last_start(committed_file(data), start);
+  return config::write_last_start(data.committed_move_file(), start);
 }
 
 Result<std::string> settle_move(const config::DataFolder& data) {
-  const auto committed = config::read_last_start(committed_file(data));
+  const auto committed = config::read_last_start(data.committed_move_file());
   if (committed.status().is(Reason::kNotFound)) {
     TRY(discard_uncommitted_etcd(data));
     return std::string();
@@ -89,7 +88,7 @@ Result<std::string> settle_move(const config::DataFolder& data) {
   TRY(committed.status());
   TRY_ASSIGN(std::string old_store, committed->etcd.empty() ? replace_etcd_by_file(data) : retire_file(data));
   TRY(linux::remove_tree(begun_file(data)));
-  TRY(linux::move_durably(committed_file(data), data.last_start_file()));
+  TRY(linux::move_durably(data.committed_move_file(), data.last_start_file()));
   return old_store;
 }
 

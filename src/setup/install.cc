@@ -28,21 +28,22 @@ namespace {
 constexpr std::string_view kPackagedProgram = "/usr/bin/trireme";
 
 /// A line for each program that is missing, and the command that installs them where apt is.
-std::vector<std::string> missing_programs(const config::ClusterOptions& options) {
+std::vector<std::string> missing_programs(const settings::Settings& settings) {
   struct Need {
     bool is_needed;
     const char* program;
     const char* debian_package;
     const char* purpose;
   };
-  const bool starts_containerd = !options.no_node && options.container_runtime_endpoint.empty();
-  const Need needs[] = {{starts_containerd, "containerd", "containerd", "runs the containers"},
-                        {starts_containerd, "ctr", "containerd", "imports images"},
-                        {starts_containerd, "runc", "runc", "starts a container"},
-                        {!options.no_node, "iptables", "iptables", "serves host ports"},
-                        {!options.no_node, "modprobe", "kmod", "loads the kernel's modules"},
-                        {options.ingress, "nginx", "nginx-light", "serves Ingresses"},
-                        {options.etcd, "etcd", "etcd-server", "keeps the cluster's objects"}};
+  const bool starts_containerd = settings.node && settings.node->runtime.endpoint.empty();
+  const Need needs[] = {
+      {starts_containerd, "containerd", "containerd", "runs the containers"},
+      {starts_containerd, "ctr", "containerd", "imports images"},
+      {starts_containerd, "runc", "runc", "starts a container"},
+      {settings.node.has_value(), "iptables", "iptables", "serves host ports"},
+      {settings.node.has_value(), "modprobe", "kmod", "loads the kernel's modules"},
+      {settings.node && settings.node->ingress, "nginx", "nginx-light", "serves Ingresses"},
+      {settings.server && settings.server->store.runs_member, "etcd", "etcd-server", "keeps the cluster's objects"}};
   std::vector<std::string> lines;
   std::set<std::string_view> packages;
   for (const Need& need : needs) {
@@ -50,7 +51,7 @@ std::vector<std::string> missing_programs(const config::ClusterOptions& options)
     lines.push_back(fmt::format("{}, which {}", need.program, need.purpose));
     packages.insert(need.debian_package);
   }
-  if (starts_containerd && !node::cni_program_folder(options.cni_bin_dir).ok()) {
+  if (starts_containerd && !node::cni_program_folder(settings.node->runtime.cni_bin_dir).ok()) {
     lines.emplace_back("the CNI plugins, which connect the pods");
     packages.insert("containernetworking-plugins");
   }
@@ -60,16 +61,14 @@ std::vector<std::string> missing_programs(const config::ClusterOptions& options)
 }
 
 Status check_host(const Installation& installation) {
-  std::vector<std::string> lacks = missing_programs(installation.options);
+  std::vector<std::string> lacks = missing_programs(installation.settings);
   if (installation.starts && !linux::is_directory("/run/systemd/system"))
     lacks.emplace_back("a running systemd; without it, have your init system run `trireme server`");
-  config::ClusterOptions checked = installation.options;
-  if (installation.is_node) checked.https_port = 0;
-  for (const diagnosis::Finding& finding : diagnosis::examine(checked, real_clock()->now())) {
+  for (const diagnosis::Finding& finding : diagnosis::examine(installation.settings, real_clock()->now())) {
     // A cluster that is unwell must not keep its upgrade from being installed.
     if (finding.subject == "runtime" || finding.subject == "cluster" || finding.subject == "user") continue;
-    const bool stops =
-        finding.level == diagnosis::Finding::Level::kProblem && diagnosis::running_process(checked.data_dir) == 0;
+    const bool stops = finding.level == diagnosis::Finding::Level::kProblem &&
+                       diagnosis::running_process(installation.settings.machine.data_dir) == 0;
     if (stops) lacks.push_back(finding.subject + ": " + finding.text);
     if (!stops && finding.level != diagnosis::Finding::Level::kOk)
       fmt::print("Warning: {}: {}\n", finding.subject, finding.text);
@@ -87,14 +86,14 @@ class Installer {
   Status run() const {
     const std::string file(config::kSettingsFile);
     const std::string before = linux::read_file(file).value_or(std::string(embedded::example_settings()));
-    const std::string settings = with_more_settings(before, given_.settings);
+    const std::string settings = with_more_settings(before, given_.more_settings);
     if (!linux::exists(file) || settings != before)
       TRY(write(file, settings, settings.find("\ntoken:") == std::string::npos ? 0644 : 0600));
     if (!given_.join_arguments.empty())
       TRY(write("/etc/default/trireme-node", fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600));
     if (program_ != kPackagedProgram || !linux::exists("/lib/systemd/system/" + unit())) TRY(write_program_files());
     TRY(require_mounts());
-    if (!given_.is_node) TRY(link("/root/.kube/config", given_.options.kubeconfig_file()));
+    if (!given_.is_node) TRY(link("/root/.kube/config", given_.settings.machine.kubeconfig_file()));
     TRY(systemctl({"enable", unit()}));
     if (!given_.starts) return {};
     TRY(systemctl({"daemon-reload"}));
@@ -142,7 +141,7 @@ class Installer {
   /// target.
   Status require_mounts() const {
     const std::string file = fmt::format("/etc/systemd/system/{}.d/data-folder.conf", unit());
-    const config::DataFolder& folder = given_.options;
+    const config::DataFolder& folder = given_.settings.machine;
     std::string lines;
     for (const std::string& path :
          {folder.store_folder(), folder.etcd_folder(), folder.containerd_folder(), folder.local_path_folder()}) {
@@ -195,18 +194,19 @@ std::string with_more_settings(std::string text, const std::string& settings) {
   return text + (has_settings ? "---\n" : text.empty() ? "" : "\n") + settings;
 }
 
+Status check_role(const config::DataFolder& folder, bool is_node) {
+  if (!linux::exists(is_node ? folder.last_start_file() : folder.membership_file())) return {};
+  return Status::bad_request(
+      fmt::format("this machine is a {}: run `trireme install{}`, or `trireme reset` to begin again",
+                  is_node ? "server" : "node", is_node ? "" : " join"));
+}
+
 Status install(const Installation& installation) {
   if (::geteuid() != 0 && !installation.dry_run) return {Reason::kForbidden, "installing needs root"};
   const std::string program = linux::executable_of(::getpid()).value_or("");
   if (program.find_first_of(" \t\"'\\%$") != std::string::npos || !program.ends_with("/trireme"))
     return Status::bad_request(
         fmt::format("a unit cannot run {}: move the program to /opt/kubernetes/bin/trireme", program));
-  const config::ClusterOptions& options = installation.options;
-  if (linux::exists(installation.is_node ? options.last_start_file() : options.membership_file())) {
-    return Status::bad_request(
-        fmt::format("this machine is a {}: run `trireme install{}`, or `trireme reset` to begin again",
-                    installation.is_node ? "server" : "node", installation.is_node ? "" : " join"));
-  }
   TRY(check_host(installation));
   return Installer(installation, program).run();
 }

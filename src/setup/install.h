@@ -5,21 +5,24 @@
 #include <vector>
 
 #include "base/result.h"
-#include "config/cluster_options.h"
+#include "settings/settings.h"
 
 /// `trireme install`: makes this program a service of the machine.
 namespace trireme::setup {
 
 struct Installation {
-  config::ClusterOptions options;  ///< As the service will have them.
+  settings::Settings settings;  ///< As the service will have them.
   bool is_node = false;
-  std::string settings;        ///< Lines of YAML to add to the settings file.
+  std::string more_settings;   ///< Lines of YAML to add to the settings file.
   std::string join_arguments;  ///< Of a node: address, token and hash.
   std::vector<std::pair<std::string, std::string>>
       manuals;  ///< Man pages and completions, by their paths below "share".
   bool starts = true;
   bool dry_run = false;
 };
+
+/// BadRequest if the folder has a server and a node is to be installed, or the other way round.
+Status check_role(const config::DataFolder& folder, bool is_node);
 
 /// Checks the host, writes the settings and the unit, and starts the service. Prints each step. If the host lacks
 /// something, the failure names all of it and nothing is changed. It may be run again, as after an upgrade.

@@ -7,9 +7,9 @@
 #include "api/node_labels.h"
 #include "api/yaml.h"
 #include "base/text.h"
-#include "config/cluster_options.h"
 #include "kubelet/config/config.h"
 #include "process/command_line.h"
+#include "settings/resolve.h"
 
 namespace trireme::setup {
 namespace {
@@ -75,6 +75,13 @@ bool is_listed(std::string_view names, std::string_view name) {
   });
 }
 
+/// Those of a server on any host.
+std::vector<Status> errors_of(const api::Value& settings) {
+  settings::Input input(settings::Role::kServer, "");
+  if (const Status set = process::set_options(input.flags(), settings); !set.ok()) return {set};
+  return settings::resolve(input, {}, {}).errors;
+}
+
 class Translator {
  public:
   explicit Translator(const K3sSettings& settings) : given_(settings) {}
@@ -98,12 +105,32 @@ class Translator {
     }
     if (out_.settings.find("etcd") != nullptr)
       out_.notes.push_back({"cluster-init", "etcd must be installed (Debian: etcd-server)"});
+    drop_refused_settings();
     return std::move(out_);
   }
 
  private:
   void lacks(std::string subject, std::string_view text) {
     out_.without_counterpart.push_back({std::move(subject), std::string(text)});
+  }
+
+  /// A setting with a value that the start would refuse has no counterpart. One whose file is missing stays.
+  void drop_refused_settings() {
+    std::vector<Status> errors = errors_of(out_.settings);
+    for (const auto& [name, value] : api::Value::Map(out_.settings.as_object())) {
+      if (errors.empty()) return;
+      api::Value others = out_.settings;
+      others.erase(name);
+      std::vector<Status> remaining = errors_of(others);
+      const auto mended = std::ranges::find_if(errors, [&](const Status& error) {
+        return error.is(Reason::kBadRequest) && std::ranges::count(remaining, error.message(), &Status::message) == 0;
+      });
+      if (mended == errors.end() || remaining.size() >= errors.size()) continue;
+      lacks(name, mended->message());
+      out_.settings = std::move(others);
+      errors = std::move(remaining);
+    }
+    for (const Status& error : errors) out_.notes.push_back({"the server will not start", error.message()});
   }
 
   /// Sets a flag of `trireme server`, or adds to it if it is a list. `subject` is what a refusal is reported for.
@@ -212,8 +239,8 @@ class Translator {
   }
 
   const K3sSettings& given_;
-  config::ClusterOptions options_;
-  FlagSet flags_ = config::cluster_flags("", options_);
+  settings::Input input_{settings::Role::kInspect, ""};
+  FlagSet& flags_ = input_.flags();
   bool runs_own_ingress_ = false;
   Translation out_;
 };

@@ -8,7 +8,6 @@
 #include "api/types/certificatesv1.h"
 #include "api/types/rbacv1.h"
 #include "client/client.h"
-#include "config/cluster_options.h"
 #include "controlplane/control_plane.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
@@ -20,8 +19,9 @@
 #include "pki/credentials.h"
 #include "pki/pki.h"
 #include "pki/rotation.h"
+#include "settings/resolve.h"
 
-namespace trireme::node {
+namespace trireme::machine {
 namespace {
 
 using api::corev1::Node;
@@ -51,16 +51,20 @@ class JoinFlowTest : public testing::Test {
  protected:
   void SetUp() override {
     folder_ = std::filesystem::temp_directory_path() / ("join-" + std::to_string(::getpid()));
-    options_.data_dir = folder_ + "/server";
-    options_.node_ip = options_.bind_address = options_.advertise_address = "127.0.0.1";
-    options_.https_port = 0;
-    options_.controllers = {"csrapproving", "csrsigning", "bootstrapsigner", "kubelet-serving-approving-controller"};
-    options_.controller_options.cluster_signing_duration = seconds(12);
+    settings::Input input(settings::Role::kApiServer, "");
+    ASSERT_TRUE(input
+                    .read({"--data-dir=" + folder_ + "/server", "--node-ip=127.0.0.1", "--bind-address=127.0.0.1",
+                           "--https-port=0",
+                           "--controllers=csrapproving,csrsigning,bootstrapsigner,kubelet-serving-approving-controller",
+                           "--cluster-signing-duration=12s"})
+                    .ok());
+    const settings::Settings settings = settings::resolve(input, {}, {}).checked().value();
+    options_ = settings.machine;
     ASSERT_TRUE(linux::make_dirs(options_.data_dir + "/store", 0700).ok());
     auto pki = pki::Pki::open(options_.pki_folder(), *clock_);
     ASSERT_TRUE(pki.ok());
     pki_.emplace(std::move(*pki));
-    auto plane = controlplane::ControlPlane::start(options_, *pki_, clock_);
+    auto plane = controlplane::ControlPlane::start(*settings.server, *pki_, clock_);
     ASSERT_TRUE(plane.ok()) << plane.status().message();
     plane_ = std::move(*plane);
     ASSERT_TRUE(plane_->start_controllers().ok());
@@ -115,7 +119,7 @@ class JoinFlowTest : public testing::Test {
   }
 
   std::string folder_;
-  config::ClusterOptions options_;
+  config::Machine options_;
   const std::shared_ptr<Clock> clock_ = real_clock();
   std::optional<pki::Pki> pki_;
   std::unique_ptr<controlplane::ControlPlane> plane_;
@@ -145,7 +149,6 @@ TEST_F(JoinFlowTest, TheClusterIsFoundAndNothingElseIsTakenForIt) {
   // A name that the server's certificate does not have leads to the address that the cluster gives itself.
   wrong = discovery();
   wrong.address = "127.0.0.2:" + std::to_string(plane_->port());
-  options_.bind_address = "127.0.0.1";  // the server listens on 127.0.0.1 alone
   EXPECT_FALSE(join::discover(wrong, *clock_).ok());
 
   WrongClock behind(-hours(3));
@@ -259,7 +262,7 @@ TEST_F(JoinFlowTest, ANodeFollowsTheClustersAuthority) {
 
   // As the server's process does when it notices.
   const auto publish = [&] {
-    ASSERT_TRUE(plane_->renew_certificates(*pki_).ok());
+    ASSERT_TRUE(plane_->renew_certificates(*pki_, options_).ok());
     join::ClusterFacts facts{"10.1.0.0/16", "10.2.0.0/16"};
     facts.authorities_pem = pki_->authority_pem();
     ASSERT_TRUE(join::open_cluster(*admin_, {server_, pki_->authority_pem()}, facts).ok());
@@ -326,7 +329,7 @@ TEST_F(JoinFlowTest, ANodeMayBeApprovedByHand) {
 }
 
 TEST_F(JoinFlowTest, AJoinThatFailsLeavesNothingBehind) {
-  config::ClusterOptions node;
+  config::Machine node;
   node.data_dir = folder_ + "/n1";
   node.node_name = "n1";
   ASSERT_TRUE(linux::make_dirs(node.data_dir, 0700).ok());
@@ -376,4 +379,4 @@ TEST_F(JoinFlowTest, ANodeGetsNoCertificateForOthersAddresses) {
 }
 
 }  // namespace
-}  // namespace trireme::node
+}  // namespace trireme::machine

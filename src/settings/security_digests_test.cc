@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "linux/file.h"
+#include "settings/input.h"
 #include "store/store_test_support.h"
 
 namespace trireme::controlplane {
@@ -19,9 +20,9 @@ class SecurityDigestsTest : public testing::Test {
     return status.ok() ? "" : status.message();
   }
   static SecurityDigests digests(const std::vector<std::string>& words) {
-    config::ClusterOptions options;
-    EXPECT_TRUE(config::cluster_flags("", options).parse(words).ok());
-    return security_digests(options).value();
+    settings::Input input(settings::Role::kServer, "");
+    EXPECT_TRUE(input.flags().parse(words).ok());
+    return security_digests(input.flags(), settings::Input(settings::Role::kServer, "").flags()).value();
   }
   std::string file(const std::string& name, std::string_view content) {
     EXPECT_TRUE(linux::write_file(folder_.file(name), content).ok());

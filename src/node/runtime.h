@@ -1,0 +1,37 @@
+#pragma once
+
+#include <memory>
+#include <stop_token>
+#include <string>
+
+#include "base/clock.h"
+#include "node/containerd.h"
+#include "node/settings.h"
+
+namespace trireme::node {
+
+/// A node's container runtime: the containerd that it starts, or the one that its settings name. Used by one thread at
+/// a time.
+class Runtime {
+ public:
+  explicit Runtime(std::shared_ptr<Clock> clock) : clock_(std::move(clock)) {}
+
+  /// Returns when the node's own containerd accepts connections. Another call tries again after a failure, and restarts
+  /// containerd if the folder of the network's configuration is another.
+  Status prepare(const NodeSettings& node, const std::stop_token& stop = {});
+  /// Empty before `prepare` has succeeded.
+  const std::string& endpoint() const { return endpoint_; }
+  /// Stops the containerd that was started here, with `remove_pods` after the containers. May be called twice.
+  void stop(bool remove_pods);
+
+ private:
+  const std::shared_ptr<Clock> clock_;
+  std::unique_ptr<Containerd> containerd_;
+  std::string endpoint_;
+  std::string cni_config_folder_;
+};
+
+/// Stops and removes every pod sandbox that the runtime has.
+Status remove_all_pods(const std::string& endpoint);
+
+}  // namespace trireme::node

@@ -1,0 +1,42 @@
+#include "settings/input.h"
+
+#include <utility>
+
+#include "linux/own_addresses.h"
+#include "process/command_line.h"
+#include "process/component.h"
+#include "settings/declarations.h"
+#include "settings/parsers.h"
+
+namespace trireme::settings {
+
+Input::Input(Role role, std::string usage)
+    : role_(role), values_(std::make_unique<Values>()), flags_(std::move(usage)) {
+  if ((role == Role::kUp || role == Role::kServer) && linux::has_ipv6()) values_->bind_address = "::";
+  declare(flags_, *values_, role);
+}
+
+Input::~Input() = default;
+
+Result<std::vector<std::string>> Input::read(const std::vector<std::string>& words, size_t most_arguments) {
+  if (values_->config_files.empty()) values_->config_files = config::default_settings_files(words);
+  TRY_ASSIGN(auto arguments, read_named_files(words));
+  if (arguments.size() > most_arguments)
+    return Status::bad_request("unexpected argument \"" + arguments[most_arguments] + "\"");
+  return arguments;
+}
+
+Result<std::vector<std::string>> Input::read_named_files(const std::vector<std::string>& words) {
+  Values unused;
+  FlagSet of_all_roles("");
+  for (const Role role : {Role::kServer, Role::kJoin}) declare(of_all_roles, unused, role);
+  TRY_ASSIGN(auto arguments, process::parse_with_files(flags_, words, values_->config_files, &of_all_roles));
+  TRY(check_data_dir(values_->data_dir).with_context("flag --data-dir"));  // `reset` ignores the errors of `resolve`.
+  return arguments;
+}
+
+config::DataFolder Input::folder() const { return config::DataFolder::at(values_->data_dir); }
+
+void Input::begin_log() const { process::begin_log(flags_, values_->verbosity); }
+
+}  // namespace trireme::settings

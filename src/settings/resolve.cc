@@ -1,0 +1,179 @@
+#include "settings/resolve.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/text.h"
+#include "settings/components.h"
+#include "settings/declarations.h"
+
+namespace trireme::settings {
+namespace {
+
+/// A copy of the input that `resolve` may change. It has a server's flags, because a node inherits some of them.
+struct BoundValues {
+  Values values;
+  FlagSet flags{""};
+  const std::vector<Declaration> declarations = declare(flags, values, Role::kServer);
+
+  const FlagSet::Flag& flag_of(const Declaration& setting) const {
+    const std::vector<const FlagSet::Flag*> all = flags.visible();
+    return **std::ranges::find(all, setting.name, &FlagSet::Flag::name);
+  }
+};
+
+void inherit_from_cluster(BoundValues& bound, const join::ClusterFacts& facts, Take Scope::*rule) {
+  for (const Declaration& setting : bound.declarations) {
+    const Take take = setting.scope.*rule;
+    if (take == Take::kNever) continue;
+    const FlagSet::Flag& flag = bound.flag_of(setting);
+    std::vector<std::string> texts = flag.value();
+    if (take == Take::kUnlessSet && !texts.empty() && !texts.front().empty()) continue;
+    const std::string& published = facts.*setting.fact;
+    // Servers of earlier releases do not publish every setting.
+    if (published.empty() && flag.type != FlagSet::Type::kList) continue;
+    if (take != Take::kAdded) texts.clear();
+    texts.push_back(published);
+    static_cast<void>(bound.flags.set(setting.name, texts));  // Texts and lists take any value.
+  }
+}
+
+/// Puts the cluster's recorded ranges and domain in place of the defaults.
+void use_record(Values& values, const config::ClusterRecord& record) {
+  const Values defaults;
+  if (values.cluster_cidr == defaults.cluster_cidr) values.cluster_cidr = record.cluster_cidr;
+  if (values.service_cidr == defaults.service_cidr) values.service_cidr = record.service_cidr;
+  if (values.cluster_domain == defaults.cluster_domain) values.cluster_domain = record.cluster_domain;
+}
+
+/// A refused value is reset, so that it causes no further error.
+void check_single_values(const std::vector<Declaration>& declarations, std::vector<Status>& errors) {
+  for (const Declaration& setting : declarations) {
+    const Status status = setting.check ? setting.check() : Status();
+    if (status.ok()) continue;
+    errors.push_back(status.with_context("flag --" + setting.name));
+    setting.reset();
+  }
+}
+
+config::ClusterNetwork cluster_network(const Resolution& in) {
+  config::ClusterNetwork network{.pod_ranges = in.take(parse_ranges(in.values.cluster_cidr, "")),
+                                 .service_ranges = in.take(parse_ranges(in.values.service_cidr, "")),
+                                 .domain = in.values.cluster_domain};
+  if (in.values.cluster_dns.empty()) {
+    constexpr uint64_t kTenth = 10;
+    for (const IpPrefix& range : network.service_ranges)
+      network.dns_addresses.push_back(range.address.plus(kTenth).to_string());
+  } else if (in.values.cluster_dns.front() != "none") {
+    network.dns_addresses = in.values.cluster_dns;
+  }
+  return network;
+}
+
+std::string node_name_of(const Resolution& in, const config::DataFolder& folder) {
+  const std::string& given = in.values.node_name;
+  if (const auto& membership = in.records.membership) {
+    if (!given.empty() && given != membership->node_name) {
+      in.check(Status::bad_request(
+          fmt::format("{} belongs to node {}; `trireme reset` lets the machine join by another name", folder.data_dir,
+                      membership->node_name)));
+    }
+    return membership->node_name;
+  }
+  if (!given.empty()) return given;
+  return in.records.node_name.empty() ? in.host.name : in.records.node_name;
+}
+
+config::Machine machine_of(const Resolution& in, const config::DataFolder& folder) {
+  config::Machine machine{folder};
+  machine.node_name = node_name_of(in, folder);
+  machine.follows_addresses = in.values.node_ip.empty();
+  machine.addresses = machine.follows_addresses ? in.host.addresses : in.take(parse_node_addresses(in.values.node_ip));
+  const std::string& advertised = in.values.advertise_address;
+  machine.advertise_address = advertised.empty() ? machine.addresses.front() : advertised;
+  machine.many_machines = in.role == Role::kServer || in.role == Role::kJoin;
+  machine.bind_address = in.values.bind_address;
+  machine.extra_names = in.values.extra_names;
+  machine.network = cluster_network(in);
+  return machine;
+}
+
+/// A server must not start in a node's folder, nor a node in a server's.
+Status check_role(const Resolution& in, const config::DataFolder& folder) {
+  if (in.records.membership && (in.role == Role::kUp || in.role == Role::kServer)) {
+    return Status::bad_request(fmt::format(
+        "{} belongs to a node that has joined another cluster: `trireme join` starts it, `trireme reset` removes it",
+        folder.data_dir));
+  }
+  if (in.role != Role::kJoin || in.records.membership || !in.records.has_store_file) return {};
+  return Status::bad_request(
+      fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it", folder.data_dir));
+}
+
+join::ClusterFacts published_facts(const BoundValues& bound, const std::optional<overlay::NetworkConfig>& overlay) {
+  join::ClusterFacts facts;
+  for (const Declaration& setting : bound.declarations) {
+    if (setting.fact != nullptr)
+      facts.*setting.fact = fmt::format("{}", fmt::join(bound.flag_of(setting).value(), ","));
+  }
+  // Other machines do not have the file that the setting may name.
+  facts.network = overlay ? overlay::network_config_json(*overlay) : "none";
+  return facts;
+}
+
+AddonSettings addon_settings(const Resolution& in, const config::Machine& machine) {
+  return {.manifests_folder = in.values.manifests_dir.empty() ? machine.manifests_folder() : in.values.manifests_dir,
+          .helm_controller = in.values.helm_controller,
+          .dns = in.runs(BuiltIn::kDns) && !machine.network.dns_addresses.empty(),
+          .ingress = in.runs(BuiltIn::kIngress),
+          .ingress_classes = in.values.ingress_classes};
+}
+
+}  // namespace
+
+Result<Settings> Resolved::checked() && {
+  if (errors.empty()) return std::move(settings);
+  std::vector<std::string> lines;
+  for (const Status& error : errors) {
+    if (std::ranges::count(lines, error.message()) == 0) lines.push_back(error.message());
+  }
+  return Status(errors.front().reason(), fmt::format("{}", fmt::join(lines, "\n")));
+}
+
+Resolved resolve(const Input& input, const Host& host, const Records& records) {
+  Resolved out{.errors = records.damage};
+  BoundValues bound;
+  bound.values = input.values();
+  if (records.cluster) use_record(bound.values, *records.cluster);
+  if (records.membership) inherit_from_cluster(bound, records.membership->facts, &Scope::on_node);
+  if (records.joined_server) inherit_from_cluster(bound, records.joined_server->facts, &Scope::on_server);
+  check_single_values(bound.declarations, out.errors);
+
+  const Values& values = bound.values;
+  const Resolution in{input.role(), values, host, records, out.errors};
+  Settings& settings = out.settings;
+  settings.machine = machine_of(in, input.folder());
+  const config::Machine& machine = settings.machine;
+  in.check(check_role(in, machine));
+  if (in.role == Role::kApiServer || (in.role != Role::kJoin && !records.membership)) {
+    auto& server = settings.server.emplace(server_settings(in, machine));
+    if (server.store.etcd || !values.invitation.address.empty())
+      server.security = in.take(controlplane::security_digests(bound.flags, BoundValues().flags));
+  }
+  const auto overlay = overlay_config(in, machine);
+  if (in.role != Role::kApiServer && !(settings.server && values.no_node))
+    settings.node = node_settings(in, machine, overlay, settings.server && settings.server->store.is_own_etcd);
+  settings.addons = addon_settings(in, machine);
+  settings.facts = published_facts(bound, overlay);
+  settings.invitation = values.invitation;
+  if (values.standby) settings.standby_interval = values.standby_interval;
+  if (values.standby && values.standby_interval < std::chrono::seconds(1))
+    in.check(Status::bad_request("flag --standby-interval: at least 1s"));
+  settings.ready_file = values.ready_file;
+  return out;
+}
+
+Resolved resolve_here(const Input& input) { return resolve(input, probe_host(), read_records(input.folder())); }
+
+}  // namespace trireme::settings

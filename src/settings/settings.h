@@ -1,0 +1,36 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "config/machine.h"
+#include "controlplane/settings.h"
+#include "join/cluster_info.h"
+#include "join/joining.h"
+#include "node/settings.h"
+
+namespace trireme::settings {
+
+/// What a server does for its cluster besides the control plane.
+struct AddonSettings {
+  std::string manifests_folder;
+  bool helm_controller = false;  ///< Also if the folder has no HelmChart.
+  bool dns = true;               ///< Nodes serve the cluster's DNS.
+  bool ingress = true;           ///< Nodes may serve Ingresses.
+  std::vector<std::string> ingress_classes;
+};
+
+/// Everything that a machine runs, checked and typed. A running machine never changes it.
+struct Settings {
+  config::Machine machine;
+  std::optional<controlplane::ServerSettings> server;  ///< Absent on a node that has joined.
+  std::optional<node::NodeSettings> node;              ///< Absent with --no-node.
+  AddonSettings addons;
+  join::ClusterFacts facts;  ///< The settings that a server publishes for the machines that join.
+  join::Invitation invitation;
+  std::optional<Duration> standby_interval;  ///< Set on a standby.
+  std::string ready_file;
+};
+
+}  // namespace trireme::settings
