@@ -80,15 +80,25 @@ Result<std::unique_ptr<SnapshotSchedule>> SnapshotSchedule::create(SnapshotOptio
   return schedule;
 }
 
-void SnapshotSchedule::tick() {
-  if (!schedule_) return;
+Status SnapshotSchedule::tick() {
   const WallTime now = clock_->now();
   // A clock that was ahead and is right again must not stop the snapshots until it has caught up.
-  if (considered_ > now) considered_ = now;
-  const std::optional<WallTime> due = schedule_->next(considered_);
-  if (!due || *due > now) return;
-  considered_ = now;
-  if (const Status taken = take(); !taken.ok()) log::error("No snapshot could be taken", {{"error", taken}});
+  considered_ = std::min(considered_, now);
+  if (const auto wait = until_due(); wait && *wait <= Duration::zero()) {
+    TRY(take().with_context("no snapshot could be taken"));
+    considered_ = now;
+  }
+  return command_failure();
+}
+
+Status SnapshotSchedule::command_failure() const {
+  const auto failure = linux::read_file(fmt::format("{}/{}", options_.folder, kCommandFailure));
+  return failure.ok() ? Status::internal("the snapshot command failed: " + *failure) : Status();
+}
+
+std::optional<Duration> SnapshotSchedule::until_due() const {
+  const std::optional<WallTime> due = schedule_ ? schedule_->next(considered_) : std::nullopt;
+  return due ? std::optional(*due - clock_->now()) : std::nullopt;
 }
 
 Status SnapshotSchedule::take() {
@@ -122,11 +132,13 @@ void SnapshotSchedule::run_command(const std::string& snapshot) {
                               .status();
     if (status.ok()) {
       log::info("The snapshot command succeeded", {{"file", snapshot}});
-      return static_cast<void>(linux::remove_tree(failure_file));
+      static_cast<void>(linux::remove_tree(failure_file));
+    } else {
+      log::error("The snapshot command failed; it runs again at the next scheduled time",
+                 {{"file", snapshot}, {"error", status}});
+      static_cast<void>(linux::replace_file(failure_file, status.message()));
     }
-    log::error("The snapshot command failed; it runs again at the next scheduled time",
-               {{"file", snapshot}, {"error", status}});
-    static_cast<void>(linux::replace_file(failure_file, status.message()));
+    if (options_.on_command_end) options_.on_command_end();
   });
 }
 

@@ -21,8 +21,9 @@ struct SnapshotOptions {
   std::string folder;  ///< Made with mode 0700.
   /// When: as a CronJob's schedule, in the machine's time zone; empty for never.
   std::string schedule = "0 */12 * * *";
-  int retention = 5;         ///< How many scheduled snapshots stay.
-  std::string command = {};  ///< For the shell, with each new snapshot's path as $1; empty: none.
+  int retention = 5;                          ///< How many scheduled snapshots stay.
+  std::string command = {};                   ///< For the shell, with each new snapshot's path as $1; empty: none.
+  std::function<void()> on_command_end = {};  ///< Called on the command's thread. May be null.
 };
 
 /// A finished snapshot in a folder.
@@ -52,9 +53,13 @@ class SnapshotSchedule {
   static Result<std::unique_ptr<SnapshotSchedule>> create(SnapshotOptions options, config::DataFolder folder,
                                                           OpenState open, std::shared_ptr<Clock> clock);
 
-  /// To be called every few minutes: takes a snapshot when one has fallen due since the last call, or since the newest
-  /// snapshot, when the control plane was off. Failures are logged, and the next time is the next chance.
-  void tick();
+  /// Takes a snapshot if one has fallen due since the last one that succeeded, also while the control plane was off.
+  /// Fails if that snapshot has failed, or the last run of the command.
+  Status tick();
+  /// That of the last run, which a file in the folder keeps over restarts.
+  Status command_failure() const;
+  /// Nothing if no snapshot will ever be due.
+  std::optional<Duration> until_due() const;
 
  private:
   SnapshotSchedule(SnapshotOptions options, config::DataFolder folder, OpenState open, std::shared_ptr<Clock> clock);

@@ -52,23 +52,23 @@ class SnapshotsTest : public ::testing::Test {
 
 TEST_F(SnapshotsTest, AreTakenWhenDueAndSomethingHasChanged) {
   const auto snapshots = schedule();
-  snapshots->tick();
+  EXPECT_TRUE(snapshots->tick().ok());
   clock_->advance(std::chrono::minutes(59));
-  snapshots->tick();
+  EXPECT_TRUE(snapshots->tick().ok());
   EXPECT_THAT(files(), IsEmpty()) << "not due";
   clock_->advance(std::chrono::minutes(2));
-  snapshots->tick();
+  EXPECT_TRUE(snapshots->tick().ok());
   ASSERT_THAT(files(), SizeIs(1));
   EXPECT_TRUE(read_backup(files()[0].path).ok());
   for (int i = 0; i < 3; ++i) {
     change("/registry/leases/kube-node-lease/n");
     clock_->advance(std::chrono::hours(1));
-    snapshots->tick();
+    EXPECT_TRUE(snapshots->tick().ok());
   }
   EXPECT_THAT(files(), SizeIs(1)) << "heartbeats are no changes";
   ASSERT_TRUE(store_->remove("/registry/a", store_->get("/registry/a")->mod_revision).ok());
   clock_->advance(std::chrono::hours(1));
-  snapshots->tick();
+  EXPECT_TRUE(snapshots->tick().ok());
   EXPECT_THAT(files(), SizeIs(2)) << "a deletion is a change";
 }
 
@@ -78,14 +78,25 @@ TEST_F(SnapshotsTest, AFailedCommandIsRecordedAndRepeatedWithoutANewSnapshot) {
   const std::string failure = folder_.snapshot_folder() + "/" + std::string(kCommandFailure);
   const auto snapshots = schedule("TZ=UTC 0 * * * *", 3, "cp \"$1\" " + remote + "/copy");
   clock_->advance(std::chrono::hours(1));
-  snapshots->tick();
+  static_cast<void>(snapshots->tick());
   ASSERT_TRUE(eventually([&] { return linux::exists(failure); }));
   ASSERT_TRUE(linux::make_dirs(remote).ok());
   clock_->advance(std::chrono::hours(1));
-  snapshots->tick();
+  static_cast<void>(snapshots->tick());
   ASSERT_TRUE(eventually([&] { return !linux::exists(failure); }));
   EXPECT_TRUE(read_backup(remote + "/copy").ok());
   EXPECT_THAT(files(), SizeIs(1));
+}
+
+TEST_F(SnapshotsTest, OneThatFailsStaysDue) {
+  const auto snapshots = schedule();
+  ASSERT_TRUE(linux::write_file(folder_.snapshot_folder(), "not a folder").ok());
+  clock_->advance(std::chrono::hours(1));
+  EXPECT_THAT(snapshots->tick().message(), HasSubstr("no snapshot could be taken"));
+  ASSERT_TRUE(linux::remove_tree(folder_.snapshot_folder()).ok());
+  EXPECT_TRUE(snapshots->tick().ok());
+  EXPECT_THAT(files(), SizeIs(1));
+  EXPECT_GT(snapshots->until_due(), Duration::zero());
 }
 
 TEST_F(SnapshotsTest, OnlyTheNewestAreKept) {
@@ -93,24 +104,24 @@ TEST_F(SnapshotsTest, OnlyTheNewestAreKept) {
   for (int i = 0; i < 5; ++i) {
     change("/registry/a");
     clock_->advance(std::chrono::hours(1));
-    snapshots->tick();
+    EXPECT_TRUE(snapshots->tick().ok());
   }
   ASSERT_THAT(files(), SizeIs(3));
   EXPECT_EQ(files()[0].info.created, api::Time(clock_->now()));
 }
 
 TEST_F(SnapshotsTest, MissedOnesAreMadeUpForAfterAStart) {
-  schedule()->tick();
+  EXPECT_TRUE(schedule()->tick().ok());
   clock_->advance(std::chrono::hours(1));
   {
     const auto first = schedule();
     clock_->advance(std::chrono::hours(1));
-    first->tick();
+    EXPECT_TRUE(first->tick().ok());
     ASSERT_THAT(files(), SizeIs(1));
   }
   change("/registry/a");
   clock_->advance(std::chrono::minutes(70));
-  schedule()->tick();
+  EXPECT_TRUE(schedule()->tick().ok());
   EXPECT_THAT(files(), SizeIs(2));
 }
 

@@ -6,6 +6,7 @@
 #include "controlplane/control_plane.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
+#include "machine/supervision.h"
 #include "pki/certificates.h"
 #include "pki/credentials.h"
 #include "pki/pki.h"
@@ -19,6 +20,11 @@
 namespace trireme::cmd {
 namespace {
 
+struct StopsParts {
+  machine::Supervision& supervision;
+  ~StopsParts() { supervision.stop(); }
+};
+
 Status serve_api(const settings::Input& input) {
   const std::stop_token stop = process::listen_for_stop();
   TRY_ASSIGN(const settings::Settings settings, settings::resolve_here(input).checked());
@@ -29,21 +35,28 @@ Status serve_api(const settings::Input& input) {
   TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(machine.data_dir));
   auto clock = real_clock();
   TRY_ASSIGN(pki::Pki pki, pki::Pki::open(machine.pki_folder(), *clock));
-  TRY_ASSIGN(auto control_plane, controlplane::ControlPlane::start(*settings.server, pki, clock));
+  machine::Supervision supervision(machine, /*is_new=*/false, clock, stop);
+  health::Supervisor& parts = supervision.parts();
+  TRY_ASSIGN(auto control_plane, controlplane::ControlPlane::start(*settings.server, pki, clock, &parts));
+  const StopsParts before_control_plane{supervision};
   uint16_t port = control_plane->port();
   TRY(pki::write_component_kubeconfigs(pki, machine, port));
   TRY(pki.ensure(pki::kubelet_server_identity(machine)).status());
-  TRY_ASSIGN(const auto keeper, pki::CertificateKeeper::start({pki.folder()}, [&]() -> Status {
+  TRY_ASSIGN(const auto keeper, pki::CertificateKeeper::start({pki.folder()}, [&] {
+               parts.wake("certificates");
+               return Status();
+             }));
+  parts.add({.name = "certificates", .reconcile = [&, port](const std::stop_token&) -> Status {
                TRY(pki.reload());
                TRY(control_plane->renew_certificates(pki, machine));
                return pki::write_component_kubeconfigs(pki, machine, port);
-             }));
+             }});
+  supervision.report_through(health::Reporter::Carrier::kLease, control_plane->admin());
   log::info("Serving the API", {{"address", machine.bind_address}, {"port", port}, {"kubeconfigs", machine.data_dir}});
   if (!settings.ready_file.empty()) TRY(linux::write_file(settings.ready_file, "", 0644));
   linux::notify_service_manager("READY=1");
   process::wait_for_stop(stop);
   linux::notify_service_manager("STOPPING=1");
-  control_plane->stop();
   return {};
 }
 

@@ -27,6 +27,8 @@ struct DataFolder {
   std::string membership_file() const { return data_dir + "/membership.json"; }
   /// What a server that has joined others shares with them.
   std::string control_plane_file() const { return data_dir + "/control-plane.json"; }
+  /// What is wrong with the parts of the running process (health/problem.h).
+  std::string problems_file() const { return data_dir + "/problems.json"; }
   std::string kubeconfig_file() const { return data_dir + "/admin.kubeconfig"; }
   std::string pki_folder() const { return data_dir + "/pki"; }
 

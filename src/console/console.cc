@@ -12,6 +12,7 @@
 #include "console/timeline.h"
 #include "console/user_client.h"
 #include "explain/why.h"
+#include "health/reports.h"
 #include "net/query.h"
 
 namespace trireme::embedded {
@@ -82,7 +83,7 @@ class Console final : public apiserver::PathHandler {
     if (!call.user.impersonation_constraint.empty())
       return Status(Reason::kForbidden, "the console cannot be used under constrained impersonation");
     if (route == "POST /console/api/links") return make_link(call);
-    if (route == "GET /console/api/server") return options_.describe_server();
+    if (route == "GET /console/api/server") return describe_server(call);
 
     const net::Query query(request.query());
     const std::string& ns = query.get("namespace");
@@ -95,6 +96,15 @@ class Console final : public apiserver::PathHandler {
       return explain::as_value(troubles);
     }
     return answer_history(route, query, *user);
+  }
+
+  /// With the problems of the machines whose reports the user may read.
+  Value describe_server(const apiserver::Call& call) const {
+    Value facts = options_.describe_server();
+    const client::Client user(client_as(server_, call.user, call));
+    for (const health::Problem& problem : health::published_problems(user, options_.clock->now()))
+      facts["problems"].push_back(problem.text());
+    return facts;
   }
 
   static Result<Value> why(explain::Reader& reader, const net::Query& query) {

@@ -25,9 +25,12 @@
 #include "controlplane/security_digests.h"
 #include "controlplane/served_api.h"
 #include "controlplane/server_facts.h"
+#include "controlplane/snapshot_part.h"
 #include "controlplane/standby_source.h"
+#include "health/reports.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
+#include "net/transport.h"
 #include "pki/certificates.h"
 #include "pki/credentials.h"
 #include "scheduler/scheduler.h"
@@ -46,7 +49,7 @@ class InProcessControlPlane final : public ControlPlane {
       : settings_(std::move(settings)), clock_(std::move(clock)), address_(settings_.machine.advertise_address) {}
   ~InProcessControlPlane() override { stop(); }
 
-  Status start(pki::Pki& pki) {
+  Status start(pki::Pki& pki, health::Supervisor* parts) {
     TRY(pki::ensure_server_certificate(machine_, pki));
     ApiSettings settings = settings_.api;
     if (settings_.store.etcd) TRY(connect_to_etcd(*settings_.store.etcd, settings));
@@ -68,12 +71,15 @@ class InProcessControlPlane final : public ControlPlane {
     }
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);
+                 if (parts != nullptr) show_problems(api, *parts);
                  api.add_path(std::string(join::kHandoverPath),
                               handover_handler(machine_.pki_folder(), [this] { return handover(); }),
                               /*authorize=*/true);
                  api.add_path(std::string(join::kStandbyPath), standbys_, /*authorize=*/true);
                }));
-    return publish_names(pki);
+    TRY(publish_names(pki));
+    if (parts != nullptr) add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
+    return {};
   }
 
   Status renew_certificates(pki::Pki& pki, const config::Machine& machine) override {
@@ -123,7 +129,7 @@ class InProcessControlPlane final : public ControlPlane {
     end(scheduler_);
     end(controllers_);
     api_.reset();
-    snapshots_.reset();
+    open_state_ = nullptr;
   }
 
  private:
@@ -209,9 +215,8 @@ class InProcessControlPlane final : public ControlPlane {
         folder, open, [this](const std::string& url) { return announce_standby(url); }, clock_);
     TRY(standbys_->check_not_replaced());
     TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, settings_.api.security.encryption_config));
-    TRY_ASSIGN(snapshots_, backup::SnapshotSchedule::create(settings_.snapshots, folder, std::move(open), clock_));
+    open_state_ = std::move(open);
     settings.at_interval = [this] {
-      snapshots_->tick();
       server_names_.refresh();
       stop_if_replaced();
     };
@@ -349,6 +354,18 @@ class InProcessControlPlane final : public ControlPlane {
     place.reset();
   }
 
+  void show_problems(apiserver::ApiServer& api, const health::Supervisor& parts) {
+    net::Peer peer;
+    peer.certificate = net::CertificateSubject{"kubernetes-admin", {"system:masters"}};
+    const client::Client admin(
+        std::make_shared<client::RawClient>(net::in_process_transport(api, peer), "trireme-server"));
+    api.add_metrics([this, admin, &parts](std::string& out) {
+      std::vector<health::Problem> problems = parts.problems();  // The store may be unable to take their report.
+      std::ranges::move(health::published_problems(admin, clock_->now()), std::back_inserter(problems));
+      out += parts.metrics() + health::problem_metrics(problems);
+    });
+  }
+
   /// The components of this process in the server's metrics and among its componentstatuses.
   void show(apiserver::ApiServer& api) {
     api.add_metrics([this](std::string& out) {
@@ -374,7 +391,7 @@ class InProcessControlPlane final : public ControlPlane {
   std::string address_;  ///< The advertised one, which may change.
   const std::shared_ptr<controllers::Credentials> controllers_credentials_ =
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
-  std::unique_ptr<backup::SnapshotSchedule> snapshots_;  ///< The server's background thread's.
+  backup::OpenState open_state_;
   std::shared_ptr<StandbySource> standbys_;
   controllers::ServerNamesPublisher server_names_;
   std::mutex components_mutex_;  ///< What the server's threads read: the components.
@@ -388,9 +405,9 @@ class InProcessControlPlane final : public ControlPlane {
 }  // namespace
 
 Result<std::unique_ptr<ControlPlane>> ControlPlane::start(ServerSettings settings, pki::Pki& pki,
-                                                          std::shared_ptr<Clock> clock) {
+                                                          std::shared_ptr<Clock> clock, health::Supervisor* parts) {
   auto plane = std::make_unique<InProcessControlPlane>(std::move(settings), std::move(clock));
-  TRY(plane->start(pki));
+  TRY(plane->start(pki, parts));
   return std::unique_ptr<ControlPlane>(std::move(plane));
 }
 

@@ -8,6 +8,7 @@
 #include "base/result.h"
 #include "client/client.h"
 #include "controlplane/settings.h"
+#include "health/supervisor.h"
 #include "net/transport.h"
 #include "pki/pki.h"
 
@@ -16,9 +17,10 @@ namespace trireme::controlplane {
 /// API server, controllers and scheduler in this process.
 class ControlPlane {
  public:
-  /// Opens the store and serves; returns when requests are answered.
+  /// Opens the store and serves; returns when requests are answered. `parts`, unless null, gets the part that takes
+  /// snapshots, and its metrics are served; it must be stopped before the control plane, and outlive it.
   static Result<std::unique_ptr<ControlPlane>> start(ServerSettings settings, pki::Pki& pki,
-                                                     std::shared_ptr<Clock> clock);
+                                                     std::shared_ptr<Clock> clock, health::Supervisor* parts = nullptr);
   virtual ~ControlPlane() = default;
 
   /// From now on others reach the API server by `address`: the service default/kubernetes leads there.

@@ -3,7 +3,6 @@
 #include "api/time.h"
 #include "backup/snapshots.h"
 #include "base/version.h"
-#include "linux/file.h"
 #include "pki/certificates.h"
 
 namespace trireme::controlplane {
@@ -19,8 +18,6 @@ api::Value server_facts(const ServerSettings& settings, store::Store& store, Wal
   const std::string& folder = settings.snapshots.folder;
   const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
   if (!snapshots.empty()) facts["lastSnapshot"] = snapshots.front().info.created.to_string();
-  if (const auto failure = linux::read_file(folder + "/" + std::string(backup::kCommandFailure)); failure.ok())
-    facts["problems"].push_back("The snapshot command failed: " + *failure);
 
   const std::vector<pki::KeptCertificate> certificates = pki::kept_certificates(settings.machine.data_dir);
   const auto first = std::ranges::min_element(certificates, {}, [](const auto& each) { return each.info.not_after; });

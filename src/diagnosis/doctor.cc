@@ -11,6 +11,7 @@
 #include "client/client.h"
 #include "config/api_level.h"
 #include "diagnosis/listeners.h"
+#include "diagnosis/problems.h"
 #include "diagnosis/status.h"
 #include "kubelet/node/amounts.h"
 #include "kubelet/node/machine.h"
@@ -56,7 +57,7 @@ class Doctor {
     check_runtime();
     if (std::string advice = config::api_upgrade_advice(data_.data_dir); !advice.empty())
       add("API version", Level::kWarning, std::move(advice));
-    if (started_) check_node();
+    if (started_) check_parts(check_cluster());
     return std::move(findings_);
   }
 
@@ -109,7 +110,8 @@ class Doctor {
     if (setting("/proc/sys/net/ipv4/ip_forward") == "1") return add("forwarding", Level::kOk, "on");
     if (!started_ || !node_) return add("forwarding", Level::kOk, "off; a node switches it on when it starts");
     add("forwarding", Level::kProblem,
-        "another program has switched it off, so pods reach nothing: sysctl -w net.ipv4.ip_forward=1");
+        "another program has switched it off, so pods reach nothing until Trireme switches it on within a minute; or "
+        "now: sysctl -w net.ipv4.ip_forward=1");
   }
 
   void check_firewalls() {
@@ -206,13 +208,22 @@ class Doctor {
     otherwise("runtime", fmt::format("{} {}", runtime->version.runtime_name, runtime->version.runtime_version));
   }
 
-  void check_node() {
-    if (!linux::exists(data_.kubeconfig_file())) return;  // A node that has joined has none.
+  void check_parts(const std::optional<client::Client>& cluster) {
+    for (const health::Problem& problem : find_problems(settings_.machine, cluster, now_))
+      add("parts", Level::kProblem, problem.text());
+    otherwise("parts", "all are healthy");
+  }
+
+  /// Returns the administrator's client, if the API server answers.
+  std::optional<client::Client> check_cluster() {
+    if (!linux::exists(data_.kubeconfig_file())) return std::nullopt;  // A node that has joined has none.
     const auto raw = process::connect_by_kubeconfig(data_.kubeconfig_file(), "trireme-doctor", kApiPatience);
     const auto nodes =
         raw.ok() ? client::Client(*raw).list<api::corev1::Node, api::corev1::NodeList>("") : raw.status();
-    if (!nodes.ok())
-      return add("cluster", Level::kProblem, "the API server does not answer: " + nodes.status().message());
+    if (!nodes.ok()) {
+      add("cluster", Level::kProblem, "the API server does not answer: " + nodes.status().message());
+      return std::nullopt;
+    }
     for (const api::corev1::Node& node : nodes->items) {
       for (const auto& condition : node.status.conditions) {
         const bool is_bad = condition.type == "Ready"
@@ -222,6 +233,7 @@ class Doctor {
       }
     }
     otherwise("cluster", fmt::format("the API server answers; nodes ready: {}", nodes->items.size()));
+    return client::Client(*raw);
   }
 
   const settings::Settings& settings_;

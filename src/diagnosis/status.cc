@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "base/version.h"
 #include "config/last_start.h"
+#include "diagnosis/problems.h"
 #include "join/membership.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -34,8 +35,6 @@ void add_server(StatusReport& report, const controlplane::ServerSettings& server
   const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
   if (!snapshots.empty()) report.facts["machine"]["lastSnapshot"] = snapshots.front().info.created.to_string();
   add_line(report, "Last snapshot", snapshots.empty() ? "none yet" : snapshots.front().info.created.to_string());
-  if (const auto failure = linux::read_file(fmt::format("{}/{}", folder, backup::kCommandFailure)); failure.ok())
-    report.problems.push_back("the snapshot command failed: " + *failure);
 }
 
 void add_certificates(StatusReport& report, const std::string& data_dir, WallTime now) {
@@ -116,6 +115,15 @@ StatusReport find_status(const settings::Settings& settings, const process::User
     add_cluster(report, *connection);
   } else if (!is_installed || !access.kubeconfig.empty() || !access.context.empty()) {
     report.problems.push_back(connection.status().message());
+  }
+  const auto cluster = connection.ok() && report.facts["cluster"]["ready"] == true
+                           ? std::optional(client::Client(connection->client))
+                           : std::nullopt;
+  api::Value& parts = report.facts["unhealthyParts"] = api::Value::array();
+  for (const health::Problem& problem : find_problems(settings.machine, cluster, now)) {
+    parts.push_back(api::Value::Map{
+        {"machine", problem.machine}, {"part", problem.part}, {"cause", problem.cause}, {"remedy", problem.remedy}});
+    report.problems.push_back(problem.text());
   }
   report.facts["problems"] = api::Value::Array(report.problems.begin(), report.problems.end());
   return report;

@@ -130,11 +130,10 @@ bool Supervisor::wait_for_success(std::string_view name) {
   return entry == nullptr || changed_.wait(lock, stopping_.get_token(), [&] { return entry->has_succeeded; });
 }
 
-std::vector<std::string> Supervisor::names() const {
+bool Supervisor::has_succeeded(std::string_view name) const {
   const std::lock_guard lock(mutex_);
-  std::vector<std::string> all;
-  for (const Entry& entry : entries_) all.push_back(entry.part.name);
-  return all;
+  const Entry* entry = find(name);
+  return entry == nullptr || entry->has_succeeded;
 }
 
 std::vector<Problem> Supervisor::problems() const {
@@ -160,7 +159,10 @@ std::string Supervisor::metrics() const {
 void Supervisor::stop() {
   stopping_.request_stop();
   pool_.shut_down();
-  for (Entry& entry : entries_) entry.timer.reset();
+  for (Entry& entry : entries_) {
+    entry.timer.reset();
+    entry.part.reconcile = nullptr;  // What the function owns may refer to objects that end next.
+  }
 }
 
 }  // namespace trireme::health

@@ -66,14 +66,14 @@ class Supervisor {
   /// Waits until the part has succeeded once; false after a request of `stop`.
   bool wait_for_success(std::string_view name);
 
-  /// The names of all parts, in the order of `add`.
-  std::vector<std::string> names() const;
+  /// At least once. True for an unknown name.
+  bool has_succeeded(std::string_view name) const;
   /// A part that only waits for another has no problem of its own.
   std::vector<Problem> problems() const;
   /// `trireme_part_healthy` for each part, as Prometheus text.
   std::string metrics() const;
 
-  /// Waits for the attempts that run. May be called twice.
+  /// Waits for the attempts that run, and destroys the parts' functions. May be called twice.
   void stop();
 
  private:

@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "base/version.h"
-#include "ingress/ingress_controller.h"
 #include "join/discovery.h"
 #include "join/membership.h"
 #include "join/node_certificates.h"
@@ -17,6 +16,7 @@
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "machine/claim.h"
+#include "machine/node_parts.h"
 #include "node/address_watcher.h"
 #include "node/ingress.h"
 #include "node/kubelet_setup.h"
@@ -49,48 +49,79 @@ class JoinedNode {
   ~JoinedNode() { stop(); }
 
   Status start() {
+    const Duration began = clock_->monotonic();
     TRY(find_membership());
-    const bool again = !membership_.server.empty();
-    TRY(join_or_return(again));
-    TRY(node::claim_usual_places(settings_));
-    TRY(process::step("containerd", [&] { return runtime_.prepare(settings_, stop_); }));
-    node_.emplace(settings_, clock_);
-    if (given_.standby_interval) TRY(process::step("copy of the cluster's state", [&] { return start_standby(); }));
-    TRY(process::step(node::node_step_name(settings_), [&]() -> Status {
-      TRY(start_node());
-      Status ready = node_->wait_ready(again ? kAgainReadyTimeout : kFirstReadyTimeout, stop_);
-      if (ready.ok() || !again || stop_.stop_requested()) return ready;
-      // Pods go on without an API server, and the kubelet reports when there is one.
-      log::warning("The node has started, but the cluster does not call it Ready yet", {{"reason", ready}});
-      return {};
-    }));
-    certificates_->start();
-    follow_servers();
-    TRY(process::step("serving certificate", [&]() -> Status {
-      if (certificates_->wait_serving(kServingTimeout)) return {};
-      log::warning("The cluster has not issued the kubelet's serving certificate yet; logs cannot be read until then",
-                   {{"look", "kubectl get csr"}});
-      return {};
-    }));
-    if (settings_.ingress) TRY(process::step("ingress", [&] { return start_ingress(); }));
-    return machine_.follows_addresses ? follow_addresses() : Status();
+    const bool is_new = membership_.server.empty();
+    auto runtime = std::make_unique<node::Runtime>(clock_);
+    TRY(join_or_return(is_new, *runtime));
+    first_server_ = membership_.server;
+    Supervision& supervision = supervision_.emplace(machine_, is_new, clock_, stop_);
+    node_.emplace(settings_, std::move(runtime), clock_);
+    add_parts(supervision.parts(), is_new);
+    supervision.report_through(health::Reporter::Carrier::kNode, client::Client(std::make_shared<client::RawClient>(
+                                                                     certificates_->transport(), "trireme-join")));
+    TRY(supervision.await("containerd", {"kernel", "runtime"}));
+    if (given_.standby_interval) TRY(supervision.await("copy of the cluster's state", {"standby"}));
+    TRY(node_->await(supervision));
+    static_cast<void>(supervision.await("serving certificate", {"serving-certificate"}));  // An approval may take long.
+    TRY(supervision.await("", {"addresses"}));
+    print_how_to_use(supervision.print_problems("node"), clock_->monotonic() - began);
+    return {};
   }
 
+  /// Pods continue without an API server, so a node is ready before the cluster calls it Ready.
+  bool wait_until_ready() { return supervision_ && supervision_->parts().wait_for_success("node"); }
+
   void stop() {
-    {
-      const process::StopDelay delay;
-      if (node_) node_->begin_stop();
-    }
+    if (node_) node_->begin_stop();
+    if (supervision_) supervision_->stop();
     watcher_.reset();
-    ingress_.reset();
     standby_.reset();
     if (servers_) servers_->stop();
     if (certificates_) certificates_->stop();
     if (node_) node_->stop();
-    runtime_.stop(settings_.stop_pods);
   }
 
  private:
+  void add_parts(health::Supervisor& parts, bool is_new) {
+    node_->add_host_parts(parts);
+    if (given_.standby_interval) {
+      parts.add({.name = "standby",
+                 .remedy = "Join again with the command of `trireme token create --standby --print-join-command`",
+                 .patience = std::chrono::minutes(10),
+                 .reconcile = [this](const std::stop_token&) { return start_standby(); }});
+    }
+    node_->add_cluster_parts(parts, {.identity = [this] { return identity(); },
+                                     .on_start = [this](node::Node& node) { follow_servers(node); },
+                                     .ingress_transport = [this] { return ingress_transport(); },
+                                     .ready_timeout = is_new ? kFirstReadyTimeout : kAgainReadyTimeout});
+    // The cluster signs a serving certificate for the addresses of a Node that exists.
+    parts.add({.name = "serving-certificate",
+               .needs = {"node"},
+               .after = {"node-ready"},
+               .remedy = "Logs and exec do not work until its request is approved: kubectl get csr",
+               .reconcile = [this, is_started = false](const std::stop_token&) mutable {
+                 const bool is_first = !std::exchange(is_started, true);
+                 if (is_first) certificates_->start();
+                 return certificates_->wait_serving(is_first ? kServingTimeout : Duration::zero())
+                            ? Status()
+                            : Status::timeout("the cluster has not issued the kubelet's serving certificate yet");
+               }});
+    if (machine_.follows_addresses) {
+      parts.add({.name = "addresses", .after = {"node"}, .reconcile = [this](const std::stop_token&) {
+                   return follow_addresses();
+                 }});
+    }
+  }
+
+  void print_how_to_use(const char* state, Duration taken) const {
+    const std::string first =
+        fmt::format("{} after {} ms.", state, std::chrono::duration_cast<std::chrono::milliseconds>(taken).count());
+    if (linux::runs_as_service()) return log::print(first + "\n");
+    log::print(fmt::format("{} `trireme join` without arguments starts this node again. {}\n", first,
+                           settings_.stop_pods ? "Ctrl-C stops it." : "Ctrl-C stops it; containers keep running."));
+  }
+
   std::string pki(std::string_view file) const { return machine_.pki_folder() + "/" + std::string(file); }
 
   /// What an earlier join has left: then no token is needed.
@@ -152,37 +183,39 @@ class JoinedNode {
   }
 
   /// Sets `settings_` by what the cluster says.
-  Status join_or_return(bool again) {
+  Status join_or_return(bool is_new, node::Runtime& runtime) {
     // The records are read before containerd and the network leave theirs.
     settings::Records records = settings::read_records(machine_);
-    TRY(node::claim_usual_places(*given_.node));
-    {
-      // containerd takes longest to start, so it begins meanwhile. The next `prepare` reports a failure.
-      const auto early = std::async(std::launch::async, [&] { return runtime_.prepare(*given_.node, stop_); });
-      TRY(again ? rejoin() : join_as_new());
-    }
+    // containerd takes longest to start, so it begins meanwhile. Its part reports a failure.
+    auto early = std::async(std::launch::async, [&]() -> Status {
+      TRY(node::claim_usual_places(settings_));
+      return runtime.prepare(settings_, stop_);
+    });
+    const Status joined = is_new ? join_as_new() : rejoin();
+    early.wait();
+    if (!joined.ok()) runtime.stop(/*remove_pods=*/false);
+    TRY(joined);
     records.membership = membership_;
     TRY_ASSIGN(settings::Settings inherited, settings::resolve(input_, host_, records).checked());
     settings_ = *std::move(inherited.node);
     return {};
   }
 
-  Status start_node() {
-    TRY(node_->prepare_network());
+  Result<node::NodeIdentity> identity() {
     TRY(certificates_->prepare_serving(node::published_addresses(settings_, machine_.addresses)));
     node::NodeIdentity identity;
     identity.transport = certificates_->transport();
     identity.serving_certificate_file = identity.serving_key_file = certificates_->serving_file();
     identity.client_ca_file = pki("ca.crt");
     identity.certificate_metrics = &*certificates_;
-    return node_->start(identity, runtime_.endpoint());
+    return identity;
   }
 
   Status start_standby() {
     recovery::StandbyOptions standby{.folder = machine_.standby_folder(),
                                      .node_name = machine_.node_name,
                                      .own_address = machine_.addresses.front(),
-                                     .server = membership_.server,
+                                     .server = first_server_,
                                      .token = given_.invitation.token,
                                      .interval = *given_.standby_interval};
     TRY_ASSIGN(standby.authority_pem, linux::read_file(pki("ca.crt")));
@@ -191,17 +224,16 @@ class JoinedNode {
   }
 
   /// As the node itself: an administrator says which nodes may read the certificates that Ingresses name.
-  Status start_ingress() {
+  std::shared_ptr<net::Transport> ingress_transport() {
     if (const std::string grant = node::missing_ingress_grant(machine_.node_name, certificates_->transport());
         !grant.empty()) {
       log::print(fmt::format("This node serves Ingresses as soon as an administrator lets it:\n\n  {}\n\n", grant));
     }
-    TRY_ASSIGN(ingress_, node::start_node_ingress(settings_, *settings_.ingress, certificates_->transport(), clock_));
-    return {};
+    return certificates_->transport();
   }
 
   /// The cluster's API servers come and go; the next start begins with those that were known last.
-  void follow_servers() {
+  void follow_servers(node::Node& node) {
     servers_ = std::make_unique<join::ServerFollower>(
         membership_.server, [this] { return join::ask_facts(*certificates_); },
         [this](const std::vector<std::string>& servers) {
@@ -212,7 +244,7 @@ class JoinedNode {
           if (!status.ok()) log::warning("Cannot store the list of API servers", {{"error", status}});
         },
         clock_);
-    node_->on_api_servers([this](std::vector<std::string> live) { servers_->endpoints_changed(std::move(live)); });
+    node.on_api_servers([this](std::vector<std::string> live) { servers_->endpoints_changed(std::move(live)); });
   }
 
   Status follow_addresses() {
@@ -221,7 +253,6 @@ class JoinedNode {
                                                        node_->set_addresses(addresses);
                                                        certificates_->set_addresses(
                                                            node::published_addresses(settings_, addresses));
-                                                       if (ingress_) ingress_->set_published(addresses);
                                                        return {};
                                                      }));
     return {};
@@ -235,30 +266,15 @@ class JoinedNode {
   const std::stop_token stop_;
   const std::shared_ptr<Clock> clock_ = real_clock();
   node::NodeSettings settings_ = *given_.node;
-  node::Runtime runtime_{clock_};
-  join::Membership membership_;
+  std::optional<Supervision> supervision_;
+  join::Membership membership_;  ///< Belongs to `servers_` once the node runs.
+  std::string first_server_;
   std::unique_ptr<join::NodeCertificates> certificates_;
   std::unique_ptr<join::ServerFollower> servers_;
   std::unique_ptr<recovery::Standby> standby_;
-  std::optional<node::Node> node_;
-  std::unique_ptr<ingress::IngressController> ingress_;
+  std::optional<NodeParts> node_;
   std::unique_ptr<node::AddressWatcher> watcher_;
 };
-
-/// Starts the node and tells how to go on.
-Status start(JoinedNode& joined, const node::NodeSettings& node) {
-  const auto started = std::chrono::steady_clock::now();
-  TRY(joined.start());
-  const auto taken = std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - started);
-  if (linux::runs_as_service()) {
-    log::print(fmt::format("Ready after {} ms.\n", taken.count()));
-  } else {
-    log::print(fmt::format("Ready after {} ms. `trireme join` without arguments starts this node again. {}\n",
-                           taken.count(),
-                           node.stop_pods ? "Ctrl-C stops it." : "Ctrl-C stops it; containers keep running."));
-  }
-  return {};
-}
 
 }  // namespace
 
@@ -274,8 +290,10 @@ Status run_joined_node(const settings::Input& input, const std::string& address,
                          given.machine.data_dir, release_text()));
   const process::StopDelay delay(given.node->stop_pods ? Duration::max() : Duration::zero());
   JoinedNode joined(input, host, given, std::move(lasting_flags), stop);
-  return process::run_command_until_signal(
-      stop, given.ready_file, [&] { return start(joined, *given.node); }, [&] { joined.stop(); });
+  return process::run_command_until_signal(stop, given.ready_file,
+                                           {.start = [&] { return joined.start(); },
+                                            .wait_until_ready = [&] { return joined.wait_until_ready(); },
+                                            .stop = [&] { joined.stop(); }});
 }
 
 }  // namespace trireme::machine

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 #include <cstring>
 #include <fstream>
 #include <thread>
+#include <utility>
 
 #include "base/descriptor.h"
 #include "base/hash.h"
@@ -242,8 +244,9 @@ Status Containerd::wait_ready(Duration timeout, const std::stop_token& stop) {
     if (stop.stop_requested()) return Status::timeout("stopped before containerd answered");
     bool alive = linux::executable_of(pid_).has_value();
     if (!alive || std::chrono::steady_clock::now() > deadline) {
-      return Status::unavailable(
-          fmt::format("containerd {}; its log is {}", alive ? "does not answer" : "ended at its start", log_file_));
+      if (alive) return Status::unavailable("containerd does not answer; its log is " + log_file_);
+      ::waitpid(std::exchange(pid_, 0), nullptr, WNOHANG);
+      return Status::unavailable(fmt::format("containerd ended at its start; its log is {}", log_file_));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }

@@ -12,6 +12,7 @@
 #include "api/dns_service.h"
 #include "api/types/corev1.h"
 #include "base/log.h"
+#include "client/get_or_create.h"
 #include "client/informer_factory.h"
 #include "dns/dns_server.h"
 #include "linux/file.h"
@@ -25,8 +26,6 @@ namespace {
 
 constexpr const char* kLoopback = "lo";
 constexpr size_t kLargestNamesFile = size_t{256} << 20;
-constexpr auto kServiceTimeout = std::chrono::seconds(10);
-constexpr auto kServiceRetry = std::chrono::milliseconds(50);
 
 std::string record_file(const std::string& folder) { return folder + "/addresses"; }
 std::string names_file(const std::string& folder) { return folder + "/names"; }
@@ -174,8 +173,7 @@ Status remove_node_dns(const std::string& folder) {
   return linux::remove_tree(folder);
 }
 
-Status ensure_dns_service(client::Client client, const std::vector<std::string>& addresses, Clock& clock,
-                          const std::stop_token& stop) {
+Status ensure_dns_service(client::Client client, const std::vector<std::string>& addresses) {
   using api::corev1::Service;
   Service service;
   service.metadata.namespace_ = api::kDnsServiceNamespace;
@@ -203,23 +201,13 @@ Status ensure_dns_service(client::Client client, const std::vector<std::string>&
   port("dns", "UDP", 53);
   port("dns-tcp", "TCP", 53);
   port("metrics", "TCP", 9153);
-  // A server that has just begun may not have made kube-system yet.
-  const Duration deadline = clock.monotonic() + kServiceTimeout;
-  while (true) {
-    auto existing = client.get<Service>(api::kDnsServiceNamespace, api::kDnsServiceName);
-    if (existing.ok()) {
-      if (existing->spec.cluster_ip != addresses.front()) {
-        log::warning("The service kube-dns has another address than the nodes' DNS server",
-                     {{"service", existing->spec.cluster_ip}, {"server", addresses.front()}});
-      }
-      return {};
-    }
-    Status status = client.create(service).status();
-    if (status.ok() || status.is(Reason::kAlreadyExists)) return {};
-    if (clock.monotonic() >= deadline || !clock.sleep_for(kServiceRetry, stop)) {
-      return status.with_context("service kube-system/kube-dns");
-    }
+  const auto present = client::get_or_create(client, service);
+  TRY(present.status().with_context("service kube-system/kube-dns"));
+  if (present->spec.cluster_ip != addresses.front()) {
+    log::warning("The service kube-dns has another address than the nodes' DNS server",
+                 {{"service", present->spec.cluster_ip}, {"server", addresses.front()}});
   }
+  return {};
 }
 
 Status release_dns_service(client::Client client) {

@@ -68,8 +68,7 @@ Status remove_node_dns(const std::string& folder);
 /// The Service kube-system/kube-dns at the cluster's DNS addresses, as every cluster has it. It has neither selector
 /// nor endpoints, and the label that keeps service proxies off: the nodes serve the address themselves. One that is
 /// there already is left as it is.
-Status ensure_dns_service(client::Client client, const std::vector<std::string>& addresses, Clock& clock,
-                          const std::stop_token& stop = {});
+Status ensure_dns_service(client::Client client, const std::vector<std::string>& addresses);
 /// Undoes it: deletes the service, or only removes the label if a user has given the service a selector.
 Status release_dns_service(client::Client client);
 

@@ -29,7 +29,7 @@ Status assign_to_bridge(const std::string& name, const IpPrefix& address) {
 }  // namespace
 
 Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const NodeSettings& node,
-                                                                       ingress::IngressOptions ingress,
+
                                                                        std::shared_ptr<net::Transport> transport,
                                                                        std::shared_ptr<Clock> clock) {
   const auto assign = [bridge = node.machine.bridge_name()](const IpPrefix& address) {
@@ -37,7 +37,7 @@ Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const Nod
   };
   auto raw = std::make_shared<client::RawClient>(std::move(transport), "trireme-ingress");
   TRY_ASSIGN(auto controller,
-             ingress::IngressController::start(std::move(ingress), {std::move(raw), std::move(clock), assign}));
+             ingress::IngressController::start(node.ingress.value(), {std::move(raw), std::move(clock), assign}));
   if (!node.stop_pods) controller->leave_running();
   return controller;
 }

@@ -13,7 +13,7 @@ namespace trireme::node {
 /// Ingresses served by this node: nginx and what configures it. `transport` is to the API server, as somebody with the
 /// rights of the role system:trireme-ingress; without them it is tried again until they are given.
 Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const NodeSettings& node,
-                                                                       ingress::IngressOptions ingress,
+
                                                                        std::shared_ptr<net::Transport> transport,
                                                                        std::shared_ptr<Clock> clock);
 

@@ -30,6 +30,12 @@ constexpr Forwarding kForwarding[] = {
     {true, "/proc/sys/net/ipv6/conf/all/forwarding", "/ip6_forward.before"},
 };
 
+bool is_needed(const Forwarding& forwarding, const NodeNetworkOptions& options) {
+  return std::ranges::any_of(options.networks, [&](const std::string& network) {
+    return (network.find(':') != std::string::npos) == forwarding.ipv6;
+  });
+}
+
 /// The words of every line of iptables' nat table; none where there is no iptables.
 Result<std::vector<std::vector<std::string>>> nat_rules() {
   auto text = linux::run_program({"iptables", "-w", "-t", "nat", "-S"});
@@ -103,10 +109,7 @@ Status set_up_node_network(const NodeNetworkOptions& options) {
   TRY(linux::remember_bridge_filter(options.folder + "/bridge_filter.before"));
   TRY(remove_bridge_masquerading(options.folder + "/conf/10-trireme.conflist"));
   for (const Forwarding& each : kForwarding) {
-    const bool needed = std::ranges::any_of(options.networks, [&](const std::string& network) {
-      return (network.find(':') != std::string::npos) == each.ipv6;
-    });
-    if (!needed) continue;
+    if (!is_needed(each, options)) continue;
     const std::string remembered = options.folder + each.remembered;
     if (!linux::exists(remembered)) {
       TRY_ASSIGN(const std::string before, linux::read_file(each.sysctl));
@@ -115,6 +118,15 @@ Status set_up_node_network(const NodeNetworkOptions& options) {
     TRY(linux::write_existing(each.sysctl, "1\n"));
   }
   for (const std::string& network : options.networks) TRY(linux::add_unreachable_route(network));
+  return {};
+}
+
+Status restore_forwarding(const NodeNetworkOptions& options) {
+  for (const Forwarding& each : kForwarding) {
+    if (!is_needed(each, options) || !linux::read_file(each.sysctl).value_or("").starts_with('0')) continue;
+    log::warning("Another program has switched forwarding off; switching it on again", {{"sysctl", each.sysctl}});
+    TRY(linux::write_existing(each.sysctl, "1\n"));
+  }
   return {};
 }
 

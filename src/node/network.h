@@ -20,6 +20,9 @@ struct NodeNetworkOptions {
 /// services that nothing serves unreachable, so that packets to them never leave by the default route.
 Status set_up_node_network(const NodeNetworkOptions& options);
 
+/// Turns forwarding on again if another program has turned it off.
+Status restore_forwarding(const NodeNetworkOptions& options);
+
 /// Adds the unreachable routes again whenever another program removes them, as systemd-networkd does when it restarts.
 /// Ends with the result.
 Result<std::unique_ptr<linux::NetlinkMonitor>> keep_unreachable_routes(const NodeNetworkOptions& options);

@@ -83,23 +83,22 @@ std::vector<std::string> remembered_networks(const config::DataFolder& options) 
 Node::Node(NodeSettings settings, std::shared_ptr<Clock> clock)
     : settings_(std::move(settings)), clock_(std::move(clock)) {}
 
-Node::~Node() = default;
-
-Status Node::prepare_network() {
-  const NodeNetworkOptions network = node_network_options(settings_);
-  TRY(remember_networks(settings_.machine, network.networks));
+Result<std::unique_ptr<linux::NetlinkMonitor>> prepare_network(const NodeSettings& node) {
+  const NodeNetworkOptions network = node_network_options(node);
+  TRY(remember_networks(node.machine, network.networks));
   TRY(set_up_node_network(network));
-  TRY_ASSIGN(route_keeper_, keep_unreachable_routes(network));
   if (Status status = linux::enable_bridge_filter(); !status.ok()) {
     log::error("Network policies and services do not apply between pods of this machine", {{"error", status}});
   }
-  return {};
+  return keep_unreachable_routes(network);
 }
 
-Status Node::start(const NodeIdentity& identity, const std::string& endpoint) {
+Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
+                   const std::vector<std::string>& addresses) {
   const config::Machine& machine = settings_.machine;
   kubelet::apply_to_log(settings_.kubelet);
   kubelet::KubeletOptions kubelet = settings_.kubelet.options;
+  if (addresses != machine.addresses) kubelet.node_ip = published_addresses(settings_, addresses);
   TRY(prepare_kubelet_folders(machine, kubelet));
   kubelet::protect_from_oom_killer(kubelet);
   kubelet.container_runtime_endpoint = endpoint;
@@ -117,7 +116,7 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint) {
     log::warning("Trireme enforces no network policies on this node (--disable)");
     TRY(policy::remove_kernel_table());
   }
-  TRY_ASSIGN(overlay_, start_node_overlay(settings_, machine.addresses, client_, *informers_, clock_));
+  TRY_ASSIGN(overlay_, start_node_overlay(settings_, addresses, client_, *informers_, clock_));
   if (settings_.proxy) {
     events_ = std::make_shared<client::EventBroadcaster>(client::Client(client_), clock_);
     TRY_ASSIGN(proxy_, proxy::Proxy::start(*settings_.proxy, {*informers_, clock_, nullptr, events_}));
@@ -162,23 +161,26 @@ Status Node::start_dns() {
 
 Status Node::wait_ready(Duration timeout, const std::stop_token& stop) {
   client::Client client(client_);
-  Duration deadline = clock_->monotonic() + timeout;
+  const Duration began = clock_->monotonic();
   std::string cause = "it has not registered";
-  while (clock_->monotonic() < deadline) {
+  while (clock_->monotonic() - began < timeout) {
     auto node = client.get<api::corev1::Node>("", settings_.machine.node_name);
     const auto* ready = node.ok() ? readiness(*node) : nullptr;
     if (ready != nullptr && ready->status == "True") return {};
     if (ready != nullptr) cause = ready->message;
     // The runtime may not have read yet what is there.
     const bool configured = !linux::list_dir(settings_.runtime.cni_config_folder).empty();
-    const bool long_enough = clock_->monotonic() > deadline - timeout + kPluginPatience;
+    const bool long_enough = clock_->monotonic() - began > kPluginPatience;
     if (ready != nullptr && !settings_.overlay && lacks_only_a_network_plugin(ready->message) &&
         (!configured || long_enough)) {
       log::print(fmt::format("  {} is not Ready before a network plugin is configured in {}\n",
                              settings_.machine.node_name, settings_.runtime.cni_config_folder));
       return {};
     }
-    if (!clock_->sleep_for(kReadyPoll, stop)) return Status::timeout("stopped before the node was Ready");
+    // A node that is not Ready soon may not be for hours.
+    const Duration pause =
+        std::clamp<Duration>((clock_->monotonic() - began) / 50, kReadyPoll, std::chrono::seconds(1));
+    if (!clock_->sleep_for(pause, stop)) return Status::timeout("stopped before the node was Ready");
   }
   if (!settings_.runtime.endpoint.empty() && lacks_only_a_network_plugin(cause)) {
     cause +=
@@ -198,8 +200,7 @@ void Node::begin_stop() {
   if (dns_) dns_->end_fallback();
 }
 
-void Node::stop() {
-  route_keeper_.reset();
+Node::~Node() {
   host_ports_.reset();
   kubelet_.reset();
   announcer_.reset();

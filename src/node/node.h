@@ -62,12 +62,11 @@ struct NodeIdentity {
 class Node {
  public:
   Node(NodeSettings settings, std::shared_ptr<Clock> clock);
+  /// Stops the kubelet and the network's components. Containers continue.
   ~Node();
 
-  /// What the kernel must do for pods. It needs no control plane.
-  Status prepare_network();
-  /// `endpoint` is that of the container runtime.
-  Status start(const NodeIdentity& identity, const std::string& endpoint);
+  /// `endpoint` is that of the container runtime. An object whose start has failed can only be destroyed.
+  Status start(const NodeIdentity& identity, const std::string& endpoint, const std::vector<std::string>& addresses);
   /// Calls `changed`, which only takes note, with the URLs of the API servers that are alive, and again when others
   /// are. After `start`.
   void on_api_servers(std::function<void(std::vector<std::string> urls)> changed);
@@ -79,15 +78,12 @@ class Node {
   /// If the machine shuts down, stops the containers in order and keeps their pods. The process calls this before it
   /// stops anything else, because the runtime cannot be reached after the cut-off.
   void begin_stop();
-  /// Stops the kubelet and the network's components. Containers continue.
-  void stop();
 
  private:
   Status start_dns();
 
   const NodeSettings settings_;
   std::shared_ptr<Clock> clock_;
-  std::unique_ptr<linux::NetlinkMonitor> route_keeper_;
   std::shared_ptr<client::RawClient> client_;
   std::unique_ptr<client::InformerFactory> informers_;  ///< Shared by all network modules of the node.
   std::unique_ptr<overlay::Overlay> overlay_;           ///< Null with --network=none.
@@ -99,6 +95,9 @@ class Node {
   std::unique_ptr<kubelet::Kubelet> kubelet_;
   std::unique_ptr<linux::nft::Watcher> host_ports_;  ///< Null without CNI plugins on this machine.
 };
+
+/// Sets up what the kernel must do for pods. The result restores the routes that other programs remove.
+Result<std::unique_ptr<linux::NetlinkMonitor>> prepare_network(const NodeSettings& node);
 
 /// What the user reads about a node's start: "node NAME Ready", unless somebody else makes it Ready.
 std::string node_step_name(const NodeSettings& node);

@@ -211,22 +211,20 @@ Status renew_certificate(Pki& pki, const std::string& data_dir, const std::strin
 }
 
 Result<std::unique_ptr<CertificateKeeper>> CertificateKeeper::start(const std::vector<std::string>& folders,
-                                                                    std::function<Status()> work, bool has_failed) {
+                                                                    std::function<Status()> work) {
   TRY_ASSIGN(std::shared_ptr<linux::FolderEvents> events, linux::FolderEvents::watch(folders));
   auto keeper = std::make_unique<CertificateKeeper>();
-  keeper->thread_ =
-      named_thread("certificates", [events, has_failed, work = std::move(work)](const std::stop_token& stop) {
-        int failures = has_failed ? 1 : 0;
-        const auto pause = [&] {
-          return failures == 0 ? kLookInterval : doubled_times(kFirstLookAfterFailure, failures, kLookAfterFailure);
-        };
-        while (events->wait(pause(), stop) != linux::FolderEvents::Outcome::kStopped) {
-          const Status done = work();
-          failures = done.ok() ? 0 : failures + 1;
-          if (!done.ok())
-            log::error("Certificates cannot be renewed or published; trying again later", {{"error", done}});
-        }
-      });
+  keeper->thread_ = named_thread("certificates", [events, work = std::move(work)](const std::stop_token& stop) {
+    int failures = 0;
+    const auto pause = [&] {
+      return failures == 0 ? kLookInterval : doubled_times(kFirstLookAfterFailure, failures, kLookAfterFailure);
+    };
+    while (events->wait(pause(), stop) != linux::FolderEvents::Outcome::kStopped) {
+      const Status done = work();
+      failures = done.ok() ? 0 : failures + 1;
+      if (!done.ok()) log::error("Certificates cannot be renewed or published; trying again later", {{"error", done}});
+    }
+  });
   return keeper;
 }
 

@@ -48,9 +48,8 @@ Status renew_certificate(Pki& pki, const std::string& data_dir, const std::strin
 /// after a failure, which is logged, with a back-off of up to ten minutes. One thread, which the destructor ends.
 class CertificateKeeper {
  public:
-  /// `has_failed`: the caller has tried the work and failed, so the back-off begins at once.
   static Result<std::unique_ptr<CertificateKeeper>> start(const std::vector<std::string>& folders,
-                                                          std::function<Status()> work, bool has_failed = false);
+                                                          std::function<Status()> work);
 
  private:
   std::jthread thread_;

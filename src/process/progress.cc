@@ -26,18 +26,18 @@ Status step(std::string_view what, const std::function<Status()>& work) {
 }
 
 Status run_command_until_signal(const std::stop_token& signal, const std::string& ready_file,
-                                const std::function<Status()>& start, const std::function<void()>& stop) {
-  Status ready = start();
+                                const LongCommand& command) {
+  const Status started = command.start();
   linux::release_loader_pages();
-  if (ready.ok() && !ready_file.empty()) ready = linux::write_file(ready_file, "", 0644);
-  if (!signal.stop_requested()) TRY(ready);
+  if (!signal.stop_requested()) TRY(started);
   linux::notify_service_manager("READY=1");
+  if (started.ok() && !ready_file.empty() && command.wait_until_ready()) TRY(linux::write_file(ready_file, "", 0644));
   wait_for_stop(signal);
   linux::notify_service_manager("STOPPING=1");
   if (!ready_file.empty()) ::unlink(ready_file.c_str());
   log::print("Stopping\n");
   return step("everything stopped", [&] {
-    stop();
+    command.stop();
     return Status();
   });
 }

@@ -66,7 +66,9 @@ Status check_host(const Installation& installation) {
     lacks.emplace_back("a running systemd; without it, have your init system run `trireme server`");
   for (const diagnosis::Finding& finding : diagnosis::examine(installation.settings, real_clock()->now())) {
     // A cluster that is unwell must not keep its upgrade from being installed.
-    if (finding.subject == "runtime" || finding.subject == "cluster" || finding.subject == "user") continue;
+    if (finding.subject == "runtime" || finding.subject == "cluster" || finding.subject == "parts" ||
+        finding.subject == "user")
+      continue;
     const bool stops = finding.level == diagnosis::Finding::Level::kProblem &&
                        diagnosis::running_process(installation.settings.machine.data_dir) == 0;
     if (stops) lacks.push_back(finding.subject + ": " + finding.text);

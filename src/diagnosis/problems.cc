@@ -1,0 +1,64 @@
+#include "diagnosis/problems.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "diagnosis/status.h"
+#include "health/reports.h"
+#include "join/membership.h"
+#include "linux/file.h"
+#include "net/transport.h"
+
+namespace trireme::diagnosis {
+namespace {
+
+/// Any answer counts, because this request has no credentials.
+Status reach(const std::string& server, const std::string& authority_pem) {
+  net::HttpTransportOptions options;
+  options.base_url = server;
+  options.tls.ca_pem = authority_pem;
+  options.timeout = std::chrono::seconds(3);
+  TRY_ASSIGN(const auto transport, net::http_transport(std::move(options)));
+  net::Request request;
+  request.target = "/livez";
+  return transport->round_trip(request).status();
+}
+
+void check_way_to_servers(const config::Machine& machine, std::vector<health::Problem>& problems) {
+  const auto membership = join::read_membership(machine.membership_file());
+  const auto authority = linux::read_file(machine.pki_folder() + "/ca.crt");
+  if (!membership.ok() || !authority.ok()) return;
+  const Status first = reach(membership->server, *authority);
+  const auto answers = [&](const std::string& url) { return url != membership->server && reach(url, *authority).ok(); };
+  if (first.ok() || std::ranges::any_of(membership->known_servers, answers)) return;
+  problems.push_back({machine.node_name, "connection", fmt::format("no API server answers: {}", first.message()),
+                      fmt::format("Check that {} runs, and the network and firewalls on the way", membership->server)});
+}
+
+}  // namespace
+
+std::vector<health::Problem> find_problems(const config::Machine& machine, const std::optional<client::Client>& cluster,
+                                           WallTime now) {
+  std::vector<health::Problem> problems;
+  bool has_own = false;
+  if (running_process(machine.data_dir) != 0) {
+    // The file is missing while an earlier release runs.
+    auto own = health::read_problems_file(machine.problems_file(), machine.node_name);
+    has_own = own.ok();
+    problems = std::move(own).value_or({});
+    check_way_to_servers(machine, problems);
+  }
+  if (!cluster) return problems;
+  for (health::Problem& published : health::published_problems(*cluster, now)) {
+    const auto is_same = [&](const health::Problem& known) {
+      return known.part == "quorum" && known.cause == published.cause;
+    };
+    if (has_own && published.machine == machine.node_name) continue;  // The file is newer.
+    if (std::ranges::none_of(problems, is_same)) problems.push_back(std::move(published));
+  }
+  return problems;
+}
+
+}  // namespace trireme::diagnosis

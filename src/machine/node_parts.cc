@@ -1,0 +1,112 @@
+#include "machine/node_parts.h"
+
+#include <utility>
+
+#include "node/ingress.h"
+#include "node/network.h"
+#include "node/overlay.h"
+#include "node/usual_places.h"
+#include "process/stop_signals.h"
+
+namespace trireme::machine {
+namespace {
+
+/// The kernel sends no event when another program switches forwarding off.
+constexpr Duration kKernelCheck = std::chrono::minutes(1);
+
+}  // namespace
+
+NodeParts::NodeParts(node::NodeSettings settings, std::unique_ptr<node::Runtime> runtime, std::shared_ptr<Clock> clock)
+    : settings_(std::move(settings)), clock_(std::move(clock)), runtime_(std::move(runtime)) {}
+
+void NodeParts::add_host_parts(health::Supervisor& parts) {
+  parts.add({.name = "folders",
+             .remedy = "Make /etc/cni, /opt/cni and /etc/containerd writable",
+             .reconcile = [this](const std::stop_token&) { return node::claim_usual_places(settings_); }});
+  parts.add({.name = "kernel",
+             .needs = {"folders"},
+             .remedy = "`trireme doctor` checks the kernel",
+             .reconcile = [this](const std::stop_token&) -> health::Outcome {
+               if (route_keeper_) {
+                 TRY(node::restore_forwarding(node::node_network_options(settings_)));
+               } else {
+                 TRY_ASSIGN(route_keeper_, node::prepare_network(settings_));
+               }
+               return {{}, kKernelCheck};
+             }});
+  parts.add({.name = "runtime",
+             .needs = {"folders"},
+             .remedy = "Mend what this names; the node starts by itself then",
+             .reconcile = [this](const std::stop_token& stop) { return runtime_->prepare(settings_, stop); }});
+}
+
+void NodeParts::add_cluster_parts(health::Supervisor& parts, Cluster cluster) {
+  cluster_ = std::move(cluster);
+  parts.add({.name = "node",
+             .needs = {"kernel", "runtime"},
+             .after = cluster_.after,
+             .remedy = "`trireme doctor` checks ports, runtime and kernel",
+             .reconcile = [this](const std::stop_token&) { return start_node(); }});
+  parts.add({.name = "node-ready",
+             .needs = {"node"},
+             .remedy = "`trireme doctor` checks the runtime and the way to the API server",
+             .reconcile = [this](const std::stop_token& stop) {
+               const Status ready = node_->wait_ready(cluster_.ready_timeout, stop);
+               if (cluster_.on_registered) cluster_.on_registered();
+               return ready;
+             }});
+  if (!settings_.ingress) return;
+  parts.add({.name = "ingress",
+             .needs = {"node"},
+             .after = {"node-ready"},
+             .remedy = "Install nginx, or free the ingress's ports",
+             .reconcile = [this](const std::stop_token&) { return start_ingress(); }});
+}
+
+Status NodeParts::await(Supervision& supervision) const {
+  TRY(supervision.await(node::node_step_name(settings_), {"node-ready"}));
+  return settings_.ingress ? supervision.await("ingress", {"ingress"}) : Status();
+}
+
+Status NodeParts::start_node() {
+  TRY_ASSIGN(const node::NodeIdentity identity, cluster_.identity());
+  std::unique_lock lock(mutex_);
+  const std::vector<std::string> addresses = addresses_;
+  lock.unlock();
+  auto node = std::make_unique<node::Node>(settings_, clock_);
+  TRY(node->start(identity, runtime_->endpoint(), addresses));
+  if (cluster_.on_start) cluster_.on_start(*node);
+  lock.lock();
+  if (addresses_ != addresses) node->set_addresses(addresses_);
+  node_ = std::move(node);
+  return {};
+}
+
+Status NodeParts::start_ingress() {
+  TRY_ASSIGN(auto started, node::start_node_ingress(settings_, cluster_.ingress_transport(), clock_));
+  const std::lock_guard lock(mutex_);
+  if (addresses_ != settings_.machine.addresses) started->set_published(addresses_);
+  ingress_ = std::move(started);
+  return {};
+}
+
+void NodeParts::set_addresses(const std::vector<std::string>& addresses) {
+  const std::lock_guard lock(mutex_);
+  addresses_ = addresses;
+  if (node_) node_->set_addresses(addresses);
+  if (ingress_) ingress_->set_published(addresses);
+}
+
+void NodeParts::begin_stop() {
+  const std::lock_guard lock(mutex_);
+  if (const process::StopDelay delay; node_) node_->begin_stop();
+}
+
+void NodeParts::stop() {
+  ingress_.reset();
+  route_keeper_.reset();
+  node_.reset();
+  runtime_->stop(settings_.stop_pods);
+}
+
+}  // namespace trireme::machine

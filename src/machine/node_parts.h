@@ -1,0 +1,61 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "linux/netlink_monitor.h"
+#include "machine/supervision.h"
+#include "node/node.h"
+#include "node/runtime.h"
+
+namespace trireme::machine {
+
+/// The parts that make a machine a node, on a server and on a machine that has joined: "kernel", "runtime", "node",
+/// "node-ready" and "ingress".
+class NodeParts {
+ public:
+  /// How the node reaches its cluster. The functions are called by the parts' attempts.
+  struct Cluster {
+    std::vector<std::string> after;  ///< Parts whose first attempt precedes the node's.
+    std::function<Result<node::NodeIdentity>()> identity;
+    std::function<void(node::Node& node)> on_start;  ///< May be null.
+    std::function<void()> on_registered;             ///< After each wait for Ready. May be null.
+    std::function<std::shared_ptr<net::Transport>()> ingress_transport;
+    Duration ready_timeout = std::chrono::seconds(60);
+  };
+
+  /// `runtime` may have been prepared already. The parts must have been stopped before this object is destroyed.
+  NodeParts(node::NodeSettings settings, std::unique_ptr<node::Runtime> runtime, std::shared_ptr<Clock> clock);
+
+  /// Adds the parts that need no control plane.
+  void add_host_parts(health::Supervisor& parts);
+  void add_cluster_parts(health::Supervisor& parts, Cluster cluster);
+  /// Prints a line each for the node and the ingress. See Supervision::await.
+  Status await(Supervision& supervision) const;
+
+  /// The machine's addresses have changed. Thread-safe.
+  void set_addresses(const std::vector<std::string>& addresses);
+  /// See node::Node::begin_stop. Thread-safe.
+  void begin_stop();
+  /// After the parts have stopped.
+  void stop();
+
+ private:
+  Status start_node();
+  Status start_ingress();
+
+  const node::NodeSettings settings_;
+  const std::shared_ptr<Clock> clock_;
+  Cluster cluster_;
+  const std::unique_ptr<node::Runtime> runtime_;
+  std::unique_ptr<linux::NetlinkMonitor> route_keeper_;
+  std::mutex mutex_;  ///< Guards the next three. Each pointer is set once, by its part.
+  std::vector<std::string> addresses_ = settings_.machine.addresses;
+  std::unique_ptr<node::Node> node_;
+  std::unique_ptr<ingress::IngressController> ingress_;
+};
+
+}  // namespace trireme::machine

@@ -1,0 +1,97 @@
+#include "machine/server_identity.h"
+
+#include <utility>
+
+#include "controlplane/api_options.h"
+#include "join/bootstrap_token.h"
+#include "linux/file.h"
+#include "net/x509.h"
+#include "pki/credentials.h"
+
+namespace trireme::machine {
+
+Status ServerIdentity::open() {
+  TRY_ASSIGN(pki::Pki pki, pki::Pki::open(machine_.pki_folder(), *clock_));
+  pki_ = std::make_unique<pki::Pki>(std::move(pki));
+  return pki::check_external_certificates(machine_, settings_.node.has_value(), *pki_);
+}
+
+Result<std::unique_ptr<controlplane::ControlPlane>> ServerIdentity::start_control_plane(health::Supervisor& parts) {
+  TRY_ASSIGN(auto plane, controlplane::ControlPlane::start(server_, *pki_, clock_, &parts));
+  plane_ = plane.get();
+  return plane;
+}
+
+Status ServerIdentity::write_admin_kubeconfig() {
+  const pki::Pki::Identity admin = pki::admin_identity();
+  return pki::write_client_kubeconfig(*pki_, machine_, plane_->port(), admin.name, admin.common_name,
+                                      admin.organizations);
+}
+
+Result<node::NodeIdentity> ServerIdentity::node_identity() {
+  const std::lock_guard lock(mutex_);
+  const pki::Pki::Identity server = pki::kubelet_server_identity(machine_);
+  TRY(pki_->ensure(server).status());
+  return node::NodeIdentity{.transport = plane_->transport(server.common_name, server.organizations),
+                            .serving_certificate_file = pki_->path("kubelet-server.crt"),
+                            .serving_key_file = pki_->path("kubelet-server.key"),
+                            .client_ca_file = pki_->path("ca.crt")};
+}
+
+std::vector<std::string> ServerIdentity::credential_folders() const {
+  return controlplane::credential_folders(server_.credential_files, {settings_.machine.pki_folder() + "/ca.crt"});
+}
+
+Status ServerIdentity::renew() {
+  const std::lock_guard lock(mutex_);
+  TRY(pki_->reload());
+  TRY(plane_->renew_certificates(*pki_, machine_));
+  if (settings_.node) TRY(pki_->ensure(pki::kubelet_server_identity(machine_)).status());
+  TRY(write_admin_kubeconfig());
+  // etcd and its clients read the files again.
+  return server_.store.is_own_etcd ? controlplane::ensure_etcd_certificates(machine_, *clock_) : Status();
+}
+
+Status ServerIdentity::set_addresses(const std::vector<std::string>& addresses) {
+  const std::lock_guard lock(mutex_);
+  machine_ = machine_.with_addresses(addresses);
+  TRY(pki::ensure_server_certificate(machine_, *pki_));
+  if (settings_.node) TRY(pki_->ensure(pki::kubelet_server_identity(machine_)).status());
+  return plane_->advertise(machine_.advertise_address);
+}
+
+join::ClusterAddress ServerIdentity::cluster_address() {
+  const std::lock_guard lock(mutex_);
+  return {pki::server_address(machine_.advertise_address, plane_->port()), pki_->authority_pem()};
+}
+
+Status ServerIdentity::publish() {
+  const join::ClusterAddress own = cluster_address();
+  const bool shares_store = server_.store.etcd.has_value();
+  // A server that has joined others leaves the published address alone.
+  if (!shares_store || !linux::exists(settings_.machine.control_plane_file())) {
+    join::ClusterFacts facts = settings_.facts;
+    facts.authorities_pem = own.ca_pem;
+    TRY(join::open_cluster(plane_->admin(), own, facts));
+  }
+  // Nodes learn from the list which servers they may use. The embedded store has one.
+  return join::change_servers(plane_->admin(), *clock_, [&](join::ServerList& servers) {
+    for (const std::string& url : std::vector(servers.active)) {
+      if (url != own.server && !shares_store) servers.retire(url);
+    }
+    servers.activate(own.server);
+  });
+}
+
+Result<std::string> ServerIdentity::new_join_command() {
+  const join::ClusterAddress own = cluster_address();
+  const join::BootstrapToken token = join::BootstrapToken::generate();
+  join::TokenSettings settings;
+  settings.description = "made by trireme server at its start";
+  TRY_ASSIGN(const auto secret, join::token_secret(token, settings, clock_->now()));
+  TRY(plane_->admin().create(secret).status());
+  TRY_ASSIGN(const std::string hash, net::public_key_fingerprint(own.ca_pem));
+  return join::join_command(own.server, token, hash);
+}
+
+}  // namespace trireme::machine

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "controlplane/control_plane.h"
+#include "health/supervisor.h"
+#include "node/node.h"
+#include "pki/pki.h"
+#include "settings/settings.h"
+
+namespace trireme::machine {
+
+/// What a server is known by, and what may change while it runs: its addresses, the certificates for them, and the
+/// objects that tell other machines of both. Thread-safe after `start_control_plane`.
+class ServerIdentity {
+ public:
+  /// Both settings must outlive the object.
+  ServerIdentity(const settings::Settings& settings, const controlplane::ServerSettings& server,
+                 std::shared_ptr<Clock> clock)
+      : settings_(settings), server_(server), clock_(std::move(clock)), machine_(settings.machine) {}
+
+  /// Reads the cluster's keys, or makes them.
+  Status open();
+  /// The result must exist for as long as the later calls are made.
+  Result<std::unique_ptr<controlplane::ControlPlane>> start_control_plane(health::Supervisor& parts);
+  /// Before any part uses this object.
+  Status write_admin_kubeconfig();
+
+  /// Of the node in this process.
+  Result<node::NodeIdentity> node_identity();
+  /// The folders whose files `renew` reads.
+  std::vector<std::string> credential_folders() const;
+  /// Reads the keys again, and renews the certificates of the API server, etcd, the node and the administrator.
+  Status renew();
+  Status set_addresses(const std::vector<std::string>& addresses);
+
+  /// Writes what other machines need to join and to find this server.
+  Status publish();
+  /// With a token that is made for it.
+  Result<std::string> new_join_command();
+
+ private:
+  join::ClusterAddress cluster_address();
+
+  const settings::Settings& settings_;
+  const controlplane::ServerSettings& server_;
+  const std::shared_ptr<Clock> clock_;
+  controlplane::ControlPlane* plane_ = nullptr;
+  std::mutex mutex_;  ///< Guards the next two.
+  config::Machine machine_;
+  std::unique_ptr<pki::Pki> pki_;
+};
+
+}  // namespace trireme::machine

@@ -1,0 +1,72 @@
+#include "machine/supervision.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/log.h"
+#include "process/progress.h"
+
+namespace trireme::machine {
+namespace {
+
+constexpr const char* kReport = "report";
+
+}  // namespace
+
+Supervision::Supervision(const config::Machine& machine, bool is_new, std::shared_ptr<Clock> clock,
+                         const std::stop_token& stop)
+    : node_name_(machine.node_name),
+      file_(machine.problems_file()),
+      is_new_(is_new),
+      clock_(std::move(clock)),
+      stop_(stop),
+      parts_(node_name_, clock_, stop, [this] { note_change(); }) {
+  note_change();  // The file may have the problems of an earlier process.
+}
+
+void Supervision::report_through(health::Reporter::Carrier carrier, client::Client client) {
+  health::Reporter& reporter = reporter_.emplace(carrier, node_name_, std::move(client), clock_);
+  parts_.add({.name = kReport,
+              .remedy = "Other machines do not see this one's problems until the API server accepts its report",
+              .reconcile = [this, &reporter](const std::stop_token&) { return reporter.publish(reportable()); }});
+}
+
+std::vector<health::Problem> Supervision::reportable() const {
+  std::vector<health::Problem> problems = parts_.problems();
+  std::erase_if(problems, [](const health::Problem& problem) { return problem.part == kReport; });
+  return problems;
+}
+
+void Supervision::note_change() {
+  const std::lock_guard lock(mutex_);
+  if (const Status written = health::write_problems_file(file_, parts_.problems()); !written.ok())
+    log::warning("Cannot record this machine's problems for `trireme status`", {{"error", written}});
+  // A failure of the report must not wake the report, or its back-off would not hold.
+  if (std::vector<health::Problem> now = reportable(); now != reported_) {
+    reported_ = std::move(now);
+    parts_.wake(kReport);
+  }
+}
+
+Status Supervision::await(std::string_view title, const std::vector<std::string>& names) {
+  const auto wait = [&]() -> Status {
+    for (const std::string& name : names) TRY(parts_.first_attempt(name));
+    return {};
+  };
+  const Status status = title.empty() ? wait() : process::step(title, wait);
+  return is_new_ || stop_.stop_requested() ? status : Status();
+}
+
+const char* Supervision::print_problems(std::string_view ready_part) {
+  for (const health::Problem& problem : parts_.problems()) log::print(fmt::format("Problem: {}\n", problem.text()));
+  return parts_.has_succeeded(ready_part) ? "Ready" : "Started";
+}
+
+void Supervision::stop() {
+  parts_.stop();
+  if (reporter_) reporter_->withdraw();
+  reporter_.reset();
+}
+
+}  // namespace trireme::machine
