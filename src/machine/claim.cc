@@ -3,21 +3,34 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <utility>
+
 #include "config/folder_marker.h"
+#include "linux/file.h"
 
 namespace trireme::machine {
 
-Result<process::InstanceLock> claim_machine(const settings::Settings& settings) {
+Result<Claim> claim_machine(const settings::Settings& settings) {
+  const config::Machine& machine = settings.machine;
   if (settings.node && ::geteuid() != 0) {
     return Status(Reason::kForbidden, settings.server
                                           ? "a node needs root to start containers; run as root, or with --no-node"
                                           : "a node needs root to start containers");
   }
   ::umask(0022);
-  TRY(config::claim_data_folder(settings.machine.data_dir));
-  TRY_ASSIGN(auto lock, process::InstanceLock::take(settings.machine.data_dir));
+  TRY(config::claim_data_folder(machine.data_dir));
+  // This comes first, because it waits for a process of the same folder that has just been killed.
+  TRY_ASSIGN(auto folder_lock, process::InstanceLock::take(machine.data_dir));
+  Claim claim{std::move(folder_lock)};
   if (!settings.ready_file.empty()) ::unlink(settings.ready_file.c_str());
-  return lock;
+  if (!settings.node) return claim;
+  TRY_ASSIGN(auto node_lock, node::NodeLock::take());
+  // A node that has run may have pods itself, and must start. One that joins does not know its range yet.
+  if (settings.server && settings.node->overlay && !linux::exists(machine.network_folder()))
+    TRY(node_lock.check_no_foreign_pods(machine));
+  TRY(node_lock.sign(machine));
+  claim.node.emplace(std::move(node_lock));
+  return claim;
 }
 
 }  // namespace trireme::machine

@@ -1,13 +1,21 @@
 #pragma once
 
+#include <optional>
+
 #include "base/result.h"
+#include "node/node_lock.h"
 #include "process/instance_lock.h"
 #include "settings/settings.h"
 
 namespace trireme::machine {
 
-/// Takes what one process at a time may use: the data folder. Fails, before it has changed anything, if a node lacks
-/// root.
-Result<process::InstanceLock> claim_machine(const settings::Settings& settings);
+/// What one process at a time may use.
+struct Claim {
+  process::InstanceLock data_folder;
+  std::optional<node::NodeLock> node;
+};
+
+/// Fails, before it has changed the machine, if a node lacks root or would meet another.
+Result<Claim> claim_machine(const settings::Settings& settings);
 
 }  // namespace trireme::machine

@@ -14,11 +14,14 @@
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "linux/process.h"
+#include "linux/route.h"
 #include "node/containerd.h"
 #include "node/dns.h"
+#include "node/dns_fallback.h"
 #include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "node/node.h"
+#include "node/node_lock.h"
 #include "node/overlay.h"
 #include "node/runtime.h"
 #include "node/usual_places.h"
@@ -63,6 +66,13 @@ Status remove_pods(const config::DataFolder& options, const std::string& endpoin
 }
 
 Status remove_network(const config::DataFolder& options, const node::NodeNetworkOptions& network) {
+  const auto lock = node::NodeLock::take();
+  if (lock.status().is(Reason::kConflict)) {
+    fmt::print("  Another node runs on this machine, so its rules, routes and kernel settings stay\n");
+    node::DnsFallback::end(options.dns_folder());
+    TRY(node::release_usual_places(options));
+    return linux::delete_link(network.bridge);
+  }
   TRY(proxy::remove_proxy_rules());
   TRY(node::remove_node_dns(options.dns_folder()));
   TRY(node::remove_node_overlay(options));
