@@ -37,7 +37,10 @@ void NodeParts::add_host_parts(health::Supervisor& parts) {
   parts.add({.name = "runtime",
              .needs = {"folders"},
              .remedy = "Mend what this names; the node starts by itself then",
-             .reconcile = [this](const std::stop_token& stop) { return runtime_->prepare(settings_, stop); }});
+             .reconcile = [this](const std::stop_token& stop) -> Status {
+               TRY(node::claim_usual_places(settings_));  // Plugins may have been installed since the last attempt.
+               return runtime_->prepare(settings_, stop);
+             }});
 }
 
 void NodeParts::add_cluster_parts(health::Supervisor& parts, Cluster cluster) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "linux/file.h"
@@ -10,7 +11,8 @@
 namespace trireme::node {
 namespace {
 
-constexpr const char* kDebianCniPrograms = "/usr/lib/cni";
+/// Where distributions install the CNI plugins: Debian, and Fedora.
+constexpr const char* kPackagedCniPrograms[] = {"/usr/lib/cni", "/usr/libexec/cni"};
 constexpr const char* kUsualCniPrograms = "/opt/cni/bin";
 constexpr const char* kCrictlFile = "/etc/crictl.yaml";
 
@@ -30,11 +32,13 @@ Status claim_usual_places(const NodeSettings& node) {
   if (!linux::exists(data.usual_places_mark())) TRY(linux::replace_file(data.usual_places_mark(), "", 0644));
   for (const char* folder : {kUsualCniConfigFolder, kUsualCniPrograms, kUsualDropInFolder})
     TRY(linux::make_dirs(folder, 0755));
-  for (const std::string& name : linux::list_dir(kDebianCniPrograms)) {
-    std::error_code error;
-    const std::string link = fmt::format("{}/{}", kUsualCniPrograms, name);
-    std::filesystem::create_symlink(fmt::format("{}/{}", kDebianCniPrograms, name), link, error);
-    if (error && error != std::errc::file_exists) return linux::errno_status("link", link, error.value());
+  for (const char* packaged : kPackagedCniPrograms) {
+    for (const std::string& name : linux::list_dir(packaged)) {
+      std::error_code error;
+      const std::string link = fmt::format("{}/{}", kUsualCniPrograms, name);
+      std::filesystem::create_symlink(fmt::format("{}/{}", packaged, name), link, error);
+      if (error && error != std::errc::file_exists) return linux::errno_status("link", link, error.value());
+    }
   }
   return linux::exists(kCrictlFile) ? Status() : linux::replace_file(kCrictlFile, crictl_settings(data), 0644);
 }
@@ -45,8 +49,8 @@ Status release_usual_places(const config::DataFolder& data) {
   for (const std::string& name : linux::list_dir(kUsualCniPrograms)) {
     std::error_code error;
     const std::filesystem::path link = std::filesystem::path(kUsualCniPrograms) / name;
-    if (std::filesystem::read_symlink(link, error).parent_path() == kDebianCniPrograms)
-      std::filesystem::remove(link, error);
+    const std::string target = std::filesystem::read_symlink(link, error).parent_path();
+    if (std::ranges::count(kPackagedCniPrograms, target) > 0) std::filesystem::remove(link, error);
   }
   return linux::read_file(kCrictlFile).value_or("") == crictl_settings(data) ? linux::remove_tree(kCrictlFile)
                                                                              : Status();

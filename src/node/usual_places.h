@@ -11,7 +11,7 @@ namespace trireme::node {
 inline constexpr const char* kOwnConflist = "10-trireme.conflist";
 inline constexpr const char* kUsualDropInFolder = "/etc/containerd/conf.d";
 
-/// If the installation `uses_usual_places`: records that, links Debian's CNI plugins into /opt/cni/bin, and writes
+/// If the installation `uses_usual_places`: records that, links the packaged CNI plugins into /opt/cni/bin, and writes
 /// /etc/crictl.yaml. Files that exist stay as they are. Must precede everything else of a node's start.
 Status claim_usual_places(const NodeSettings& node);
 /// Removes what that and the overlay have put there.
