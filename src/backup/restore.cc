@@ -14,7 +14,9 @@
 #include "config/api_level.h"
 #include "config/cluster_record.h"
 #include "config/last_start.h"
+#include "linux/copy.h"
 #include "linux/file.h"
+#include "linux/mounts.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::backup {
@@ -119,6 +121,21 @@ Status exchange(const config::DataFolder& folder, const config::DataFolder& fres
   return linux::remove_tree(fresh.data_dir);
 }
 
+/// A mount point cannot be renamed, so the old store is copied out and the new one in. Sets the mark of the restore of
+/// `backup`.
+Status copy_store_into_mount(const config::DataFolder& folder, const config::DataFolder& fresh,
+                             const std::string& old_state, const std::string& backup) {
+  const config::DataFolder old{old_state};
+  std::vector<std::string> names = linux::list_dir(folder.store_folder());
+  std::erase(names, "lost+found");
+  TRY(linux::make_dirs(old.store_folder(), 0700));
+  for (const std::string& name : names)
+    TRY(linux::copy_durably(folder.store_folder() + "/" + name, old.store_folder() + "/" + name));
+  TRY(linux::replace_file(folder.restore_mark(), backup + "\n"));
+  for (const std::string& name : names) TRY(linux::remove_tree(folder.store_folder() + "/" + name));
+  return linux::copy_durably(fresh.store_folder(), folder.store_folder());
+}
+
 /// An encryption configuration among the old certificates is in no backup, so it is copied to the new ones.
 Status keep_key_files(const std::string& old_pki, const std::string& new_pki) {
   std::error_code error;
@@ -154,6 +171,8 @@ Result<Restored> restore(const std::string& path, const config::DataFolder& fold
   TRY_ASSIGN(const BackupSummary checked, read_backup(path));
   TRY(linux::make_dirs(folder.data_dir, 0700));
   TRY(check_space(folder.data_dir, checked));
+  const bool has_own_disk = linux::is_mount_point(folder.store_folder());
+  if (has_own_disk) TRY(check_space(folder.store_folder(), checked));
 
   store::Revision existing = 0;
   if (auto old = store::sqlite_snapshot(folder.database_file()); old.ok()) {
@@ -176,8 +195,14 @@ Result<Restored> restore(const std::string& path, const config::DataFolder& fold
   }
   const std::string old_state = folder.stamped_folder("before-restore", clock.now());
   TRY(keep_key_files(folder.pki_folder(), fresh.pki_folder()));
-  TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
-  TRY(exchange(folder, fresh, old_state, {folder.store_folder(), folder.pki_folder()}));
+  std::vector<std::string> parts = {folder.pki_folder()};
+  if (has_own_disk) {
+    TRY(copy_store_into_mount(folder, fresh, old_state, path));
+  } else {
+    TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
+    parts.insert(parts.begin(), folder.store_folder());
+  }
+  TRY(exchange(folder, fresh, old_state, std::move(parts)));
   return in_place(*unpacked, folder, old_state);
 }
 

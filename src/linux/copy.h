@@ -1,0 +1,13 @@
+#pragma once
+
+#include <string>
+
+#include "base/status.h"
+
+namespace trireme::linux {
+
+/// Copies a file or a folder's tree, with their modes, and returns when the copy is on the disk. Files that exist at
+/// `to` are overwritten.
+Status copy_durably(const std::string& from, const std::string& to);
+
+}  // namespace trireme::linux
