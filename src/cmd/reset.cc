@@ -4,6 +4,7 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
+#include "machine/members.h"
 #include "process/command_line.h"
 #include "settings/resolve.h"
 
@@ -18,9 +19,11 @@ int reset(const std::vector<std::string>& words) {
       "images and volumes. A folder that Trireme has not made is left alone.");
   FlagSet& flags = input.flags();
   flags.add("keep-data", &keep_data, "end the pods and undo their network, but keep state, images and volumes");
+  bool force = false;
+  flags.add("force", &force, "reset a server although the others lose their quorum by that");
   bool dry_run = false;
   add_dry_run_flag(flags, dry_run);
-  flags.set_common("data-dir keep-data dry-run");
+  flags.set_common("data-dir keep-data force dry-run");
   if (process::print_help_if_asked(flags, words)) return 0;
   const auto arguments = input.read(words, words.size());
   Status status = arguments.status();
@@ -29,7 +32,10 @@ int reset(const std::vector<std::string>& words) {
     status = Status::bad_request(fmt::format(
         "unexpected argument \"{}\"; nothing was removed (--data-dir names the folder)", arguments->front()));
   }
-  if (status.ok()) status = machine::reset(settings::resolve_here(input).settings, keep_data, dry_run);
+  if (!status.ok()) return exit_code(status);
+  const settings::Settings settings = settings::resolve_here(input).settings;
+  if (settings.server && !keep_data && !force) status = machine::check_member_may_go(*settings.server);
+  if (status.ok()) status = machine::reset(settings, keep_data, dry_run);
   return exit_code(status);
 }
 

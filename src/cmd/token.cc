@@ -12,6 +12,8 @@
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/control_plane.h"
+#include "linux/own_addresses.h"
+#include "net/client_connection.h"
 #include "net/x509.h"
 #include "pki/credentials.h"
 #include "process/command_line.h"
@@ -40,6 +42,17 @@ Result<client::Client> connect(const TokenOptions& options) {
   return client::Client(connection.client);
 }
 
+/// Of several servers, the published one may be down.
+std::optional<std::string> server_of_this_machine(client::Client& client) {
+  auto facts = client.get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts);
+  const std::vector<std::string> servers = join::read_facts(std::move(facts).value_or({})).servers.active;
+  const std::vector<std::string> addresses = linux::own_addresses();
+  for (const std::string& url : servers) {
+    if (servers.size() > 1 && std::ranges::count(addresses, net::parse_base_url(url).value_or({}).host) > 0) return url;
+  }
+  return std::nullopt;
+}
+
 Status create(const TokenOptions& options, const std::vector<std::string>& arguments) {
   join::BootstrapToken token = join::BootstrapToken::generate();
   if (!arguments.empty()) {
@@ -55,6 +68,7 @@ Status create(const TokenOptions& options, const std::vector<std::string>& argum
     }
     TRY(map.status());
     TRY_ASSIGN(cluster, join::read_cluster_info(*map));
+    cluster.server = server_of_this_machine(client).value_or(cluster.server);
   }
   TRY_ASSIGN(const Secret secret, join::token_secret(token, options.settings, real_clock()->now()));
   const Status created = client.create(secret).status();

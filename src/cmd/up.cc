@@ -4,9 +4,10 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "machine/leave.h"
+#include "machine/members.h"
 #include "machine/server.h"
 #include "process/command_line.h"
+#include "process/table.h"
 #include "settings/resolve.h"
 
 namespace trireme::cmd {
@@ -22,16 +23,28 @@ Status run_machine(settings::Role role, std::string usage, const std::vector<std
   return machine::run_server(input);
 }
 
-Status leave_servers(const std::vector<std::string>& words) {
-  settings::Input input(settings::Role::kInspect, "trireme server leave [flags of the server]");
+Status change_members(const std::string& verb, const std::vector<std::string>& words) {
+  const bool takes_name = verb == "remove";
+  settings::Input input(settings::Role::kInspect,
+                        fmt::format("trireme server {}{} [flags of the server]", verb, takes_name ? " NAME" : ""));
   bool dry_run = false;
-  add_dry_run_flag(input.flags(), dry_run);
-  input.flags().set_common("config data-dir dry-run");
+  std::string output;
+  if (verb == "list") {
+    process::add_output_flag(input.flags(), output);
+  } else {
+    add_dry_run_flag(input.flags(), dry_run);
+  }
+  input.flags().set_common("config data-dir dry-run output");
   if (process::print_help_if_asked(input.flags(), words)) return {};
-  TRY(input.read(words).status());
+  TRY_ASSIGN(const auto arguments, input.read(words, takes_name ? 1 : 0));
+  if (takes_name && arguments.empty()) return Status::bad_request("which server? `trireme server list` shows them");
   const settings::Settings settings = settings::resolve_here(input).settings;
-  if (!settings.server) return Status::not_found(fmt::format("no server of {} runs here", settings.machine.data_dir));
-  return machine::leave_control_plane(*settings.server, dry_run);
+  if (!settings.server)
+    return Status::not_found(fmt::format("{} belongs to a node: run this on a server", settings.machine.data_dir));
+  if (verb == "list") return machine::list_members(*settings.server, output);
+  if (verb == "leave") return machine::leave_control_plane(*settings.server, dry_run);
+  if (takes_name) return machine::remove_member(*settings.server, arguments.front(), dry_run);
+  return machine::recover_from_member(*settings.server, dry_run);
 }
 
 }  // namespace
@@ -41,12 +54,16 @@ int up(const std::vector<std::string>& words) {
 }
 
 int server(const std::vector<std::string>& words) {
-  if (!words.empty() && words.front() == "leave") return exit_code(leave_servers({words.begin() + 1, words.end()}));
+  for (const char* verb : {"list", "leave", "remove", "recover"}) {
+    if (!words.empty() && words.front() == verb)
+      return exit_code(change_members(verb, {words.begin() + 1, words.end()}));
+  }
   return exit_code(run_machine(
       settings::Role::kServer,
-      "trireme server [flags]\n       trireme server leave [--dry-run]\n\nEach flag is also a setting of "
-      "/etc/trireme/config.yaml; --help=yaml prints such a file. `leave` takes this server out of a control plane of "
-      "several.",
+      "trireme server [flags]\n       trireme server list|leave|remove NAME|recover [--dry-run]\n\nEach flag is also a "
+      "setting of /etc/trireme/config.yaml; --help=yaml prints such a file. Of several servers, `list` shows all, "
+      "`leave` "
+      "takes this one out, `remove` takes a lost one out, and `recover` continues with this one after most were lost.",
       words));
 }
 

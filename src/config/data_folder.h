@@ -36,6 +36,8 @@ struct DataFolder {
   std::string store_folder() const { return data_dir + "/store"; }
   std::string database_file() const { return store_folder() + "/state.db"; }
   std::string etcd_folder() const { return data_dir + "/etcd"; }
+  /// The members of that etcd. It is outside their folder, because it must outlast the loss of that.
+  std::string etcd_roster_file() const { return data_dir + "/etcd-members.json"; }
   /// Backups that the control plane makes by itself.
   std::string snapshot_folder() const { return data_dir + "/snapshots"; }
   /// A standby's copy of the state.

@@ -23,7 +23,8 @@ constexpr auto kYear = std::chrono::hours(24 * 365);
 constexpr auto kRenewBefore = std::chrono::hours(24 * 30);
 constexpr auto kBackdate = std::chrono::hours(1);  // machines' clocks differ
 constexpr Duration kStartTimeout = std::chrono::seconds(60);
-constexpr Duration kReportedWait = std::chrono::seconds(10);
+constexpr Duration kRestartPatience = std::chrono::seconds(10);
+constexpr Duration kCallTimeout = std::chrono::seconds(5);
 constexpr Duration kJoinTimeout = std::chrono::minutes(5);  // a learner receives the whole store first
 constexpr Duration kPause = std::chrono::milliseconds(100);
 constexpr Duration kStopGrace = std::chrono::seconds(10);
@@ -81,7 +82,11 @@ Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
     const auto has = [&](const std::string& address) {
       return std::ranges::find(info->ip_addresses, address) != info->ip_addresses.end();
     };
-    if (info.ok() && info->not_after > now + kRenewBefore && std::ranges::all_of(addresses, has)) return {};
+    // One that was made while the clock was ahead is replaced. A clock behind the CA itself is the one that is wrong.
+    const auto issuer = net::parse_certificate(linux::read_file(files.authority).value_or(""));
+    const bool is_premature = info.ok() && issuer.ok() && info->not_before > now && issuer->not_before <= now;
+    if (info.ok() && !is_premature && info->not_after > now + kRenewBefore && std::ranges::all_of(addresses, has))
+      return {};
   }
   TRY_ASSIGN(const net::CertifiedKey authority, load_pair(files.authority, authority_key));
   net::CertificateSpec spec;
@@ -111,57 +116,98 @@ bool EtcdMember::exists(const std::string& folder) { return linux::exists(folder
 std::string EtcdMemberOptions::client_url() const { return "https://" + host_port("127.0.0.1", client_port); }
 std::string EtcdMember::peer_url() const { return "https://" + host_port(options_.address, options_.peer_port); }
 
-Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options, std::shared_ptr<Clock> clock,
-                                                      const std::stop_token& stop) {
+std::string EtcdMemberOptions::advertised_url() const { return "https://" + host_port(address, client_port); }
+
+bool EtcdMemberOptions::is_own(const EtcdPeer& peer) const {
+  return peer.name == name || std::ranges::count(peer.client_urls, advertised_url()) > 0;
+}
+
+EtcdMember::EtcdMember(EtcdMemberOptions options, std::shared_ptr<Clock> clock)
+    : options_(std::move(options)), clock_(std::move(clock)) {
+  // A machine that replaces itself is among the members, and as a learner it refuses every call about membership.
+  if (options_.join.size() > 1) std::erase(options_.join, options_.advertised_url());
+}
+
+Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options, std::shared_ptr<Clock> clock) {
+  auto member = std::make_unique<EtcdMember>(std::move(options), std::move(clock));
+  TRY(member->begin({}));
+  if (const Status works = member->settle_within(kStartTimeout, {}); !works.ok()) {
+    return Status::unavailable(
+        fmt::format("{}; its log is {}/etcd.log. If the cluster's other servers are lost, run "
+                    "`trireme server recover` first",
+                    works.message(), member->options_.folder));
+  }
+  return member;
+}
+
+Status EtcdMember::reconcile(const std::stop_token& stop) {
+  if (keeper_) return settle_within(Duration::zero(), stop);
+  const Duration first_patience = options_.join.empty() ? kStartTimeout : kJoinTimeout;
+  const Duration patience = exists(options_.folder) ? kRestartPatience : first_patience;
+  TRY(begin(stop));
+  return settle_within(patience, stop);
+}
+
+bool EtcdMember::others_have_quorum(const std::stop_token& stop) const {
+  return std::ranges::any_of(options_.join, [&](const std::string& url) {
+    auto other = connect({url});
+    return url != options_.advertised_url() && other.ok() && other->check(stop).ok();
+  });
+}
+
+Result<EtcdMembers> EtcdMember::connect(const std::vector<std::string>& urls) const {
+  TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
+  return EtcdMembers::connect(urls, tls, kCallTimeout);
+}
+
+Status EtcdMember::begin(const std::stop_token& stop) {
   if (!linux::find_program("etcd")) {
     return Status::not_found("etcd is not installed; on Debian: apt-get install etcd-server");
   }
-  const std::string advertised = "https://" + host_port(options.address, options.client_port);
-  // A machine that replaces itself is among the members, and as a learner it refuses every call about membership.
-  if (options.join.size() > 1) std::erase(options.join, advertised);
-  std::unique_ptr<EtcdMember> member(new EtcdMember(std::move(options), std::move(clock)));
-  const EtcdMemberOptions& own = member->options_;
+  const EtcdMemberOptions& own = options_;
+  const std::string advertised = own.advertised_url();
   TRY(linux::make_dirs(own.folder, 0700));
-  const bool begins = !exists(own.folder);
-  const bool joins = begins && !own.join.empty();
-  std::string initial = own.name + "=" + member->peer_url();
-  if (joins) TRY(member->join_others(initial, stop));
-
+  const bool joins = !exists(own.folder) && !own.join.empty();
+  std::string initial = own.name + "=" + peer_url();
+  if (joins) TRY(join_others(initial, stop));
   std::string listening = own.client_url();
   if (own.address != "127.0.0.1") listening += "," + advertised;
-  member->words_ = {"etcd",
-                    "--name=" + own.name,
-                    "--data-dir=" + own.folder + "/data",
-                    "--listen-client-urls=" + listening,
-                    "--advertise-client-urls=" + advertised,
-                    "--listen-peer-urls=" + member->peer_url(),
-                    "--initial-advertise-peer-urls=" + member->peer_url(),
-                    "--initial-cluster=" + initial,
-                    fmt::format("--initial-cluster-state={}", joins ? "existing" : "new"),
-                    "--client-cert-auth",
-                    "--trusted-ca-file=" + own.files.authority,
-                    "--cert-file=" + own.files.certificate,
-                    "--key-file=" + own.files.key,
-                    "--peer-client-cert-auth",
-                    "--peer-trusted-ca-file=" + own.files.authority,
-                    "--peer-cert-file=" + own.files.certificate,
-                    "--peer-key-file=" + own.files.key,
-                    fmt::format("--quota-backend-bytes={}", own.quota == 0 ? -1 : own.quota),
-                    fmt::format("--max-request-bytes={}", kRequestBytes),
-                    "--logger=zap",
-                    "--log-level=warn"};
-  member->pid_ = running_member(own.folder);
-  if (member->pid_ == 0) TRY(member->launch());
-  member->keeper_ = std::make_unique<linux::ProcessKeeper>("etcd", own.folder + "/etcd.log", member->clock_,
-                                                           [raw = member.get()]() -> Result<pid_t> {
-                                                             TRY(raw->launch());
-                                                             return raw->pid_;
-                                                           });
-  member->keeper_->watch(member->pid_);
-  if (joins) TRY(member->wait_for_vote(stop));
-  TRY(member->wait_ready(begins, stop));
-  TRY(member->start_upkeep(stop));
-  return member;
+  words_ = {"etcd",
+            "--name=" + own.name,
+            "--data-dir=" + own.folder + "/data",
+            "--listen-client-urls=" + listening,
+            "--advertise-client-urls=" + advertised,
+            "--listen-peer-urls=" + peer_url(),
+            "--initial-advertise-peer-urls=" + peer_url(),
+            "--initial-cluster=" + initial,
+            fmt::format("--initial-cluster-state={}", joins ? "existing" : "new"),
+            "--client-cert-auth",
+            "--trusted-ca-file=" + own.files.authority,
+            "--cert-file=" + own.files.certificate,
+            "--key-file=" + own.files.key,
+            "--peer-client-cert-auth",
+            "--peer-trusted-ca-file=" + own.files.authority,
+            "--peer-cert-file=" + own.files.certificate,
+            "--peer-key-file=" + own.files.key,
+            fmt::format("--quota-backend-bytes={}", own.quota == 0 ? -1 : own.quota),
+            fmt::format("--max-request-bytes={}", kRequestBytes),
+            "--pre-vote=true",  // A member that returns from a partition does not depose the leader.
+            "--logger=zap",
+            "--log-level=warn"};
+  if (own.drops_others) words_.emplace_back("--force-new-cluster");
+  pid_ = running_member(own.folder);
+  const std::string listens = "--listen-peer-urls=" + peer_url();
+  // One that an earlier run has left at another address is of no use.
+  if (pid_ != 0 && std::ranges::count(linux::command_line_of(pid_), listens) == 0)
+    linux::terminate_process(std::exchange(pid_, 0), kStopGrace);
+  if (pid_ == 0) TRY(launch());
+  const pid_t first = pid_;
+  keeper_ = std::make_unique<linux::ProcessKeeper>("etcd", own.folder + "/etcd.log", clock_, [this]() -> Result<pid_t> {
+    TRY(launch());
+    return pid_;
+  });
+  keeper_->watch(first);
+  return {};
 }
 
 Status EtcdMember::start_upkeep(const std::stop_token& stop) {
@@ -225,44 +271,38 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
   return {};
 }
 
-Status EtcdMember::wait_ready(bool alone, const std::stop_token& stop) const {
-  TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
-  TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({options_.client_url()}, tls));
-  const Duration began = clock_->monotonic();
-  for (bool reported = false;;) {
-    const Status works = own.check();
-    if (works.ok()) return {};
-    const Duration waited = clock_->monotonic() - began;
-    if (alone && waited > kStartTimeout) {
-      return Status::unavailable(fmt::format("{}; its log is {}/etcd.log", works.message(), options_.folder));
-    }
-    if (waited > kReportedWait && !std::exchange(reported, true)) {
-      log::warning("Waiting for more than half of etcd's members, which run on other servers",
-                   {{"error", works}, {"log", options_.folder + "/etcd.log"}});
-    }
-    if (!clock_->sleep_for(kPause, stop)) return Status::timeout("stopped before etcd worked");
+Status EtcdMember::settle(const std::stop_token& stop) {
+  if (!own_) {
+    TRY_ASSIGN(own_, connect({options_.client_url()}));
   }
+  if (!own_->ping(stop).ok()) return Status::unavailable("this machine's member of etcd does not answer");
+  const auto space = own_->space(stop);
+  if (!space.ok()) return Status::unavailable("this machine's member of etcd is not part of a quorum");
+  // A learner answers no call about membership.
+  EtcdMembers asked = *own_;
+  auto peers = asked.list(stop);
+  if (!peers.ok() && !options_.join.empty()) {
+    TRY_ASSIGN(asked, connect(options_.join));
+    peers = asked.list(stop);
+  }
+  TRY(peers.status());
+  const auto self = std::ranges::find(*peers, space->member, &EtcdPeer::id);
+  if (self == peers->end()) return Status::not_found("this machine's member was removed from etcd");
+  if (self->is_learner) TRY(asked.promote(self->id));
+  if (self->peer_urls != std::vector{peer_url()}) {
+    log::info("This machine's address has changed; telling etcd", {{"url", peer_url()}});
+    TRY(asked.set_peer_url(self->id, peer_url()));
+  }
+  return own_->check(stop);
 }
 
-Status EtcdMember::wait_for_vote(const std::stop_token& stop) const {
-  TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
-  TRY_ASSIGN(EtcdMembers members, EtcdMembers::connect(options_.join, tls));
-  const Duration deadline = clock_->monotonic() + kJoinTimeout;
+Status EtcdMember::settle_within(Duration patience, const std::stop_token& stop) {
+  const Duration began = clock_->monotonic();
   for (;;) {
-    Status status;
-    const auto peers = members.list();
-    const EtcdPeer* own = peers.ok() ? find_peer(*peers, peer_url()) : nullptr;
-    if (own != nullptr && !own->is_learner) return {};
-    status = own != nullptr ? members.promote(own->id) : peers.status();
-    if (clock_->monotonic() > deadline) {
-      return Status::unavailable(
-          fmt::format("this machine's etcd did not become a voting member: {}; its log is "
-                      "{}/etcd.log",
-                      status.message(), options_.folder));
-    }
-    if (!status.ok() && !clock_->sleep_for(kPause, stop)) {
-      return Status::timeout("stopped before this machine's etcd had received all writes");
-    }
+    const Status works = settle(stop);
+    if (works.ok()) return upkeep_.joinable() ? Status() : start_upkeep(stop);
+    own_.reset();  // The next connection takes a renewed certificate.
+    if (clock_->monotonic() - began >= patience || !clock_->sleep_for(kPause, stop)) return works;
   }
 }
 

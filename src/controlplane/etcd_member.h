@@ -3,6 +3,7 @@
 #include <sys/types.h>
 
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -11,6 +12,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/machine.h"
+#include "controlplane/etcd_members.h"
 #include "linux/process_keeper.h"
 #include "net/tls.h"
 
@@ -39,12 +41,17 @@ struct EtcdMemberOptions {
   EtcdFiles files;
   int client_port = 2379;
   int peer_port = 2380;
-  /// URLs of the members of an etcd that this one joins; empty: it is the first.
+  /// URLs of the other members, which one without data joins; empty: it is the first.
   std::vector<std::string> join;
   int64_t quota = int64_t{8} << 30;  ///< Bytes; 0 for none. The default is the largest that etcd suggests.
+  bool drops_others = false;         ///< It becomes the only member, with the data that it has.
 
   /// Where it serves clients of this machine.
   std::string client_url() const;
+  /// Where it serves those of other machines.
+  std::string advertised_url() const;
+  /// By its address or its name, either of which may have changed.
+  bool is_own(const EtcdPeer& peer) const;
 };
 
 /// An etcd of Debian's package etcd-server that the control plane runs and minds. It runs in a session of its own, so
@@ -56,30 +63,34 @@ class EtcdMember {
   /// Ends the one that an earlier run has left running.
   static void end_leftover(const std::string& folder);
 
-  /// Starts it; the first time with `join` as a learner, which gets its vote as soon as it has received all writes.
-  /// Returns when it works; after an outage of all servers that takes until more than half of the members are back.
-  static Result<std::unique_ptr<EtcdMember>> start(EtcdMemberOptions options, std::shared_ptr<Clock> clock,
-                                                   const std::stop_token& stop = {});
+  /// For a command: starts it, and returns when it works. Fails after a minute without a quorum.
+  static Result<std::unique_ptr<EtcdMember>> start(EtcdMemberOptions options, std::shared_ptr<Clock> clock);
+  EtcdMember(EtcdMemberOptions options, std::shared_ptr<Clock> clock);
   ~EtcdMember() { stop(); }
 
-  /// Ends it; it can start again.
+  /// Starts it if it does not run: without data as a learner, unless it is the first. Gives it its vote as soon as it
+  /// has all writes, and tells the others its address if that has changed. OK if it is part of a quorum, for which the
+  /// call that starts it waits a while.
+  Status reconcile(const std::stop_token& stop);
+  bool others_have_quorum(const std::stop_token& stop) const;
+  /// Ends it.
   void stop();
 
  private:
-  EtcdMember(EtcdMemberOptions options, std::shared_ptr<Clock> clock)
-      : options_(std::move(options)), clock_(std::move(clock)) {}
   std::string peer_url() const;
   Status join_others(std::string& initial, const std::stop_token& stop);
   Status launch();
-  /// `alone`: it does not have to wait for members on other machines.
-  Status wait_ready(bool alone, const std::stop_token& stop) const;
-  Status wait_for_vote(const std::stop_token& stop) const;
+  Status begin(const std::stop_token& stop);
+  Status settle(const std::stop_token& stop);
+  Status settle_within(Duration patience, const std::stop_token& stop);
+  Result<EtcdMembers> connect(const std::vector<std::string>& urls) const;
   Status start_upkeep(const std::stop_token& stop);
 
-  const EtcdMemberOptions options_;
+  EtcdMemberOptions options_;
   const std::shared_ptr<Clock> clock_;
   std::vector<std::string> words_;
-  pid_t pid_ = 0;  ///< The keeper's, once there is one.
+  std::optional<EtcdMembers> own_;  ///< The connection to it, while it works.
+  pid_t pid_ = 0;                   ///< The keeper's, once there is one.
   std::unique_ptr<linux::ProcessKeeper> keeper_;
   std::jthread upkeep_;  ///< Runs an EtcdUpkeep.
 };

@@ -6,6 +6,7 @@
 
 #include <csignal>
 #include <filesystem>
+#include <map>
 
 #include "controlplane/etcd_members.h"
 #include "controlplane/etcd_upkeep.h"
@@ -60,12 +61,14 @@ class EtcdMemberTest : public testing::Test {
     out.name = name;
     out.address = "127.0.0.1";
     // One authority for all, as the servers of a cluster have it.
-    auto files = ensure_etcd_certificates(folder_ + "/pki", "test", {"127.0.0.1"}, *clock_);
-    EXPECT_TRUE(files.ok()) << files.status().to_string();
-    out.files = *files;
+    const config::Machine machine{{folder_}, "test", {out.address}, out.address};
+    const Status made = ensure_etcd_certificates(machine, *clock_);
+    EXPECT_TRUE(made.ok()) << made.to_string();
+    out.files = etcd_files(machine);
     out.client_port = free_port();
     out.peer_port = free_port();
     out.join = std::move(join);
+    urls_[name] = out.client_url();
     return out;
   }
   EtcdMembers members(const std::string& url) {
@@ -73,9 +76,9 @@ class EtcdMemberTest : public testing::Test {
     return *EtcdMembers::connect({url}, *etcd_client_tls({pki + "ca.crt", pki + "member.crt", pki + "member.key"}));
   }
 
-  std::unique_ptr<store::Store> store_in(const EtcdMember& member) {
+  std::unique_ptr<store::Store> store_in(const std::string& name) {
     const std::string pki = folder_ + "/pki/etcd/";
-    return store::etcd_store({{member.client_url()}, pki + "ca.crt", pki + "member.crt", pki + "member.key"}).value();
+    return store::etcd_store({{urls_.at(name)}, pki + "ca.crt", pki + "member.crt", pki + "member.key"}).value();
   }
   static void remove_all(store::Store& store) {
     const store::RangeResult all = store.range("", "", {.keys_only = true}).value();
@@ -84,16 +87,17 @@ class EtcdMemberTest : public testing::Test {
 
   const std::shared_ptr<Clock> clock_ = real_clock();
   std::string folder_;
+  std::map<std::string, std::string> urls_;  ///< By the member's name.
 };
 
 TEST_F(EtcdMemberTest, OneJoinsAnotherGetsAVoteAndLeaves) {
   auto first = EtcdMember::start(options("a"), clock_);
   ASSERT_TRUE(first.ok()) << first.status().to_string();
   EXPECT_TRUE(EtcdMember::exists(folder_ + "/a"));
-  auto second = EtcdMember::start(options("b", {(*first)->client_url()}), clock_);
+  auto second = EtcdMember::start(options("b", {urls_.at("a")}), clock_);
   ASSERT_TRUE(second.ok()) << second.status().to_string();
 
-  EtcdMembers both = members((*second)->client_url());
+  EtcdMembers both = members(urls_.at("b"));
   const auto peers = both.list();
   ASSERT_TRUE(peers.ok()) << peers.status().to_string();
   ASSERT_EQ(peers->size(), 2U);
@@ -102,9 +106,9 @@ TEST_F(EtcdMemberTest, OneJoinsAnotherGetsAVoteAndLeaves) {
     EXPECT_FALSE(peer.is_learner) << peer.name;
     if (peer.name == "b") own = peer.id;
   }
-  const Status removed = members((*first)->client_url()).remove(own, *clock_);
+  const Status removed = members(urls_.at("a")).remove(own, *clock_);
   ASSERT_TRUE(removed.ok()) << removed.to_string();
-  EXPECT_EQ(members((*first)->client_url()).list()->size(), 1U);
+  EXPECT_EQ(members(urls_.at("a")).list()->size(), 1U);
 }
 
 TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
@@ -113,7 +117,7 @@ TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
   auto member = EtcdMember::start(small, clock_).value();
   Status refused;
   {
-    const auto store = store_in(*member);
+    const auto store = store_in("a");
     for (int i = 0; i < 100 && refused.ok(); ++i) {
       refused = store->put(fmt::format("/registry/{}", i), share(std::string(store::kMaxValueBytes, 'x')), 0).status();
     }
@@ -123,18 +127,18 @@ TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
   small.quota /= 2;
   auto again = EtcdMember::start(small, clock_);
   ASSERT_TRUE(again.ok()) << again.status().to_string();
-  const auto store = store_in(**again);
+  const auto store = store_in("a");
   EXPECT_TRUE(store::is_full(store->put("/registry/small", share("1"), 0).status()));
 
   remove_all(*store);
-  EtcdUpkeep upkeep(members((*again)->client_url()), small.quota, std::make_shared<test::VirtualClock>());
+  EtcdUpkeep upkeep(members(urls_.at("a")), small.quota, std::make_shared<test::VirtualClock>());
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(upkeep.tend().ok());
   EXPECT_TRUE(store->put("/registry/small", share("1"), 0).ok());
 }
 
 TEST_F(EtcdMemberTest, AFileOfMostlyFreePagesIsDefragmented) {
   const auto member = EtcdMember::start(options("a"), clock_).value();
-  const auto store = store_in(*member);
+  const auto store = store_in("a");
   for (int i = 0; i < 12; ++i) {
     ASSERT_TRUE(store->put(fmt::format("/registry/{}", i), share(std::string(1 << 20, 'x')), 0).ok());
   }
@@ -143,7 +147,7 @@ TEST_F(EtcdMemberTest, AFileOfMostlyFreePagesIsDefragmented) {
   for (int i = 0; i < 4; ++i) {
     ASSERT_TRUE(store->compact(*store->put(fmt::format("/registry/{}", i), share("1"), 0)).ok());
   }
-  EtcdMembers own = members(member->client_url());
+  EtcdMembers own = members(urls_.at("a"));
   ASSERT_GT(own.space()->file_bytes, 12 << 20);
   ASSERT_TRUE(EtcdUpkeep(own, 32 << 20, clock_).tend().ok());
   EXPECT_LT(own.space()->file_bytes, 1 << 20);
@@ -154,7 +158,7 @@ TEST_F(EtcdMemberTest, IsStartedAgainWhenItEnds) {
   ASSERT_TRUE(member.ok()) << member.status().to_string();
   const pid_t before = linux::read_pid_file(folder_ + "/a/etcd.pid");
   ASSERT_EQ(::kill(before, SIGKILL), 0);
-  EtcdMembers own = members((*member)->client_url());
+  EtcdMembers own = members(urls_.at("a"));
   bool back = false;
   for (int i = 0; i < 1000 && !back; ++i) {
     clock_->sleep_for(std::chrono::milliseconds(20), {});

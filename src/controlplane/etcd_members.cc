@@ -74,14 +74,20 @@ Status read_etcd_failure(int code, std::string_view json) {
   return Status(later ? Reason::kConflict : Reason::kInternalError, "etcd: " + message);
 }
 
-Status EtcdMembers::check() {
+Status EtcdMembers::ping(const std::stop_token& stop) {
+  net::Request request;
+  request.target = "/version";
+  return transport_->round_trip(request, stop).status().with_context("etcd");
+}
+
+Status EtcdMembers::check(const std::stop_token& stop) {
   net::Request request;
   request.target = "/health";
-  const auto answer = transport_->round_trip(request);
+  const auto answer = transport_->round_trip(request, stop);
   if (!answer.ok()) return answer.status().with_context("etcd");
   if (answer->status == 200) return {};
   // /health also fails on any alarm. Only an etcd with a quorum lists its alarms.
-  const auto alarms = call("maintenance/alarm", R"({"action":"GET"})");
+  const auto alarms = call("maintenance/alarm", R"({"action":"GET"})", stop);
   if (!alarms.ok()) return Status::unavailable("etcd has no quorum: " + answer->body);
   if (alarms->find("CORRUPT") == std::string::npos) return {};
   return Status::unavailable("etcd has the alarm CORRUPT: its members' data differ; restore a backup");
@@ -136,8 +142,8 @@ Result<std::vector<EtcdPeer>> read_etcd_peers(std::string_view json) {
   return peers;
 }
 
-Result<std::vector<EtcdPeer>> EtcdMembers::list() {
-  TRY_ASSIGN(const std::string answer, call("cluster/member/list", "{}"));
+Result<std::vector<EtcdPeer>> EtcdMembers::list(const std::stop_token& stop) {
+  TRY_ASSIGN(const std::string answer, call("cluster/member/list", "{}", stop));
   return read_etcd_peers(answer);
 }
 
@@ -148,6 +154,10 @@ Result<std::vector<EtcdPeer>> EtcdMembers::add_learner(const std::string& peer_u
 }
 
 Status EtcdMembers::promote(const std::string& id) { return call("cluster/member/promote", with_id(id)).status(); }
+
+Status EtcdMembers::set_peer_url(const std::string& id, const std::string& peer_url) {
+  return call("cluster/member/update", fmt::format(R"({{"ID":"{}","peerURLs":["{}"]}})", id, peer_url)).status();
+}
 
 Status EtcdMembers::remove(const std::string& id, Clock& clock, const std::stop_token& stop) {
   const Duration deadline = clock.monotonic() + kRemovalTimeout;

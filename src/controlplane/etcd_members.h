@@ -18,6 +18,9 @@ struct EtcdPeer {
   std::vector<std::string> peer_urls;
   std::vector<std::string> client_urls;
   bool is_learner = false;  ///< It receives all writes, but has no vote yet.
+
+  /// Its name, or its id if it has none yet.
+  const std::string& label() const { return name.empty() ? id : name; }
 };
 
 /// The database of one member.
@@ -38,13 +41,16 @@ class EtcdMembers {
                                      Duration timeout = std::chrono::seconds(15));
 
   /// Whether it works: it has a quorum. A full etcd works, since it answers reads and deletions.
-  Status check();
-  Result<std::vector<EtcdPeer>> list();
+  Status check(const std::stop_token& stop = {});
+  /// Whether its process answers, with a quorum or without.
+  Status ping(const std::stop_token& stop = {});
+  Result<std::vector<EtcdPeer>> list(const std::stop_token& stop = {});
   /// Returns all members, the new one among them. Conflict while another one is a learner, which etcd allows one at a
   /// time.
   Result<std::vector<EtcdPeer>> add_learner(const std::string& peer_url);
   /// Conflict while it has not received all writes yet.
   Status promote(const std::string& id);
+  Status set_peer_url(const std::string& id, const std::string& peer_url);
   /// Tries for half a minute while etcd refuses, as it does until its members have been connected for five seconds, and
   /// when it would lose its quorum.
   Status remove(const std::string& id, Clock& clock, const std::stop_token& stop = {});

@@ -94,6 +94,7 @@ Status join_control_plane(const join::Invitation& invitation, const ServerSettin
     TRY(linux::make_dirs(std::filesystem::path(file).parent_path().string(), 0700));
     TRY(linux::replace_file(file, content, name.ends_with(".key") ? 0600 : 0644));
   }
+  TRY(linux::remove_tree(machine.etcd_roster_file()));
   // Last: it says that the others were written.
   handover.files.clear();
   return linux::replace_file(machine.control_plane_file(), join::handover_json(handover) + "\n", 0600);

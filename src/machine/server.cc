@@ -11,13 +11,13 @@
 #include "client/event_recorder.h"
 #include "config/cluster_record.h"
 #include "controlplane/control_plane.h"
-#include "controlplane/etcd_member.h"
 #include "controlplane/handover.h"
 #include "ingress/ingress_class.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "machine/addons.h"
 #include "machine/claim.h"
+#include "machine/etcd_parts.h"
 #include "machine/node_parts.h"
 #include "machine/server_identity.h"
 #include "machine/supervision.h"
@@ -44,7 +44,8 @@ class Server {
   Status start() {
     const Duration began = clock_->monotonic();
     TRY(process::step("certificates", [&] { return identity_.open(); }));
-    if (server_.store.is_own_etcd) TRY(process::step("etcd", [&] { return start_etcd(); }));
+    if (server_.store.is_own_etcd)
+      TRY(process::step("etcd", [&] { return etcd_.emplace(server_, clock_).start(supervision_, stop_); }));
     if (settings_.node) {
       // containerd takes longest to start, so it does while the control plane comes up.
       node_.emplace(*settings_.node, std::make_unique<node::Runtime>(clock_), clock_);
@@ -79,13 +80,6 @@ class Server {
   }
 
  private:
-  Status start_etcd() {
-    TRY(controlplane::ensure_etcd_certificates(machine_, *clock_));
-    if (!server_.store.runs_member) return {};
-    TRY_ASSIGN(etcd_, controlplane::EtcdMember::start(server_.store.member, clock_, stop_));
-    return {};
-  }
-
   Status start_api() {
     TRY_ASSIGN(plane_, identity_.start_control_plane(parts_));
     // These are recorded once the API server has accepted them.
@@ -158,6 +152,13 @@ class Server {
                   .remedy = "Let the server write the config maps cluster-info and trireme-cluster",
                   .reconcile = [this](const std::stop_token&) { return identity_.publish(); }});
     }
+    if (etcd_) {
+      etcd_->follow_members(parts_, [this](const std::vector<std::string>& hosts) -> Status {
+        if (machine_.many_machines) TRY(identity_.retire(hosts));
+        parts_.wake("joining");  // The published address may have been that of a retired server.
+        return {};
+      });
+    }
     parts_.add({.name = "certificates",
                 .remedy = "`trireme certs list` shows the certificates",
                 .reconcile = [this](const std::stop_token&) { return keep_certificates(); }});
@@ -200,7 +201,7 @@ class Server {
     }
     // Admission may refuse the objects of these parts, and the API is needed to remove that rule.
     if (machine_.many_machines) static_cast<void>(supervision_.await("open to other machines", {"joining"}));
-    static_cast<void>(supervision_.await("", {"add-ons"}));
+    static_cast<void>(supervision_.await("", {"add-ons", "quorum"}));
     return supervision_.await("", {"certificates", "addresses"});
   }
 
@@ -240,7 +241,7 @@ class Server {
   Supervision supervision_{machine_, is_new_, clock_, stop_};
   health::Supervisor& parts_ = supervision_.parts();
   ServerIdentity identity_{settings_, server_, clock_};
-  std::unique_ptr<controlplane::EtcdMember> etcd_;
+  std::optional<EtcdParts> etcd_;
   std::unique_ptr<controlplane::ControlPlane> plane_;
   std::optional<NodeParts> node_;
   std::optional<process::StopDelay> until_pods_are_removed_;  ///< With --stop-pods.

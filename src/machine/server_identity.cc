@@ -1,5 +1,6 @@
 #include "machine/server_identity.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "controlplane/api_options.h"
@@ -65,11 +66,34 @@ join::ClusterAddress ServerIdentity::cluster_address() {
   return {pki::server_address(machine_.advertise_address, plane_->port()), pki_->authority_pem()};
 }
 
+/// One server publishes the cluster's address, authorities and settings: the one that cluster-info names. Any server
+/// takes over when that one has left. The server that began the cluster always does, because it may have moved.
+Result<bool> ServerIdentity::is_publisher(const std::string& own_url) const {
+  if (!server_.store.etcd || !linux::exists(settings_.machine.control_plane_file())) return true;
+  client::Client admin = plane_->admin();
+  const auto info = admin.get<api::corev1::ConfigMap>(join::kPublicNamespace, join::kClusterInfo);
+  if (info.status().is(Reason::kNotFound)) return true;
+  TRY(info.status());
+  const std::string named = join::read_cluster_info(*info).value_or({}).server;
+  TRY_ASSIGN(const auto facts, admin.get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts));
+  return named == own_url || std::ranges::count(join::read_facts(facts).servers.former, named) > 0;
+}
+
+Status ServerIdentity::retire(const std::vector<std::string>& hosts) {
+  const std::string own = cluster_address().server;
+  return join::change_servers(plane_->admin(), *clock_, [&](join::ServerList& servers) {
+    for (const std::string& host : hosts) {
+      // All servers have the same port. This one's member may have been removed, while it still serves.
+      if (const std::string url = pki::server_address(host, plane_->port()); url != own) servers.retire(url);
+    }
+  });
+}
+
 Status ServerIdentity::publish() {
   const join::ClusterAddress own = cluster_address();
   const bool shares_store = server_.store.etcd.has_value();
-  // A server that has joined others leaves the published address alone.
-  if (!shares_store || !linux::exists(settings_.machine.control_plane_file())) {
+  TRY_ASSIGN(const bool publishes, is_publisher(own.server));
+  if (publishes) {
     join::ClusterFacts facts = settings_.facts;
     facts.authorities_pem = own.ca_pem;
     TRY(join::open_cluster(plane_->admin(), own, facts));

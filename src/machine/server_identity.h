@@ -39,11 +39,14 @@ class ServerIdentity {
 
   /// Writes what other machines need to join and to find this server.
   Status publish();
+  /// Takes the servers at these addresses off the list that nodes follow.
+  Status retire(const std::vector<std::string>& hosts);
   /// With a token that is made for it.
   Result<std::string> new_join_command();
 
  private:
   join::ClusterAddress cluster_address();
+  Result<bool> is_publisher(const std::string& own_url) const;
 
   const settings::Settings& settings_;
   const controlplane::ServerSettings& server_;

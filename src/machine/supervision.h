@@ -23,6 +23,7 @@ class Supervision {
   Supervision(const config::Machine& machine, bool is_new, std::shared_ptr<Clock> clock, const std::stop_token& stop);
 
   health::Supervisor& parts() { return parts_; }
+  bool is_new() const { return is_new_; }
   /// Adds the part "report", which publishes the problems of the others.
   void report_through(health::Reporter::Carrier carrier, client::Client client);
 

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -18,7 +19,6 @@
 #include "base/wakeup.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
-#include <algorithm>
 
 namespace trireme::node {
 namespace {

@@ -80,6 +80,8 @@ Result<EtcdState> start_own_etcd(const config::DataFolder& data) {
   TRY(controlplane::ensure_etcd_certificates(server.machine, *clock));
   controlplane::EtcdMemberOptions member = server.store.member;
   member.join.clear();
+  // The members of an earlier etcd must not be taken for those of a new one.
+  if (!controlplane::EtcdMember::exists(member.folder)) TRY(linux::remove_tree(data.etcd_roster_file()));
   const controlplane::EtcdFiles& files = member.files;
   TRY_ASSIGN(auto started, controlplane::EtcdMember::start(member, clock));
   TRY_ASSIGN(EtcdState state,

@@ -31,6 +31,7 @@ Result<std::string> set_own_etcd_aside(const config::DataFolder& data, std::stri
 
 /// A server that has joined others would connect to their etcd again.
 Status forget_joined_etcd(const config::DataFolder& data) {
+  TRY(linux::remove_tree(data.etcd_roster_file()));
   if (!linux::exists(data.control_plane_file())) return {};
   TRY_ASSIGN(const std::string json, linux::read_file(data.control_plane_file()));
   TRY_ASSIGN(join::Handover settings, join::read_settings(json));

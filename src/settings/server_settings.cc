@@ -39,17 +39,24 @@ Status check_same_store(const Resolution& in, const config::DataFolder& folder,
 
 controlplane::StoreSettings store_settings(const Resolution& in, const config::Machine& machine) {
   const Values& values = in.values;
-  std::vector<std::string> servers = values.etcd_servers;
-  if (servers.empty() && in.records.joined_server) servers = in.records.joined_server->etcd_servers;
   controlplane::StoreSettings store;
-  store.runs_member = in.role != Role::kApiServer && (values.etcd || in.records.has_etcd_member);
-  store.is_own_etcd =
-      store.runs_member || (!servers.empty() && values.etcd_ca_file.empty() && in.records.has_etcd_authority);
   store.member = {.folder = machine.etcd_folder(),
                   .name = machine.node_name,
                   .address = machine.advertise_address,
-                  .files = controlplane::etcd_files(machine),
-                  .join = servers};
+                  .files = controlplane::etcd_files(machine)};
+  std::vector<std::string> servers = values.etcd_servers;
+  bool was_member = in.records.has_etcd_member;
+  if (servers.empty() && in.records.roster && !in.records.has_store_file) {
+    controlplane::EtcdRoster others = *in.records.roster;
+    was_member |= std::erase_if(others.members, [&](const auto& peer) { return store.member.is_own(peer); }) > 0;
+    servers = others.voter_urls();
+  } else if (servers.empty() && in.records.joined_server) {
+    servers = in.records.joined_server->etcd_servers;
+  }
+  store.member.join = servers;
+  store.runs_member = in.role != Role::kApiServer && (values.etcd || was_member);
+  store.is_own_etcd =
+      store.runs_member || (!servers.empty() && values.etcd_ca_file.empty() && in.records.has_etcd_authority);
   const std::optional<int64_t> quota = in.take(parse_quota(values.store_quota));
   if (quota) store.embedded_quota = store.member.quota = *quota;
   if (store.runs_member) servers.insert(servers.begin(), store.member.client_url());

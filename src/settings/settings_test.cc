@@ -147,6 +147,15 @@ TEST_F(ResolveTest, AServerThatHasJoinedTakesTheClustersNetworkAndEtcd) {
   EXPECT_THAT(joined.server->store.etcd->servers, ElementsAre("https://127.0.0.1:2379", "https://192.0.2.1:2379"));
 }
 
+TEST_F(ResolveTest, AServerThatHasLostItsMemberJoinsTheOthersOfItsRoster) {
+  records_.roster = {{{"1", "pi", {}, {"https://192.0.2.7:2379"}}, {"2", "other", {}, {"https://192.0.2.2:2379"}}}};
+  const controlplane::StoreSettings store = settings({}).server->store;
+  EXPECT_TRUE(store.runs_member);
+  EXPECT_THAT(store.member.join, ElementsAre("https://192.0.2.2:2379"));
+  records_.has_store_file = true;  // A backup was restored.
+  EXPECT_FALSE(settings({}).server->store.etcd);
+}
+
 TEST_F(ResolveTest, TheStoreIsTheOneThatHasTheObjects) {
   records_.has_store_file = true;
   EXPECT_THAT(errors({"--etcd"}), ElementsAre(HasSubstr("`trireme store migrate` moves them")));

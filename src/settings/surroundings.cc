@@ -72,6 +72,7 @@ Records read_records(const config::DataFolder& folder) {
   records.cluster = take_record(config::read_cluster_record(folder.data_dir), records);
   records.membership = take_record(join::read_membership(folder.membership_file()), records);
   records.joined_server = take_record(read_joined_server(folder.control_plane_file()), records);
+  records.roster = take_record(controlplane::read_roster(folder), records);
   records.has_store_file = linux::exists(folder.database_file());
   records.has_etcd_member = controlplane::EtcdMember::exists(folder.etcd_folder());
   records.has_etcd_authority = linux::exists(folder.pki_folder() + "/etcd/ca.key");

@@ -6,6 +6,7 @@
 
 #include "config/cluster_record.h"
 #include "config/data_folder.h"
+#include "controlplane/etcd_roster.h"
 #include "join/control_plane.h"
 #include "join/membership.h"
 
@@ -31,6 +32,7 @@ struct Records {
   std::optional<join::Membership> membership;   ///< Of a node that has joined.
   std::optional<join::Handover> joined_server;  ///< Of a server that has joined.
 
+  std::optional<controlplane::EtcdRoster> roster;
   bool has_store_file = false;
   bool has_etcd_member = false;
   bool has_etcd_authority = false;     ///< With its key.

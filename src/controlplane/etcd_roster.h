@@ -1,0 +1,68 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "controlplane/etcd_member.h"
+#include "controlplane/etcd_members.h"
+
+/// The members of the cluster's own etcd. etcd's list is the truth, and each server keeps a copy, by which it finds the
+/// others after it has lost its own member.
+namespace trireme::controlplane {
+
+struct EtcdRoster {
+  std::vector<EtcdPeer> members;
+  /// Client URLs of members that were removed, until their API servers are off the cluster's list.
+  std::vector<std::string> departed;
+
+  /// This roster after etcd has listed `present`.
+  EtcdRoster followed_by(std::vector<EtcdPeer> present) const;
+  /// The client URLs of the voting members.
+  std::vector<std::string> voter_urls() const;
+};
+/// NotFound if the server has not seen etcd's list yet.
+Result<EtcdRoster> read_roster(const config::DataFolder& folder);
+Status write_roster(const config::DataFolder& folder, const EtcdRoster& roster);
+
+struct MemberHealth {
+  EtcdPeer peer;
+  bool answers = false;     ///< Its process runs and can be reached.
+  bool is_healthy = false;  ///< It is part of a quorum, too.
+};
+
+/// Asks each member how it is. It keeps its connections, and is used by one thread at a time.
+class EtcdSurvey {
+ public:
+  explicit EtcdSurvey(EtcdFiles files) : files_(std::move(files)) {}
+
+  struct Findings {
+    std::vector<MemberHealth> members;
+    /// Connected to a healthy voting member, which has listed the others. Without one, `members` are those of the
+    /// roster.
+    std::optional<EtcdMembers> quorum;
+  };
+  /// `urls` are asked besides the roster's members.
+  Findings run(const EtcdRoster& roster, const std::vector<std::string>& urls, const std::stop_token& stop = {});
+
+ private:
+  MemberHealth ask(const std::string& url, const std::stop_token& stop);
+
+  const EtcdFiles files_;
+  std::map<std::string, EtcdMembers> connections_;
+};
+
+struct QuorumVerdict {
+  Status status;
+  std::string remedy;
+};
+/// Fails if a member is not healthy or has no vote, or if the failure of one of several members would stop writes.
+QuorumVerdict judge_quorum(const std::vector<MemberHealth>& members);
+
+/// Whether the voting members that answer are a quorum without the member `id`. `is_removed`: it also leaves the list,
+/// which makes the quorum smaller.
+bool has_quorum_without(const std::vector<MemberHealth>& members, const std::string& id, bool is_removed);
+
+}  // namespace trireme::controlplane

@@ -1,0 +1,95 @@
+#include "machine/etcd_parts.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/log.h"
+#include "net/client_connection.h"
+
+namespace trireme::machine {
+namespace {
+
+/// etcd sends no event when a member fails.
+constexpr Duration kEtcdCheck = std::chrono::seconds(5);
+constexpr Duration kQuorumPoll = std::chrono::milliseconds(200);
+
+}  // namespace
+
+EtcdParts::EtcdParts(const controlplane::ServerSettings& server, std::shared_ptr<Clock> clock)
+    : server_(server),
+      clock_(std::move(clock)),
+      urls_(server.store.etcd.value_or(store::EtcdOptions()).servers),
+      survey_(server.store.member.files),
+      roster_(controlplane::read_roster(server.machine).value_or({})) {}
+
+Status EtcdParts::start(Supervision& supervision, const std::stop_token& stop) {
+  TRY(controlplane::ensure_etcd_certificates(server_.machine, *clock_));
+  if (!server_.store.runs_member) return {};
+  const bool has_data = controlplane::EtcdMember::exists(server_.store.member.folder);
+  member_ = std::make_unique<controlplane::EtcdMember>(server_.store.member, clock_);
+  supervision.parts().add({.name = "etcd",
+                           .patience = std::chrono::minutes(10),
+                           .reconcile = [this](const std::stop_token& ending) { return keep_member(ending); }});
+  const Status started = supervision.parts().first_attempt("etcd");
+  if (started.ok()) return {};
+  // Without data and without other members, there is nothing to wait for.
+  if (!has_data && (supervision.is_new() || urls_.size() == 1)) return started;
+  return wait_for_quorum(stop);
+}
+
+health::Outcome EtcdParts::keep_member(const std::stop_token& stop) {
+  const Status status = member_->reconcile(stop);
+  if (status.ok()) return {{}, kEtcdCheck};
+  const std::string& folder = server_.store.member.folder;
+  std::string remedy = fmt::format("Its log is {}/etcd.log", folder);
+  // Only then is this machine's copy of the data not needed.
+  if (member_->others_have_quorum(stop)) {
+    remedy += fmt::format(
+        ". If its data is damaged or it was removed, stop this server, move {} away, and start it: "
+        "the member gets the data from the others",
+        folder);
+  }
+  return {status, kEtcdCheck, std::move(remedy)};
+}
+
+controlplane::EtcdSurvey::Findings EtcdParts::survey(const std::stop_token& stop) {
+  return survey_.run(roster_, urls_, stop);
+}
+
+Status EtcdParts::wait_for_quorum(const std::stop_token& stop) {
+  for (bool is_logged = false; !survey(stop).quorum;) {
+    if (!std::exchange(is_logged, true)) {
+      log::warning(
+          "Waiting for more than half of etcd's members. If the other servers are lost, stop this one and run "
+          "`trireme server recover`",
+          {{"log", server_.store.member.folder + "/etcd.log"}});
+    }
+    if (!clock_->sleep_for(kQuorumPoll, stop)) return Status::timeout("stopped before etcd worked");
+  }
+  return {};
+}
+
+void EtcdParts::follow_members(health::Supervisor& parts,
+                               std::function<Status(const std::vector<std::string>&)> retire) {
+  const auto reconcile = [this, retire = std::move(retire)](const std::stop_token& stop) -> health::Outcome {
+    const controlplane::EtcdSurvey::Findings found = survey(stop);
+    if (found.quorum) {
+      std::vector<controlplane::EtcdPeer> peers;
+      peers.reserve(found.members.size());
+      for (const controlplane::MemberHealth& member : found.members) peers.push_back(member.peer);
+      roster_ = roster_.followed_by(std::move(peers));
+      std::vector<std::string> hosts;
+      for (const std::string& url : roster_.departed) hosts.push_back(net::parse_base_url(url).value_or({}).host);
+      if (!hosts.empty() && retire(hosts).ok()) roster_.departed.clear();
+      if (Status written = controlplane::write_roster(server_.machine, roster_); !written.ok())
+        return {written, kEtcdCheck};
+    }
+    if (found.members.empty()) return {Status::unavailable("no member of etcd answers"), kEtcdCheck};
+    controlplane::QuorumVerdict verdict = controlplane::judge_quorum(found.members);
+    return {std::move(verdict.status), kEtcdCheck, std::move(verdict.remedy)};
+  };
+  parts.add({.name = "quorum", .reconcile = reconcile});
+}
+
+}  // namespace trireme::machine

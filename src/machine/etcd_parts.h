@@ -1,0 +1,39 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "controlplane/etcd_roster.h"
+#include "controlplane/settings.h"
+#include "machine/supervision.h"
+
+namespace trireme::machine {
+
+/// The parts of a server whose cluster runs its own etcd: "etcd", this machine's member, and "quorum", which follows
+/// all members. The parts must have been stopped before this object is destroyed.
+class EtcdParts {
+ public:
+  /// `server` must outlive the object.
+  EtcdParts(const controlplane::ServerSettings& server, std::shared_ptr<Clock> clock);
+
+  /// Starts this machine's member, if it has one, and waits until it or another one has a quorum.
+  Status start(Supervision& supervision, const std::stop_token& stop);
+  /// `retire` gets the addresses of members that were removed, until it succeeds.
+  void follow_members(health::Supervisor& parts, std::function<Status(const std::vector<std::string>& hosts)> retire);
+
+ private:
+  health::Outcome keep_member(const std::stop_token& stop);
+  Status wait_for_quorum(const std::stop_token& stop);
+  controlplane::EtcdSurvey::Findings survey(const std::stop_token& stop);
+
+  const controlplane::ServerSettings& server_;
+  const std::shared_ptr<Clock> clock_;
+  const std::vector<std::string> urls_;
+  controlplane::EtcdSurvey survey_;
+  controlplane::EtcdRoster roster_;
+  std::unique_ptr<controlplane::EtcdMember> member_;  ///< Null on a server without one.
+};
+
+}  // namespace trireme::machine

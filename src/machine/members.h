@@ -1,0 +1,29 @@
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "controlplane/settings.h"
+
+/// The commands about a cluster's servers. They run on any server, and print what they do. Each refuses, with Conflict
+/// and before any change, what would cost etcd its quorum. With `dry_run` they only check.
+namespace trireme::machine {
+
+/// Prints the members of the cluster's own etcd, as a table or with "json".
+Status list_members(const controlplane::ServerSettings& server, const std::string& format);
+
+/// Takes the running server of this machine off the cluster's list of API servers, and its member out of etcd. Conflict
+/// when it is the only server or has the only member.
+Status leave_control_plane(const controlplane::ServerSettings& server, bool dry_run);
+
+/// Removes the member of a lost server, by its name or id. The remaining servers then take it off their list.
+Status remove_member(const controlplane::ServerSettings& server, const std::string& name, bool dry_run);
+
+/// Makes the member of this stopped server the only one, with the data that it has. Conflict while another member
+/// answers.
+Status recover_from_member(const controlplane::ServerSettings& server, bool dry_run);
+
+/// Conflict if other servers run that would have no quorum once this machine's member is deleted.
+Status check_member_may_go(const controlplane::ServerSettings& server);
+
+}  // namespace trireme::machine
