@@ -28,6 +28,17 @@ constexpr int kCapSysResource = 24;
 constexpr auto kStopGrace = std::chrono::seconds(10);
 constexpr std::string_view kOomScoreAdjustment = "-999";  // as containerd's own unit has it
 
+/// containerd's last line is "containerd: CAUSE" when it refuses to start. Returns ": CAUSE", or nothing.
+std::string cause_in_log(const std::string& log_file) {
+  constexpr std::streamoff kTail = 1000;
+  constexpr std::string_view kProgram = "containerd";
+  std::ifstream log(log_file, std::ios::ate);
+  log.seekg(std::max<std::streamoff>(0, static_cast<std::streamoff>(log.tellg()) - kTail));
+  std::string last;
+  for (std::string line; std::getline(log, line);) last = line;
+  return last.starts_with(fmt::format("{}: ", kProgram)) ? last.substr(kProgram.size()) : "";
+}
+
 /// Without this capability runc cannot lower a container's oom_score_adj and fails to start it.
 bool may_lower_oom_score() {
   std::ifstream status("/proc/self/status");
@@ -97,7 +108,9 @@ std::string imports_setting(const ContainerdOptions& options) {
   for (const std::string& folder : folders) {
     patterns.push_back(toml_string(folder + "/*.toml"));
     for (const std::string& name : linux::list_dir(folder)) {
-      if (name.ends_with(".toml")) contents += name + linux::read_file(folder + "/" + name).value_or("");
+      if (!name.ends_with(".toml")) continue;
+      contents += name;
+      contents += linux::read_file(fmt::format("{}/{}", folder, name)).value_or("");
     }
   }
   return fmt::format("imports = [{}]  # {:08x}", fmt::join(patterns, ", "), fnv1a_32(contents));
@@ -246,7 +259,8 @@ Status Containerd::wait_ready(Duration timeout, const std::stop_token& stop) {
     if (!alive || std::chrono::steady_clock::now() > deadline) {
       if (alive) return Status::unavailable("containerd does not answer; its log is " + log_file_);
       ::waitpid(std::exchange(pid_, 0), nullptr, WNOHANG);
-      return Status::unavailable(fmt::format("containerd ended at its start; its log is {}", log_file_));
+      return Status::unavailable(
+          fmt::format("containerd ended at its start{}; its log is {}", cause_in_log(log_file_), log_file_));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
