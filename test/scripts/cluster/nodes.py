@@ -244,7 +244,7 @@ def attach(path):
 
 
 def group_name(data_dir):
-    """As src/config/cluster_options.cc names the control group of a data folder."""
+    """As src/config/data_folder.h names the control group of a data folder."""
     value = 2166136261
     for byte in f"{data_dir}/cni".encode():
         value = ((value ^ byte) * 16777619) & 0xFFFFFFFF
