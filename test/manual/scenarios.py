@@ -165,8 +165,8 @@ def standby(one, two, commands):
 
 
 @scenario(4, servers="docs/high-availability.md#three-servers", address="docs/high-availability.md#a-fixed-address-for-the-api",
-          replacing="docs/high-availability.md#replacing-a-lost-server")
-def three_servers(one, two, three, four, servers, address, replacing):
+          replacing="docs/high-availability.md#replacing-a-lost-server", recovering="docs/high-availability.md#recovering-from-one-server")
+def three_servers(one, two, three, four, servers, address, replacing, recovering):
     one.start(servers[0])
     add_servers(one, two, three)
     wait_for_servers(one, two, three)
@@ -185,19 +185,22 @@ def three_servers(one, two, three, four, servers, address, replacing):
 
     create_config_map(one, "before")
     three.lose()
-    delete_node, *variables, member_list, member_remove = replacing
     one.wait("kubectl get node node-3 --no-headers | awk '{print $2}'", "NotReady")
-    one.run(delete_node, {"NODE": three.name})
-    for command in variables:
-        one.run(command)
-    member = re.search(r"^(\w+), started, node-3,", one.run(member_list), re.MULTILINE)[1]
-    one.run(member_remove, {"ID": member})
-    one.run("unset ${!ETCDCTL_@}")
+    for command in replacing:
+        one.run(command, {"NODE": three.name})
     wait_for_servers(one, two)
     add_servers(one, four)
     wait_for_servers(one, two, four)
     four.run("unset KUBECONFIG")
     equal(four.run(CONFIG_MAPS), "before")
+
+    one.lose()
+    four.lose()
+    two.stop()
+    two.run(*recovering)
+    two.start("trireme server")
+    wait_for_servers(two)
+    equal(two.run(CONFIG_MAPS), "before")
 
 
 @scenario(3, settings="docs/high-availability.md#three-servers-with-the-package", removing="docs/high-availability.md#removing-a-server")
