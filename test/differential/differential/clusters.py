@@ -218,10 +218,16 @@ class Upstream(Cluster):
         self._make_keys()
         client, peer = free_ports(2)
         self.etcd = f"http://127.0.0.1:{client}"
-        self.spawn("etcd", "etcd", "--data-dir", self.folder / "etcd", "--log-level=error",
-                    f"--listen-client-urls={self.etcd}", f"--advertise-client-urls={self.etcd}",
-                    f"--listen-peer-urls=http://127.0.0.1:{peer}", f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}",
-                    f"--initial-cluster=default=http://127.0.0.1:{peer}")
+        etcd = self.spawn("etcd", "etcd", "--data-dir", self.folder / "etcd", "--log-level=error",
+                          f"--listen-client-urls={self.etcd}", f"--advertise-client-urls={self.etcd}",
+                          f"--listen-peer-urls=http://127.0.0.1:{peer}", f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}",
+                          f"--initial-cluster=default=http://127.0.0.1:{peer}")
+
+        def listens():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", client)) == 0
+
+        self._await("etcd", etcd, listens)
 
     def serve(self, name, *command):
         """Starts an API server that takes upstream's flags."""
