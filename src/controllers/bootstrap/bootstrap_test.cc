@@ -56,6 +56,7 @@ TEST_F(ControllersSuite, ClusterInfoIsSignedByEveryTokenAndExpiredOnesGo) {
       << keys();
   EXPECT_EQ(maps.get("kube-public", "cluster-info")->data.get("jws-kubeconfig-aaaaaa"),
             *net::sign_detached_hs256("text", "0123456789abcdef", "aaaaaa"));
+  ASSERT_TRUE(secrets.until([&] { return secrets.list().size() == 2; }));
   ASSERT_TRUE(advance_until(secrets, std::chrono::minutes(30),
                             [&] { return !secrets.get("kube-system", "bootstrap-token-bbbbbb"); }));
   EXPECT_TRUE(maps.until([&] { return keys() == "jws-kubeconfig-aaaaaa kubeconfig "; })) << keys();
