@@ -46,9 +46,10 @@ Result<client::Client> connect(const TokenOptions& options) {
 std::optional<std::string> server_of_this_machine(client::Client& client) {
   auto facts = client.get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts);
   const std::vector<std::string> servers = join::read_facts(std::move(facts).value_or({})).servers.active;
+  if (servers.size() < 2) return std::nullopt;
   const std::vector<std::string> addresses = linux::own_addresses();
   for (const std::string& url : servers) {
-    if (servers.size() > 1 && std::ranges::count(addresses, net::parse_base_url(url).value_or({}).host) > 0) return url;
+    if (std::ranges::count(addresses, net::parse_base_url(url).value_or({}).host) > 0) return url;
   }
   return std::nullopt;
 }

@@ -21,6 +21,7 @@ struct EtcdPeer {
 
   /// Its name, or its id if it has none yet.
   const std::string& label() const { return name.empty() ? id : name; }
+  bool operator==(const EtcdPeer&) const = default;
 };
 
 /// The database of one member.

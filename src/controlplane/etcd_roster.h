@@ -22,6 +22,7 @@ struct EtcdRoster {
   EtcdRoster followed_by(std::vector<EtcdPeer> present) const;
   /// The client URLs of the voting members.
   std::vector<std::string> voter_urls() const;
+  bool operator==(const EtcdRoster&) const = default;
 };
 /// NotFound if the server has not seen etcd's list yet.
 Result<EtcdRoster> read_roster(const config::DataFolder& folder);

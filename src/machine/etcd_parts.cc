@@ -78,12 +78,13 @@ void EtcdParts::follow_members(health::Supervisor& parts,
       std::vector<controlplane::EtcdPeer> peers;
       peers.reserve(found.members.size());
       for (const controlplane::MemberHealth& member : found.members) peers.push_back(member.peer);
-      roster_ = roster_.followed_by(std::move(peers));
+      controlplane::EtcdRoster next = roster_.followed_by(std::move(peers));
       std::vector<std::string> hosts;
-      for (const std::string& url : roster_.departed) hosts.push_back(net::parse_base_url(url).value_or({}).host);
-      if (!hosts.empty() && retire(hosts).ok()) roster_.departed.clear();
-      if (Status written = controlplane::write_roster(server_.machine, roster_); !written.ok())
-        return {written, kEtcdCheck};
+      for (const std::string& url : next.departed) hosts.push_back(net::parse_base_url(url).value_or({}).host);
+      if (!hosts.empty() && retire(hosts).ok()) next.departed.clear();
+      const Status written = next == roster_ ? Status() : controlplane::write_roster(server_.machine, next);
+      if (!written.ok()) return {written, kEtcdCheck};
+      roster_ = std::move(next);
     }
     if (found.members.empty()) return {Status::unavailable("no member of etcd answers"), kEtcdCheck};
     controlplane::QuorumVerdict verdict = controlplane::judge_quorum(found.members);

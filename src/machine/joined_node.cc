@@ -65,7 +65,7 @@ class JoinedNode {
     TRY(node_->await(supervision));
     static_cast<void>(supervision.await("serving certificate", {"serving-certificate"}));  // An approval may take long.
     TRY(supervision.await("", {"addresses"}));
-    print_how_to_use(supervision.print_problems("node"), clock_->monotonic() - began);
+    print_how_to_use(supervision.end_start("node", began));
     return {};
   }
 
@@ -114,12 +114,10 @@ class JoinedNode {
     }
   }
 
-  void print_how_to_use(const char* state, Duration taken) const {
-    const std::string first =
-        fmt::format("{} after {} ms.", state, std::chrono::duration_cast<std::chrono::milliseconds>(taken).count());
+  void print_how_to_use(const std::string& first) const {
     if (linux::runs_as_service()) return log::print(first + "\n");
     log::print(fmt::format("{} `trireme join` without arguments starts this node again. {}\n", first,
-                           settings_.stop_pods ? "Ctrl-C stops it." : "Ctrl-C stops it; containers keep running."));
+                           how_to_stop(!settings_.stop_pods)));
   }
 
   std::string pki(std::string_view file) const { return machine_.pki_folder() + "/" + std::string(file); }

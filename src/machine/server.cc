@@ -58,7 +58,7 @@ class Server {
     add_identity_parts();
     supervision_.report_through(health::Reporter::Carrier::kLease, plane_->admin());
     TRY(await_parts());
-    print_how_to_use(clock_->monotonic() - began);
+    print_how_to_use(supervision_.end_start("node-ready", began));
     return {};
   }
 
@@ -205,16 +205,12 @@ class Server {
     return supervision_.await("", {"certificates", "addresses"});
   }
 
-  void print_how_to_use(Duration taken) {
-    const std::string first = fmt::format("{} after {} ms.", supervision_.print_problems("node-ready"),
-                                          std::chrono::duration_cast<std::chrono::milliseconds>(taken).count());
+  void print_how_to_use(const std::string& first) {
     if (linux::runs_as_service()) {
       log::print(fmt::format("{} The administrator's kubeconfig is {}\n", first, machine_.kubeconfig_file()));
     } else {
-      const bool keeps_containers = settings_.node && !settings_.node->stop_pods;
       log::print(fmt::format("{} In another terminal:\n\n  export KUBECONFIG={}\n  kubectl get nodes\n\n{}\n", first,
-                             machine_.kubeconfig_file(),
-                             keeps_containers ? "Ctrl-C stops it; containers keep running." : "Ctrl-C stops it."));
+                             machine_.kubeconfig_file(), how_to_stop(settings_.node && !settings_.node->stop_pods)));
     }
     if (machine_.many_machines) print_join_command();
   }

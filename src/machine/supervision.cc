@@ -58,15 +58,20 @@ Status Supervision::await(std::string_view title, const std::vector<std::string>
   return is_new_ || stop_.stop_requested() ? status : Status();
 }
 
-const char* Supervision::print_problems(std::string_view ready_part) {
+std::string Supervision::end_start(std::string_view ready_part, Duration began) {
   for (const health::Problem& problem : parts_.problems()) log::print(fmt::format("Problem: {}\n", problem.text()));
-  return parts_.has_succeeded(ready_part) ? "Ready" : "Started";
+  return fmt::format("{} after {} ms.", parts_.has_succeeded(ready_part) ? "Ready" : "Started",
+                     std::chrono::duration_cast<std::chrono::milliseconds>(clock_->monotonic() - began).count());
 }
 
 void Supervision::stop() {
   parts_.stop();
   if (reporter_) reporter_->withdraw();
   reporter_.reset();
+}
+
+const char* how_to_stop(bool keeps_containers) {
+  return keeps_containers ? "Ctrl-C stops it; containers keep running." : "Ctrl-C stops it.";
 }
 
 }  // namespace trireme::machine

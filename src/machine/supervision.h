@@ -30,8 +30,8 @@ class Supervision {
   /// Waits for the first attempts of these parts, and prints a line for them unless `title` is empty. Fails only on a
   /// new machine, or after a signal.
   Status await(std::string_view title, const std::vector<std::string>& names);
-  /// Prints each problem. Returns "Ready", or "Started" if the part `ready_part` has not succeeded.
-  const char* print_problems(std::string_view ready_part);
+  /// Prints each problem. Returns "Ready after 900 ms.", or "Started after" if the part `ready_part` has not succeeded.
+  std::string end_start(std::string_view ready_part, Duration began);
 
   /// Ends all parts, and withdraws the report. The API server must still answer.
   void stop();
@@ -50,5 +50,8 @@ class Supervision {
   std::optional<health::Reporter> reporter_;
   health::Supervisor parts_;
 };
+
+/// The last sentence of a start in a terminal.
+const char* how_to_stop(bool keeps_containers);
 
 }  // namespace trireme::machine
