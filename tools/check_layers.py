@@ -42,7 +42,7 @@ LAYERS = {
     "explain": {"client", "net", "api"},
     "history": {"backup", "apiserver", "store", "client", "api"},
     "console": {"health", "explain", "history", "apiserver", "store", "client", "net", "api"},
-    "controlplane": {"health", "console", "config", "pki", "join", "backup", "apiserver", "controllers", "scheduler", "store", "client", "linux", "net", "api"},
+    "controlplane": {"health", "console", "config", "process", "pki", "join", "backup", "apiserver", "controllers", "scheduler", "store", "client", "linux", "net", "api"},
     "node": {"config", "pki", "join", "kubelet", "proxy", "policy", "overlay", "dns", "ingress", "client", "linux", "net", "api"},
     "settings": {"controlplane", "node", "backup", "join", "pki", "config", "process", "controllers", "kubelet", "proxy", "overlay", "dns", "ingress",
                  "store", "linux", "api"},

@@ -6,10 +6,10 @@
 #include "cmd/data_commands.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
+#include "machine/rotate.h"
 #include "pki/certificate_report.h"
 #include "pki/certificates.h"
 #include "pki/pki.h"
-#include "pki/rotate.h"
 #include "process/command_line.h"
 #include "process/table.h"
 
@@ -18,7 +18,7 @@ namespace {
 
 using pki::KeptCertificate;
 
-struct CertsOptions : pki::RotationRequest {
+struct CertsOptions : machine::RotationRequest {
   std::string output = "table";
 };
 
@@ -67,7 +67,8 @@ Status run_certs(const std::vector<std::string>& words) {
   FlagSet flags(
       "trireme certs [list] [flags]\n"
       "       trireme certs renew [NAME...|all] [flags]\n"
-      "       trireme certs rotate service-account-key|authority|front-proxy-authority [flags]");
+      "       trireme certs rotate authority|front-proxy-authority|etcd-authority [flags]\n"
+      "       trireme certs rotate service-account-key|encryption-key [flags]");
   flags.add("data-dir", &options.data_dir, "folder of the cluster or node");
   process::add_output_flag(flags, options.output);
   flags.add("prepare", &options.prepare, "rotate: have the new one trusted, and let it not sign yet");
@@ -80,7 +81,7 @@ Status run_certs(const std::vector<std::string>& words) {
   if (!arguments.empty()) arguments.erase(arguments.begin());
   if (verb == "list" && arguments.empty()) return list_certificates(options);
   if (verb == "renew") return renew_certificates(options, std::move(arguments));
-  if (verb == "rotate") return pki::rotate(options, arguments);
+  if (verb == "rotate") return machine::rotate(options, arguments);
   return Status::bad_request(fmt::format("certs {}: unknown, or too many arguments; --help tells more", verb));
 }
 

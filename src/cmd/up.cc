@@ -43,6 +43,8 @@ Status change_members(const std::string& verb, const std::vector<std::string>& w
     return Status::not_found(fmt::format("{} belongs to a node: run this on a server", settings.machine.data_dir));
   if (verb == "list") return machine::list_members(*settings.server, output);
   if (verb == "leave") return machine::leave_control_plane(*settings.server, dry_run);
+  if (takes_name && arguments.front().starts_with("https://"))
+    return machine::retire_lost_server(*settings.server, arguments.front(), dry_run);
   if (takes_name) return machine::remove_member(*settings.server, arguments.front(), dry_run);
   return machine::recover_from_member(*settings.server, dry_run);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <csignal>
 #include <functional>
 #include <mutex>
@@ -21,6 +22,7 @@
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
 #include "controlplane/handover.h"
+#include "controlplane/key_route.h"
 #include "controlplane/open_store.h"
 #include "controlplane/security_digests.h"
 #include "controlplane/served_api.h"
@@ -76,7 +78,12 @@ class InProcessControlPlane final : public ControlPlane {
                               handover_handler(machine_.pki_folder(), [this] { return handover(); }),
                               /*authorize=*/true);
                  api.add_path(std::string(join::kStandbyPath), standbys_, /*authorize=*/true);
+                 api.add_path(std::string(kKeysPath),
+                              key_route(
+                                  settings_, [this] { return started_api_.load(); }, clock_),
+                              /*authorize=*/true);
                }));
+    started_api_ = api_.get();
     TRY(publish_names(pki));
     if (parts != nullptr) add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
     return {};
@@ -278,7 +285,8 @@ class InProcessControlPlane final : public ControlPlane {
     join::Handover handover;
     handover.facts = join::read_facts(map);
     handover.facts.api_version = fmt::format("1.{}", settings_.api.level.minor);
-    handover.security = settings_.security;
+    TRY(refresh_encryption_digest(handover.security.emplace(settings_.security),
+                                  settings_.api.security.encryption_config));
     if (!settings_.store.runs_member) {
       handover.etcd_servers = etcd->servers;
       return handover;
@@ -398,7 +406,8 @@ class InProcessControlPlane final : public ControlPlane {
   std::unique_ptr<controllers::Manager> controllers_;
   std::unique_ptr<scheduler::Scheduler> scheduler_;
   std::unique_ptr<ServedApi> api_;
-  std::unique_ptr<Elected> elected_controllers_;  ///< Where other servers share the store.
+  std::atomic<ServedApi*> started_api_ = nullptr;  ///< For requests, which may come before `api_` is set.
+  std::unique_ptr<Elected> elected_controllers_;   ///< Where other servers share the store.
   std::unique_ptr<Elected> elected_scheduler_;
 };
 

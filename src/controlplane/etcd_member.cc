@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "base/host_port.h"
@@ -14,6 +15,7 @@
 #include "linux/file.h"
 #include "linux/process.h"
 #include "net/x509.h"
+#include "process/instance_lock.h"
 #include "store/store.h"
 
 namespace trireme::controlplane {
@@ -44,6 +46,36 @@ Status save_pair(const std::string& certificate, const std::string& key, const n
   TRY(linux::replace_file(key, pair.key_pem, 0600));
   return linux::replace_file(certificate, pair.certificate_pem, 0644);
 }
+
+/// During a rotation the authority's file has two certificates.
+Result<net::CertifiedKey> load_signer(const EtcdFiles& files) {
+  const std::string key_file = std::filesystem::path(files.authority).replace_extension(".key");
+  TRY_ASSIGN(net::CertifiedKey signer, load_pair(files.authority, key_file));
+  TRY_ASSIGN(const std::string bundle, net::with_owner_first(signer.certificate_pem, signer.key_pem));
+  signer.certificate_pem = net::first_certificate(bundle);
+  return signer;
+}
+
+/// True without the authority's key, because then no other certificate can be made.
+bool is_by_signer(const EtcdFiles& files, const std::string& certificate_pem) {
+  const auto signer = load_signer(files);
+  return !signer.ok() || net::is_signed_by(certificate_pem, signer->certificate_pem);
+}
+
+bool has_good_certificate(const EtcdFiles& files, const std::vector<std::string>& addresses, WallTime now) {
+  const net::CertifiedKey pair = load_pair(files.certificate, files.key).value_or({});
+  const auto info = net::parse_certificate(pair.certificate_pem);
+  if (!info.ok() || !net::check_key_pair(pair.certificate_pem, pair.key_pem).ok()) return false;
+  const auto has = [&](const std::string& address) { return std::ranges::count(info->ip_addresses, address) > 0; };
+  // One that was made while the clock was ahead is replaced. A clock behind the CA itself is the one that is wrong.
+  const auto issuer = net::parse_certificate(linux::read_file(files.authority).value_or(""));
+  const bool is_premature = issuer.ok() && info->not_before > now && issuer->not_before <= now;
+  return !is_premature && info->not_after > now + kRenewBefore && std::ranges::all_of(addresses, has) &&
+         is_by_signer(files, pair.certificate_pem);
+}
+
+/// Has the authorities with which the member last worked. etcd reads its own certificate again, but not those.
+std::string trusted_file(const std::string& folder) { return folder + "/trusted.crt"; }
 
 const EtcdPeer* find_peer(const std::vector<EtcdPeer>& peers, const std::string& url) {
   const auto found = std::ranges::find_if(
@@ -77,18 +109,9 @@ Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
     TRY(save_pair(files.authority, authority_key, made));
   }
   for (const char* own : {"127.0.0.1", "::1"}) addresses.emplace_back(own);
-  if (const auto pair = load_pair(files.certificate, files.key); pair.ok()) {
-    const auto info = net::parse_certificate(pair->certificate_pem);
-    const auto has = [&](const std::string& address) {
-      return std::ranges::find(info->ip_addresses, address) != info->ip_addresses.end();
-    };
-    // One that was made while the clock was ahead is replaced. A clock behind the CA itself is the one that is wrong.
-    const auto issuer = net::parse_certificate(linux::read_file(files.authority).value_or(""));
-    const bool is_premature = info.ok() && issuer.ok() && info->not_before > now && issuer->not_before <= now;
-    if (info.ok() && !is_premature && info->not_after > now + kRenewBefore && std::ranges::all_of(addresses, has))
-      return {};
-  }
-  TRY_ASSIGN(const net::CertifiedKey authority, load_pair(files.authority, authority_key));
+  if (has_good_certificate(files, addresses, now)) return {};
+  TRY_ASSIGN(const auto lock, process::InstanceLock::take(machine.pki_folder()));  // `trireme certs` writes them, too.
+  TRY_ASSIGN(const net::CertifiedKey authority, load_signer(files));
   net::CertificateSpec spec;
   spec.common_name = "etcd:" + name;
   spec.dns_names = {"localhost", name};
@@ -105,6 +128,14 @@ Result<net::TlsClientOptions> etcd_client_tls(const EtcdFiles& files) {
   TRY_ASSIGN(tls.certificate_pem, linux::read_file(files.certificate));
   TRY_ASSIGN(tls.key_pem, linux::read_file(files.key));
   return tls;
+}
+
+Status check_etcd_follows_authority(const EtcdMemberOptions& member) {
+  if (!is_by_signer(member.files, linux::read_file(member.files.certificate).value_or("")))
+    return Status::unavailable("its certificate for etcd is of the earlier authority");
+  const auto trusted = linux::read_file(trusted_file(member.folder));
+  if (!trusted.ok() || *trusted == linux::read_file(member.files.authority).value_or("")) return {};
+  return Status::unavailable("its member of etcd has not restarted with the new list of authorities");
 }
 
 void EtcdMember::end_leftover(const std::string& folder) {
@@ -141,6 +172,11 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
 }
 
 Status EtcdMember::reconcile(const std::stop_token& stop) {
+  const std::string authorities = linux::read_file(options_.files.authority).value_or("");
+  if (keeper_ && authorities != trusted_ && !authorities.empty()) {
+    log::info("The authorities of etcd have changed; restarting this machine's member");
+    this->stop();
+  }
   if (keeper_) return settle_within(Duration::zero(), stop);
   const Duration first_patience = options_.join.empty() ? kStartTimeout : kJoinTimeout;
   const Duration patience = exists(options_.folder) ? kRestartPatience : first_patience;
@@ -200,6 +236,9 @@ Status EtcdMember::begin(const std::stop_token& stop) {
   // One that an earlier run has left at another address is of no use.
   if (pid_ != 0 && std::ranges::count(linux::command_line_of(pid_), listens) == 0)
     linux::terminate_process(std::exchange(pid_, 0), kStopGrace);
+  trusted_ = linux::read_file(own.files.authority).value_or("");
+  if (pid_ != 0 && linux::read_file(trusted_file(own.folder)).value_or(trusted_) != trusted_)
+    linux::terminate_process(std::exchange(pid_, 0), kStopGrace);
   if (pid_ == 0) TRY(launch());
   const pid_t first = pid_;
   keeper_ = std::make_unique<linux::ProcessKeeper>("etcd", own.folder + "/etcd.log", clock_, [this]() -> Result<pid_t> {
@@ -213,6 +252,8 @@ Status EtcdMember::begin(const std::stop_token& stop) {
 Status EtcdMember::start_upkeep(const std::stop_token& stop) {
   TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
   TRY_ASSIGN(EtcdMembers own, EtcdMembers::connect({options_.client_url()}, tls, kTendTimeout));
+  // A failure only makes the next start restart a member that it could have taken over.
+  static_cast<void>(linux::update_file(trusted_file(options_.folder), trusted_, 0644));
   auto upkeep = std::make_shared<EtcdUpkeep>(std::move(own), options_.quota, clock_);
   // Once before the server starts, which then finds a writable etcd if its quota was raised.
   static_cast<void>(upkeep->tend(stop));
@@ -309,6 +350,7 @@ Status EtcdMember::settle_within(Duration patience, const std::stop_token& stop)
 void EtcdMember::stop() {
   upkeep_ = {};
   keeper_.reset();
+  own_.reset();
   if (pid_ == 0) return;
   linux::terminate_process(pid_, kStopGrace);
   ::unlink((options_.folder + "/etcd.pid").c_str());

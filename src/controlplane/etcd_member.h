@@ -28,7 +28,8 @@ struct EtcdFiles {
 
 EtcdFiles etcd_files(const config::DataFolder& folder);
 
-/// Makes those that are missing, and renews a pair that expires within a month or lacks an address.
+/// Makes those that are missing, and renews a pair that expires within a month, lacks an address, or is of an
+/// earlier authority.
 Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock);
 
 /// What a client of that etcd shows.
@@ -54,6 +55,9 @@ struct EtcdMemberOptions {
   bool is_own(const EtcdPeer& peer) const;
 };
 
+/// Fails until this machine's certificate and its member, if it has one, are up to date with the authority's files.
+Status check_etcd_follows_authority(const EtcdMemberOptions& member);
+
 /// An etcd of Debian's package etcd-server that the control plane runs and minds. It runs in a session of its own, so
 /// that Ctrl-C does not reach it before the API server has ended; one that an earlier run left behind is taken over.
 class EtcdMember {
@@ -70,7 +74,7 @@ class EtcdMember {
 
   /// Starts it if it does not run: without data as a learner, unless it is the first. Gives it its vote as soon as it
   /// has all writes, and tells the others its address if that has changed. OK if it is part of a quorum, for which the
-  /// call that starts it waits a while.
+  /// call that starts it waits a while. Restarts it when the file of authorities has changed.
   Status reconcile(const std::stop_token& stop);
   bool others_have_quorum(const std::stop_token& stop) const;
   /// Ends it.
@@ -89,6 +93,7 @@ class EtcdMember {
   EtcdMemberOptions options_;
   const std::shared_ptr<Clock> clock_;
   std::vector<std::string> words_;
+  std::string trusted_;             ///< The authorities that it was started with.
   std::optional<EtcdMembers> own_;  ///< The connection to it, while it works.
   pid_t pid_ = 0;                   ///< The keeper's, once there is one.
   std::unique_ptr<linux::ProcessKeeper> keeper_;

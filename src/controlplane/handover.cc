@@ -5,48 +5,14 @@
 #include <filesystem>
 #include <utility>
 
-#include "api/status_convert.h"
 #include "base/log.h"
 #include "controlplane/etcd_member.h"
+#include "controlplane/routes.h"
 #include "controlplane/security_digests.h"
 #include "join/discovery.h"
 #include "linux/file.h"
 
 namespace trireme::controlplane {
-namespace {
-
-class HandoverHandler final : public apiserver::PathHandler {
- public:
-  HandoverHandler(std::string pki_folder, std::function<Result<join::Handover>()> describe)
-      : pki_folder_(std::move(pki_folder)), describe_(std::move(describe)) {}
-
-  void handle(apiserver::Call call) override {
-    auto handover = describe_to(call);
-    const net::Headers headers = {{"Content-Type", "application/json"}, {"Cache-Control", "no-store"}};
-    if (!handover.ok()) {
-      return call.exchange->respond(handover.status().code(), headers, api::status_json(handover.status()));
-    }
-    for (const std::string& name : join::shared_files()) {
-      auto content = linux::read_file(pki_folder_ + "/" + name);
-      if (content.ok()) handover->files[name] = std::move(*content);
-    }
-    log::info("The cluster's keys were handed over to a server that joins",
-              {{"user", call.user.name}, {"address", call.exchange->request().peer.address}});
-    call.exchange->respond(200, headers, join::handover_json(*handover));
-  }
-
- private:
-  Result<join::Handover> describe_to(const apiserver::Call& call) const {
-    TRY(check_may_have_keys(call.user));
-    if (call.exchange->request().method != "GET") return Status(Reason::kMethodNotAllowed, "the keys can only be read");
-    return describe_();
-  }
-
-  const std::string pki_folder_;
-  const std::function<Result<join::Handover>()> describe_;
-};
-
-}  // namespace
 
 Status check_may_have_keys(const apiserver::authn::UserInfo& user) {
   if (user.in_group(join::kServerTokenGroup) || user.in_group(apiserver::authn::kMastersGroup)) return {};
@@ -57,7 +23,19 @@ Status check_may_have_keys(const apiserver::authn::UserInfo& user) {
 
 std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
                                                          std::function<Result<join::Handover>()> describe) {
-  return std::make_shared<HandoverHandler>(std::move(pki_folder), std::move(describe));
+  return route([folder = std::move(pki_folder),
+                describe = std::move(describe)](const apiserver::Call& call) -> Result<std::string> {
+    TRY(check_may_have_keys(call.user));
+    if (call.exchange->request().method != "GET") return Status(Reason::kMethodNotAllowed, "the keys can only be read");
+    TRY_ASSIGN(join::Handover handover, describe());
+    for (const std::string& name : join::shared_files()) {
+      auto content = linux::read_file(fmt::format("{}/{}", folder, name));
+      if (content.ok()) handover.files[name] = std::move(*content);
+    }
+    log::info("The cluster's keys were handed over to a server that joins",
+              {{"user", call.user.name}, {"address", call.exchange->request().peer.address}});
+    return join::handover_json(handover);
+  });
 }
 
 Status join_control_plane(const join::Invitation& invitation, const ServerSettings& settings, bool has_node,

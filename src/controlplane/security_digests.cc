@@ -140,6 +140,14 @@ Result<SecurityDigests> security_digests(const FlagSet& flags, const FlagSet& un
   return digests;
 }
 
+Status refresh_encryption_digest(SecurityDigests& digests, const std::string& file) {
+  const auto digest = digests.find("encryption-provider-config");
+  if (digest == digests.end()) return {};
+  TRY_ASSIGN(const std::string content, canonical_document(file, 0));
+  digest->second = net::sha256_hex(digest->first + "=" + content);
+  return {};
+}
+
 Status check_same_security(const SecurityDigests& joining, const SecurityDigests& cluster) {
   std::vector<std::string> differences;
   for (const auto& [flag, digest] : cluster) {

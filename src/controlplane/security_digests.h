@@ -18,4 +18,7 @@ Result<SecurityDigests> security_digests(const FlagSet& flags, const FlagSet& un
 /// Conflict, naming each flag that differs between a server that joins and the cluster.
 Status check_same_security(const SecurityDigests& joining, const SecurityDigests& cluster);
 
+/// Takes the digest of --encryption-provider-config again, because a rotation changes that file while the server runs.
+Status refresh_encryption_digest(SecurityDigests& digests, const std::string& file);
+
 }  // namespace trireme::controlplane

@@ -30,6 +30,7 @@
 #include "console/console.h"
 #include "controlplane/security.h"
 #include "linux/file.h"
+#include "linux/mounts.h"
 #include "linux/process.h"
 #include "net/transport.h"
 
@@ -386,8 +387,7 @@ void ServedApi::run_background(const std::stop_token& stop) {
   while (!write_defaults(stop) && clock_->sleep_for(std::chrono::seconds(1), stop)) continue;
   settle_roles();
   track_tokens();
-  layers_->rewrite_encrypted(stop);
-  if (event_layers_) event_layers_->rewrite_encrypted(stop);
+  static_cast<void>(rewrite_encrypted(stop));  // It logs its failure.
   if (settings_.sole_writer) reencode(stop);
   const bool compacts = settings_.compaction_interval > Duration::zero();
   const Duration interval = compacts ? settings_.compaction_interval : kUpkeepInterval;
@@ -412,6 +412,35 @@ void ServedApi::run_background(const std::stop_token& stop) {
     if (previous != *revision) ::malloc_trim(0);
     previous = *revision;
   }
+}
+
+Status ServedApi::rewrite_encrypted(const std::stop_token& stop) {
+  const Status objects = layers_->rewrite_encrypted(stop);
+  const Status events = event_layers_ ? event_layers_->rewrite_encrypted(stop) : Status();
+  return objects.ok() ? events : objects;
+}
+
+Status ServedApi::replace_encryption(const std::string& next_file) {
+  const std::lock_guard one_at_a_time(rewriter_mutex_);
+  TRY(layers_->check_next_keys(next_file));
+  rewriter_ = {};
+  const auto note = [this](std::optional<Status> outcome) {
+    const std::lock_guard lock(rewrite_mutex_);
+    rewrite_outcome_ = std::move(outcome);
+  };
+  // The file comes first, because the next start must be able to read what the new keys write.
+  const std::string file = linux::without_links(settings_.security.encryption_config);
+  TRY(linux::move_durably(next_file, file));
+  TRY(layers_->use_keys(file));
+  if (event_layers_) TRY(event_layers_->use_keys(file));
+  note(std::nullopt);
+  rewriter_ = named_thread("rewrite", [this, note](const std::stop_token& stop) { note(rewrite_encrypted(stop)); });
+  return {};
+}
+
+std::optional<Status> ServedApi::rewrite_outcome() {
+  const std::lock_guard lock(rewrite_mutex_);
+  return rewrite_outcome_;
 }
 
 void ServedApi::reencode(const std::stop_token& stop) {

@@ -93,6 +93,11 @@ class ServedApi {
   Status advertise(const std::string& address);
   /// Counts from now on: for tokens, connections to kubelets, and what is published.
   Status replace_credentials(ApiCredentials credentials);
+  /// Moves the encryption configuration `next_file` to the place of --encryption-provider-config, uses it, and begins
+  /// to rewrite the objects. Conflict, with nothing changed, if it lacks a key that writes now.
+  Status replace_encryption(const std::string& next_file);
+  /// How the rewrite of the last `replace_encryption` has ended; nothing while it runs.
+  std::optional<Status> rewrite_outcome();
   /// Calls of a component in this process that proves itself as a client certificate's subject would.
   std::shared_ptr<net::Transport> transport(std::string common_name, std::vector<std::string> organizations);
   /// Components without their roles would only be refused. Timeout when `stop` was requested first.
@@ -112,6 +117,7 @@ class ServedApi {
   void add_console(const apiserver::Options& server);
   void add_checks();
   void run_background(const std::stop_token& stop);
+  Status rewrite_encrypted(const std::stop_token& stop);
   void reencode(const std::stop_token& stop);
   void track_tokens();
   Status publish_authorities();
@@ -138,6 +144,10 @@ class ServedApi {
   std::atomic<bool> flow_objects_written_ = false;
   std::atomic<bool> roles_ready_ = false;
   std::atomic<bool> roles_settled_ = false;  ///< Ready, or given up because of a stop.
+  std::mutex rewrite_mutex_;
+  std::optional<Status> rewrite_outcome_ = Status();
+  std::mutex rewriter_mutex_;
+  std::jthread rewriter_;
   std::jthread background_;
 };
 

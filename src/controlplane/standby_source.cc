@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/status_convert.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "controlplane/handover.h"
+#include "controlplane/routes.h"
 #include "join/control_plane.h"
 #include "join/discovery.h"
 #include "linux/file.h"
@@ -26,12 +26,7 @@ StandbySource::StandbySource(config::DataFolder folder, backup::OpenState open,
                              std::function<Status(const std::string& url)> announce, std::shared_ptr<Clock> clock)
     : folder_(std::move(folder)), open_(std::move(open)), announce_(std::move(announce)), clock_(std::move(clock)) {}
 
-void StandbySource::handle(apiserver::Call call) {
-  auto response = answer(call);
-  if (response.ok()) return call.exchange->respond(response->status, response->headers, std::move(response->body));
-  call.exchange->respond(response.status().code(), {{"Content-Type", "application/json"}},
-                         api::status_json(response.status()));
-}
+void StandbySource::handle(apiserver::Call call) { respond(call, answer(call)); }
 
 Result<net::Response> StandbySource::answer(const apiserver::Call& call) {
   TRY(check_may_have_keys(call.user));

@@ -41,13 +41,18 @@ Result<OpenedStore> open_embedded(const std::string& path, int64_t quota, const 
     options.past.bytes = std::min(options.past.bytes, quota / 4);
   }
   TRY_ASSIGN(auto scopes, scopes_of(encryption_config, clock));
-  if (!scopes.empty()) {
-    options.past.must_erase = [keys = encryption::Keyring(std::move(scopes))](auto key, auto value) {
-      const encryption::Key* first = keys.first_key(key);
+  const auto keys = std::make_shared<encryption::CurrentKeyring>(encryption::Keyring(std::move(scopes)));
+  if (!keys->get().scopes().empty()) {
+    options.past.must_erase = [keys](auto key, auto value) {
+      const encryption::Key* first = keys->get().first_key(key);
       return first != nullptr && !first->has_written(value);
     };
+    options.past.rule_has_changed = [keys, seen = &keys->get()]() mutable {
+      const encryption::Keyring* now = &keys->get();
+      return std::exchange(seen, now) != now;
+    };
   }
-  const StoreTraits traits{.embedded = true, .space = options.space, .quota = quota};
+  const StoreTraits traits{.embedded = true, .space = options.space, .quota = quota, .keys = keys};
   TRY_ASSIGN(auto opened, store::sqlite_store(std::move(options)));
   return OpenedStore{std::move(opened), traits};
 }
@@ -56,13 +61,16 @@ Result<std::unique_ptr<StoreLayers>> StoreLayers::create(std::shared_ptr<store::
                                                          const std::string& encryption_config,
                                                          std::shared_ptr<Clock> clock) {
   std::unique_ptr<StoreLayers> layers(new StoreLayers());
-  TRY_ASSIGN(auto scopes, scopes_of(encryption_config, clock));
-  layers->encrypts_ = !scopes.empty();
+  if (!traits.keys) {
+    TRY_ASSIGN(auto scopes, scopes_of(encryption_config, clock));
+    traits.keys =
+        std::make_shared<encryption::CurrentKeyring>(encryption::Keyring(std::move(scopes), traits.etcd_prefix));
+  }
+  layers->encrypts_ = !traits.keys->get().scopes().empty();
   if (traits.embedded) {
     TRY_ASSIGN(layers->first_revision_, store->current_revision());
   }
-  layers->top_ = layers->encrypted_ = std::make_shared<encryption::EncryptedStore>(
-      std::move(store), encryption::Keyring(std::move(scopes), traits.etcd_prefix));
+  layers->top_ = layers->encrypted_ = std::make_shared<encryption::EncryptedStore>(std::move(store), traits.keys);
   if (traits.space) layers->top_ = with_quota(layers->encrypted_, traits.space, traits.quota);
   layers->traits_ = std::move(traits);
   layers->clock_ = std::move(clock);
@@ -86,19 +94,40 @@ void StoreLayers::add_to(apiserver::ApiServer& api) const {
   });
 }
 
-void StoreLayers::rewrite_encrypted(const std::stop_token& stop) const {
-  if (!encrypts_) return;
+Status StoreLayers::check_next_keys(const std::string& file) const {
+  TRY_ASSIGN(const auto next, encryption::read_scopes(file, clock_));
+  const auto keeps_writer = [](const encryption::Scope& now, const encryption::Scope& then) {
+    const encryption::Key& writer = now.keys.front();
+    return now.prefix == then.prefix && std::ranges::any_of(then.keys, [&](const encryption::Key& key) {
+             return key.marker == writer.marker && key.secret == writer.secret;
+           });
+  };
+  if (std::ranges::equal(keys().scopes(), next, keeps_writer)) return {};
+  return {Reason::kConflict,
+          "it encrypts other resources, or with another key, than the servers' newest configuration: give all servers "
+          "the same file, and restart them"};
+}
+
+Status StoreLayers::use_keys(const std::string& file) const {
+  TRY_ASSIGN(auto scopes, encryption::read_scopes(file, clock_));
+  traits_.keys->replace(encryption::Keyring(std::move(scopes), traits_.etcd_prefix));
+  return {};
+}
+
+Status StoreLayers::rewrite_encrypted(const std::stop_token& stop) const {
+  if (!encrypts_) return {};
   const auto rewritten = encrypted_->rewrite_stale(stop);
   if (!rewritten.ok()) {
     log::error("Cannot rewrite objects with the first encryption key; keep the older keys",
                {{"error", rewritten.status()}});
-    return;
+    return rewritten.status();
   }
   if (const Status dropped = drop_old_versions(*rewritten > 0, stop); !dropped.ok()) {
     log::warning("Old versions of the encrypted objects stay until the next compaction", {{"error", dropped}});
   }
-  if (stop.stop_requested()) return;
+  if (stop.stop_requested()) return Status::timeout("the server stopped before it had rewritten all objects");
   log::info("All objects are stored with the first encryption key", {{"rewritten", *rewritten}});
+  return {};
 }
 
 Status StoreLayers::drop_old_versions(bool rewritten, const std::stop_token& stop) const {

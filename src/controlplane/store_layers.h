@@ -14,6 +14,7 @@ namespace trireme::store {
 class SpaceLedger;
 }
 namespace trireme::apiserver::encryption {
+class CurrentKeyring;
 class EncryptedStore;
 class Keyring;
 }  // namespace trireme::apiserver::encryption
@@ -27,6 +28,7 @@ struct StoreTraits {
   bool embedded = false;
   std::shared_ptr<const store::SpaceLedger> space;  ///< Null without a quota.
   int64_t quota = 0;
+  std::shared_ptr<apiserver::encryption::CurrentKeyring> keys;  ///< Null unless the store itself uses them.
 };
 
 struct OpenedStore {
@@ -52,7 +54,10 @@ class StoreLayers {
   /// Adds the layers' checks and metrics. /readyz fails while the store has an object that no key decrypts.
   void add_to(apiserver::ApiServer& api) const;
   /// Rewrites the objects that are not under the first key, drops their old versions, and logs the outcome.
-  void rewrite_encrypted(const std::stop_token& stop) const;
+  Status rewrite_encrypted(const std::stop_token& stop) const;
+  /// Conflict unless the encryption configuration in `file` has the same resources, and the keys that write now.
+  Status check_next_keys(const std::string& file) const;
+  Status use_keys(const std::string& file) const;
 
  private:
   StoreLayers() = default;

@@ -16,6 +16,7 @@ namespace trireme::controlplane {
 namespace {
 
 using apiserver::encryption::Cipher;
+using apiserver::encryption::CurrentKeyring;
 using apiserver::encryption::EncryptedStore;
 using apiserver::encryption::Key;
 using apiserver::encryption::Keyring;
@@ -145,7 +146,7 @@ class EncryptedStoreTest : public testing::Test {
 
 TEST_F(EncryptedStoreTest, ValuesAreBoundToTheirKeyInEtcdAndEarlierOnesAreRewritten) {
   ASSERT_TRUE(inner_->put(place_, share(*key_.encrypt("password", place_)), 0).ok());
-  EncryptedStore store(inner_, Keyring({{"/registry/secrets/", {key_}}}, "/other"));
+  EncryptedStore store(inner_, std::make_shared<CurrentKeyring>(Keyring({{"/registry/secrets/", {key_}}}, "/other")));
   EXPECT_EQ(*store.get(place_)->value, "password");
   EXPECT_EQ(*store.rewrite_stale({}), 1);
   EXPECT_EQ(key_.decrypt(*inner_->get(place_)->value, "/other/secrets/shop/a").value_or(""), "password");
@@ -154,7 +155,7 @@ TEST_F(EncryptedStoreTest, ValuesAreBoundToTheirKeyInEtcdAndEarlierOnesAreRewrit
 }
 
 TEST_F(EncryptedStoreTest, AValueWithoutAKeyEndsWatchesAndFailsTheCheckUntilItIsDeleted) {
-  EncryptedStore store(inner_, Keyring({}));
+  EncryptedStore store(inner_, std::make_shared<CurrentKeyring>(Keyring({})));
   const auto sink = std::make_shared<store::Recorder>();
   const auto watch = store.watch("", "", 0, sink).value();
   EXPECT_TRUE(store.check_readable().ok());

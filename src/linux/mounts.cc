@@ -54,14 +54,13 @@ bool is_in_shared_mount(const std::string& path) {
   return innermost.shared;
 }
 
-/// As the kernel names it in its tables.
+}  // namespace
+
 std::string without_links(const std::string& path) {
   std::error_code error;
   const auto resolved = std::filesystem::weakly_canonical(path, error);
   return error ? path : resolved.string();
 }
-
-}  // namespace
 
 Status mount_tmpfs(const std::string& target, uint64_t size_bytes, mode_t mode) {
   char options[96];

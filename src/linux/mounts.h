@@ -22,6 +22,8 @@ Status unmount(const std::string& target);
 /// when it is no mount point. Does nothing if that mount is shared already, as under systemd.
 Status make_shared_mount(const std::string& path);
 
+/// `path` as the kernel names it in its tables.
+std::string without_links(const std::string& path);
 /// Mount points at or below `path`, innermost first, by names without symbolic links.
 std::vector<std::string> mounts_under(const std::string& path);
 bool is_mount_point(const std::string& path);

@@ -10,6 +10,7 @@
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
 #include "controlplane/etcd_roster.h"
+#include "controlplane/routes.h"
 #include "join/cluster_info.h"
 #include "linux/copy.h"
 #include "linux/file.h"
@@ -134,6 +135,19 @@ Status list_members(const controlplane::ServerSettings& server, const std::strin
   }
   fmt::print("{}", table.in_format(format));
   return {};
+}
+
+Status retire_lost_server(const controlplane::ServerSettings& server, const std::string& url, bool dry_run) {
+  TRY_ASSIGN(const auto links, controlplane::link_to_servers(server.machine.kubeconfig_file()));
+  const auto link = std::ranges::find(links, url, &controlplane::ServerLink::url);
+  if (link == links.end()) return Status::not_found(fmt::format("{} is not on the cluster's list of servers", url));
+  if (link->transport->round_trip({.target = "/livez"}).ok())
+    return {Reason::kConflict, fmt::format("{} answers: run `trireme server leave` on that machine", url)};
+  fmt::print("{} {} off the list of servers\n", dry_run ? "Would take" : "Taking", url);
+  if (dry_run) return {};
+  TRY_ASSIGN(const auto raw, process::connect_by_kubeconfig(server.machine.kubeconfig_file(), "trireme-server"));
+  return join::change_servers(client::Client(raw), *real_clock(),
+                              [&](join::ServerList& servers) { servers.retire(url); });
 }
 
 Status remove_member(const controlplane::ServerSettings& server, const std::string& name, bool dry_run) {

@@ -19,6 +19,9 @@ Status leave_control_plane(const controlplane::ServerSettings& server, bool dry_
 /// Removes the member of a lost server, by its name or id. The remaining servers then take it off their list.
 Status remove_member(const controlplane::ServerSettings& server, const std::string& name, bool dry_run);
 
+/// Takes a lost server that has no member off the cluster's list, by its URL.
+Status retire_lost_server(const controlplane::ServerSettings& server, const std::string& url, bool dry_run);
+
 /// Makes the member of this stopped server the only one, with the data that it has. Conflict while another member
 /// answers.
 Status recover_from_member(const controlplane::ServerSettings& server, bool dry_run);

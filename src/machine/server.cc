@@ -175,6 +175,7 @@ class Server {
     if (keeper_) {
       TRY(identity_.renew());
       parts_.wake("joining");  // Other machines trust the authorities that it publishes.
+      parts_.wake("etcd");
     } else {
       TRY_ASSIGN(keeper_, pki::CertificateKeeper::start(identity_.credential_folders(), [this] {
                    parts_.wake("certificates");

@@ -40,7 +40,9 @@ Result<node::NodeIdentity> ServerIdentity::node_identity() {
 }
 
 std::vector<std::string> ServerIdentity::credential_folders() const {
-  return controlplane::credential_folders(server_.credential_files, {settings_.machine.pki_folder() + "/ca.crt"});
+  std::vector<std::string> files = {settings_.machine.pki_folder() + "/ca.crt"};
+  if (server_.store.is_own_etcd) files.push_back(server_.store.member.files.authority);
+  return controlplane::credential_folders(server_.credential_files, files);
 }
 
 Status ServerIdentity::renew() {

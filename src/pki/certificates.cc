@@ -116,9 +116,9 @@ class Collector {
       if (!info.ok()) continue;
       const std::string shown = i == 0 ? name : fmt::format("{}/{}", name, info->common_name);
       authorities_.push_back({name, (*all)[i]});
-      found_.push_back({shown, file, purpose_of(shown, *info), name, *info,
-                        i == 0 && key.ok() && name != "etcd/ca" ? KeptCertificate::Renewal::kRotation
-                                                                : KeptCertificate::Renewal::kElsewhere});
+      found_.push_back(
+          {shown, file, purpose_of(shown, *info), name, *info,
+           i == 0 && key.ok() ? KeptCertificate::Renewal::kRotation : KeptCertificate::Renewal::kElsewhere});
     }
   }
 
@@ -156,7 +156,9 @@ std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> al
 std::string remedy_for(const KeptCertificate& certificate) {
   if (certificate.renewal == KeptCertificate::Renewal::kRotation) {
     return fmt::format("`trireme certs rotate {}authority` replaces it while everything runs",
-                       certificate.name == "ca" ? "" : "front-proxy-");
+                       certificate.name == "ca"        ? ""
+                       : certificate.name == "etcd/ca" ? "etcd-"
+                                                       : "front-proxy-");
   }
   if (certificate.info.is_ca) return fmt::format("have a new one trusted, beside it, in {}", certificate.file);
   std::filesystem::path pair(certificate.file);

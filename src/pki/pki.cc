@@ -238,7 +238,8 @@ Result<net::CertifiedKey> Pki::renew(const std::string& name) {
                     .use = info.use,
                     .dns_names = info.dns_names,
                     .ip_addresses = info.ip_addresses};
-  if (const auto etcd = load("etcd/ca"); etcd.ok() && net::is_signed_by(text, etcd->certificate_pem)) {
+  if (const auto etcd = load_authority("etcd/ca");
+      etcd.ok() && !etcd->key_pem.empty() && net::is_signed_by(text, etcd->certificate_pem)) {
     TRY_ASSIGN(const process::InstanceLock lock, process::InstanceLock::take(folder_));
     return issue(identity, *etcd, {});
   }
@@ -253,7 +254,7 @@ Result<net::CertifiedKey> Pki::renew(const std::string& name) {
 
 bool Pki::is_current(const std::string& name) const {
   const std::string text = linux::read_file(path(name) + ".crt").value_or("");
-  const std::string etcd = linux::read_file(path("etcd/ca.crt")).value_or("");
+  const std::string etcd = net::first_certificate(load_authority("etcd/ca").value_or({}).certificate_pem);
   return net::is_signed_by(text, net::first_certificate(authority_.certificate_pem)) ||
          net::is_signed_by(text, net::first_certificate(front_proxy_authority_.certificate_pem)) ||
          net::is_signed_by(text, etcd);

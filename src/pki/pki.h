@@ -60,6 +60,8 @@ class Pki {
   /// Whether NAME.crt is signed by the authority that signs now.
   bool is_current(const std::string& name) const;
 
+  /// NAME.crt with the certificate of NAME.key first, as the files are now.
+  Result<net::CertifiedKey> load_authority(std::string_view name) const;
   Result<net::CertifiedKey> load(std::string_view name) const;
   Status save(std::string_view name, const net::CertifiedKey& pair) const;
 
@@ -67,7 +69,6 @@ class Pki {
   Pki(std::string folder, Clock& clock) : folder_(std::move(folder)), clock_(&clock) {}
   Status create_authority(std::string_view name, std::string_view common_name) const;
   Status create_account_key() const;
-  Result<net::CertifiedKey> load_authority(std::string_view name) const;
   std::string cross_certificates(std::string_view name, const net::CertifiedKey& authority) const;
   const net::CertifiedKey& signer_of(const Identity& identity) const;
   const std::string& cross_of(const Identity& identity) const;

@@ -43,7 +43,8 @@ std::string next_name(std::string name) {
   return fmt::format("{}-{}", name, number + 1);
 }
 
-const net::CertifiedKey& authority_of(const Pki& pki, const std::string& name) {
+net::CertifiedKey authority_of(const Pki& pki, const std::string& name) {
+  if (name == kEtcdAuthority) return pki.load_authority(name).value_or({});
   return name == "ca" ? pki.authority() : pki.front_proxy_authority();
 }
 
@@ -124,7 +125,7 @@ WallTime account_key_signs_since(const Pki& pki) {
 }
 
 RotationStep authority_step(const Pki& pki, const std::string& name) {
-  const net::CertifiedKey& authority = authority_of(pki, name);
+  const net::CertifiedKey authority = authority_of(pki, name);
   const auto next = pki.load(name + "-next");
   if (next.ok() && next->key_pem != authority.key_pem && holds(authority.certificate_pem, next->certificate_pem)) {
     return RotationStep::kTrusted;
@@ -166,7 +167,8 @@ Status trust_next_authority(Pki& pki, const std::string& name) {
   const auto vouched_for = net::public_key(before);
   const auto signing = net::public_key(authority.certificate_pem);
   if (vouched_for.ok() && signing.ok() && *vouched_for == *signing) cross += before;
-  TRY(linux::replace_file(pki.path(name + "-next-cross.crt"), cross, 0644));
+  // All clients of etcd are servers of the cluster, which get both authorities first.
+  if (name != kEtcdAuthority) TRY(linux::replace_file(pki.path(name + "-next-cross.crt"), cross, 0644));
   TRY(linux::replace_file(pki.path(name + "-old.crt"), authority.certificate_pem, 0644));
   TRY(linux::replace_file(pki.path(name) + ".crt", authority.certificate_pem + next->certificate_pem, 0644));
   return pki.reload();
@@ -185,7 +187,7 @@ Status sign_with_next_authority(Pki& pki, const std::string& name) {
   }
   TRY(pki.reload());
   // Other programs expect the one that signs first.
-  const std::string& bundle = authority_of(pki, name).certificate_pem;
+  const std::string bundle = authority_of(pki, name).certificate_pem;
   if (text_of(pki.path(name) + ".crt") != bundle) TRY(linux::replace_file(pki.path(name) + ".crt", bundle, 0644));
   for (const char* rest : {"-next-cross.crt", "-next.crt", "-next.key"}) TRY(linux::remove_tree(pki.path(name + rest)));
   return {};

@@ -32,7 +32,9 @@ std::string next_account_key_id(const Pki& pki);
 /// When the signing key began to sign.
 WallTime account_key_signs_since(const Pki& pki);
 
-/// Of the authority `name`: "ca" or "front-proxy-ca".
+inline constexpr const char* kEtcdAuthority = "etcd/ca";
+
+/// Of the authority `name`: "ca", "front-proxy-ca" or kEtcdAuthority.
 RotationStep authority_step(const Pki& pki, const std::string& name);
 Status trust_next_authority(Pki& pki, const std::string& name);
 /// Issues nothing anew: `renew_outdated` does.

@@ -123,8 +123,7 @@ Findings ApiServers::without_account_key(const std::string& key_id) {
     if (!keys.ok()) {
       findings.push_back(fmt::format("{} cannot be asked: {}", server.url, keys.status().message()));
     } else if (keys->find(key_id) == std::string::npos) {
-      findings.push_back(
-          fmt::format("{} does not accept the new key: copy sa.pub and sa-next.key to its folder of keys", server.url));
+      findings.push_back(fmt::format("{} does not accept the new key, which is in sa.pub", server.url));
     }
   }
   return findings;

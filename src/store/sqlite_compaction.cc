@@ -74,7 +74,7 @@ void Writer::sweep_step() {
     log::warning("Compaction stopped; the next one resumes it", {{"error", status}});
     finish_sweep(status);
   } else if (!sweeping()) {
-    finish_sweep({});
+    finish_sweep(past_.rule_has_changed && past_.rule_has_changed() ? erase_past() : Status());
   }
 }
 

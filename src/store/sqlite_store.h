@@ -27,6 +27,9 @@ struct PastOptions {
   /// were kept earlier are erased when the store is opened, the others by the next compaction. It is shown the
   /// beginning of a value only.
   std::function<bool(std::string_view key, std::string_view value)> must_erase;
+  /// Asked after each compaction. True if `must_erase` names other versions now, so that the kept ones are examined
+  /// again.
+  std::function<bool()> rule_has_changed;
 };
 
 struct SqliteOptions {

@@ -24,12 +24,12 @@ Status no_key_for(const std::string& key) {
 /// Decrypts entries, and remembers some of those that it has no key for. Thread-safe.
 class EncryptedStore::Decrypter {
  public:
-  explicit Decrypter(Keyring keyring) : keys(std::move(keyring)) {}
+  explicit Decrypter(std::shared_ptr<const CurrentKeyring> keyring) : keys(std::move(keyring)) {}
 
   /// False, with the entry unchanged, when no key decrypts it.
   Result<bool> decrypt(store::KeyValue& entry) {
     if (!entry.value || !entry.value->starts_with(store::kEncryptedMarker)) return true;
-    auto plain = keys.decrypt(*entry.value, entry.key);
+    auto plain = keys->get().decrypt(*entry.value, entry.key);
     if (plain.ok()) {
       entry.value = share(std::move(plain->value));
       return true;
@@ -51,7 +51,7 @@ class EncryptedStore::Decrypter {
     unreadable_.erase(key);
   }
 
-  const Keyring keys;
+  const std::shared_ptr<const CurrentKeyring> keys;
 
  private:
   std::mutex mutex_;
@@ -86,7 +86,7 @@ class EncryptedStore::Sink final : public store::WatchSink {
   bool ended_ = false;
 };
 
-EncryptedStore::EncryptedStore(std::shared_ptr<store::Store> inner, Keyring keys)
+EncryptedStore::EncryptedStore(std::shared_ptr<store::Store> inner, std::shared_ptr<const CurrentKeyring> keys)
     : ForwardingStore(std::move(inner)), decrypter_(std::make_shared<Decrypter>(std::move(keys))) {}
 
 Result<store::RangeResult> EncryptedStore::range(std::string_view start, std::string_view end,
@@ -98,11 +98,10 @@ Result<store::RangeResult> EncryptedStore::range(std::string_view start, std::st
 
 Result<store::Revision> EncryptedStore::put(std::string_view key, SharedBytes value, store::Revision expected,
                                             store::LeaseId lease) {
-  if (decrypter_->keys.first_key(key) != nullptr) {
-    TRY_ASSIGN(std::string encrypted, decrypter_->keys.encrypt(*value, key));
-    value = share(std::move(encrypted));
-  }
-  return inner_->put(key, std::move(value), expected, lease);
+  if (keys().first_key(key) == nullptr) return inner_->put(key, std::move(value), expected, lease);
+  const auto pinned = decrypter_->keys->pin();
+  TRY_ASSIGN(std::string encrypted, keys().encrypt(*value, key));
+  return inner_->put(key, share(std::move(encrypted)), expected, lease);
 }
 
 Result<std::unique_ptr<store::Watch>> EncryptedStore::watch(std::string_view start, std::string_view end,
@@ -111,10 +110,10 @@ Result<std::unique_ptr<store::Watch>> EncryptedStore::watch(std::string_view sta
   return inner_->watch(start, end, after, std::make_shared<Sink>(std::move(sink), decrypter_));
 }
 
-const Keyring& EncryptedStore::keys() const { return decrypter_->keys; }
+const Keyring& EncryptedStore::keys() const { return decrypter_->keys->get(); }
 
 Status EncryptedStore::check() const {
-  for (const Scope& scope : decrypter_->keys.scopes()) {
+  for (const Scope& scope : keys().scopes()) {
     for (const Key& key : scope.keys) {
       if (key.kms) TRY(key.kms->check());
     }
@@ -133,7 +132,7 @@ Status EncryptedStore::check_readable() {
 }
 
 Result<int64_t> EncryptedStore::rewrite_stale(const std::stop_token& stop) {
-  const Keyring& keys = decrypter_->keys;
+  const Keyring& keys = decrypter_->keys->get();
   int64_t rewritten = 0;
   for (const Scope& scope : keys.scopes()) {
     for (std::string start = scope.prefix; !stop.stop_requested();) {

@@ -13,7 +13,7 @@ namespace trireme::apiserver::encryption {
 /// is encrypted, but values without a key are noticed all the same.
 class EncryptedStore final : public store::ForwardingStore {
  public:
-  EncryptedStore(std::shared_ptr<store::Store> inner, Keyring keys);
+  EncryptedStore(std::shared_ptr<store::Store> inner, std::shared_ptr<const CurrentKeyring> keys);
 
   const Keyring& keys() const;
   /// Fails while a KMS plugin is not healthy.

@@ -143,6 +143,17 @@ bool Keyring::is_current(std::string_view value, std::string_view place) const {
          (plain->bound_to_prefix || !binds_to_place(first) || etcd_keys_.to_etcd(place) == place);
 }
 
+void CurrentKeyring::replace(Keyring next) {
+  const std::lock_guard closed(turnstile_);
+  const std::lock_guard lock(pinned_);
+  current_.store(&all_.emplace_back(std::move(next)), std::memory_order_release);
+}
+
+std::shared_lock<std::shared_mutex> CurrentKeyring::pin() const {
+  const std::lock_guard passing(turnstile_);
+  return std::shared_lock(pinned_);
+}
+
 Result<std::vector<Scope>> read_scopes(const std::string& file, const std::shared_ptr<Clock>& clock) {
   std::vector<Scope> scopes;
   TRY(api::read_config_file(file, [&](api::ConfigReader& root) {

@@ -1,5 +1,9 @@
 #pragma once
 
+#include <atomic>
+#include <list>
+#include <mutex>
+#include <shared_mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -64,6 +68,23 @@ class Keyring {
 
   std::vector<Scope> scopes_;
   store::etcd::KeySpace etcd_keys_;
+};
+
+/// The keyring that is in use. Replaced ones live as long as this object, so readers need no lock. Thread-safe.
+class CurrentKeyring {
+ public:
+  explicit CurrentKeyring(Keyring first) { replace(std::move(first)); }
+
+  const Keyring& get() const { return *current_.load(std::memory_order_acquire); }
+  /// Waits for the writers that hold `pin`, so that no value is stored under the earlier keyring afterwards.
+  void replace(Keyring next);
+  std::shared_lock<std::shared_mutex> pin() const;
+
+ private:
+  mutable std::mutex turnstile_;  ///< Keeps new writers from starving `replace`.
+  mutable std::shared_mutex pinned_;
+  std::list<Keyring> all_;
+  std::atomic<const Keyring*> current_ = nullptr;
 };
 
 /// The file --encryption-provider-config. The first scope that has a value decides.

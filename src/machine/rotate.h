@@ -6,7 +6,7 @@
 #include "base/result.h"
 #include "config/data_folder.h"
 
-namespace trireme::pki {
+namespace trireme::machine {
 
 struct RotationRequest : config::DataFolder {
   bool prepare = false;  ///< The new key or authority is trusted, and does not sign yet.
@@ -15,9 +15,8 @@ struct RotationRequest : config::DataFolder {
   bool dry_run = false;  ///< The checks run, and the steps are only printed.
 };
 
-/// Takes the next steps of a rotation (rotation.h), waits until a running cluster has followed each
-/// (rotation_checks.h), and prints what comes next. `what` is one of "service-account-key", "authority" and
-/// "front-proxy-authority".
+/// Takes the next steps of a rotation (pki/rotation.h), passes each to all servers, waits until a running cluster has
+/// followed it (pki/rotation_checks.h), and prints what comes next. `what` has one word of pki::kKeyKinds.
 Status rotate(const RotationRequest& options, const std::vector<std::string>& what);
 
-}  // namespace trireme::pki
+}  // namespace trireme::machine
