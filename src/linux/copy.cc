@@ -8,6 +8,7 @@
 
 #include "base/descriptor.h"
 #include "linux/file.h"
+#include "linux/mounts.h"
 
 namespace trireme::linux {
 
@@ -18,6 +19,21 @@ Status copy_durably(const std::string& from, const std::string& to) {
   if (error) return errno_status("copy", from + " to " + to, error.value());
   const Descriptor copy(::open(to.c_str(), O_RDONLY | O_CLOEXEC));
   return copy.valid() && ::syncfs(copy.get()) == 0 ? Status() : errno_status("sync", to, errno);
+}
+
+Status move_folder(const std::string& from, const std::string& to) {
+  const bool leaves_disk = is_mount_point(from);
+  if (!leaves_disk && !is_mount_point(to)) return move_durably(from, to);
+  TRY(copy_durably(from, to));
+  if (!leaves_disk) {
+    TRY(remove_tree(from + ".copied"));
+    TRY(move_durably(from, from + ".copied"));
+    return remove_tree(from + ".copied");
+  }
+  for (const std::string& name : list_dir(from)) {
+    if (name != "lost+found") TRY(remove_tree((std::filesystem::path(from) / name).string()));
+  }
+  return sync_parent(from + "/.");
 }
 
 }  // namespace trireme::linux

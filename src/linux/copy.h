@@ -10,4 +10,8 @@ namespace trireme::linux {
 /// `to` are overwritten.
 Status copy_durably(const std::string& from, const std::string& to);
 
+/// Renames a folder to `to`, which is absent or empty. If either is a mount point, the contents are copied and then
+/// deleted. An interruption leaves `from` or `to` complete.
+Status move_folder(const std::string& from, const std::string& to);
+
 }  // namespace trireme::linux

@@ -7,7 +7,9 @@
 #include "config/last_start.h"
 #include "controlplane/etcd_member.h"
 #include "join/control_plane.h"
+#include "linux/copy.h"
 #include "linux/file.h"
+#include "linux/mounts.h"
 #include "recovery/cluster_state.h"
 
 namespace trireme::recovery {
@@ -19,7 +21,7 @@ std::string begun_file(const config::DataFolder& data) { return data.data_dir + 
 /// Returns the new path, "DATA-DIR/NAME-20261225T181500Z".
 Result<std::string> set_aside(const config::DataFolder& data, const std::string& folder, std::string_view name) {
   const std::string aside = data.stamped_folder(name, real_clock()->now());
-  TRY(linux::move_durably(folder, aside));
+  TRY(linux::move_folder(folder, aside));
   return aside;
 }
 
@@ -41,8 +43,8 @@ Status forget_joined_etcd(const config::DataFolder& data) {
 
 Result<std::string> replace_etcd_by_file(const config::DataFolder& data) {
   if (linux::exists(unfinished_store_folder(data))) {
-    TRY(linux::remove_tree(data.store_folder()));
-    TRY(linux::move_durably(unfinished_store_folder(data), data.store_folder()));
+    if (!linux::is_mount_point(data.store_folder())) TRY(linux::remove_tree(data.store_folder()));
+    TRY(linux::move_folder(unfinished_store_folder(data), data.store_folder()));
   }
   TRY(forget_joined_etcd(data));
   return set_own_etcd_aside(data, "etcd-before-migration");
@@ -50,7 +52,8 @@ Result<std::string> replace_etcd_by_file(const config::DataFolder& data) {
 
 /// So that no control plane starts on the old store by mistake.
 Result<std::string> retire_file(const config::DataFolder& data) {
-  return linux::exists(data.store_folder()) ? set_aside(data, data.store_folder(), "store-before-etcd") : std::string();
+  return !linux::list_dir(data.store_folder()).empty() ? set_aside(data, data.store_folder(), "store-before-etcd")
+                                                       : std::string();
 }
 
 Status discard_uncommitted_etcd(const config::DataFolder& data) {
