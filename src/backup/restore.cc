@@ -207,7 +207,8 @@ Result<Restored> restore(const std::string& path, const config::DataFolder& fold
 }
 
 Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const config::DataFolder& folder, const Clock& clock, const EntryFilter& filter) {
+                              const config::DataFolder& folder, const Clock& clock, const EntryFilter& filter,
+                              Keys keys) {
   TRY(read_backup(path).status());
   TRY(linux::make_dirs(folder.data_dir, 0700));
   const std::string old_state = folder.stamped_folder("before-restore", clock.now());
@@ -225,7 +226,9 @@ Result<Restored> restore_into(store::Store& store, const std::vector<std::string
   TRY_ASSIGN(const Restored unpacked, unpack(path, fresh, *import, etcd, filter));
   // pki/etcd stays: the parts of pki are exchanged one by one.
   std::vector<std::string> parts;
-  for (const std::string& name : linux::list_dir(fresh.pki_folder())) parts.push_back(folder.pki_folder() + "/" + name);
+  for (const std::string& name : linux::list_dir(fresh.pki_folder())) {
+    if (keys == Keys::kOfBackup) parts.push_back(folder.pki_folder() + "/" + name);
+  }
   TRY(exchange(folder, fresh, old_state, std::move(parts)));
   return in_place(unpacked, folder, old_state);
 }

@@ -30,12 +30,14 @@ using EntryFilter = std::function<Result<bool>(store::SnapshotEntry& entry)>;
 Result<Restored> restore(const std::string& path, const config::DataFolder& folder, const Clock& clock,
                          const EntryFilter& filter = nullptr);
 
+enum class Keys : uint8_t { kOfBackup, kOfThisMachine };
+
 /// The same where the state is in `store`, an etcd, which no API server may use meanwhile. What it had is backed up
 /// into the folder of the old state first, as "state.backup". Objects that are the same stay as they are; all revisions
 /// rise as with any write. Certificates for etcd itself (pki/etcd) stay those of this machine. `etcd` as in LastStart.
 Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const config::DataFolder& folder, const Clock& clock,
-                              const EntryFilter& filter = nullptr);
+                              const config::DataFolder& folder, const Clock& clock, const EntryFilter& filter = nullptr,
+                              Keys keys = Keys::kOfBackup);
 
 /// The revision from which a restored store goes on: above every revision that a client can have seen. Clients may know
 /// the cluster as it was at any time since the backup, and as an earlier restore of the same backup has made it.

@@ -41,7 +41,12 @@ Status restore_file(const config::DataFolder& options, const std::vector<std::st
   if (!restored.old_state.empty()) {
     fmt::print("What was there before is in {}: delete it when you no longer need it\n", restored.old_state);
   }
-  print_settings(restored, state.in_etcd);
+  if (state.has_other_servers) {
+    fmt::print(
+        "The servers keep their keys. Start this one first; the others then set their data aside, and join it.\n");
+  } else {
+    print_settings(restored, state.in_etcd);
+  }
   print_keys(restored, state.keys);
   return {};
 }

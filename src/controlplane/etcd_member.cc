@@ -145,7 +145,7 @@ void EtcdMember::end_leftover(const std::string& folder) {
 bool EtcdMember::exists(const std::string& folder) { return linux::exists(folder + "/data/member"); }
 
 std::string EtcdMemberOptions::client_url() const { return "https://" + host_port("127.0.0.1", client_port); }
-std::string EtcdMember::peer_url() const { return "https://" + host_port(options_.address, options_.peer_port); }
+std::string EtcdMemberOptions::peer_url() const { return "https://" + host_port(address, peer_port); }
 
 std::string EtcdMemberOptions::advertised_url() const { return "https://" + host_port(address, client_port); }
 
@@ -204,7 +204,7 @@ Status EtcdMember::begin(const std::stop_token& stop) {
   const std::string advertised = own.advertised_url();
   TRY(linux::make_dirs(own.folder, 0700));
   const bool joins = !exists(own.folder) && !own.join.empty();
-  std::string initial = own.name + "=" + peer_url();
+  std::string initial = own.name + "=" + options_.peer_url();
   if (joins) TRY(join_others(initial, stop));
   std::string listening = own.client_url();
   if (own.address != "127.0.0.1") listening += "," + advertised;
@@ -213,8 +213,8 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--data-dir=" + own.folder + "/data",
             "--listen-client-urls=" + listening,
             "--advertise-client-urls=" + advertised,
-            "--listen-peer-urls=" + peer_url(),
-            "--initial-advertise-peer-urls=" + peer_url(),
+            "--listen-peer-urls=" + options_.peer_url(),
+            "--initial-advertise-peer-urls=" + options_.peer_url(),
             "--initial-cluster=" + initial,
             fmt::format("--initial-cluster-state={}", joins ? "existing" : "new"),
             "--client-cert-auth",
@@ -232,7 +232,7 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--log-level=warn"};
   if (own.drops_others) words_.emplace_back("--force-new-cluster");
   pid_ = running_member(own.folder);
-  const std::string listens = "--listen-peer-urls=" + peer_url();
+  const std::string listens = "--listen-peer-urls=" + options_.peer_url();
   // One that an earlier run has left at another address is of no use.
   if (pid_ != 0 && std::ranges::count(linux::command_line_of(pid_), listens) == 0)
     linux::terminate_process(std::exchange(pid_, 0), kStopGrace);
@@ -292,7 +292,7 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
   TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
   TRY_ASSIGN(EtcdMembers members, EtcdMembers::connect(options_.join, tls));
   TRY_ASSIGN(std::vector<EtcdPeer> peers, members.list());
-  const EtcdPeer* before = find_peer(peers, peer_url());
+  const EtcdPeer* before = find_peer(peers, options_.peer_url());
   if (before != nullptr && !before->name.empty()) {
     log::info("This machine's etcd member has lost its data; replacing it", {{"id", before->id}});
     TRY(members.remove(before->id, *clock_, stop));
@@ -300,7 +300,7 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
   }
   const Duration deadline = clock_->monotonic() + kJoinTimeout;
   while (before == nullptr) {
-    auto added = members.add_learner(peer_url());
+    auto added = members.add_learner(options_.peer_url());
     if (added.ok()) {
       peers = std::move(*added);
       break;
@@ -308,7 +308,7 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
     if (!added.status().is(Reason::kConflict) || clock_->monotonic() > deadline) return added.status();
     if (!clock_->sleep_for(kPause * 5, stop)) return Status::timeout("stopped while another member was joining etcd");
   }
-  initial = initial_cluster(peers, options_.name, peer_url());
+  initial = initial_cluster(peers, options_.name, options_.peer_url());
   return {};
 }
 
@@ -330,9 +330,9 @@ Status EtcdMember::settle(const std::stop_token& stop) {
   const auto self = std::ranges::find(*peers, space->member, &EtcdPeer::id);
   if (self == peers->end()) return Status::not_found("this machine's member was removed from etcd");
   if (self->is_learner) TRY(asked.promote(self->id));
-  if (self->peer_urls != std::vector{peer_url()}) {
-    log::info("This machine's address has changed; telling etcd", {{"url", peer_url()}});
-    TRY(asked.set_peer_url(self->id, peer_url()));
+  if (self->peer_urls != std::vector{options_.peer_url()}) {
+    log::info("This machine's address has changed; telling etcd", {{"url", options_.peer_url()}});
+    TRY(asked.set_peer_url(self->id, options_.peer_url()));
   }
   return own_->check(stop);
 }

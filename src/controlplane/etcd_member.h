@@ -51,6 +51,8 @@ struct EtcdMemberOptions {
   std::string client_url() const;
   /// Where it serves those of other machines.
   std::string advertised_url() const;
+  /// Where it serves the other members.
+  std::string peer_url() const;
   /// By its address or its name, either of which may have changed.
   bool is_own(const EtcdPeer& peer) const;
 };
@@ -81,7 +83,6 @@ class EtcdMember {
   void stop();
 
  private:
-  std::string peer_url() const;
   Status join_others(std::string& initial, const std::stop_token& stop);
   Status launch();
   Status begin(const std::stop_token& stop);

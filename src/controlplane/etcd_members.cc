@@ -7,11 +7,14 @@
 #include <utility>
 
 #include "api/value.h"
+#include "base/base64.h"
+#include "base/text.h"
 #include "net/failover.h"
 
 namespace trireme::controlplane {
 namespace {
 
+constexpr std::string_view kSupersededKey = "trireme-superseded-members";
 constexpr Duration kRemovalTimeout = std::chrono::seconds(30);
 constexpr Duration kRemovalPause = std::chrono::milliseconds(500);
 
@@ -151,6 +154,24 @@ Result<std::vector<EtcdPeer>> EtcdMembers::add_learner(const std::string& peer_u
   TRY_ASSIGN(const std::string answer,
              call("cluster/member/add", fmt::format(R"({{"peerURLs":["{}"],"isLearner":true}})", peer_url)));
   return read_etcd_peers(answer);
+}
+
+Result<std::vector<std::string>> EtcdMembers::superseded_members(const std::stop_token& stop) {
+  TRY_ASSIGN(const std::string answer,
+             call("kv/range", fmt::format(R"({{"key":"{}"}})", base64_encode(kSupersededKey)), stop));
+  TRY_ASSIGN(const api::Value found, api::parse_value(answer));
+  TRY_ASSIGN(const std::string list, base64_decode(found.text_at({"kvs", "0", "value"})));
+  const std::vector<std::string_view> ids = split_list(list);
+  return std::vector<std::string>(ids.begin(), ids.end());
+}
+
+Status EtcdMembers::add_superseded_members(std::vector<std::string> ids) {
+  TRY_ASSIGN(const std::vector<std::string> earlier, superseded_members());
+  ids.insert(ids.end(), earlier.begin(), earlier.end());
+  const std::string list = fmt::format("{}", fmt::join(ids, ","));
+  return call("kv/put",
+              fmt::format(R"({{"key":"{}","value":"{}"}})", base64_encode(kSupersededKey), base64_encode(list)))
+      .status();
 }
 
 Status EtcdMembers::promote(const std::string& id) { return call("cluster/member/promote", with_id(id)).status(); }

@@ -56,6 +56,10 @@ class EtcdMembers {
   /// when it would lose its quorum.
   Status remove(const std::string& id, Clock& clock, const std::stop_token& stop = {});
 
+  /// The ids of the members that a recovery or a restore has left behind. They are in a key outside the store's prefix.
+  Result<std::vector<std::string>> superseded_members(const std::stop_token& stop = {});
+  Status add_superseded_members(std::vector<std::string> ids);
+
   // These concern the member that answers, so they need a connection to one member.
   Result<EtcdSpace> space(const std::stop_token& stop = {});
   /// OK also when etcd was compacted that far before.

@@ -105,6 +105,24 @@ EtcdSurvey::Findings EtcdSurvey::run(const EtcdRoster& roster, const std::vector
   return findings;
 }
 
+std::optional<EtcdPeer> EtcdSurvey::find_successor(const EtcdRoster& roster, const EtcdMemberOptions& own,
+                                                   const std::stop_token& stop) {
+  const auto is_own = [&](const EtcdPeer& peer) {
+    return own.is_own(peer) || std::ranges::count(peer.peer_urls, own.peer_url()) > 0;
+  };
+  const auto self = std::ranges::find_if(roster.members, is_own);
+  if (self == roster.members.end()) return std::nullopt;
+  for (const EtcdPeer& peer : roster.members) {
+    if (is_own(peer) || peer.client_urls.empty() || !ask(peer.client_urls.front(), stop).is_healthy) continue;
+    EtcdMembers& other = connections_.at(peer.client_urls.front());
+    if (std::ranges::count(other.superseded_members(stop).value_or({}), self->id) == 0) continue;
+    // This machine may have joined again since it wrote its roster.
+    const auto present = other.list(stop);
+    if (present.ok() && std::ranges::none_of(*present, is_own)) return peer;
+  }
+  return std::nullopt;
+}
+
 QuorumVerdict judge_quorum(const std::vector<MemberHealth>& members) {
   size_t voters = 0;
   std::vector<std::string> failed;

@@ -47,6 +47,9 @@ class EtcdSurvey {
   };
   /// `urls` are asked besides the roster's members.
   Findings run(const EtcdRoster& roster, const std::vector<std::string>& urls, const std::stop_token& stop = {});
+  /// The member of `roster` that has continued without `own`, after `trireme server recover` or `trireme restore`.
+  std::optional<EtcdPeer> find_successor(const EtcdRoster& roster, const EtcdMemberOptions& own,
+                                         const std::stop_token& stop = {});
 
  private:
   MemberHealth ask(const std::string& url, const std::stop_token& stop);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "linux/copy.h"
 #include "net/client_connection.h"
 
 namespace trireme::machine {
@@ -12,6 +13,7 @@ namespace {
 
 /// etcd sends no event when a member fails.
 constexpr Duration kEtcdCheck = std::chrono::seconds(5);
+constexpr Duration kSuccessorCheck = std::chrono::seconds(30);
 constexpr Duration kQuorumPoll = std::chrono::milliseconds(200);
 
 }  // namespace
@@ -21,7 +23,8 @@ EtcdParts::EtcdParts(const controlplane::ServerSettings& server, std::shared_ptr
       clock_(std::move(clock)),
       urls_(server.store.etcd.value_or(store::EtcdOptions()).servers),
       survey_(server.store.member.files),
-      roster_(controlplane::read_roster(server.machine).value_or({})) {}
+      roster_(controlplane::read_roster(server.machine).value_or({})),
+      others_(server.store.member.files) {}
 
 Status EtcdParts::start(Supervision& supervision, const std::stop_token& stop) {
   TRY(controlplane::ensure_etcd_certificates(server_.machine, *clock_));
@@ -38,8 +41,39 @@ Status EtcdParts::start(Supervision& supervision, const std::stop_token& stop) {
   return wait_for_quorum(stop);
 }
 
+std::optional<controlplane::EtcdPeer> EtcdParts::find_successor(const std::stop_token& stop) {
+  if (!controlplane::EtcdMember::exists(server_.store.member.folder)) return std::nullopt;
+  auto found =
+      others_.find_successor(controlplane::read_roster(server_.machine).value_or({}), server_.store.member, stop);
+  next_look_ = found ? Duration() : clock_->monotonic() + kSuccessorCheck;
+  return found;
+}
+
+Status EtcdParts::join_successor(const controlplane::EtcdPeer& successor) {
+  controlplane::EtcdMemberOptions options = server_.store.member;
+  options.join = successor.client_urls;
+  member_ = std::make_unique<controlplane::EtcdMember>(options, clock_);
+  controlplane::EtcdMember::end_leftover(options.folder);
+  const std::string aside = server_.machine.stamped_folder("etcd-superseded", clock_->now());
+  log::warning("Another server was restored or recovered; this one joins it",
+               {{"server", successor.label()}, {"earlier_data", aside}});
+  return linux::move_folder(options.folder, aside);
+}
+
 health::Outcome EtcdParts::keep_member(const std::stop_token& stop) {
+  // Before the member starts, because it could form a quorum with another one that was left behind.
+  std::optional<controlplane::EtcdPeer> successor;
+  if (!std::exchange(has_tried_, true)) successor = find_successor(stop);
+  if (successor) TRY(join_successor(*successor));
   const Status status = member_->reconcile(stop);
+  if (!successor && (!status.ok() || clock_->monotonic() >= next_look_) && (successor = find_successor(stop))) {
+    if (status.ok()) {
+      return {Status::unavailable(successor->label() + " was restored or recovered, so two clusters run side by side"),
+              kEtcdCheck, "Restart this server: it sets its data aside, and joins that one"};
+    }
+    TRY(join_successor(*successor));
+    return {member_->reconcile(stop), kEtcdCheck};
+  }
   if (status.ok()) return {{}, kEtcdCheck};
   const std::string& folder = server_.store.member.folder;
   std::string remedy = fmt::format("Its log is {}/etcd.log", folder);

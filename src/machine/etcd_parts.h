@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,8 @@ class EtcdParts {
 
  private:
   health::Outcome keep_member(const std::stop_token& stop);
+  std::optional<controlplane::EtcdPeer> find_successor(const std::stop_token& stop);
+  Status join_successor(const controlplane::EtcdPeer& successor);
   Status wait_for_quorum(const std::stop_token& stop);
   controlplane::EtcdSurvey::Findings survey(const std::stop_token& stop);
 
@@ -33,7 +36,11 @@ class EtcdParts {
   const std::vector<std::string> urls_;
   controlplane::EtcdSurvey survey_;
   controlplane::EtcdRoster roster_;
+  // Of the part "etcd".
   std::unique_ptr<controlplane::EtcdMember> member_;  ///< Null on a server without one.
+  controlplane::EtcdSurvey others_;
+  bool has_tried_ = false;
+  Duration next_look_{};  ///< For a successor, while the member works.
 };
 
 }  // namespace trireme::machine

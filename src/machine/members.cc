@@ -12,12 +12,12 @@
 #include "controlplane/etcd_roster.h"
 #include "controlplane/routes.h"
 #include "join/cluster_info.h"
-#include "linux/copy.h"
 #include "linux/file.h"
 #include "pki/credentials.h"
 #include "process/connect.h"
 #include "process/table.h"
 #include "recovery/cluster_state.h"
+#include "recovery/sole_member.h"
 
 namespace trireme::machine {
 namespace {
@@ -175,34 +175,16 @@ Status recover_from_member(const controlplane::ServerSettings& server, bool dry_
     return Status::not_found(
         fmt::format("{} has no member of etcd; `trireme restore` takes a backup", folder.data_dir));
   TRY_ASSIGN(const auto lock, recovery::lock_stopped(folder));
-  TRY_ASSIGN(const EtcdSurvey::Findings found, survey_members(server));
-  for (const MemberHealth& member : found.members) {
-    if (!member.answers || server.store.member.is_own(member.peer)) continue;
-    return {Reason::kConflict,
-            fmt::format("the member {} still answers. {}", member.peer.label(),
-                        found.quorum ? "etcd has a quorum, so `trireme server remove` is all that a lost server needs"
-                                     : "Stop every other server first, or two clusters would run side by side")};
-  }
+  TRY(recovery::check_others_are_stopped(server));
   const std::string kept = folder.stamped_folder("etcd-before-recovery", real_clock()->now());
   if (dry_run) {
     fmt::print("Would copy this member's data to {}, and make it the only member of etcd\n", kept);
     return {};
   }
-  controlplane::EtcdMember::end_leftover(folder.etcd_folder());
-  TRY(linux::copy_durably(folder.etcd_folder(), kept));
-  TRY(controlplane::ensure_etcd_certificates(server.machine, *real_clock()));
-  controlplane::EtcdMemberOptions options = server.store.member;
-  options.join.clear();
-  options.drops_others = true;
-  TRY_ASSIGN(const auto member, controlplane::EtcdMember::start(options, real_clock()));
-  TRY_ASSIGN(const net::TlsClientOptions tls, controlplane::etcd_client_tls(options.files));
-  TRY_ASSIGN(auto alone, controlplane::EtcdMembers::connect({options.client_url()}, tls));
-  TRY_ASSIGN(auto peers, alone.list());
-  TRY(controlplane::write_roster(folder, controlplane::read_roster(folder).value_or({}).followed_by(std::move(peers))));
+  TRY(recovery::become_sole_member(server, kept));
   fmt::print(
       "This server's member is the only one of etcd now. Its data of before is in {}\n"
-      "Start this server. A former server must not start with its folder etcd: move that away first, and it joins "
-      "again.\n",
+      "Start this server first. A former server that starts afterwards sets its data aside, and joins it.\n",
       kept);
   return {};
 }

@@ -10,6 +10,7 @@
 #include "config/last_start.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
+#include "recovery/sole_member.h"
 #include "recovery/store_move.h"
 #include "settings/resolve.h"
 #include "store/sqlite_snapshot.h"
@@ -47,6 +48,16 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
 /// The --etcd-prefix of the store that a restore would write to.
 std::string target_prefix(const config::DataFolder& data, const store::EtcdOptions& given) {
   return config::etcd_prefix_of(given.servers.empty() ? last_etcd(data) : std::vector{"--etcd-prefix=" + given.prefix});
+}
+
+/// The settings of a server whose member has others beside it, or had before an interrupted restore.
+std::optional<controlplane::ServerSettings> one_of_several(const config::DataFolder& data,
+                                                           const store::EtcdOptions& given) {
+  const controlplane::EtcdRoster roster = controlplane::read_roster(data).value_or({});
+  if (!given.servers.empty() || last_etcd(data).empty() || roster.members.size() + roster.departed.size() < 2)
+    return std::nullopt;
+  auto server = last_settings(data);
+  return server.ok() && server->store.runs_member ? std::optional(*std::move(server)) : std::nullopt;
 }
 
 }  // namespace
@@ -114,12 +125,19 @@ Result<RestoredState> restore_state(const config::DataFolder& data, const std::s
   TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY(config::claim_data_folder(data.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(data));
+  const std::optional<controlplane::ServerSettings> server = one_of_several(data, given);
+  if (server) {
+    TRY(check_others_are_stopped(*server));
+    TRY(backup::read_backup(file).status());
+    TRY(become_sole_member(*server, ""));
+  }
   TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
+  const backup::Keys source = server ? backup::Keys::kOfThisMachine : backup::Keys::kOfBackup;
   const auto clock = real_clock();
   TRY_ASSIGN(backup::Restored restored,
-             etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, data, *clock, checked.filter)
+             etcd.store ? backup::restore_into(*etcd.store, etcd.flags, file, data, *clock, checked.filter, source)
                         : backup::restore(file, data, *clock, checked.filter));
-  return RestoredState{std::move(restored), std::move(checked), etcd.store != nullptr};
+  return RestoredState{std::move(restored), std::move(checked), etcd.store != nullptr, server.has_value()};
 }
 
 Status describe_restore(const config::DataFolder& data, const std::string& file, const store::EtcdOptions& given,
@@ -127,9 +145,11 @@ Status describe_restore(const config::DataFolder& data, const std::string& file,
   TRY_ASSIGN(const CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY_ASSIGN(const backup::BackupSummary summary, backup::read_backup(file));
   const bool in_etcd = !given.servers.empty() || !last_etcd(data).empty();
-  fmt::print("Would restore {} objects as of {} into {}, and the certificates of {}\n",
-             summary.entries - checked.dropped, summary.info.created.to_string(), in_etcd ? "etcd" : data.data_dir,
-             file);
+  const std::optional<controlplane::ServerSettings> server = one_of_several(data, given);
+  if (server) TRY(check_others_are_stopped(*server));
+  fmt::print("Would restore {} objects as of {} into {}, and {}\n", summary.entries - checked.dropped,
+             summary.info.created.to_string(), in_etcd ? "etcd" : data.data_dir,
+             server ? "make the other servers join this one" : "the certificates of " + file);
   if (checked.dropped > 0) fmt::print("Would leave out {} objects that no key decrypts\n", checked.dropped);
   return {};
 }

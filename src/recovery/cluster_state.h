@@ -53,6 +53,7 @@ struct RestoredState {
   backup::Restored restored;
   CheckedKeys keys;
   bool in_etcd = false;
+  bool has_other_servers = false;  ///< They join this one at their next start, so the keys that all share were kept.
 };
 
 /// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run. Nothing changes
