@@ -16,6 +16,7 @@
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "machine/addons.h"
+#include "machine/api_address.h"
 #include "machine/claim.h"
 #include "machine/etcd_parts.h"
 #include "machine/node_parts.h"
@@ -69,6 +70,7 @@ class Server {
     supervision_.stop();
     watcher_.reset();
     keeper_.reset();
+    api_address_.reset();
     addons_.reset();
     events_.reset();
     if (node_) node_->stop();
@@ -159,6 +161,11 @@ class Server {
         return {};
       });
     }
+    parts_.add(
+        {.name = "api-address",
+         .after = {"dns-service"},
+         .remedy = "Give all servers the same api-address, and let them write the service kube-system/trireme-api",
+         .reconcile = [this](const std::stop_token&) { return keep_api_address(); }});
     parts_.add({.name = "certificates",
                 .remedy = "`trireme certs list` shows the certificates",
                 .reconcile = [this](const std::stop_token&) { return keep_certificates(); }});
@@ -168,6 +175,13 @@ class Server {
                                                                    [this](const auto& now) { return move_to(now); }));
                   return {};
                 }});
+  }
+
+  Status keep_api_address() {
+    if (!api_address_)
+      api_address_.emplace(
+          settings_.addons.api_address, plane_->admin(), [this] { parts_.wake("api-address"); }, clock_);
+    return api_address_->reconcile({machine_.node_name, identity_.advertise_address(), plane_->port()});
   }
 
   /// The start has just made the certificates, so the first attempt only begins to watch them.
@@ -245,6 +259,7 @@ class Server {
   std::unique_ptr<node::AddressWatcher> watcher_;
   std::unique_ptr<client::EventBroadcaster> events_;
   std::unique_ptr<Addons> addons_;
+  std::optional<ApiAddress> api_address_;
   std::unique_ptr<pki::CertificateKeeper> keeper_;
 };
 

@@ -63,6 +63,11 @@ Status ServerIdentity::set_addresses(const std::vector<std::string>& addresses) 
   return plane_->advertise(machine_.advertise_address);
 }
 
+std::string ServerIdentity::advertise_address() {
+  const std::lock_guard lock(mutex_);
+  return machine_.advertise_address;
+}
+
 join::ClusterAddress ServerIdentity::cluster_address() {
   const std::lock_guard lock(mutex_);
   return {pki::server_address(machine_.advertise_address, plane_->port()), pki_->authority_pem()};

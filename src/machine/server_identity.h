@@ -36,6 +36,7 @@ class ServerIdentity {
   /// Reads the keys again, and renews the certificates of the API server, etcd, the node and the administrator.
   Status renew();
   Status set_addresses(const std::vector<std::string>& addresses);
+  std::string advertise_address();
 
   /// Writes what other machines need to join and to find this server.
   Status publish();

@@ -223,6 +223,11 @@ void declare_control_plane(Table& table, Values& values) {
       .check(check_port);
   table.add("bind-address", &values.bind_address, "address the API server listens on").check(check_bind_address);
   table.add("advertise-address", &values.advertise_address, "address by which others reach the API server");
+  table
+      .add("api-address", &values.api_address,
+           "a free address of the servers' network, at which one of the running servers answers; the same on all "
+           "servers")
+      .check(unless_empty(check_address));
   table.add("apiserver-cert-extra-sans", &values.extra_names,
             "more names and addresses by which clients reach the API server");
   table.add("no-node", &values.no_node, "control plane only: start no containers");

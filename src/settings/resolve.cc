@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "controllers/servicelb/balancer_addresses.h"
 #include "settings/components.h"
 #include "settings/declarations.h"
 
@@ -95,6 +96,7 @@ config::Machine machine_of(const Resolution& in, const config::DataFolder& folde
   machine.many_machines = in.role == Role::kServer || in.role == Role::kJoin;
   machine.bind_address = in.values.bind_address;
   machine.extra_names = in.values.extra_names;
+  if (const auto address = IpAddress::parse(in.values.api_address)) machine.extra_names.push_back(address->to_string());
   machine.network = cluster_network(in);
   return machine;
 }
@@ -122,12 +124,34 @@ join::ClusterFacts published_facts(const BoundValues& bound, const std::optional
   return facts;
 }
 
+Result<std::string> api_address_of(const Resolution& in, const config::Machine& machine) {
+  const std::optional<IpAddress> address = IpAddress::parse(in.values.api_address);
+  if (!address || in.role == Role::kJoin) return std::string();
+  const auto refuse = [](std::string_view cause) {
+    return Status::bad_request(fmt::format("flag --api-address: {}", cause));
+  };
+  if (in.values.no_node || in.role == Role::kApiServer || !in.runs(BuiltIn::kProxy))
+    return refuse("the server's node announces the address, so it needs a node with the built-in service proxy");
+  const std::string text = address->to_string();
+  if (text == machine.advertise_address || std::ranges::count(machine.addresses, text) > 0)
+    return refuse(text + " is this machine's own address; choose one that no machine has");
+  if (address->is_ipv6() != machine.network.service_ranges.front().address.is_ipv6())
+    return refuse("it must be of the same family as the first range of services");
+  const std::string bytes(reinterpret_cast<const char*>(address->bytes.data()), address->size());
+  for (const auto& range :
+       controllers::parse_ranges(in.values.controller_options.load_balancer_ip_ranges).value_or({})) {
+    if (range.contains(bytes)) return refuse("it is in --load-balancer-ip-range, so a service could get it");
+  }
+  return text;
+}
+
 AddonSettings addon_settings(const Resolution& in, const config::Machine& machine) {
   return {.manifests_folder = in.values.manifests_dir.empty() ? machine.manifests_folder() : in.values.manifests_dir,
           .helm_controller = in.values.helm_controller,
           .dns = in.runs(BuiltIn::kDns) && !machine.network.dns_addresses.empty(),
           .ingress = in.runs(BuiltIn::kIngress),
-          .ingress_classes = in.values.ingress_classes};
+          .ingress_classes = in.values.ingress_classes,
+          .api_address = in.take(api_address_of(in, machine))};
 }
 
 }  // namespace

@@ -19,6 +19,7 @@ struct AddonSettings {
   bool dns = true;               ///< Nodes serve the cluster's DNS.
   bool ingress = true;           ///< Nodes may serve Ingresses.
   std::vector<std::string> ingress_classes;
+  std::string api_address;  ///< The servers' virtual address; may be empty.
 };
 
 /// Everything that a machine runs, checked and typed. A running machine never changes it.

@@ -66,6 +66,7 @@ struct Values {
   int https_port = 6443;
   std::string bind_address = "0.0.0.0";
   std::string advertise_address;
+  std::string api_address;
   std::vector<std::string> extra_names;
   bool no_node = false;
   std::string cluster_cidr = "10.244.0.0/16";

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "client/client.h"
+#include "client/informer_factory.h"
+
+namespace trireme::machine {
+
+/// The servers' virtual address. It is the load balancer address of the service kube-system/trireme-api, whose
+/// endpoints are the running servers, so one of their nodes announces it (proxy/announcer.h) and passes connections to
+/// its own server. Used by one thread at a time.
+class ApiAddress {
+ public:
+  struct Server {
+    std::string node_name;
+    std::string address;  ///< The advertised one.
+    uint16_t port = 0;
+  };
+
+  /// With an empty `address` the server only withdraws from the service. `wake` is called when `reconcile` has work.
+  ApiAddress(std::string address, client::Client admin, std::function<void()> wake, std::shared_ptr<Clock> clock);
+
+  /// Adds `own` to the endpoints, and removes the servers that default/kubernetes no longer has.
+  Status reconcile(const Server& own);
+
+ private:
+  Status keep_service(const Server& own);
+  Status withdraw(const Server& own);
+  Status keep_endpoints(const Server& own);
+
+  const std::string address_;
+  client::Client admin_;
+  const std::shared_ptr<Clock> clock_;
+  bool has_claimed_ = false;  ///< The service has had `address_` since this start.
+  client::InformerFactory informers_;
+};
+
+}  // namespace trireme::machine
