@@ -1,10 +1,8 @@
 #include "backup/restore.h"
 
 #include <fmt/format.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <filesystem>
 #include <utility>
@@ -17,6 +15,7 @@
 #include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
+#include "linux/reserve_file.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::backup {
@@ -36,11 +35,9 @@ Status move(const std::string& from, const std::string& to) {
 }
 
 Status check_space(const std::string& folder, const BackupSummary& summary) {
-  struct statvfs info = {};
-  if (::statvfs(folder.c_str(), &info) != 0) return linux::errno_status("look at", folder, errno);
-  const auto free = static_cast<int64_t>(info.f_bavail) * static_cast<int64_t>(info.f_frsize);
   // Pages are not quite full, and every key is in an index.
   const int64_t needed = summary.state_bytes + summary.state_bytes / 3 + kMebibyte;
+  const int64_t free = linux::free_bytes(folder).value_or(needed);
   if (free >= needed) return {};
   return Status::unavailable(
       fmt::format("{} needs {} MiB for the restored state and has {} MiB free; nothing was changed", folder,

@@ -2,6 +2,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/clock.h"
 #include "config/settings_file.h"
@@ -29,6 +30,10 @@ struct DataFolder {
   std::string control_plane_file() const { return data_dir + "/control-plane.json"; }
   /// What is wrong with the parts of the running process (health/problem.h).
   std::string problems_file() const { return data_dir + "/problems.json"; }
+  /// Has the process id once the process has ended its start, however its parts are.
+  std::string started_file() const { return data_dir + "/started"; }
+  /// The state of `trireme upgrade`, and the files of a release on its way to other machines.
+  std::string upgrade_folder() const { return data_dir + "/upgrade"; }
   std::string kubeconfig_file() const { return data_dir + "/admin.kubeconfig"; }
   std::string pki_folder() const { return data_dir + "/pki"; }
 
@@ -46,6 +51,8 @@ struct DataFolder {
   std::string restore_mark() const { return data_dir + "/restore-under-way"; }
   /// Exists from the moment a move between the stores is decided until it is complete.
   std::string committed_move_file() const { return data_dir + "/move-committed.json"; }
+  /// The folders, perhaps on disks of their own, that must have room for the cluster to change.
+  std::vector<std::string> state_folders() const { return {data_dir, store_folder(), etcd_folder()}; }
 
   /// Objects that the control plane applies.
   std::string manifests_folder() const { return data_dir + "/manifests"; }

@@ -14,6 +14,7 @@
 #include "controlplane/etcd_upkeep.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "linux/reserve_file.h"
 #include "net/x509.h"
 #include "process/instance_lock.h"
 #include "store/store.h"
@@ -32,6 +33,7 @@ constexpr Duration kPause = std::chrono::milliseconds(100);
 constexpr Duration kStopGrace = std::chrono::seconds(10);
 constexpr Duration kTendInterval = std::chrono::seconds(5);
 constexpr Duration kTendTimeout = std::chrono::minutes(10);  // of a defragmentation
+constexpr int64_t kRoomToStart = 80 << 20;
 /// etcd's limit counts the whole request, which has the key three times beside the largest value.
 constexpr size_t kRequestBytes = store::kMaxValueBytes + 4 * store::kMaxKeyBytes;
 
@@ -76,6 +78,8 @@ bool has_good_certificate(const EtcdFiles& files, const std::vector<std::string>
 
 /// Has the authorities with which the member last worked. etcd reads its own certificate again, but not those.
 std::string trusted_file(const std::string& folder) { return folder + "/trusted.crt"; }
+
+linux::ReserveFile reserve_of(const std::string& folder) { return {folder + "/reserve", 2 * kRoomToStart}; }
 
 const EtcdPeer* find_peer(const std::vector<EtcdPeer>& peers, const std::string& url) {
   const auto found = std::ranges::find_if(
@@ -276,15 +280,15 @@ Status EtcdMember::start_upkeep(const std::stop_token& stop) {
 }
 
 Status EtcdMember::launch() {
-  TRY_ASSIGN(linux::ChildProcess child,
+  // etcd ends when it cannot allocate a file of its log, which it does at each start.
+  if (linux::free_bytes(options_.folder).value_or(kRoomToStart) < kRoomToStart)
+    reserve_of(options_.folder).release(kRoomToStart);
+  TRY_ASSIGN(const linux::ChildProcess child,
              linux::ChildProcess::spawn({words_, {}, options_.folder + "/etcd.log", /*new_session=*/true}));
   pid_ = child.pid();
-  Status noted = linux::replace_file(options_.folder + "/etcd.pid", fmt::format("{}\n", pid_), 0644);
-  if (!noted.ok()) {
-    child.terminate(kStopGrace);
-    pid_ = 0;
-  }
-  return noted;
+  // Without the file, the next start finds it by its name.
+  static_cast<void>(linux::replace_file(options_.folder + "/etcd.pid", fmt::format("{}\n", pid_), 0644));
+  return {};
 }
 
 /// Becomes a learner among the present members. `initial`: see initial_cluster.
@@ -341,6 +345,7 @@ Status EtcdMember::settle_within(Duration patience, const std::stop_token& stop)
   const Duration began = clock_->monotonic();
   for (;;) {
     const Status works = settle(stop);
+    if (works.ok()) reserve_of(options_.folder).fill(2 * kRoomToStart);
     if (works.ok()) return upkeep_.joinable() ? Status() : start_upkeep(stop);
     own_.reset();  // The next connection takes a renewed certificate.
     if (clock_->monotonic() - began >= patience || !clock_->sleep_for(kPause, stop)) return works;

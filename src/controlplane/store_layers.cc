@@ -19,6 +19,7 @@ namespace encryption = apiserver::encryption;
 
 /// Watches that are only slow need the newest old versions, however small the quota is.
 constexpr int64_t kLeastOldVersionBytes = 16 << 20;
+constexpr int64_t kDiskReserveBytes = 32 << 20;
 /// A watch cache that has listed before the rewrite must begin its watch before the compaction.
 constexpr Duration kCompactionGrace = std::chrono::seconds(1);
 
@@ -35,7 +36,7 @@ void print_gauge(std::string& out, std::string_view name, std::string_view help,
 
 Result<OpenedStore> open_embedded(const std::string& path, int64_t quota, const std::string& encryption_config,
                                   const std::shared_ptr<Clock>& clock) {
-  store::SqliteOptions options{.path = path, .clock = clock};
+  store::SqliteOptions options{.path = path, .clock = clock, .reserve_bytes = kDiskReserveBytes};
   if (quota > 0) {
     options.space = std::make_shared<store::SpaceLedger>(std::max(quota / 2, kLeastOldVersionBytes));
     options.past.bytes = std::min(options.past.bytes, quota / 4);
@@ -52,7 +53,7 @@ Result<OpenedStore> open_embedded(const std::string& path, int64_t quota, const 
       return std::exchange(seen, now) != now;
     };
   }
-  const StoreTraits traits{.embedded = true, .space = options.space, .quota = quota, .keys = keys};
+  const StoreTraits traits{.embedded = true, .file = path, .space = options.space, .quota = quota, .keys = keys};
   TRY_ASSIGN(auto opened, store::sqlite_store(std::move(options)));
   return OpenedStore{std::move(opened), traits};
 }
@@ -72,6 +73,7 @@ Result<std::unique_ptr<StoreLayers>> StoreLayers::create(std::shared_ptr<store::
   }
   layers->top_ = layers->encrypted_ = std::make_shared<encryption::EncryptedStore>(std::move(store), traits.keys);
   if (traits.space) layers->top_ = with_quota(layers->encrypted_, traits.space, traits.quota);
+  if (traits.embedded) layers->top_ = with_disk_guard(layers->top_, traits.file, clock);
   layers->traits_ = std::move(traits);
   layers->clock_ = std::move(clock);
   return layers;

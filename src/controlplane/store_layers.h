@@ -26,6 +26,7 @@ struct StoreTraits {
   std::string etcd_prefix;  ///< --etcd-prefix; empty for the embedded store.
   bool may_compact = true;  ///< False with --etcd-compaction-interval=0.
   bool embedded = false;
+  std::string file;                                 ///< Of the embedded store.
   std::shared_ptr<const store::SpaceLedger> space;  ///< Null without a quota.
   int64_t quota = 0;
   std::shared_ptr<apiserver::encryption::CurrentKeyring> keys;  ///< Null unless the store itself uses them.

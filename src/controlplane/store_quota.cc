@@ -9,6 +9,7 @@
 #include "api/value.h"
 #include "backup/stored_object.h"
 #include "base/log.h"
+#include "linux/reserve_file.h"
 #include "store/checks.h"
 #include "store/forwarding_store.h"
 
@@ -68,6 +69,47 @@ size_t authored_size(api::Value object) {
 
 std::string in_mebibytes(int64_t bytes) { return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20)); }
 
+Result<QuotaClaim> claim_of_put(store::Store& store, std::string_view key, const std::string& value,
+                                store::Revision expected) {
+  const auto stored = store.get(key);
+  if (!stored.ok() && !stored.status().is(Reason::kNotFound)) return stored.status();
+  // A starting component must still learn that its object exists.
+  const store::Revision actual = stored.ok() ? stored->mod_revision : 0;
+  if (actual != expected) return store::conflict(key, expected, actual);
+  return quota_claim(key, stored.ok() ? stored->value.get() : nullptr, value);
+}
+
+class DiskGuard final : public store::ForwardingStore {
+ public:
+  DiskGuard(std::shared_ptr<store::Store> inner, std::string file, std::shared_ptr<Clock> clock)
+      : ForwardingStore(std::move(inner)), file_(std::move(file)), clock_(std::move(clock)) {}
+
+  Result<store::Revision> put(std::string_view key, SharedBytes value, store::Revision expected,
+                              store::LeaseId lease) override {
+    if (value && is_full()) {
+      TRY_ASSIGN(const QuotaClaim claim, claim_of_put(*inner_, key, *value, expected));
+      if (claim == QuotaClaim::kNone)
+        return store::store_full("the disk is full, nothing was written. Deleting objects and volumes still works");
+    }
+    return inner_->put(key, std::move(value), expected, lease);
+  }
+
+ private:
+  /// A disk with room is not asked again for a moment.
+  bool is_full() {
+    constexpr int64_t kLeastFree = 4 << 20;
+    const Duration now = clock_->monotonic();
+    if (now < next_look_.load(std::memory_order_relaxed)) return false;
+    if (linux::free_bytes(file_).value_or(kLeastFree) < kLeastFree) return true;
+    next_look_.store(now + std::chrono::milliseconds(100), std::memory_order_relaxed);
+    return false;
+  }
+
+  const std::string file_;
+  const std::shared_ptr<Clock> clock_;
+  std::atomic<Duration> next_look_{};
+};
+
 class QuotaStore final : public store::ForwardingStore {
  public:
   QuotaStore(std::shared_ptr<store::Store> inner, std::shared_ptr<const store::SpaceLedger> space, int64_t quota)
@@ -89,12 +131,7 @@ class QuotaStore final : public store::ForwardingStore {
 
  private:
   Status admit(std::string_view key, const std::string& value, store::Revision expected, int64_t used) {
-    const auto stored = inner_->get(key);
-    if (!stored.ok() && !stored.status().is(Reason::kNotFound)) return stored.status();
-    // A starting component must still learn that its object exists.
-    const store::Revision actual = stored.ok() ? stored->mod_revision : 0;
-    if (actual != expected) return store::conflict(key, expected, actual);
-    const QuotaClaim claim = quota_claim(key, stored.ok() ? stored->value.get() : nullptr, value);
+    TRY_ASSIGN(const QuotaClaim claim, claim_of_put(*inner_, key, value, expected));
     const bool fits = claim == QuotaClaim::kAlways ||
                       (claim == QuotaClaim::kWholeReserve && used < reserve_begin_ + reserve_) ||
                       (claim == QuotaClaim::kHalfReserve && used < reserve_begin_ + reserve_ / 2);
@@ -152,6 +189,11 @@ QuotaClaim quota_claim(std::string_view key, const std::string* before, const st
 std::shared_ptr<store::Store> with_quota(std::shared_ptr<store::Store> inner,
                                          std::shared_ptr<const store::SpaceLedger> space, int64_t quota) {
   return std::make_shared<QuotaStore>(std::move(inner), std::move(space), quota);
+}
+
+std::shared_ptr<store::Store> with_disk_guard(std::shared_ptr<store::Store> inner, std::string file,
+                                              std::shared_ptr<Clock> clock) {
+  return std::make_shared<DiskGuard>(std::move(inner), std::move(file), std::move(clock));
 }
 
 }  // namespace trireme::controlplane

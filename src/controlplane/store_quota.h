@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "store/space_ledger.h"
 #include "store/store.h"
 
@@ -25,5 +26,10 @@ QuotaClaim quota_claim(std::string_view key, const std::string* before, const st
 /// `inner`, refusing puts as `quota_claim` says once `space` counts `quota` bytes. The refusal is a `store_full`.
 std::shared_ptr<store::Store> with_quota(std::shared_ptr<store::Store> inner,
                                          std::shared_ptr<const store::SpaceLedger> space, int64_t quota);
+
+/// `inner`, refusing the puts of QuotaClaim::kNone while the disk of `file` is full. That leaves the store's reserve of
+/// space to deletions, and to what keeps the cluster running.
+std::shared_ptr<store::Store> with_disk_guard(std::shared_ptr<store::Store> inner, std::string file,
+                                              std::shared_ptr<Clock> clock);
 
 }  // namespace trireme::controlplane

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "diagnosis/status.h"
+#include "health/disk.h"
 #include "health/reports.h"
 #include "join/membership.h"
 #include "linux/file.h"
@@ -49,6 +50,10 @@ std::vector<health::Problem> find_problems(const config::Machine& machine, const
     has_own = own.ok();
     problems = std::move(own).value_or({});
     check_way_to_servers(machine, problems);
+    // The process looks at the disk only once a minute.
+    std::erase_if(problems, [](const health::Problem& each) { return each.part == health::kDiskPart; });
+    if (const health::Outcome disks = health::check_disks(machine.state_folders()); !disks.status.ok())
+      problems.push_back({machine.node_name, health::kDiskPart, disks.status.message(), disks.remedy});
   }
   if (!cluster) return problems;
   for (health::Problem& published : health::published_problems(*cluster, now)) {

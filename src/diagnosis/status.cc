@@ -26,10 +26,12 @@ void add_server(StatusReport& report, const controlplane::ServerSettings& server
   report.facts["machine"]["lastStartedVersion"] = start.program;
   if (start.program != config::program_version()) add_line(report, "Started with", start.program);
   report.facts["machine"]["store"] = start.etcd.empty() ? "embedded" : "etcd";
+  const std::string file = server.machine.database_file();
   add_line(report, "Store",
            start.etcd.empty()
-               ? fmt::format("embedded, {:.1f} MB",
-                             static_cast<double>(linux::tree_usage(server.machine.store_folder()).bytes) / 1e6)
+               ? fmt::format(
+                     "embedded, {:.1f} MB",
+                     static_cast<double>(linux::tree_usage(file).bytes + linux::tree_usage(file + "-wal").bytes) / 1e6)
                : "etcd");
   const std::string& folder = server.snapshots.folder;
   const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "health/disk.h"
 #include "process/progress.h"
 
 namespace trireme::machine {
@@ -23,6 +24,9 @@ Supervision::Supervision(const config::Machine& machine, bool is_new, std::share
       stop_(stop),
       parts_(node_name_, clock_, stop, [this] { note_change(); }) {
   note_change();  // The file may have the problems of an earlier process.
+  parts_.add({.name = health::kDiskPart, .reconcile = [folders = machine.state_folders()](const std::stop_token&) {
+                return health::check_disks(folders);
+              }});
 }
 
 void Supervision::report_through(health::Reporter::Carrier carrier, client::Client client) {

@@ -237,18 +237,15 @@ Status Containerd::launch() {
   if (!linux::find_program("containerd")) {
     return Status::not_found("containerd is not installed; on Debian: apt-get install containerd runc");
   }
-  TRY_ASSIGN(linux::ChildProcess child,
+  TRY_ASSIGN(const linux::ChildProcess child,
              linux::ChildProcess::spawn(
                  {{"containerd", "--config", configuration_file_}, {}, log_file_, /*new_session=*/true}));
   pid_ = child.pid();
   // Under its shims the containers outlive it, but nothing can be started or stopped without it: it is the last to go.
   (void)linux::write_existing(fmt::format("/proc/{}/oom_score_adj", pid_), kOomScoreAdjustment);
-  Status noted = linux::replace_file(pid_file_, fmt::format("{}\n", pid_), 0644);
-  if (!noted.ok()) {
-    child.terminate(kStopGrace);
-    pid_ = 0;
-  }
-  return noted;
+  // On a full disk the next start finds it by its name.
+  static_cast<void>(linux::replace_file(pid_file_, fmt::format("{}\n", pid_), 0644));
+  return {};
 }
 
 Status Containerd::wait_ready(Duration timeout, const std::stop_token& stop) {

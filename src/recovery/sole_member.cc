@@ -7,6 +7,7 @@
 
 #include "controlplane/etcd_roster.h"
 #include "linux/copy.h"
+#include "linux/file.h"
 
 namespace trireme::recovery {
 
@@ -27,7 +28,10 @@ Status check_others_are_stopped(const controlplane::ServerSettings& server) {
 Status become_sole_member(const controlplane::ServerSettings& server, const std::string& copy) {
   const config::Machine& machine = server.machine;
   controlplane::EtcdMember::end_leftover(machine.etcd_folder());
-  if (!copy.empty()) TRY(linux::copy_durably(machine.etcd_folder(), copy));
+  if (!copy.empty()) {
+    TRY(linux::make_dirs(copy, 0700));
+    TRY(linux::copy_durably(machine.etcd_folder() + "/data", copy + "/data"));
+  }
   TRY(controlplane::ensure_etcd_certificates(machine, *real_clock()));
   controlplane::EtcdMemberOptions options = server.store.member;
   options.join.clear();

@@ -12,6 +12,7 @@ namespace trireme::store::sqlite {
 namespace {
 
 constexpr int kBusyTimeoutMs = 1000;
+constexpr const char* kDiskIsFull = "the disk is full, nothing was written";
 
 Status failure(sqlite3* db, int code) {
   const int os_error = sqlite3_system_errno(db);
@@ -21,7 +22,7 @@ Status failure(sqlite3* db, int code) {
   std::string detail = sqlite3_errmsg(db);
   switch (code & 0xff) {
     case SQLITE_FULL:
-      return Status::unavailable("the disk is full, nothing was written");
+      return Status::unavailable(kDiskIsFull);
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
       return Status::internal("the database file is corrupt (`trireme store check` tells what can be saved): " +
@@ -29,7 +30,7 @@ Status failure(sqlite3* db, int code) {
     case SQLITE_IOERR:
     case SQLITE_CANTOPEN:
       if (os_error == ENOSPC || os_error == EDQUOT) {
-        return Status::unavailable("the disk is full, nothing was written");
+        return Status::unavailable(kDiskIsFull);
       }
       if (os_error != 0) detail += fmt::format(" ({})", std::strerror(os_error));
       return Status::unavailable("the database file can't be read or written: " + detail);
@@ -52,6 +53,8 @@ void configure_once() {
 }
 
 }  // namespace
+
+bool is_disk_full(const Status& status) { return !status.ok() && status.message() == kDiskIsFull; }
 
 Statement::Statement(Statement&& other) noexcept
     : db_(std::exchange(other.db_, nullptr)), statement_(std::exchange(other.statement_, nullptr)) {}

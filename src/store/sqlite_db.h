@@ -14,6 +14,9 @@ struct sqlite3_stmt;
 /// at a time.
 namespace trireme::store::sqlite {
 
+/// Whether a call of this file has failed for lack of space.
+bool is_disk_full(const Status& status);
+
 class Statement {
  public:
   Statement() = default;

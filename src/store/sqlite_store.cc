@@ -19,6 +19,7 @@ class SqliteStore final : public Store {
         writer_cache_kib_(options.writer_cache_kib),
         past_(std::move(options.past)),
         space_(std::move(options.space)),
+        reserve_(path_ + ".reserve", options.reserve_bytes),
         clock_(options.clock),
         readers_(path_, options.reader_connections, options.reader_cache_kib),
         leases_(std::move(options.clock), [this](LeaseId lease) { writer_->expire_lease(lease); }) {}
@@ -29,9 +30,12 @@ class SqliteStore final : public Store {
   }
 
   Status open() {
+    // The log and its index are made at each start, and other parts of a server need a little space, too.
+    constexpr int64_t kSpaceForStart = 2 << 20;
+    if (linux::free_bytes(path_).value_or(kSpaceForStart) < kSpaceForStart) reserve_.release(kSpaceForStart);
     TRY_ASSIGN(sqlite::DatabaseFile file, sqlite::open_database(path_, writer_cache_kib_));
     lock_ = std::move(file.lock);
-    TRY_ASSIGN(writer_, sqlite::Writer::open(std::move(file.writer), past_, space_, clock_));
+    TRY_ASSIGN(writer_, sqlite::Writer::open(std::move(file.writer), past_, space_, reserve_, clock_));
     hub_ = std::make_unique<WatchHub>(
         writer_->current(), [this](std::string_view start, std::string_view end, Revision after, std::size_t limit) {
           return readers_.history(start, end, after, limit);
@@ -78,6 +82,7 @@ class SqliteStore final : public Store {
   const int writer_cache_kib_;
   const PastOptions past_;
   const std::shared_ptr<SpaceLedger> space_;
+  const linux::ReserveFile reserve_;
   const std::shared_ptr<Clock> clock_;
   std::unique_ptr<sqlite::FileLock> lock_;  // released last
   sqlite::ReaderPool readers_;

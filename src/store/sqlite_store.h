@@ -42,6 +42,9 @@ struct SqliteOptions {
   /// If there is one, the store counts its bytes in it, and compacts early to keep the ledger's limit.
   std::shared_ptr<SpaceLedger> space;
 
+  /// The size of PATH.reserve, from which the store takes space when the disk is full. 0: no such file.
+  int64_t reserve_bytes = 0;
+
   int reader_connections = 4;
   int writer_cache_kib = 2048;
   int reader_cache_kib = 512;  ///< For each reader connection.

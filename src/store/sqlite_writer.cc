@@ -27,6 +27,11 @@ constexpr int kRestartPages = 8000;
 constexpr Duration kSlowCommit = std::chrono::seconds(1);
 constexpr Duration kSlownessInterval = std::chrono::minutes(1);
 
+// The reserve is spent in small steps, because the program that has filled the disk may take what a commit leaves.
+constexpr int64_t kReserveStep = 256 << 10;
+constexpr int kMostAttempts = 6;  ///< Each frees twice as much as the one before.
+constexpr int64_t kFreeBesideReserve = 16 << 20;
+
 constexpr Duration kExpiryRetry = std::chrono::seconds(10);
 
 int64_t unix_seconds(const Clock& clock) {
@@ -36,8 +41,10 @@ int64_t unix_seconds(const Clock& clock) {
 }  // namespace
 
 Result<std::unique_ptr<Writer>> Writer::open(std::unique_ptr<Connection> db, PastOptions past,
-                                             std::shared_ptr<SpaceLedger> space, std::shared_ptr<Clock> clock) {
-  std::unique_ptr<Writer> writer(new Writer(std::move(db), std::move(past), std::move(space), std::move(clock)));
+                                             std::shared_ptr<SpaceLedger> space, const linux::ReserveFile& reserve,
+                                             std::shared_ptr<Clock> clock) {
+  std::unique_ptr<Writer> writer(
+      new Writer(std::move(db), std::move(past), std::move(space), reserve, std::move(clock)));
   TRY(writer->prepare());
   TRY(writer->load());
   if (writer->space_) TRY(writer->load_space());
@@ -191,6 +198,7 @@ void Writer::answer(Request& request, Result<int64_t> outcome) {
 }
 
 void Writer::run(std::stop_token stop) {
+  reserve_.fill(kFreeBesideReserve);
   while (true) {
     std::vector<RequestPtr> batch = take_batch(stop);
     if (!batch.empty()) commit_batch(batch);
@@ -230,10 +238,11 @@ std::vector<Writer::RequestPtr> Writer::take_batch(std::stop_token stop) {
 
 void Writer::commit_batch(const std::vector<RequestPtr>& batch) {
   Effects effects;
-  effects.current = current();
   now_ = unix_seconds(*clock_);
   bool committing = false;
   auto transact = [&]() -> Status {
+    effects = {.current = current()};
+    committing = false;
     TRY(begin_.run());
     for (const RequestPtr& request : batch) TRY(apply(*request, effects));
     committing = true;
@@ -241,6 +250,8 @@ void Writer::commit_batch(const std::vector<RequestPtr>& batch) {
   };
   const Duration started = clock_->monotonic();
   Status failure = transact();
+  for (int attempt = 0; is_disk_full(failure) && !db_->outcome_unknown() && make_room(attempt); ++attempt)
+    failure = transact();
   note_slowness(clock_->monotonic() - started);
   if (!failure.ok() && committing && db_->outcome_unknown()) {
     failure = Status::timeout("the disk failed while committing, the outcome is unknown: " + failure.message());
@@ -292,6 +303,15 @@ void Writer::checkpoint_if_due() {
   if (db_->wal_pages() < kCheckpointPages) return;
   // A failure means that the log stays longer; commits will report what is wrong with the disk.
   static_cast<void>(db_->checkpoint(db_->wal_pages() >= kRestartPages));
+  reserve_.fill(kFreeBesideReserve);
+}
+
+bool Writer::make_room(int attempt) {
+  db_->rollback();
+  if (attempt >= kMostAttempts || (attempt > 0 && !reserve_.release(kReserveStep << (attempt - 1)))) return false;
+  // After a checkpoint the next commit overwrites the log from its beginning, which needs no new space.
+  static_cast<void>(db_->checkpoint(/*restart=*/true));
+  return true;
 }
 
 Status Writer::apply(Request& request, Effects& effects) {

@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "linux/reserve_file.h"
 #include "store/lease_book.h"
 #include "store/space_ledger.h"
 #include "store/sqlite_db.h"
@@ -25,9 +26,10 @@ namespace trireme::store::sqlite {
 class Writer {
  public:
   /// Reads the store's state. `db` is the writer's own from here on. `clock` tells when a write was made.
-  /// `space` may be null.
+  /// `space` may be null. `reserve` must outlive the writer.
   static Result<std::unique_ptr<Writer>> open(std::unique_ptr<Connection> db, PastOptions past,
-                                              std::shared_ptr<SpaceLedger> space, std::shared_ptr<Clock> clock);
+                                              std::shared_ptr<SpaceLedger> space, const linux::ReserveFile& reserve,
+                                              std::shared_ptr<Clock> clock);
 
   ~Writer();
   Writer(const Writer&) = delete;
@@ -76,8 +78,12 @@ class Writer {
   };
 
   Writer(std::unique_ptr<Connection> db, PastOptions past, std::shared_ptr<SpaceLedger> space,
-         std::shared_ptr<Clock> clock)
-      : db_(std::move(db)), past_(std::move(past)), space_(std::move(space)), clock_(std::move(clock)) {}
+         const linux::ReserveFile& reserve, std::shared_ptr<Clock> clock)
+      : db_(std::move(db)),
+        past_(std::move(past)),
+        space_(std::move(space)),
+        reserve_(reserve),
+        clock_(std::move(clock)) {}
 
   Status prepare();
   Status load();
@@ -92,6 +98,8 @@ class Writer {
   void note_outcome(const Status& failure);
   void note_slowness(Duration taken);
   void checkpoint_if_due();
+  /// After the disk was too full for a transaction. `attempt` counts from 0. False if there is no more to free.
+  bool make_room(int attempt);
 
   // In a transaction. The outer status is a failure of the database, the inner result the request's answer.
   Status apply(Request& request, Effects& effects);
@@ -128,6 +136,7 @@ class Writer {
   std::unique_ptr<Connection> db_;  // before its statements
   const PastOptions past_;
   const std::shared_ptr<SpaceLedger> space_;  // may be null
+  const linux::ReserveFile& reserve_;
   const std::shared_ptr<Clock> clock_;
   LeaseBook* leases_ = nullptr;
   WatchHub* hub_ = nullptr;

@@ -1,0 +1,15 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "health/supervisor.h"
+
+namespace trireme::health {
+
+inline constexpr const char* kDiskPart = "disk";
+
+/// An attempt of the part "disk". It fails while the file system of one of the folders is nearly full.
+Outcome check_disks(const std::vector<std::string>& folders);
+
+}  // namespace trireme::health
