@@ -1,13 +1,19 @@
 #include "linux/mounts.h"
 
+#include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <sstream>
 
+#include "base/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
@@ -134,6 +140,21 @@ bool is_mounted_on_itself(const std::string& path) {
   struct stat parent {};
   return is_mount_point(path) && ::stat(path.c_str(), &own) == 0 && ::stat((path + "/..").c_str(), &parent) == 0 &&
          own.st_dev == parent.st_dev;
+}
+
+Status visit_beneath_mount(const std::string& point, const std::function<Status(const std::string& hidden)>& visit) {
+  constexpr unsigned kOpenTreeClone = 1;
+  const std::filesystem::path path = without_links(point);
+  // A copy of the parent's mount has none of the mounts below it.
+  const Descriptor parent(
+      static_cast<int>(::syscall(SYS_open_tree, AT_FDCWD, path.parent_path().c_str(), kOpenTreeClone | O_CLOEXEC)));
+  if (!parent.valid()) return errno_status("look beneath the mount at", point, errno);
+  return visit("/proc/self/fd/" + std::to_string(parent.get()) + "/" + path.filename().string());
+}
+
+bool is_in_memory(const std::string& path) {
+  struct statfs info {};
+  return ::statfs(path.c_str(), &info) == 0 && info.f_type == TMPFS_MAGIC;
 }
 
 Status unmount_under(const std::string& prefix) {

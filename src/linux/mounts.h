@@ -3,6 +3,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,10 @@ std::vector<std::string> mounts_under(const std::string& path);
 bool is_mount_point(const std::string& path);
 /// Whether `path` is a mount point of the file system that its parent is on, as `make_shared_mount` makes one.
 bool is_mounted_on_itself(const std::string& path);
+/// Calls `visit` with a path that leads to the folder which the mount at `point` hides. Needs Linux 5.2.
+Status visit_beneath_mount(const std::string& point, const std::function<Status(const std::string& hidden)>& visit);
+/// Whether a reboot loses the files at `path`.
+bool is_in_memory(const std::string& path);
 /// Unmounts everything at or below `prefix`; the first failure, after trying all.
 Status unmount_under(const std::string& prefix);
 

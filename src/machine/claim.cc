@@ -7,6 +7,8 @@
 
 #include "config/folder_marker.h"
 #include "linux/file.h"
+#include "linux/mounts.h"
+#include "machine/data_disk.h"
 
 namespace trireme::machine {
 
@@ -18,10 +20,14 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
                                           : "a node needs root to start containers");
   }
   ::umask(0022);
+  TRY(check_disk_is_mounted(machine));
   TRY(config::claim_data_folder(machine.data_dir));
   // This comes first, because it waits for a process of the same folder that has just been killed.
   TRY_ASSIGN(auto folder_lock, process::InstanceLock::take(machine.data_dir));
   Claim claim{std::move(folder_lock)};
+  // `trireme up` in another folder is for trials, which are often deleted without `trireme reset`.
+  if (machine.many_machines || machine.in_default_folder() || linux::is_mount_point(machine.data_dir))
+    leave_disk_note(machine);
   if (!settings.ready_file.empty()) ::unlink(settings.ready_file.c_str());
   if (!settings.node) return claim;
   TRY_ASSIGN(auto node_lock, node::NodeLock::take());

@@ -15,7 +15,7 @@ struct Claim {
   std::optional<node::NodeLock> node;
 };
 
-/// Fails, before it has changed the machine, if a node lacks root or would meet another.
+/// Fails, before it has changed the machine, if its disk is not mounted, or a node lacks root or would meet another.
 Result<Claim> claim_machine(const settings::Settings& settings);
 
 }  // namespace trireme::machine

@@ -15,6 +15,7 @@
 #include "linux/mounts.h"
 #include "linux/process.h"
 #include "linux/route.h"
+#include "machine/data_disk.h"
 #include "node/containerd.h"
 #include "node/dns.h"
 #include "node/dns_fallback.h"
@@ -185,6 +186,7 @@ Status reset(const settings::Settings& settings, bool keep_data, bool dry_run) {
     TRY(linux::remove_tree(options.network_folder()));
     return pods;
   }
+  remove_disk_note(options);
   TRY(process::step("files", [&] { return remove_files(options.data_dir, foreign); }));
   if (!foreign.empty()) {
     fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, fmt::join(foreign, ", "));
