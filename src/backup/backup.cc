@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "api/value.h"
-#include "backup/archive.h"
 #include "backup/entries_codec.h"
 #include "backup/key_files.h"
+#include "backup/volumes.h"
 #include "base/host_name.h"
 #include "base/log.h"
 #include "config/api_level.h"
@@ -132,7 +132,8 @@ Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary
 }  // namespace
 
 Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const config::DataFolder& folder,
-                                   const Clock& clock, const std::string& etcd_prefix) {
+                                   const Clock& clock, const std::string& etcd_prefix,
+                                   const std::function<Status(ArchiveWriter&)>& add_more) {
   BackupSummary summary;
   BackupInfo& info = summary.info;
   info.program = config::program_version();
@@ -170,6 +171,7 @@ Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& sta
   }
   for (std::size_t i = 0; i < contents.size(); ++i) TRY(archive->add(fmt::format("{}{}", kFiles, i), contents[i]));
   TRY(write_state(*archive, state, summary));
+  if (add_more) TRY(add_more(*archive));
   TRY(archive->finish());
   return summary;
 }
@@ -184,6 +186,8 @@ Result<BackupSummary> read_backup(const std::string& path, const BackupVisitor& 
     if (!member) break;
     const std::string_view name = member->name;
     if (!begun) {
+      if (name.starts_with(kVolumeParts))
+        return Status::bad_request(path + " has only a node's volumes: restore it on that node");
       if (name != kInfo) return Status::bad_request(path + " is no backup of Trireme");
       TRY_ASSIGN(summary.info, parse_info(path, member->data));
       begun = true;
@@ -198,6 +202,8 @@ Result<BackupSummary> read_backup(const std::string& path, const BackupVisitor& 
       if (!entries.ok()) return entries.status().with_context(fmt::format("{}, {}", path, name));
       for (const store::SnapshotEntry& entry : *entries) count_entry(entry, summary);
       if (visitor.entries) TRY(visitor.entries(*std::move(entries)));
+    } else if (name.starts_with(kVolumeParts)) {
+      summary.has_volumes = true;
     } else {
       return Status::bad_request(fmt::format("{} has a part that this version does not know: {}", path, name));
     }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/time.h"
+#include "backup/archive.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/data_folder.h"
@@ -36,12 +37,14 @@ struct BackupSummary {
   int64_t entries = 0;
   int64_t state_bytes = 0;  ///< Of keys and values.
   int64_t encrypted = 0;    ///< Entries with an encrypted value.
+  bool has_volumes = false;
 };
 
 /// Writes `path` (mode 0600) from `state` and the files in `folder`. Keeps a few megabytes in memory. Leaves out every
-/// file that holds a key of the encryption at rest. `etcd_prefix` as in BackupInfo.
+/// file that holds a key of the encryption at rest. `etcd_prefix` as in BackupInfo. `add_more` may append parts.
 Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const config::DataFolder& folder,
-                                   const Clock& clock, const std::string& etcd_prefix = {});
+                                   const Clock& clock, const std::string& etcd_prefix = {},
+                                   const std::function<Status(ArchiveWriter&)>& add_more = nullptr);
 
 /// What a reader of a backup receives, in the order of the file. Empty functions skip their parts.
 struct BackupVisitor {

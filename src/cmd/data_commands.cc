@@ -65,6 +65,15 @@ void print_keys(const backup::Restored& restored, const recovery::CheckedKeys& k
   }
 }
 
+void print_volumes(const std::vector<backup::SavedVolume>& volumes) {
+  if (volumes.empty()) fmt::print("There are no local volumes\n");
+  for (const backup::SavedVolume& volume : volumes) {
+    fmt::print("Volume {}: {}\n", volume.name,
+               volume.has_changed ? "changed while it was read, so its files may be from different moments"
+                                  : "as of one moment");
+  }
+}
+
 std::string shell_command(const std::vector<std::string>& words) {
   std::string line;
   for (const std::string& word : words) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "backup/restore.h"
+#include "backup/volumes.h"
 #include "base/flags.h"
 #include "base/result.h"
 #include "config/data_folder.h"
@@ -25,6 +26,9 @@ void print_settings(const backup::Restored& restored, bool in_etcd);
 
 /// Prints which encryption configuration the restored control plane needs, and what was left out for lack of one.
 void print_keys(const backup::Restored& restored, const recovery::CheckedKeys& keys);
+
+/// Prints how consistent each volume is.
+void print_volumes(const std::vector<backup::SavedVolume>& volumes);
 
 /// Words as a shell reads them: quoted where that is needed.
 std::string shell_command(const std::vector<std::string>& words);

@@ -23,16 +23,15 @@ Status name_a_backup(const std::string& folder) {
   return Status::bad_request(text);
 }
 
-Status restore_file(const config::DataFolder& options, const std::vector<std::string>& arguments,
-                    const store::EtcdOptions& given, const recovery::KeyOptions& keys, bool dry_run) {
-  if (arguments.size() != 1) return name_a_backup(options.snapshot_folder());
+Status restore_objects(const config::DataFolder& options, const std::string& file, const store::EtcdOptions& given,
+                       const recovery::KeyOptions& keys, bool dry_run, bool with_volumes) {
   if (linux::exists(options.membership_file())) {
+    if (with_volumes) return {};
     return Status::bad_request(
         fmt::format("{} belongs to a node of a cluster that runs elsewhere: `trireme reset` "
                     "removes it, then a control plane can be restored here",
                     options.data_dir));
   }
-  const std::string file = std::filesystem::absolute(arguments.front()).lexically_normal().string();
   if (dry_run) return recovery::describe_restore(options, file, given, keys);
   TRY_ASSIGN(const recovery::RestoredState state, recovery::restore_state(options, file, given, keys));
   const backup::Restored& restored = state.restored;
@@ -48,6 +47,24 @@ Status restore_file(const config::DataFolder& options, const std::vector<std::st
     print_settings(restored, state.in_etcd);
   }
   print_keys(restored, state.keys);
+  if (restored.summary.has_volumes && !with_volumes)
+    fmt::print("The backup also has volumes, which --volumes restores\n");
+  return {};
+}
+
+Status restore_file(const config::DataFolder& options, const std::vector<std::string>& arguments,
+                    const store::EtcdOptions& given, const recovery::KeyOptions& keys, bool dry_run,
+                    bool with_volumes) {
+  if (arguments.size() != 1) return name_a_backup(options.snapshot_folder());
+  const std::string file = std::filesystem::absolute(arguments.front()).lexically_normal().string();
+  if (!with_volumes) return restore_objects(options, file, given, keys, dry_run, with_volumes);
+  TRY_ASSIGN(const auto volumes, backup::check_volumes(file, options));
+  TRY(restore_objects(options, file, given, keys, dry_run, with_volumes));
+  print_volumes(volumes);
+  if (dry_run) return {};
+  TRY_ASSIGN(const auto lock, recovery::lock_stopped(options));
+  TRY_ASSIGN(const std::string old, backup::restore_volumes(file, volumes, options, *real_clock()));
+  if (!old.empty()) fmt::print("The volumes that these replace are in {}: delete it when you no longer need it\n", old);
   return {};
 }
 
@@ -55,18 +72,20 @@ Status restore_file(const config::DataFolder& options, const std::vector<std::st
 
 int restore_command(const std::vector<std::string>& words) {
   FlagSet flags(
-      "trireme restore FILE [--data-dir DIR]\n\n"
+      "trireme restore FILE [--volumes] [--data-dir DIR]\n\n"
       "Makes the control plane of this machine what it was when `trireme backup` wrote FILE. It must not run. "
       "The file is checked before anything changes, and the old state is kept in a folder of its own. "
       "Encrypted objects need their key, which is not in the file.");
   bool dry_run = false;
   add_dry_run_flag(flags, dry_run);
+  bool with_volumes = false;
+  flags.add("volumes", &with_volumes, "also replace this machine's local-path volumes by those of the backup");
   recovery::KeyOptions keys;
   recovery::add_key_flags(flags, keys);
   store::EtcdOptions etcd = recovery::no_etcd();
   controlplane::add_etcd_flags(flags, etcd);
   return run_data_command(flags, words, [&](const config::DataFolder& data, const auto& arguments) {
-    return restore_file(data, arguments, etcd, keys, dry_run);
+    return restore_file(data, arguments, etcd, keys, dry_run, with_volumes);
   });
 }
 

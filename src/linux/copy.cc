@@ -12,13 +12,17 @@
 
 namespace trireme::linux {
 
+Status sync_file_system(const std::string& path) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  return file.valid() && ::syncfs(file.get()) == 0 ? Status() : errno_status("sync", path, errno);
+}
+
 Status copy_durably(const std::string& from, const std::string& to) {
   using Option = std::filesystem::copy_options;
   std::error_code error;
   std::filesystem::copy(from, to, Option::recursive | Option::overwrite_existing, error);
   if (error) return errno_status("copy", from + " to " + to, error.value());
-  const Descriptor copy(::open(to.c_str(), O_RDONLY | O_CLOEXEC));
-  return copy.valid() && ::syncfs(copy.get()) == 0 ? Status() : errno_status("sync", to, errno);
+  return sync_file_system(to);
 }
 
 Status move_folder(const std::string& from, const std::string& to) {

@@ -16,21 +16,10 @@
 #include <memory>
 
 #include "base/descriptor.h"
+#include "linux/write_all.h"
 
 namespace trireme::linux {
 namespace {
-
-Status write_all(int fd, const std::string& path, std::string_view data) {
-  while (!data.empty()) {
-    ssize_t written = ::write(fd, data.data(), data.size());
-    if (written < 0) {
-      if (errno == EINTR) continue;
-      return errno_status("write", path, errno);
-    }
-    data.remove_prefix(static_cast<size_t>(written));
-  }
-  return {};
-}
 
 struct FtsCloser {
   void operator()(FTS* tree) const { ::fts_close(tree); }

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/archive.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "config/data_folder.h"
+
+/// A machine's local-path volumes as parts of a backup: one tar stream in pieces, and then a list of the volumes. The
+/// program tar reads and writes the files, with their owners, modes, links and extended attributes.
+namespace trireme::backup {
+
+inline constexpr std::string_view kVolumeParts = "volumes/";
+
+struct SavedVolume {
+  std::string name;  ///< Of its directory.
+  /// A file has changed while the volume was read, so its files may be from different moments.
+  bool has_changed = false;
+};
+
+Result<std::vector<SavedVolume>> add_volumes(ArchiveWriter& archive, const config::DataFolder& folder);
+
+/// Reads and checks the whole backup. NotFound if it was made without volumes, and Conflict if a container has one of
+/// them mounted.
+Result<std::vector<SavedVolume>> check_volumes(const std::string& path, const config::DataFolder& folder);
+
+/// Unpacks the volumes that `check_volumes` has returned, and then puts each in its place. Returns the folder with the
+/// directories that they have replaced; empty if there were none. May be repeated after an interruption.
+Result<std::string> restore_volumes(const std::string& path, const std::vector<SavedVolume>& volumes,
+                                    const config::DataFolder& folder, const Clock& clock);
+
+}  // namespace trireme::backup
