@@ -4,7 +4,9 @@
 #   tools/release.sh [DIR]        (default: build/dist)
 #
 # They are built on Debian 12, so they run wherever glibc is 2.36 or later. A commit tagged vVERSION gets the plain version.
+# TRIREME_SIGNING_KEY names the private RSA or ECDSA key that signs the checksums for `trireme upgrade`.
 set -euo pipefail
+key=${TRIREME_SIGNING_KEY:+$(realpath -e "$TRIREME_SIGNING_KEY")}
 cd "$(dirname "$0")/.."
 output=${1:-build/dist}
 [ -z "$(git status --porcelain)" ] || { echo "Commit your changes first: the program names the commit that it is built from" >&2; exit 1; }
@@ -15,3 +17,7 @@ done
 cd "$output"
 sha256sum -- trireme* >SHA256SUMS
 echo "$PWD/SHA256SUMS"
+if [ -n "$key" ]; then
+  openssl dgst -sha256 -sign "$key" -out SHA256SUMS.sig SHA256SUMS
+  echo "$PWD/SHA256SUMS.sig"
+fi

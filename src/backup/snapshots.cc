@@ -142,6 +142,16 @@ void SnapshotSchedule::run_command(const std::string& snapshot) {
   });
 }
 
+Result<std::string> save_upgrade_snapshot(const config::DataFolder& folder, store::Snapshot& state,
+                                          const Clock& clock) {
+  const std::string snapshots = folder.snapshot_folder();
+  TRY(linux::make_dirs(snapshots, 0700));
+  std::string path = snapshots + "/" + file_name(kBeforeUpgrade, clock.now());
+  TRY(write_backup(path, state, folder, clock).status());
+  prune(snapshots, kBeforeUpgrade, kUpgradesKept);
+  return path;
+}
+
 Status snapshot_before_upgrade(const config::DataFolder& folder, const OpenState& open_state, const Clock& clock) {
   const auto last = config::read_last_start(folder.last_start_file());
   if (last.ok() && last->program == config::program_version()) return {};
@@ -149,13 +159,9 @@ Status snapshot_before_upgrade(const config::DataFolder& folder, const OpenState
   const auto state = open_state();
   if (state.status().is(Reason::kNotFound)) return {};
   TRY(state.status());
-  const std::string snapshots = folder.snapshot_folder();
-  TRY(linux::make_dirs(snapshots, 0700));
-  const std::string path = snapshots + "/" + file_name(kBeforeUpgrade, clock.now());
-  TRY(write_backup(path, **state, folder, clock).status());
+  TRY_ASSIGN(const std::string path, save_upgrade_snapshot(folder, **state, clock));
   log::info("Data of another version backed up before its first use; `trireme rollback` returns to it",
             {{"version", last.ok() ? last->program : "older"}, {"file", path}});
-  prune(snapshots, kBeforeUpgrade, kUpgradesKept);
   return {};
 }
 

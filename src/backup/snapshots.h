@@ -75,8 +75,10 @@ class SnapshotSchedule {
   std::jthread command_;
 };
 
-/// Backs up the data of another version before this one opens it, when the last start was that version's. Keeps the
-/// three newest of these backups.
+/// Returns the path of the new snapshot. Keeps the three newest of its kind.
+Result<std::string> save_upgrade_snapshot(const config::DataFolder& folder, store::Snapshot& state, const Clock& clock);
+
+/// Backs up the data of another version before this one opens it, when the last start was that version's.
 Status snapshot_before_upgrade(const config::DataFolder& folder, const OpenState& open_state, const Clock& clock);
 
 }  // namespace trireme::backup

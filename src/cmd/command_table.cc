@@ -29,6 +29,8 @@ constexpr Command kCommands[] = {
      "trireme join 192.0.2.1:6443 --token ID.SECRET --ca-hash sha256:HASH", "joining.md#adding-a-node", join},
     {"Running a cluster", "import", "convert the settings and manifests of k3s", "k3s", "trireme import k3s --dry-run",
      "migrating.md", import_command},
+    {"Running a cluster", "upgrade", "replace the program by a newer one, here or on all machines", "",
+     "trireme upgrade trireme_0.2.0_linux_amd64.tar.gz", "upgrading.md", upgrade_command},
     {"Running a cluster", "reset", "remove every trace of a cluster from this machine", "", "trireme reset --dry-run",
      "install.md#upgrading-and-uninstalling", reset},
     {"Access", "kubeconfig", "make a kubeconfig for another user or machine", "",

@@ -28,6 +28,9 @@ inline Result<std::vector<std::string>> parse_arguments(FlagSet& flags, const st
 int install_command(const std::vector<std::string>& words);
 int import_command(const std::vector<std::string>& words);
 
+/// `trireme upgrade`: replaces the program of this machine, or of all machines.
+int upgrade_command(const std::vector<std::string>& words);
+
 /// `trireme kubeconfig`: credentials for another user or machine.
 int kubeconfig_command(const std::vector<std::string>& words);
 

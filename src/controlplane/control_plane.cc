@@ -51,7 +51,7 @@ class InProcessControlPlane final : public ControlPlane {
       : settings_(std::move(settings)), clock_(std::move(clock)), address_(settings_.machine.advertise_address) {}
   ~InProcessControlPlane() override { stop(); }
 
-  Status start(pki::Pki& pki, health::Supervisor* parts) {
+  Status start(pki::Pki& pki, health::Supervisor* parts, const Routes& routes) {
     TRY(pki::ensure_server_certificate(machine_, pki));
     ApiSettings settings = settings_.api;
     if (settings_.store.etcd) TRY(connect_to_etcd(*settings_.store.etcd, settings));
@@ -73,6 +73,7 @@ class InProcessControlPlane final : public ControlPlane {
     }
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);
+                 for (const auto& [path, handler] : routes) api.add_path(path, handler, /*authorize=*/false);
                  if (parts != nullptr) show_problems(api, *parts);
                  api.add_path(std::string(join::kHandoverPath),
                               handover_handler(machine_.pki_folder(), [this] { return handover(); }),
@@ -414,9 +415,10 @@ class InProcessControlPlane final : public ControlPlane {
 }  // namespace
 
 Result<std::unique_ptr<ControlPlane>> ControlPlane::start(ServerSettings settings, pki::Pki& pki,
-                                                          std::shared_ptr<Clock> clock, health::Supervisor* parts) {
+                                                          std::shared_ptr<Clock> clock, health::Supervisor* parts,
+                                                          const Routes& routes) {
   auto plane = std::make_unique<InProcessControlPlane>(std::move(settings), std::move(clock));
-  TRY(plane->start(pki, parts));
+  TRY(plane->start(pki, parts, routes));
   return std::unique_ptr<ControlPlane>(std::move(plane));
 }
 

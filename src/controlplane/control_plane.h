@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -17,10 +18,14 @@ namespace trireme::controlplane {
 /// API server, controllers and scheduler in this process.
 class ControlPlane {
  public:
+  /// More paths of the API server, whose handlers do their own authorization.
+  using Routes = std::map<std::string, std::shared_ptr<apiserver::PathHandler>>;
+
   /// Opens the store and serves; returns when requests are answered. `parts`, unless null, gets the part that takes
   /// snapshots, and its metrics are served; it must be stopped before the control plane, and outlive it.
   static Result<std::unique_ptr<ControlPlane>> start(ServerSettings settings, pki::Pki& pki,
-                                                     std::shared_ptr<Clock> clock, health::Supervisor* parts = nullptr);
+                                                     std::shared_ptr<Clock> clock, health::Supervisor* parts = nullptr,
+                                                     const Routes& routes = {});
   virtual ~ControlPlane() = default;
 
   /// From now on others reach the API server by `address`: the service default/kubernetes leads there.

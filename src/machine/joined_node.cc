@@ -27,6 +27,7 @@
 #include "process/stop_signals.h"
 #include "recovery/standby.h"
 #include "settings/resolve.h"
+#include "upgrade/agent.h"
 
 namespace trireme::machine {
 namespace {
@@ -75,6 +76,7 @@ class JoinedNode {
   void stop() {
     if (node_) node_->begin_stop();
     if (supervision_) supervision_->stop();
+    upgrades_.reset();
     watcher_.reset();
     standby_.reset();
     if (servers_) servers_->stop();
@@ -85,6 +87,7 @@ class JoinedNode {
  private:
   void add_parts(health::Supervisor& parts, bool is_new) {
     node_->add_host_parts(parts);
+    upgrades_.emplace(given_, parts).add_node_part(certificates_->transport(), clock_);
     if (given_.standby_interval) {
       parts.add({.name = "standby",
                  .remedy = "Join again with the command of `trireme token create --standby --print-join-command`",
@@ -270,6 +273,7 @@ class JoinedNode {
   std::unique_ptr<join::NodeCertificates> certificates_;
   std::unique_ptr<join::ServerFollower> servers_;
   std::unique_ptr<recovery::Standby> standby_;
+  std::optional<upgrade::Agent> upgrades_;
   std::optional<NodeParts> node_;
   std::unique_ptr<node::AddressWatcher> watcher_;
 };

@@ -29,6 +29,7 @@
 #include "process/stop_signals.h"
 #include "recovery/store_move.h"
 #include "settings/resolve.h"
+#include "upgrade/agent.h"
 
 namespace trireme::machine {
 namespace {
@@ -44,6 +45,7 @@ class Server {
 
   Status start() {
     const Duration began = clock_->monotonic();
+    upgrades_.add_part();
     TRY(process::step("certificates", [&] { return identity_.open(); }));
     if (server_.store.is_own_etcd)
       TRY(process::step("etcd", [&] { return etcd_.emplace(server_, clock_).start(supervision_, stop_); }));
@@ -83,7 +85,8 @@ class Server {
 
  private:
   Status start_api() {
-    TRY_ASSIGN(plane_, identity_.start_control_plane(parts_));
+    const controlplane::ControlPlane::Routes routes = {{std::string(upgrade::kUpgradePath), upgrades_.route()}};
+    TRY_ASSIGN(plane_, identity_.start_control_plane(parts_, routes));
     // These are recorded once the API server has accepted them.
     TRY(config::write_cluster_record(machine_.data_dir, config::record_of(machine_.network)));
     // A control plane alone may have a host name that no node can have.
@@ -251,6 +254,7 @@ class Server {
   bool is_new_node_ = false;
   Supervision supervision_{machine_, is_new_, clock_, stop_};
   health::Supervisor& parts_ = supervision_.parts();
+  upgrade::Agent upgrades_{settings_, parts_};
   ServerIdentity identity_{settings_, server_, clock_};
   std::optional<EtcdParts> etcd_;
   std::unique_ptr<controlplane::ControlPlane> plane_;

@@ -17,8 +17,9 @@ Status ServerIdentity::open() {
   return pki::check_external_certificates(machine_, settings_.node.has_value(), *pki_);
 }
 
-Result<std::unique_ptr<controlplane::ControlPlane>> ServerIdentity::start_control_plane(health::Supervisor& parts) {
-  TRY_ASSIGN(auto plane, controlplane::ControlPlane::start(server_, *pki_, clock_, &parts));
+Result<std::unique_ptr<controlplane::ControlPlane>> ServerIdentity::start_control_plane(
+    health::Supervisor& parts, const controlplane::ControlPlane::Routes& routes) {
+  TRY_ASSIGN(auto plane, controlplane::ControlPlane::start(server_, *pki_, clock_, &parts, routes));
   plane_ = plane.get();
   return plane;
 }

@@ -25,7 +25,8 @@ class ServerIdentity {
   /// Reads the cluster's keys, or makes them.
   Status open();
   /// The result must exist for as long as the later calls are made.
-  Result<std::unique_ptr<controlplane::ControlPlane>> start_control_plane(health::Supervisor& parts);
+  Result<std::unique_ptr<controlplane::ControlPlane>> start_control_plane(
+      health::Supervisor& parts, const controlplane::ControlPlane::Routes& routes);
   /// Before any part uses this object.
   Status write_admin_kubeconfig();
 

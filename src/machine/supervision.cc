@@ -1,11 +1,13 @@
 #include "machine/supervision.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <utility>
 
 #include "base/log.h"
 #include "health/disk.h"
+#include "linux/file.h"
 #include "process/progress.h"
 
 namespace trireme::machine {
@@ -19,10 +21,12 @@ Supervision::Supervision(const config::Machine& machine, bool is_new, std::share
                          const std::stop_token& stop)
     : node_name_(machine.node_name),
       file_(machine.problems_file()),
+      started_file_(machine.started_file()),
       is_new_(is_new),
       clock_(std::move(clock)),
       stop_(stop),
       parts_(node_name_, clock_, stop, [this] { note_change(); }) {
+  ::unlink(started_file_.c_str());
   note_change();  // The file may have the problems of an earlier process.
   parts_.add({.name = health::kDiskPart, .reconcile = [folders = machine.state_folders()](const std::stop_token&) {
                 return health::check_disks(folders);
@@ -63,6 +67,7 @@ Status Supervision::await(std::string_view title, const std::vector<std::string>
 }
 
 std::string Supervision::end_start(std::string_view ready_part, Duration began) {
+  static_cast<void>(linux::write_file(started_file_, std::to_string(::getpid())));  // The disk may be full.
   for (const health::Problem& problem : parts_.problems()) log::print(fmt::format("Problem: {}\n", problem.text()));
   return fmt::format("{} after {} ms.", parts_.has_succeeded(ready_part) ? "Ready" : "Started",
                      std::chrono::duration_cast<std::chrono::milliseconds>(clock_->monotonic() - began).count());

@@ -30,7 +30,8 @@ class Supervision {
   /// Waits for the first attempts of these parts, and prints a line for them unless `title` is empty. Fails only on a
   /// new machine, or after a signal.
   Status await(std::string_view title, const std::vector<std::string>& names);
-  /// Prints each problem. Returns "Ready after 900 ms.", or "Started after" if the part `ready_part` has not succeeded.
+  /// Notes the end of the start for an upgrade, and prints each problem. Returns "Ready after 900 ms.", or "Started
+  /// after" if the part `ready_part` has not succeeded.
   std::string end_start(std::string_view ready_part, Duration began);
 
   /// Ends all parts, and withdraws the report. The API server must still answer.
@@ -42,6 +43,7 @@ class Supervision {
 
   const std::string node_name_;
   const std::string file_;
+  const std::string started_file_;
   const bool is_new_;
   const std::shared_ptr<Clock> clock_;
   const std::stop_token stop_;

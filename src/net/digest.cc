@@ -1,6 +1,7 @@
 #include "net/digest.h"
 
 #include <fmt/format.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
@@ -15,6 +16,18 @@ std::string sha256_hex(std::string_view data) {
   unsigned int size = 0;
   EVP_Digest(data.data(), data.size(), digest, &size, EVP_sha256(), nullptr);
   return fmt::format("{:02x}", fmt::join(std::span(digest, size), ""));
+}
+
+Status verify_signature(std::string_view message, std::string_view signature, std::string_view public_key_pem) {
+  TRY_ASSIGN(const KeyPtr key, public_key_from_pem(public_key_pem));
+  const auto bytes = [](std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); };
+  const EVP_MD* digest = EVP_PKEY_get_base_id(key.get()) == EVP_PKEY_ED25519 ? nullptr : EVP_sha256();
+  const DigestContextPtr context(EVP_MD_CTX_new());
+  const bool fits =
+      EVP_DigestVerifyInit(context.get(), nullptr, digest, nullptr, key.get()) == 1 &&
+      EVP_DigestVerify(context.get(), bytes(signature), signature.size(), bytes(message), message.size()) == 1;
+  ERR_clear_error();
+  return fits ? Status() : Status(Reason::kForbidden, "the signature is not by this key");
 }
 
 Result<std::string> random_bytes(size_t count) {

@@ -214,6 +214,14 @@ void declare_node(Table& table, Values& values) {
   table.add("stop-pods", &values.stop_pods, "on Ctrl-C also stop and remove the containers");
   table.add("ready-file", &values.ready_file, "create this file when everything is ready");
   process::add_log_flags(table.flags, values.verbosity, values.log_format);
+  table.section("Upgrades");
+  table.add(
+      "allow-cluster-upgrades", &values.allow_cluster_upgrades,
+      "let `trireme upgrade --cluster` replace this machine's program by a release that --upgrade-key-file has signed");
+  table.add("upgrade-key-file", &values.upgrade_key_file,
+            "public key by which the checksums of a release must be signed");
+  table.add("upgrade-restart-command", &values.upgrade_restart_command,
+            "shell command by which an upgrade restarts Trireme here (default: systemd restarts the unit)");
 }
 
 void declare_control_plane(Table& table, Values& values) {

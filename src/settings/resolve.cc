@@ -189,6 +189,10 @@ Resolved resolve(const Input& input, const Host& host, const Records& records) {
   if (in.role != Role::kApiServer && !(settings.server && values.no_node))
     settings.node = node_settings(in, machine, overlay, settings.server && settings.server->store.is_own_etcd);
   settings.addons = addon_settings(in, machine);
+  settings.upgrade = {values.allow_cluster_upgrades, values.upgrade_key_file, values.upgrade_restart_command};
+  if (values.allow_cluster_upgrades && values.upgrade_key_file.empty())
+    in.check(
+        Status::bad_request("flag --allow-cluster-upgrades needs --upgrade-key-file, the key that signs releases"));
   settings.facts = published_facts(bound, overlay);
   settings.invitation = values.invitation;
   if (values.standby) settings.standby_interval = values.standby_interval;

@@ -22,12 +22,19 @@ struct AddonSettings {
   std::string api_address;  ///< The servers' virtual address; may be empty.
 };
 
+struct UpgradeSettings {
+  bool is_allowed_from_cluster = false;  ///< Then there is a key.
+  std::string key_file;                  ///< Empty: a release needs no signature.
+  std::string restart_command;           ///< Empty: by systemd.
+};
+
 /// Everything that a machine runs, checked and typed. A running machine never changes it.
 struct Settings {
   config::Machine machine;
   std::optional<controlplane::ServerSettings> server;  ///< Absent on a node that has joined.
   std::optional<node::NodeSettings> node;              ///< Absent with --no-node.
   AddonSettings addons;
+  UpgradeSettings upgrade;
   join::ClusterFacts facts;  ///< The settings that a server publishes for the machines that join.
   join::Invitation invitation;
   std::optional<Duration> standby_interval;  ///< Set on a standby.

@@ -99,6 +99,11 @@ struct Values {
   std::string snapshot_dir;
   std::string snapshot_command;
 
+  // Upgrades.
+  bool allow_cluster_upgrades = false;
+  std::string upgrade_key_file;
+  std::string upgrade_restart_command;
+
   // Joining.
   join::Invitation invitation;
   bool standby = false;

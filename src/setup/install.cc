@@ -150,8 +150,7 @@ class Installer {
       std::error_code error;
       const std::string target = std::filesystem::weakly_canonical(path, error);
       if (error || (folder.in_default_folder() && target == path)) continue;
-      const std::string escaped = replace_all(replace_all(replace_all(target, "\\", "\\\\"), "\"", "\\\""), "%", "%%");
-      lines += fmt::format("RequiresMountsFor=\"{}\"\n", escaped);
+      lines += fmt::format("RequiresMountsFor={}\n", quoted_for_unit(target));
     }
     if (!lines.empty()) return write(file, "[Unit]\n" + lines, 0644);
     return linux::exists(file) && announce("remove " + file) ? linux::remove_tree(file) : Status();
@@ -185,6 +184,10 @@ class Installer {
 };
 
 }  // namespace
+
+std::string quoted_for_unit(const std::string& word) {
+  return fmt::format("\"{}\"", replace_all(replace_all(replace_all(word, "\\", "\\\\"), "\"", "\\\""), "%", "%%"));
+}
 
 std::string with_more_settings(std::string text, const std::string& settings) {
   if (settings.empty()) return text;

@@ -28,6 +28,9 @@ Status check_role(const config::DataFolder& folder, bool is_node);
 /// something, the failure names all of it and nothing is changed. It may be run again, as after an upgrade.
 Status install(const Installation& installation);
 
+/// A path as one word of a systemd unit.
+std::string quoted_for_unit(const std::string& word);
+
 /// The text of a settings file with more settings, which override those that it has.
 std::string with_more_settings(std::string text, const std::string& settings);
 

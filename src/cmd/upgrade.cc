@@ -1,0 +1,58 @@
+#include <csignal>
+
+#include "cmd/commands.h"
+#include "cmd/data_commands.h"
+#include "process/command_line.h"
+#include "settings/resolve.h"
+#include "upgrade/cluster.h"
+#include "upgrade/local.h"
+
+namespace trireme::cmd {
+namespace {
+
+constexpr const char* kUpgradeUsage =
+    "trireme upgrade FILE [flags]\n"
+    "       trireme upgrade --cluster FILE... [flags]\n\n"
+    "Checks the release's tarball, takes a snapshot, replaces the running program, and goes back if the new one does "
+    "not become healthy. Containers keep running. With --cluster, on a server, it does so on all machines that allow "
+    "it.";
+
+Status run_upgrade(const std::vector<std::string>& words) {
+  settings::Input input(settings::Role::kInspect, kUpgradeUsage);
+  FlagSet& flags = input.flags();
+  upgrade::Request request;
+  bool whole_cluster = false;
+  bool resume = false;
+  int batch_size = 5;
+  flags.add("cluster", &whole_cluster, "upgrade the servers one by one, and then the nodes");
+  flags.add("batch-size", &batch_size, "with --cluster: nodes that are upgraded at the same time");
+  flags.add("timeout", &request.timeout, "time in which a new program must become healthy");
+  flags.add("resume", &resume, "only finish this machine's upgrade, if it was interrupted");
+  add_dry_run_flag(flags, request.dry_run);
+  flags.hide_all_but(
+      "config data-dir upgrade-key-file upgrade-restart-command cluster batch-size timeout resume dry-run");
+  if (process::print_help_if_asked(flags, words)) return {};
+  TRY_ASSIGN(const std::vector<std::string> files, input.read(words, words.size()));
+  if (batch_size < 1 || request.timeout <= Duration::zero())
+    return Status::bad_request("flags --batch-size and --timeout must be greater than 0");
+  std::signal(SIGHUP, SIG_IGN);  // A lost terminal must not end the watch over the new program.
+  if (resume) {
+    if (!files.empty() || whole_cluster || request.dry_run)
+      return Status::bad_request("flag --resume goes with no file, --cluster or --dry-run");
+    return upgrade::resume_upgrade(input.folder());
+  }
+  if (files.empty() || (files.size() > 1 && !whole_cluster))
+    return Status::bad_request("name the tarball of the release: trireme upgrade FILE");
+  const settings::Settings settings = settings::resolve_here(input).settings;
+  if (whole_cluster)
+    return upgrade::upgrade_cluster(settings,
+                                    {files, request.timeout, static_cast<size_t>(batch_size), request.dry_run});
+  request.file = files.front();
+  return upgrade::upgrade_machine(settings, request);
+}
+
+}  // namespace
+
+int upgrade_command(const std::vector<std::string>& words) { return exit_code(run_upgrade(words)); }
+
+}  // namespace trireme::cmd

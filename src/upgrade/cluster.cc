@@ -1,0 +1,255 @@
+#include "upgrade/cluster.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <span>
+#include <utility>
+
+#include "api/conditions.h"
+#include "api/names.h"
+#include "api/types/corev1.h"
+#include "api/value.h"
+#include "base/log.h"
+#include "controlplane/routes.h"
+#include "linux/file.h"
+#include "process/connect.h"
+#include "upgrade/agent.h"
+#include "upgrade/release.h"
+#include "upgrade/shelf.h"
+
+namespace trireme::upgrade {
+namespace {
+
+using api::corev1::Node;
+
+constexpr Duration kReportPoll = std::chrono::seconds(1);
+constexpr Duration kOrderTimeout = std::chrono::minutes(2);  ///< Until a machine has taken its order.
+constexpr Duration kPrepareTimeout = std::chrono::minutes(30);
+
+/// A machine, and how it is reached.
+struct Target {
+  std::string name;
+  std::shared_ptr<net::Transport> server;  ///< Null for a joined node.
+  Report report;
+  std::string obstacle;  ///< Why it is left alone.
+};
+
+class ClusterUpgrade {
+ public:
+  ClusterUpgrade(const settings::Settings& settings, const ClusterRequest& request, client::Client admin)
+      : settings_(settings), request_(request), admin_(std::move(admin)) {}
+
+  Status run() {
+    TRY(check_files());
+    TRY(find_servers());
+    TRY(find_nodes());
+    if (!request_.dry_run) TRY(fill_shelves());
+    for (Target& server : servers_) TRY(upgrade({&server, 1}));
+    if (!request_.dry_run) TRY(check_servers_are_level());
+    for (size_t first = 0; first < nodes_.size(); first += request_.batch_size)
+      TRY(upgrade(std::span(nodes_).subspan(first, std::min(request_.batch_size, nodes_.size() - first))));
+    if (request_.dry_run) return {};
+    for (const Target& server : servers_) static_cast<void>(clear_shelf(*server.server));
+    log::print(fmt::format("{} of {} machines run the release\n", current_, servers_.size() + nodes_.size()));
+    return {};
+  }
+
+ private:
+  std::string beside_files(const char* name) const {
+    return std::filesystem::path(request_.files.front()).replace_filename(name);
+  }
+
+  Status check_files() {
+    for (const char* name : {kSumsFile, kSignatureFile}) {
+      if (!linux::exists(beside_files(name)))
+        return Status::not_found(fmt::format("{} is missing: machines take only a signed release", beside_files(name)));
+    }
+    for (const std::string& file : request_.files) {
+      const std::string name = std::filesystem::path(file).filename();
+      if (beside_files(name.c_str()) != file)
+        return Status::bad_request("the files of a release must be in one folder");
+      TRY_ASSIGN(const Release release, read_release(file, settings_.upgrade.key_file));
+      digests_[name] = release.sha256;
+    }
+    return {};
+  }
+
+  /// Empty if none fits. A single file whose name has no architecture is for all.
+  std::string file_for(const Report& report) const {
+    for (const auto& [name, digest] : digests_) {
+      if (name.find("_linux_" + report.architecture) != std::string::npos) return name;
+      if (digests_.size() == 1 && name.find("_linux_") == std::string::npos) return name;
+    }
+    return {};
+  }
+
+  Result<Report> ask(const Target& target) {
+    if (target.server) {
+      TRY_ASSIGN(const std::string json, controlplane::call_route(*target.server, "GET", std::string(kUpgradePath)));
+      return read_report(json);
+    }
+    TRY_ASSIGN(const Node node, admin_.get<Node>("", target.name));
+    return read_report(node.metadata.annotations.get(kReportKey));
+  }
+
+  Status find_servers() {
+    TRY_ASSIGN(const auto links, controlplane::link_to_servers(settings_.machine.kubeconfig_file()));
+    for (const controlplane::ServerLink& link : links) {
+      Target& server = servers_.emplace_back(Target{link.url, link.transport});
+      auto report = ask(server);
+      if (report.status().is(Reason::kNotFound)) {
+        return Status::bad_request(fmt::format(
+            "the server {} runs a release from before --cluster: run the new program's `upgrade FILE` there",
+            link.url));
+      }
+      TRY(report.status().with_context("all servers must run, but " + link.url));
+      server.report = *std::move(report);
+      server.name = server.report.machine;
+    }
+    return {};
+  }
+
+  Status find_nodes() {
+    TRY_ASSIGN(const auto all, (admin_.list<Node, api::corev1::NodeList>("")));
+    for (const Node& each : all.items) {
+      if (std::ranges::count(servers_, each.metadata.name, &Target::name) > 0) continue;
+      Target& node = nodes_.emplace_back(Target{each.metadata.name});
+      node.report = read_report(each.metadata.annotations.get(kReportKey)).value_or({});
+      if (!api::is_condition_true(each.status.conditions, api::corev1::kNodeReady)) node.obstacle = "it is not ready";
+    }
+    return {};
+  }
+
+  /// A server that is in a trial, from a command that was interrupted, may restart at any moment.
+  Status fill_shelves() {
+    for (Target& server : servers_) {
+      if (is_under_way(server.report.phase)) TRY(await(server, server.report.order));
+    }
+    std::vector<std::string> files = request_.files;
+    files.insert(files.end(), {beside_files(kSumsFile), beside_files(kSignatureFile)});
+    for (const Target& server : servers_) {
+      TRY(clear_shelf(*server.server).with_context(server.name));
+      for (const std::string& file : files) TRY(upload(*server.server, file).with_context(server.name));
+    }
+    return {};
+  }
+
+  /// A node must not be newer than a server.
+  Status check_servers_are_level() const {
+    const Target* oldest = &servers_.front();
+    const Target* upgraded = nullptr;
+    for (const Target& server : servers_) {
+      if (is_older(server.report.release, oldest->report.release)) oldest = &server;
+      if (server.obstacle.empty()) upgraded = &server;
+    }
+    const std::string release = upgraded != nullptr ? upgraded->report.release : release_in_name();
+    if (!is_older(oldest->report.release, release)) return {};
+    return {Reason::kConflict,
+            fmt::format("the server {} still runs {}, so no node was upgraded: upgrade it, and repeat the command",
+                        oldest->name, oldest->report.release)};
+  }
+
+  /// "0.2.0" of "trireme_0.2.0_linux_amd64.tar.gz".
+  std::string release_in_name() const {
+    const std::string& name = digests_.begin()->first;
+    return name.substr(name.find('_') + 1);
+  }
+
+  Status set_order(const Target& target, const std::optional<Order>& order) {
+    if (target.server) {
+      return order ? controlplane::call_route(*target.server, "POST", std::string(kUpgradePath), order_json(*order))
+                         .status()
+                   : Status();
+    }
+    api::Value patch;
+    patch["metadata"]["annotations"][kOrderKey] = order ? api::Value(order_json(*order)) : api::Value();
+    return admin_.patch<Node>("", target.name, client::PatchType::kMerge, api::to_json(patch)).status();
+  }
+
+  /// Until the machine has ended this order, well or not. It does not answer while it restarts.
+  Status await(Target& target, const std::string& order) {
+    const Duration began = clock_->monotonic();
+    for (bool has_begun = false;; clock_->sleep_for(kReportPoll, {})) {
+      auto report = ask(target);
+      has_begun = has_begun || (report.ok() && report->order == order);
+      if (report.ok() && report->order == order && !is_under_way(report->phase)) {
+        target.report = *std::move(report);
+        return {};
+      }
+      if (clock_->monotonic() - began > (has_begun ? kPrepareTimeout : kOrderTimeout) + 2 * request_.timeout)
+        return Status::timeout(
+            fmt::format("{} does not report an end: see upgrade/log in its data folder", target.name));
+    }
+  }
+
+  void say(const Target& target, std::string_view text) const {
+    log::print(fmt::format("{} {}: {}\n", target.server ? "server" : "node", target.name, text));
+  }
+
+  /// Prints why not, if the machine gets no order.
+  bool needs_order(Target& target) {
+    const std::string file = file_for(target.report);
+    if (!target.report.is_allowed) target.obstacle = "allow-cluster-upgrades is not set there";
+    if (target.obstacle.empty() && file.empty()) target.obstacle = "no file is for " + target.report.architecture;
+    const bool is_current = target.obstacle.empty() && target.report.sha256 == digests_.at(file);
+    current_ += is_current ? 1 : 0;
+    const char* work = request_.dry_run ? "would be upgraded" : "upgrading";
+    say(target, !target.obstacle.empty() ? "left alone: " + target.obstacle
+                : is_current             ? "runs the release already"
+                                         : work);
+    return target.obstacle.empty() && !is_current && !request_.dry_run;
+  }
+
+  /// All machines of the batch are awaited, also after a failure.
+  Status upgrade(std::span<Target> batch) {
+    std::vector<Target*> ordered;
+    for (Target& target : batch) {
+      if (!needs_order(target)) continue;
+      TRY(set_order(target, Order{id_, file_for(target.report), request_.timeout}).with_context(target.name));
+      ordered.push_back(&target);
+    }
+    std::vector<std::string> failed;
+    for (Target* target : ordered) {
+      const Status ended = await(*target, id_);
+      static_cast<void>(set_order(*target, std::nullopt));
+      const Report& report = target->report;
+      if (ended.ok() && report.phase == Phase::kDone) {
+        ++current_;
+        say(*target, "upgraded to " + report.release);
+      } else if (ended.ok() && report.phase == Phase::kLeftAlone) {
+        target->obstacle = report.message;
+        say(*target, "left alone: " + report.message);
+      } else {
+        say(*target, "failed: " + (ended.ok() ? report.message : ended.message()));
+        failed.push_back(target->name);
+      }
+    }
+    if (failed.empty()) return {};
+    return Status::unavailable(fmt::format("stopped at {}; the same command continues there", fmt::join(failed, ", ")));
+  }
+
+  const settings::Settings& settings_;
+  const ClusterRequest& request_;
+  client::Client admin_;
+  const std::shared_ptr<Clock> clock_ = real_clock();
+  const std::string id_ = fmt::format("{:08x}{:08x}", api::system_random(), api::system_random());
+  std::map<std::string, std::string> digests_;  ///< By the files' names.
+  std::vector<Target> servers_;
+  std::vector<Target> nodes_;
+  size_t current_ = 0;
+};
+
+}  // namespace
+
+Status upgrade_cluster(const settings::Settings& settings, const ClusterRequest& request) {
+  const std::string kubeconfig = settings.machine.kubeconfig_file();
+  if (!linux::exists(kubeconfig))
+    return Status::not_found(fmt::format("{} does not exist: run this on a server", kubeconfig));
+  TRY_ASSIGN(const auto admin, process::connect_by_kubeconfig(kubeconfig, "trireme-upgrade", std::chrono::seconds(20)));
+  return ClusterUpgrade(settings, request, client::Client(admin)).run();
+}
+
+}  // namespace trireme::upgrade

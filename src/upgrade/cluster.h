@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/result.h"
+#include "settings/settings.h"
+
+namespace trireme::upgrade {
+
+struct ClusterRequest {
+  std::vector<std::string> files;  ///< In one folder: a tarball for each architecture.
+  Duration timeout{};              ///< For one machine's program to become healthy.
+  size_t batch_size = 1;           ///< Nodes that restart at the same time.
+  bool dry_run = false;
+};
+
+/// `trireme upgrade --cluster`, on a server. Orders each server to upgrade itself, one after the other, and then the
+/// nodes in batches. Prints a line for each machine, and stops after the first failure. Machines that run the release
+/// are skipped, so repeating the command resumes it. Machines that do not allow it are reported and left alone.
+Status upgrade_cluster(const settings::Settings& settings, const ClusterRequest& request);
+
+}  // namespace trireme::upgrade

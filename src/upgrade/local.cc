@@ -1,0 +1,143 @@
+#include "upgrade/local.h"
+
+#include <fmt/format.h>
+
+#include <filesystem>
+
+#include "backup/snapshots.h"
+#include "base/log.h"
+#include "controlplane/etcd_roster.h"
+#include "diagnosis/status.h"
+#include "linux/copy.h"
+#include "linux/file.h"
+#include "linux/process.h"
+#include "process/instance_lock.h"
+#include "recovery/cluster_state.h"
+#include "upgrade/release.h"
+#include "upgrade/service.h"
+#include "upgrade/trial.h"
+
+namespace trireme::upgrade {
+namespace {
+
+bool has_changed_machine(const Record& record) {
+  return record.phase == Phase::kTrial || record.phase == Phase::kGoingBack;
+}
+
+/// A file that is being run cannot be overwritten, only replaced.
+Status copy_program(const std::string& from, const std::string& to) {
+  TRY(linux::remove_tree(to));
+  return linux::copy_durably(from, to);
+}
+
+Status check_other_members(const controlplane::ServerSettings& server) {
+  if (!server.store.runs_member) return {};
+  const controlplane::EtcdRoster roster = controlplane::read_roster(server.machine).value_or({});
+  for (const auto& member : controlplane::EtcdSurvey(server.store.member.files).run(roster, {}).members) {
+    if (member.is_healthy || member.peer.is_learner || server.store.member.is_own(member.peer)) continue;
+    return {Reason::kConflict,
+            fmt::format("the member {} of etcd is not healthy, so a restart here could stop all writes: "
+                        "`trireme status` names the remedy",
+                        member.peer.label())};
+  }
+  return {};
+}
+
+Result<std::string> take_snapshot(const config::DataFolder& folder) {
+  TRY_ASSIGN(const recovery::EtcdState etcd, recovery::state_in_etcd(folder, recovery::no_etcd(), /*stopped=*/false));
+  TRY_ASSIGN(const auto state, recovery::state_snapshot(folder, etcd.store.get()));
+  return backup::save_upgrade_snapshot(folder, *state, *real_clock());
+}
+
+/// Checks the release and the machine, and puts the files of a trial beside the program. Leaves `record` in kTrial if a
+/// trial is to follow.
+Status prepare(const settings::Settings& settings, const Request& request, Record& record) {
+  const config::DataFolder& folder = settings.machine;
+  const pid_t pid = diagnosis::running_process(folder.data_dir);
+  if (pid == 0) return Status::unavailable("Trireme does not run here. Start it, so that its health can be compared");
+  const std::string running = fmt::format("/proc/{}/exe", pid);
+  record.program = linux::executable_of(pid).value_or("");
+  if (Status free = check_not_packaged(record.program); !free.ok()) {
+    record.phase = Phase::kLeftAlone;
+    return free;
+  }
+  TRY_ASSIGN(const Release release, read_release(request.file, settings.upgrade.key_file));
+  TRY(unpack_program(release, next_program(record.program)));
+  const auto next = version_of(next_program(record.program));
+  TRY(next.status().with_context("the new program does not run on this machine"));
+  log::print(fmt::format("{} is Trireme {}; {}\n", request.file, next->text(), release.proof));
+  const Version present = version_of(running).value_or({});
+  if (is_older(next->release, present.release))
+    return Status::bad_request(
+        fmt::format("this machine runs the newer {}: docs/backup.md describes a rollback", present.text()));
+  record.sha256 = release.sha256;
+  record.build = next->build;
+  if (next->build == present.build) {
+    log::print("This machine runs that program already\n");
+    record.phase = Phase::kDone;
+    return {};
+  }
+  if (record.restart_command.empty()) TRY(check_runs_under_systemd(folder, pid));
+  if (settings.server) TRY(check_other_members(*settings.server));
+  if (request.dry_run) {
+    log::print(
+        fmt::format("Would {}replace {}, and restart\n", settings.server ? "take a snapshot, " : "", record.program));
+    return {};
+  }
+  if (settings.server) {
+    TRY_ASSIGN(record.snapshot, take_snapshot(folder));
+    log::print(fmt::format("The cluster's state is saved in {}\n", record.snapshot));
+  }
+  record.unhealthy_before = unhealthy_parts(folder);
+  TRY(copy_program(running, previous_program(record.program)));
+  if (record.restart_command.empty()) {
+    TRY(copy_program("/proc/self/exe", upgrader_program(record.program)));
+    TRY(add_resuming_unit(folder, upgrader_program(record.program)));
+  }
+  record.phase = Phase::kTrial;
+  return {};
+}
+
+}  // namespace
+
+Status upgrade_machine(const settings::Settings& settings, const Request& request) {
+  const config::DataFolder& folder = settings.machine;
+  if (!linux::exists(folder.pki_folder()))
+    return Status::not_found(fmt::format("{} has no server or node that this user may upgrade", folder.data_dir));
+  TRY(linux::make_dirs(folder.upgrade_folder(), 0700));
+  const auto lock = process::InstanceLock::take(folder.upgrade_folder());
+  TRY(lock.status().with_context("an upgrade is under way"));
+  const Record earlier = read_record(folder);
+  if (has_changed_machine(earlier)) {
+    log::print(request.dry_run ? "Would finish the upgrade that was interrupted\n"
+                               : "Finishing the upgrade that was interrupted\n");
+    if (request.dry_run) return {};
+    TRY(finish_trial(folder, earlier));
+  }
+  Record record;
+  record.order = earlier.order;  // An order that is still on the Node must not count as new.
+  record.restart_command = settings.upgrade.restart_command;
+  record.timeout = request.timeout;
+  const Status prepared = prepare(settings, request, record);
+  if (record.phase == Phase::kTrial) {
+    TRY(write_record(folder, record));
+    return finish_trial(folder, record);
+  }
+  if (!record.program.empty()) static_cast<void>(linux::remove_tree(next_program(record.program)));
+  if (!prepared.ok()) record.message = prepared.message();
+  if (record.phase == Phase::kNone) record.phase = Phase::kFailed;
+  const Status recorded = request.dry_run ? Status() : write_record(folder, record);
+  return prepared.ok() ? recorded : prepared.with_context("nothing was changed");
+}
+
+Status resume_upgrade(const config::DataFolder& folder) {
+  const auto lock = process::InstanceLock::take(folder.upgrade_folder());
+  const Record record = read_record(folder);
+  if (lock.ok() && has_changed_machine(record)) return finish_trial(folder, record);
+  log::print(lock.status().is(Reason::kServiceUnavailable) ? "Another process is at the upgrade\n"
+                                                           : "No upgrade was interrupted\n");
+  // An interruption just before the trial leaves the unit behind.
+  return lock.ok() ? remove_resuming_unit() : Status();
+}
+
+}  // namespace trireme::upgrade

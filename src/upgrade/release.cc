@@ -1,0 +1,97 @@
+#include "upgrade/release.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <filesystem>
+#include <vector>
+
+#include "api/value.h"
+#include "base/text.h"
+#include "linux/copy.h"
+#include "linux/file.h"
+#include "linux/process.h"
+#include "net/digest.h"
+
+namespace trireme::upgrade {
+namespace {
+
+/// A line of sha256sum is the digest, a blank, a blank or a star, and the name.
+bool lists(std::string_view sums, const std::string& digest, const std::string& name) {
+  return std::ranges::any_of(split_list(sums, '\n'), [&](std::string_view line) {
+    const size_t name_at = digest.size() + 2;
+    return line.size() > name_at && same_ignoring_case(line.substr(0, digest.size()), digest) &&
+           (line.substr(name_at) == name || line.substr(name_at) == "./" + name);
+  });
+}
+
+std::vector<int> numbers_of(std::string_view release) {
+  std::vector<int> numbers;
+  for (const std::string_view part : split(release, '.'))
+    std::from_chars(part.data(), part.data() + part.size(), numbers.emplace_back());
+  return numbers;
+}
+
+}  // namespace
+
+Result<Release> read_release(const std::string& file, const std::string& key_file) {
+  Release release{.proof = "no SHA256SUMS is beside it, so its origin is not checked"};
+  TRY_ASSIGN(release.content, linux::read_file(file, kLargestRelease));
+  release.sha256 = net::sha256_hex(release.content);
+  const auto beside = [&](const char* name) { return std::filesystem::path(file).replace_filename(name).string(); };
+  const auto sums = linux::read_file(beside(kSumsFile));
+  if (key_file.empty() && sums.status().is(Reason::kNotFound)) return release;
+  TRY(sums.status().with_context("the release's checksums"));
+  release.proof = "its checksum is right";
+  if (!key_file.empty()) {
+    TRY_ASSIGN(const std::string key, linux::read_file(key_file));
+    const auto signature = linux::read_file(beside(kSignatureFile));
+    TRY(signature.status().with_context("upgrade-key-file is set, so the release needs a signature"));
+    TRY(net::verify_signature(*sums, *signature, key).with_context(fmt::format("{} and {}", kSignatureFile, key_file)));
+    release.proof = "its checksum is right, and signed";
+  }
+  if (lists(*sums, release.sha256, std::filesystem::path(file).filename())) return release;
+  return Status::bad_request(fmt::format("{} is not the file that {} lists: download it again", file, kSumsFile));
+}
+
+Status unpack_program(const Release& release, const std::string& target) {
+  constexpr mode_t kExecutable = 0755;
+  if (release.content.starts_with("\177ELF")) return linux::replace_file(target, release.content, kExecutable);
+  // From memory, because the file could change after its check. To a plain file, whatever the archive's entry is.
+  TRY(linux::remove_tree(target));
+  const Status unpacked = linux::run_program({"sh", "-c", R"(exec tar -xzOf - trireme >"$0")", target},
+                                             {.input = release.content, .quote_arguments = false})
+                              .status();
+  if (!unpacked.ok())
+    return Status::bad_request("the file is neither a program nor a tarball of Trireme: " + unpacked.message());
+  if (::chmod(target.c_str(), kExecutable) != 0) return linux::errno_status("chmod", target, errno);
+  return linux::sync_file_system(target);
+}
+
+std::string Version::text() const { return fmt::format("{} (build {:.12})", release, build); }
+
+Result<Version> version_of(const std::string& program) {
+  TRY_ASSIGN(const std::string json,
+             linux::run_program({program, "version", "-o", "json"}, {.timeout = std::chrono::minutes(1)}));
+  const api::Value value = api::parse_value(json).value_or({});
+  Version version{std::string(value.text_at({"version"})), std::string(value.text_at({"build"}))};
+  if (version.release.empty() || version.build.empty()) return Status::bad_request("it does not print its version");
+  return version;
+}
+
+bool is_older(std::string_view release, std::string_view other) { return numbers_of(release) < numbers_of(other); }
+
+std::string_view own_architecture() {
+#if defined(__aarch64__)
+  return "arm64";
+#elif defined(__x86_64__)
+  return "amd64";
+#else
+  return "unknown";
+#endif
+}
+
+}  // namespace trireme::upgrade

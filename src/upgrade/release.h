@@ -1,0 +1,41 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+
+/// A release on this machine's disk: a tarball or a bare program, and beside it the checksums and their signature.
+namespace trireme::upgrade {
+
+inline constexpr const char* kSumsFile = "SHA256SUMS";
+inline constexpr const char* kSignatureFile = "SHA256SUMS.sig";
+inline constexpr size_t kLargestRelease = size_t{1} << 30;
+
+struct Release {
+  std::string content;
+  std::string sha256;
+  std::string_view proof;  ///< What was checked, for the operator.
+};
+
+/// Reads `file`, and compares it with the checksums, if there are any. With a `key_file` they must be there, and be
+/// signed by that key.
+Result<Release> read_release(const std::string& file, const std::string& key_file);
+
+/// Writes the release's program to `target`, executable and synced.
+Status unpack_program(const Release& release, const std::string& target);
+
+struct Version {
+  std::string release;  ///< "0.1.0"
+  std::string build;    ///< The linker's hash.
+  std::string text() const;
+};
+/// Runs the program, which also shows that it fits this machine.
+Result<Version> version_of(const std::string& program);
+/// Compares the numbers of two releases.
+bool is_older(std::string_view release, std::string_view other);
+
+/// Of this program, as in the names of tarballs: "amd64".
+std::string_view own_architecture();
+
+}  // namespace trireme::upgrade

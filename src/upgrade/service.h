@@ -1,0 +1,30 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+
+#include "base/result.h"
+#include "config/data_folder.h"
+#include "upgrade/record.h"
+
+/// What an upgrade needs of the machine's package manager and init system.
+namespace trireme::upgrade {
+
+/// Forbidden, with the command to use instead, if a package manager owns the file.
+Status check_not_packaged(const std::string& program);
+
+/// Fails unless `pid` is the main process of Trireme's systemd unit.
+Status check_runs_under_systemd(const config::DataFolder& folder, pid_t pid);
+
+/// Begins a restart, and does not wait for it.
+Status restart(const config::DataFolder& folder, const Record& record);
+
+/// Makes the next boot run `upgrader upgrade --resume`, because the new program may be unable to.
+Status add_resuming_unit(const config::DataFolder& folder, const std::string& upgrader);
+Status remove_resuming_unit();
+
+/// Lets the new program rewrite the unit and the manuals that `trireme install` has written.
+Status refresh_installation(const config::DataFolder& folder, const std::string& program);
+
+}  // namespace trireme::upgrade
