@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "diagnosis/doctor.h"
 #include "diagnosis/status.h"
+#include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "node/network.h"
@@ -95,6 +96,8 @@ class Installer {
       TRY(write("/etc/default/trireme-node", fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600));
     if (program_ != kPackagedProgram || !linux::exists("/lib/systemd/system/" + unit())) TRY(write_program_files());
     TRY(require_mounts());
+    // A power cut soon after an unpacking would otherwise leave a service with half a program.
+    if (!given_.dry_run) TRY(linux::sync_file_system(program_));
     if (!given_.is_node) TRY(link("/root/.kube/config", given_.settings.machine.kubeconfig_file()));
     TRY(systemctl({"enable", unit()}));
     if (!given_.starts) return {};
@@ -156,11 +159,16 @@ class Installer {
     return linux::exists(file) && announce("remove " + file) ? linux::remove_tree(file) : Status();
   }
 
+  Status write_unit(const std::string& name, std::string_view packaged) const {
+    const std::string text = replace_all(std::string(packaged), kPackagedProgram, program_);
+    return write("/etc/systemd/system/" + name, replace_all(text, " file:/usr/share/doc/trireme/install.md", ""), 0644);
+  }
+
   /// What the Debian package would have brought.
   Status write_program_files() const {
-    std::string text(given_.is_node ? embedded::node_unit() : embedded::server_unit());
-    text = replace_all(replace_all(text, kPackagedProgram, program_), " file:/usr/share/doc/trireme/install.md", "");
-    TRY(write("/etc/systemd/system/" + unit(), text, 0644));
+    TRY(write_unit(unit(), given_.is_node ? embedded::node_unit() : embedded::server_unit()));
+    // `trireme promote` makes a standby a server.
+    if (given_.settings.standby_interval) TRY(write_unit("trireme.service", embedded::server_unit()));
     TRY(link("/usr/local/bin/trireme", program_));
     if (!announce("write man pages and completions below /usr/local/share")) return {};
     for (const auto& [name, content] : given_.manuals) {
