@@ -164,7 +164,9 @@ ImageFolder::Import containerd_import(const std::string& endpoint) {
     std::string tar = archive;
     if (is_compressed(archive)) {
       tar = archive.substr(0, archive.rfind('/')) + std::string(kUnpacked);
-      TRY(linux::run_program({"zstd", "-d", "-q", "-f", "-o", tar, archive}).status());
+      // Every host has gzip, but not zstd.
+      const char* program = archive.ends_with("gz") ? "gzip" : "zstd";
+      TRY(linux::run_program({"sh", "-c", R"(exec "$0" -dcq <"$1" >"$2")", program, archive, tar}).status());
     }
     // In a container, the containerd that Trireme starts uses the snapshotter that copies.
     const auto report = linux::is_on_overlay(tar) ? ctr({"import", "--snapshotter=native", tar}) : ctr({"import", tar});
