@@ -24,6 +24,7 @@ Status check_webhook_file(const std::string& file) {
 
 Status check_authorization(const ApiSettings& settings) {
   TRY_ASSIGN(auto modes, authorization_of(settings.security, settings.authorization));
+  if (modes.empty()) return Status::bad_request("flag --authorization-mode: name at least one mode");
   for (auto& [mode, webhook] : modes) {
     if (mode == "Webhook") TRY(apiserver::authz::webhook_authorizer(std::move(webhook), real_clock()).status());
   }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "api/yaml.h"
+#include "base/whole_file.h"
 #include "kubecfg/table.h"
 #include "net/web_client.h"
 
@@ -79,7 +80,7 @@ Result<std::string> read_config(const Options& options) {
     if (response.status != 200) return Status::not_found(fmt::format("{} answered {}", name, response.status));
     return response.body;
   }
-  return read_file(name);
+  return read_whole_file(name);
 }
 
 Result<Value> read_document(const Options& options) {

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <cstdlib>
-#include <fstream>
 #include <iostream>
 #include <iterator>
 #include <optional>
@@ -14,6 +13,7 @@
 
 #include "api/value.h"
 #include "base/base64.h"
+#include "base/whole_file.h"
 #include "client/kubeconfig.h"
 
 namespace trireme::kubecfg {
@@ -54,7 +54,7 @@ std::string text_member(const Value& document, std::string_view name) {
 Result<Credentials> load_credentials(const std::string& path) {
   Credentials credentials;
   if (::access(path.c_str(), F_OK) == 0) {
-    TRY_ASSIGN(std::string text, read_file(path));
+    TRY_ASSIGN(std::string text, read_whole_file(path));
     auto document = api::parse_value(text);
     if (!document.ok()) return document.status().with_context(path);
     credentials.user = text_member(*document, "User");
@@ -104,13 +104,13 @@ Result<client::ClientConfig> explicit_host(const Options& options, std::string h
     }
   }
   if (!ca.empty()) {
-    TRY_ASSIGN(config.transport.tls.ca_pem, read_file(ca));
+    TRY_ASSIGN(config.transport.tls.ca_pem, read_whole_file(ca));
   }
   if (!certificate.empty()) {
-    TRY_ASSIGN(config.transport.tls.certificate_pem, read_file(certificate));
+    TRY_ASSIGN(config.transport.tls.certificate_pem, read_whole_file(certificate));
   }
   if (!key.empty()) {
-    TRY_ASSIGN(config.transport.tls.key_pem, read_file(key));
+    TRY_ASSIGN(config.transport.tls.key_pem, read_whole_file(key));
   }
   return config;
 }
@@ -133,12 +133,6 @@ std::optional<client::ClientConfig> replacement_for_insecure_port(const client::
 }
 
 }  // namespace
-
-Result<std::string> read_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return Status::not_found("cannot read " + path);
-  return std::string(std::istreambuf_iterator<char>(file), {});
-}
 
 FlagSet make_flags(Options& options) {
   std::string home = environment("HOME");
@@ -196,7 +190,7 @@ Result<Connection> connect(const Options& options) {
   }
   Connection connection;
   connection.ns = config.ns;
-  if (auto saved = read_file(options.ns_file); saved.ok()) {
+  if (auto saved = read_whole_file(options.ns_file); saved.ok()) {
     auto document = api::parse_value(*saved);
     if (document.ok() && !text_member(*document, "Namespace").empty())
       connection.ns = text_member(*document, "Namespace");

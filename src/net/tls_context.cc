@@ -10,10 +10,10 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstring>
-#include <fstream>
 #include <iterator>
 
 #include "base/log.h"
+#include "base/whole_file.h"
 #include "net/openssl_util.h"
 #include "net/trust.h"
 
@@ -88,12 +88,6 @@ SslPtr new_session(SSL_CTX* context, int descriptor) {
   return tls;
 }
 
-Result<std::string> read_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return Status::not_found("cannot read " + path + ": " + std::strerror(errno));
-  return std::string(std::istreambuf_iterator<char>(file), {});
-}
-
 /// Leaf, intermediates and key.
 Status use_certificate(SSL_CTX* context, std::string_view certificate_pem, std::string_view key_pem) {
   TRY_ASSIGN(const std::vector<CertificatePtr> chain, certificates_from_pem(certificate_pem));
@@ -141,7 +135,7 @@ int defer_verification(X509_STORE_CTX*, void*) { return 1; }
 /// Makes the server ask clients for a certificate of the authorities in `file`, and returns those.
 Result<StorePtr> ask_for_certificates(SSL_CTX* context, const std::string& file) {
   if (file.empty()) return StorePtr();
-  TRY_ASSIGN(const std::string authorities, read_file(file));
+  TRY_ASSIGN(const std::string authorities, read_whole_file(file));
   TRY_ASSIGN(const std::vector<CertificatePtr> certificates, certificates_from_pem(authorities));
   // Their names tell a client that has several certificates which one to show.
   for (const CertificatePtr& certificate : certificates) SSL_CTX_add_client_CA(context, certificate.get());
@@ -153,8 +147,8 @@ Result<StorePtr> ask_for_certificates(SSL_CTX* context, const std::string& file)
 Result<SslContextPtr> server_context(const TlsServerOptions& options) {
   SslContextPtr context = new_context(TLS_server_method());
   if (!context) return openssl_status(Reason::kInternalError, "cannot create TLS context");
-  TRY_ASSIGN(const std::string certificate, read_file(options.certificate_file));
-  TRY_ASSIGN(const std::string key, read_file(options.key_file));
+  TRY_ASSIGN(const std::string certificate, read_whole_file(options.certificate_file));
+  TRY_ASSIGN(const std::string key, read_whole_file(options.key_file));
   TRY(use_certificate(context.get(), certificate, key).with_context(options.certificate_file));
   SSL_CTX_set_num_tickets(context.get(), 0);
   // The cheapest first, as Go's servers choose; clients without instructions for AES still get ChaCha20.

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
 #include <functional>
 #include <iterator>
 #include <set>
@@ -17,6 +16,7 @@
 #include "base/base64.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/whole_file.h"
 
 namespace trireme::scheduler {
 namespace {
@@ -309,9 +309,9 @@ void read_pem(Reader& reader, const std::string& name, std::string& pem) {
     if (!decoded.ok()) return reader.errors().invalid(reader.at(name + "Data"), data, "must be base64");
     pem = std::move(*decoded);
   } else if (!file.empty()) {
-    std::ifstream in(file, std::ios::binary);
-    if (!in) return reader.errors().invalid(reader.at(name + "File"), file, "cannot be read");
-    pem.assign(std::istreambuf_iterator<char>(in), {});
+    auto text = read_whole_file(file);
+    if (!text.ok()) return reader.errors().invalid(reader.at(name + "File"), file, "cannot be read");
+    pem = *std::move(text);
   }
 }
 

@@ -6,12 +6,12 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <iterator>
 
 #include "api/config_reader.h"
 #include "api/validation/meta.h"
 #include "api/yaml.h"
+#include "base/whole_file.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -102,10 +102,7 @@ Result<std::set<std::string, std::less<>>> disabled_by(const Flags& flags) {
 }
 
 Result<std::string> read_file(const std::string& path, std::string_view what) {
-  std::ifstream in(path, std::ios::binary);
-  std::string text;
-  if (in) text.assign(std::istreambuf_iterator<char>(in), {});
-  if (in && !in.bad()) return text;
+  if (auto text = read_whole_file(path); text.ok()) return text;
   return Status::bad_request(fmt::format("unable to read {} from \"{}\" [{}]", what, path, std::strerror(errno)));
 }
 
