@@ -1,7 +1,9 @@
 #include "machine/etcd_parts.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <csignal>
 #include <utility>
 
 #include "base/log.h"
@@ -72,8 +74,12 @@ health::Outcome EtcdParts::keep_member(const std::stop_token& stop) {
               kEtcdCheck, "Restart this server: it sets its data aside, and joins that one"};
     }
     TRY(join_successor(*successor));
-    return {member_->reconcile(stop), kEtcdCheck};
+    if (!has_worked_) return {member_->reconcile(stop), kEtcdCheck};
+    log::error("Stopping this server, because its caches have the objects of the earlier cluster; start it again");
+    ::kill(::getpid(), SIGTERM);
+    return {status, std::nullopt};
   }
+  has_worked_ = has_worked_ || status.ok();
   if (status.ok()) return {{}, kEtcdCheck};
   const std::string& folder = server_.store.member.folder;
   std::string remedy = fmt::format("Its log is {}/etcd.log", folder);

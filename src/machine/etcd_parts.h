@@ -40,6 +40,7 @@ class EtcdParts {
   std::unique_ptr<controlplane::EtcdMember> member_;  ///< Null on a server without one.
   controlplane::EtcdSurvey others_;
   bool has_tried_ = false;
+  bool has_worked_ = false;
   Duration next_look_{};  ///< For a successor, while the member works.
 };
 
