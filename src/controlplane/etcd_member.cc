@@ -144,6 +144,7 @@ Status check_etcd_follows_authority(const EtcdMemberOptions& member) {
 
 void EtcdMember::end_leftover(const std::string& folder) {
   if (const pid_t pid = running_member(folder); pid != 0) linux::terminate_process(pid, kStopGrace);
+  reserve_of(folder).release(2 * kRoomToStart);
 }
 
 bool EtcdMember::exists(const std::string& folder) { return linux::exists(folder + "/data/member"); }

@@ -66,7 +66,8 @@ class EtcdMember {
  public:
   /// Whether there is a member's state below `folder`: then the store is there.
   static bool exists(const std::string& folder);
-  /// Ends the one that an earlier run has left running.
+  /// Before the folder is moved or deleted: ends the one that an earlier run has left running, and frees its reserve of
+  /// disk space.
   static void end_leftover(const std::string& folder);
 
   /// For a command: starts it, and returns when it works. Fails after a minute without a quorum.

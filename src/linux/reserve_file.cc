@@ -1,8 +1,9 @@
 #include "linux/reserve_file.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,9 +14,13 @@
 namespace trireme::linux {
 
 std::optional<int64_t> free_bytes(const std::string& path) {
-  struct statvfs info {};
-  if (::statvfs(path.c_str(), &info) != 0 || info.f_blocks == 0) return std::nullopt;
-  return static_cast<int64_t>(info.f_bavail * info.f_frsize);
+  struct statfs info {};
+  if (::statfs(path.c_str(), &info) != 0 || info.f_blocks == 0) return std::nullopt;
+  // ext4 keeps some blocks for root, and up to this many more for itself.
+  constexpr int64_t kBlocksOfExt4 = 4096;
+  const bool has_more = info.f_type == EXT4_SUPER_MAGIC && ::geteuid() == 0;
+  const int64_t of_root = has_more ? static_cast<int64_t>(info.f_bfree) - kBlocksOfExt4 : 0;
+  return std::max(static_cast<int64_t>(info.f_bavail), of_root) * info.f_frsize;
 }
 
 int64_t ReserveFile::size() const {

@@ -7,7 +7,7 @@
 
 namespace trireme::linux {
 
-/// The bytes that any user may still write to the file system of `path`; nothing if there is no such path.
+/// The bytes that this process may still write to the file system of `path`; nothing if there is no such path.
 std::optional<int64_t> free_bytes(const std::string& path);
 
 /// A file without content that holds space on a disk, so that its owner can still write when another program has filled
