@@ -57,9 +57,10 @@ Result<KeySharing::Newest> KeySharing::newest(const pki::KeySet& own) {
 }
 
 Status KeySharing::share(const pki::KeySet& set) {
-  TRY(connect().status());  // A server may have joined meanwhile.
   // Each server rewrites the objects when it gets an encryption configuration, so the last one finds all old values.
   const bool rewrites = kind_.type == pki::KeyKind::Type::kEncryptionKey;
+  if (!rewrites) TRY(await_servers());  // The list is in etcd, whose only member may be restarting.
+  TRY(connect().status());              // A server may have joined meanwhile.
   for (const controlplane::ServerLink& server : servers_) {
     TRY_ASSIGN(const KeyReport report, call(server, "GET"));
     if (!rewrites && report.set == set) continue;
