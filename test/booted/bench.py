@@ -55,6 +55,7 @@ class Bench:
         self.images = images
         self.options = options
         self.old_package: pathlib.Path | None = None
+        self.old_tarball: pathlib.Path | None = None
         self.api = None
         self.state = None  # "blank" without a package, "cluster" with the workload running, or None for unknown
         self.blank_traces = set()
@@ -114,6 +115,9 @@ class Bench:
         for command in rest:
             self.machine.run(command)
             self.say(command)
+        self.start_workload()
+
+    def start_workload(self):
         self.connect()
         self.wait("the default namespace takes pods", lambda: self.api.get("serviceaccounts/default"))
         self.api.create((HERE / "workload.yaml").read_text())

@@ -19,7 +19,7 @@ sys.path[1:1] = [str(ROOT / "test/scripts"), str(ROOT / "test/packages")]
 from bench import JOURNAL, Bench
 from cluster.processes import SKIPPED, exit_on_sigterm, storm_seed, why_no_images
 from debian_root import release_name
-from inputs import RELEASES, Packages, find_old, has_old_commit, needed_by, old_package, read_images
+from inputs import RELEASES, Packages, find_old, has_old_commit, needed_by, old_package, old_tarball, read_images
 from machine import Failure, Machine, why_no_machine
 from scenarios import SCENARIOS
 
@@ -27,7 +27,7 @@ WORK = ROOT / "build/booted"
 
 
 def parse_options():
-    listing = "\n".join(f"  {name:11} {scenario.__doc__}" for name, (_, scenario) in SCENARIOS.items())
+    listing = "\n".join(f"  {name:12} {scenario.__doc__}" for name, (_, scenario) in SCENARIOS.items())
     parser = argparse.ArgumentParser(description=__doc__, epilog=f"scenarios:\n{listing}",
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
 
@@ -45,6 +45,7 @@ def parse_options():
     add("--packages", "TRIREME_PACKAGES", "a folder with finished packages; needed for an older release than the host's", path)
     add("--old-packages", "TRIREME_OLD_PACKAGES", "a folder with the packages of commit 8c3618a; default: built from git's history", path)
     add("--old-program", "TRIREME_OLD_PROGRAM", "the program of that commit, which saves compiling it", path)
+    add("--old-tarball", "TRIREME_OLD_TARBALL", "the tarball of commit 071f9cad; default: built from git's history", path)
     add("--cuts", "TRIREME_CUTS", "the number of power cuts; default: 20", int, 20)
     add("--seed", "TRIREME_SEED", "chooses the moments of the power cuts", int, storm_seed())
     options = parser.parse_args()
@@ -95,6 +96,9 @@ def run_scenarios(bench):
         if name == "upgrade" and not bench.old_package:
             results[name] = ("skipped", "needs git's history or --old-packages")
             continue
+        if name == "self-upgrade" and not bench.old_tarball:
+            results[name] = ("skipped", "needs git's history or --old-tarball")
+            continue
         try:
             run_scenario(bench, name)
             verdict = "passed"
@@ -105,7 +109,7 @@ def run_scenarios(bench):
             verdict = "FAILED"
         results[name] = (verdict, f"{time.monotonic() - began:.0f} s")
     for name, (verdict, detail) in results.items():
-        print(f"{name:11} {verdict}, {detail}")
+        print(f"{name:12} {verdict}, {detail}")
     print(f"TRIREME_SEED={bench.options.seed}")
     verdicts = {verdict for verdict, _ in results.values()}
     return 1 if "FAILED" in verdicts else 0 if "passed" in verdicts else SKIPPED
@@ -140,6 +144,8 @@ def main():
             return skip(f"no Debian can be installed here: {error}")
         bench = Bench(machine, packages, read_images(options.images, folder), options)
         bench.old_package = old
+        if "self-upgrade" in options.scenarios and (options.old_tarball or has_old_commit()):
+            bench.old_tarball = options.old_tarball or old_tarball(WORK / f"old-tarball-{release}", release)
         try:
             return run_scenarios(bench)
         finally:

@@ -16,6 +16,7 @@ from machine import Failure
 
 RELEASES = {"bookworm": "12", "trixie": "13"}
 OLD_COMMIT = "8c3618ad1a490f194e9ec9b771b85763d35b1f9c"
+TARBALL_COMMIT = "071f9cad662ebe5233a4b0d7bd74cf04bd3c41d7"  # A release from before `trireme upgrade`.
 
 
 @dataclasses.dataclass
@@ -63,14 +64,24 @@ def has_old_commit():
 def old_package(folder, release, program=None):
     """The package of OLD_COMMIT, made by that commit's own script and kept in `folder`. Without `program` that is a whole build."""
     if not find_old(folder, release):
-        clone = folder / "clone"
-        shutil.rmtree(clone, ignore_errors=True)
-        subprocess.run(["git", "clone", "--quiet", "--no-checkout", ROOT, clone], check=True)
-        subprocess.run(["git", "-C", clone, "checkout", "--quiet", "--detach", OLD_COMMIT], check=True)
-        source = ["--program", program] if program else ["--release", release]
-        subprocess.run([clone / "tools/package.sh", *source, "--output", folder], check=True, stdout=subprocess.DEVNULL)
-        subprocess.run(["rm", "-rf", "--one-file-system", clone], check=True)
+        package_commit(OLD_COMMIT, folder, ["--program", program] if program else ["--release", release])
     return find_old(folder, release)
+
+
+def old_tarball(folder, release):
+    """The same for the tarball of TARBALL_COMMIT."""
+    if not Packages.find(folder):
+        package_commit(TARBALL_COMMIT, folder, ["--release", release])
+    return Packages.find(folder).tarball
+
+
+def package_commit(commit, folder, arguments):
+    clone = folder / "clone"
+    shutil.rmtree(clone, ignore_errors=True)
+    subprocess.run(["git", "clone", "--quiet", "--no-checkout", ROOT, clone], check=True)
+    subprocess.run(["git", "-C", clone, "checkout", "--quiet", "--detach", commit], check=True)
+    subprocess.run([clone / "tools/package.sh", *arguments, "--output", folder], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["rm", "-rf", "--one-file-system", clone], check=True)
 
 
 def tar_of(files):

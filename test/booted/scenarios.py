@@ -45,10 +45,10 @@ def guide(bench):
     bench.check_blank()
 
 
-def install_tarball(bench, flags=""):
+def install_tarball(bench, flags="", file=None):
     """Runs the README's first commands. The machine has no package sources, and has those packages already."""
     bench.state = None
-    bench.machine.put(bench.packages.tarball)
+    bench.machine.put(file or bench.packages.tarball)
     bench.add_images({"docker.io/library/nginx:latest": bench.images["nginx"], "docker.io/library/busybox:latest": bench.images["busybox"]})
     for command in commands_of("../README.md", "tar -C /opt/kubernetes/bin"):
         bench.machine.run(command + (flags if "trireme install" in command else ""))
@@ -267,11 +267,47 @@ def upgrade(bench):
     bench.state = None  # No other scenario is about the old program.
 
 
+BROKEN_RELEASE = """mkdir broken; cd broken; cat >trireme <<'END'
+#!/bin/sh
+[ "$1" = version ] && echo '{"version": "99.0.0", "build": "broken"}'
+END
+tar -czf ../broken.tar.gz trireme"""
+
+
+def self_upgrade(bench):
+    """trireme upgrade from the tarball of commit 071f9cad; a broken release is taken back although the power fails in its trial"""
+    machine = bench.machine
+    running_build = "/proc/$(systemctl show --property=MainPID --value trireme)/exe version --build"
+    install_tarball(bench, file=bench.old_tarball)
+    bench.start_workload()
+    bench.state = None
+    old_build = machine.run(running_build)
+    machine.run("rm trireme_*.tar.gz")
+    machine.put(bench.packages.tarball)
+    machine.run("\n".join(commands_of("upgrading.md", "./trireme upgrade")))
+    new_build = machine.run(running_build)
+    bench.check("the new program runs, from a unit that it has written", new_build != old_build and
+                "WatchdogSec" in machine.run("systemctl cat trireme"))
+    bench.check_same_containers()
+
+    machine.run(BROKEN_RELEASE)
+    machine.run("systemd-run --unit=operator trireme upgrade --timeout=30s /root/broken.tar.gz")
+    bench.wait("the broken program is in place", "head -c 2 /opt/kubernetes/bin/trireme | grep '#!'")
+    machine.cut_power()
+    machine.boot()
+    bench.wait("the machine goes back by itself", f"grep 'earlier program runs again' {DATA}/upgrade/record.json")
+    left = machine.run("ls /opt/kubernetes/bin/trireme.* /etc/systemd/system/trireme-upgrade.service 2>/dev/null", check=False)
+    bench.check("it runs the program of before, and no file of the trial is left", machine.run(running_build) == new_build and not left, left)
+    bench.check_pods_return(restarts=None)
+    machine.run("journalctl --rotate; journalctl --vacuum-size=1")  # The broken program's failures were expected.
+
+
 # What each needs: a machine that has just "booted" for the first time, a "blank" one, or the "cluster" that `install` makes.
 SCENARIOS = {
     "guide": ("booted", guide),
     "tarball": ("booted", tarball),
     "wireguard": ("booted", wireguard),
+    "self-upgrade": ("booted", self_upgrade),
     "install": ("booted", install),
     "restart": ("cluster", restart),
     "watchdog": ("cluster", watchdog),

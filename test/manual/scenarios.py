@@ -171,13 +171,16 @@ def three_servers(one, two, three, four, servers, address, replacing, recovering
     add_servers(one, two, three)
     wait_for_servers(one, two, three)
 
-    setting, set_cluster = address
+    setting, set_cluster, name_setting = address
     for server in (one, two, three):
         server.configure(setting)
+        server.configure(name_setting)
         server.stop()
         server.start("trireme server")
     four.run(f"cp {one.node.data_dir}/admin.kubeconfig client.kubeconfig; export KUBECONFIG=$PWD/client.kubeconfig")
     four.run(set_cluster)
+    four.wait("kubectl --request-timeout=2s get --raw /readyz", "ok")
+    four.run("kubectl config set-cluster trireme --server=https://api.example.com:6443")
     for server in (one, two, three):
         four.write("/etc/hosts", f"{server.address} api.example.com")
         equal(four.run("kubectl get --raw /readyz"), "ok")
@@ -253,14 +256,10 @@ def one_to_three(one, two, three, node, growing, restoring):
     create_config_map(one, "late")
     for server in (three, two, one):
         server.stop()
-    set_aside, *on_first = restoring
-    for server in (one, two, three):
-        server.run(set_aside)
-    for command in on_first:
-        one.run(command)
+    one.run(*restoring)
     one.start(service_command())
     for server in (two, three):
-        server.start("trireme server --etcd")
+        server.start("trireme server")
     wait_for_servers(one, two, three)
     one.wait_for_nodes(one, two, three, node)
     equal(three.run(CONFIG_MAPS), "early")
@@ -369,6 +368,19 @@ def certificates(one, listing, renewal, adding):
     one.refuses(f"{alice} -n kube-system get secrets", 'User "alice" cannot list')
     one.run("kubectl delete rolebinding alice")
     one.refuses(f"{alice} get configmaps", 'User "alice" cannot list')
+
+
+@scenario(1, etcd="docs/certificates.md#rotating-etcds-ca", key="docs/certificates.md#rotating-the-encryption-key")
+def whole_rotations(one, etcd, key):
+    one.write(one.home / "keys.yaml", "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets], "
+              "providers: [{aesgcm: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]}")
+    one.start(f"trireme server --etcd --no-node --encryption-provider-config={one.home}/keys.yaml")
+    one.run("kubectl create secret generic kept")
+    one.run(*etcd)
+    check("etcd-ca-2" in one.run(f"openssl x509 -noout -subject -in {PKI}/etcd/ca.crt"), "the CA is the old one")
+    one.run(*key)
+    check("rotated-1" in one.run(f"{ETCDCTL} get /registry/secrets/default/kept | strings"), "the secret has the old key")
+    one.run("kubectl get secret kept")
 
 
 @scenario(2, key="docs/certificates.md#service-account-key-rotation", authority="docs/certificates.md#ca-rotation")
