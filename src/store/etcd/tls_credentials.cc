@@ -2,7 +2,28 @@
 
 #include <grpcpp/security/credentials.h>
 
+#include "base/sanitizers.h"
 #include "net/trust.h"
+
+#ifdef TRIREME_TSAN
+#include <dlfcn.h>
+#include <grpc/support/sync.h>
+#include <sanitizer/tsan_interface.h>
+
+// gRPC's threads share a TLS connection under a gpr_mu. Debian's gRPC is not instrumented, so the thread sanitizer
+// would report each memcpy inside OpenSSL as a race. These two functions wrap gRPC's own and announce the lock.
+extern "C" void gpr_mu_lock(gpr_mu* mutex) {
+  static const auto lock = reinterpret_cast<void (*)(gpr_mu*)>(::dlsym(RTLD_NEXT, "gpr_mu_lock"));
+  lock(mutex);
+  __tsan_acquire(mutex);
+}
+
+extern "C" void gpr_mu_unlock(gpr_mu* mutex) {
+  static const auto unlock = reinterpret_cast<void (*)(gpr_mu*)>(::dlsym(RTLD_NEXT, "gpr_mu_unlock"));
+  __tsan_release(mutex);
+  unlock(mutex);
+}
+#endif
 
 namespace trireme::store::etcd {
 namespace {
