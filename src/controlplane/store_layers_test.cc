@@ -129,7 +129,7 @@ TEST_F(StoreLayersTest, EncryptionLeavesNoPlainVersionInTheFiles) {
     resources: [{resources: [secrets], providers: [{aesgcm: {keys: [{name: a, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]})")
                   .ok());
   store = &open(0, config);
-  layers_->rewrite_encrypted({});
+  ASSERT_TRUE(layers_->rewrite_encrypted({}).ok());
   EXPECT_EQ(*store->get(secrets + "live")->value, R"({"data":"plain-marker"})");
   for (const std::string& file : {path_, path_ + "-wal"}) {
     EXPECT_EQ(linux::read_file(file)->find("plain-marker"), std::string::npos) << file;

@@ -286,7 +286,7 @@ class Rotation {
     if (options_.force) return {};
     if (!servers_) {
       return Status::bad_request(
-          fmt::format("the cluster does not run, so that nobody can tell what depends on the earlier {}; start it, or "
+          fmt::format("the cluster does not run, so the users of the earlier {} are unknown; start it, or "
                       "drop the {} in any case by --force",
                       what, what));
     }
