@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <utility>
 
@@ -97,6 +98,13 @@ controlplane::EtcdSurvey::Findings EtcdParts::survey(const std::stop_token& stop
   return survey_.run(roster_, urls_, stop);
 }
 
+bool EtcdParts::is_left_behind(const controlplane::EtcdSurvey::Findings& found, const std::stop_token& stop) {
+  const controlplane::EtcdMemberOptions& own = server_.store.member;
+  const auto is_own = [&](const controlplane::MemberHealth& member) { return own.is_own(member.peer); };
+  return server_.store.runs_member && std::ranges::none_of(found.members, is_own) &&
+         survey_.find_successor(roster_, own, stop);
+}
+
 Status EtcdParts::wait_for_quorum(const std::stop_token& stop) {
   for (bool is_logged = false; !survey(stop).quorum;) {
     if (!std::exchange(is_logged, true)) {
@@ -112,9 +120,12 @@ Status EtcdParts::wait_for_quorum(const std::stop_token& stop) {
 
 void EtcdParts::follow_members(health::Supervisor& parts,
                                std::function<Status(const std::vector<std::string>&)> retire) {
-  const auto reconcile = [this, retire = std::move(retire)](const std::stop_token& stop) -> health::Outcome {
+  const auto reconcile = [this, &parts, retire = std::move(retire)](const std::stop_token& stop) -> health::Outcome {
     const controlplane::EtcdSurvey::Findings found = survey(stop);
-    if (found.quorum) {
+    if (found.quorum && is_left_behind(found, stop)) {
+      // The roster must keep this member's id, by which the part "etcd" finds the successor.
+      parts.wake("etcd");
+    } else if (found.quorum) {
       std::vector<controlplane::EtcdPeer> peers;
       peers.reserve(found.members.size());
       for (const controlplane::MemberHealth& member : found.members) peers.push_back(member.peer);

@@ -28,6 +28,8 @@ class EtcdParts {
   health::Outcome keep_member(const std::stop_token& stop);
   std::optional<controlplane::EtcdPeer> find_successor(const std::stop_token& stop);
   Status join_successor(const controlplane::EtcdPeer& successor);
+  /// Whether `found` is the list of a restored or recovered server, which this one has yet to join.
+  bool is_left_behind(const controlplane::EtcdSurvey::Findings& found, const std::stop_token& stop);
   Status wait_for_quorum(const std::stop_token& stop);
   controlplane::EtcdSurvey::Findings survey(const std::stop_token& stop);
 
