@@ -437,7 +437,11 @@ describe("the console", () => {
     await eventually(() => run("sh", ["-c", `kubectl get --raw ${path} >/dev/null 2>&1; echo $?`]), "0");
     await logIn(page);
     const other = await page.context().newPage();
-    await other.goto(`${server}/console/`);
+    // The first tab is busy, so it passes its login on late.
+    const busy = page.evaluate(() => {
+      for (const end = Date.now() + 3000; Date.now() < end; );
+    });
+    await Promise.all([busy, other.goto(`${server}/console/`)]);
     await other.getByRole("heading", { name: "Overview" }).waitFor();
     await page.goto(server + path);
     assert.equal(await page.getByText(/^result/).innerText(), "result null SecurityError SecurityError silence");

@@ -69,14 +69,14 @@ export function logOut(): void {
   end("");
 }
 
-/** The login is kept for each tab, so a link that opens a new tab asks the others for theirs. */
+/** The login is kept for each tab, so a new tab asks the others for theirs. Never settles if none has one. */
 async function fromOtherTab(): Promise<Saved | undefined> {
   if (!otherTabs) return undefined;
   const answer = new Promise<Saved | undefined>((resolve) => {
     otherTabs.addEventListener("message", ({ data }) => data.login && resolve(data.login), { once: true });
   });
   otherTabs.postMessage({ wantsLogin: true });
-  return Promise.race([answer, pause(200).then(() => undefined)]);
+  return answer;
 }
 
 async function begin(): Promise<void> {
@@ -91,8 +91,14 @@ async function begin(): Promise<void> {
       const answer = await request<{ token: string }>("/console/api/login", { method: "POST", body: { ticket } });
       login = { token: answer.token, home: link.get("ns") ?? "" };
     }
-    login ??= saved() ?? (await fromOtherTab());
-    if (!(await logIn(login ?? { token: "", home: "" }))) end(login ? "Your login has expired." : "");
+    login ??= saved();
+    const offered = login ? undefined : fromOtherTab();
+    login ??= await Promise.race([offered, pause(200).then(() => undefined)]);
+    if (await logIn(login ?? { token: "", home: "" })) return;
+    end(login ? "Your login has expired." : "");
+    // A busy tab answers after the login page is shown.
+    const late = login ? undefined : await offered;
+    if (late && session.value.state === "out" && !(await logIn(late))) end("Your login has expired.");
   } catch (thrown) {
     session.set({ state: "out", message: asApiError(thrown).message });
   }
