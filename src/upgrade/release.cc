@@ -30,7 +30,7 @@ bool lists(std::string_view sums, const std::string& digest, const std::string& 
 
 std::vector<int> numbers_of(std::string_view release) {
   std::vector<int> numbers;
-  for (const std::string_view part : split(release, '.'))
+  for (const std::string_view part : split(release.substr(0, release.find_first_not_of("0123456789.")), '.'))
     std::from_chars(part.data(), part.data() + part.size(), numbers.emplace_back());
   return numbers;
 }
