@@ -74,12 +74,15 @@ TEST_F(ContainerdTest, OneIsLeftWhenItIsStartedAnew) {
   EXPECT_THAT(running(), IsEmpty());
 }
 
-TEST_F(ContainerdTest, OneThatCannotBeNotedIsEnded) {
+TEST_F(ContainerdTest, RunsAndStopsWithoutItsPidFile) {
   install("");
   ASSERT_TRUE(linux::make_dirs(options_.containerd_folder() + "/containerd.pid").ok());  // no file takes its place
   ContainerdOptions options;
   options.folder = options_.containerd_folder();
-  EXPECT_FALSE(Containerd::start(options).ok());
+  const auto containerd = Containerd::start(options);
+  ASSERT_TRUE(containerd.ok()) << containerd.status().to_string();
+  EXPECT_THAT(running(), SizeIs(1));
+  (*containerd)->stop();
   EXPECT_THAT(running(), IsEmpty());
 }
 
