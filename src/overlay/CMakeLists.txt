@@ -1,4 +1,4 @@
-trireme_module(overlay DEPS trireme_client trireme_linux trireme_api trireme_net trireme_store PRIVATE_DEPS OpenSSL::Crypto)
+trireme_module(overlay SMALL DEPS trireme_client trireme_linux trireme_api trireme_net trireme_store PRIVATE_DEPS OpenSSL::Crypto)
 foreach(program overlay_test overlay_root_test)
   if(TARGET ${program})
     target_link_libraries(${program} PRIVATE trireme_apiserver trireme_store trireme_test_support)

@@ -1,4 +1,4 @@
-trireme_module(process DEPS trireme_client trireme_api trireme_net trireme_linux)
+trireme_module(process SMALL DEPS trireme_client trireme_api trireme_net trireme_linux)
 if(TARGET process_test)
   target_link_libraries(process_test PRIVATE trireme_apiserver trireme_test_support)
 endif()
