@@ -47,6 +47,8 @@ Status check_credential_files(const config::ApiServerOptions& files) {
   for (const std::string& pem : credentials.token_keys_pem)
     TRY(net::public_keys(pem).status().with_context("flag --service-account-key-file"));
   if (files.signing_key_file.empty()) return {};
+  if (credentials.token_signing_key_pem.empty())
+    return Status::bad_request("flag --service-account-signing-key-file: the file is empty");
   return apiserver::authn::TokenKeys::create(credentials.token_signing_key_pem, {})
       .status()
       .with_context("flag --service-account-signing-key-file");
