@@ -16,6 +16,8 @@ namespace {
 
 /// etcd sends no event when a member fails.
 constexpr Duration kEtcdCheck = std::chrono::seconds(5);
+/// While a member is missing, so that a join or a removal ends the reported problem at once.
+constexpr Duration kRepairCheck = std::chrono::seconds(1);
 constexpr Duration kSuccessorCheck = std::chrono::seconds(30);
 constexpr Duration kQuorumPoll = std::chrono::milliseconds(200);
 
@@ -139,7 +141,8 @@ void EtcdParts::follow_members(health::Supervisor& parts,
     }
     if (found.members.empty()) return {Status::unavailable("no member of etcd answers"), kEtcdCheck};
     controlplane::QuorumVerdict verdict = controlplane::judge_quorum(found.members);
-    return {std::move(verdict.status), kEtcdCheck, std::move(verdict.remedy)};
+    const Duration again = verdict.status.ok() ? kEtcdCheck : kRepairCheck;
+    return {std::move(verdict.status), again, std::move(verdict.remedy)};
   };
   parts.add({.name = "quorum", .reconcile = reconcile});
 }

@@ -37,11 +37,18 @@ Result<KeyReport> KeySharing::call(const controlplane::ServerLink& server, const
                  : answer.status().with_context("server " + server.url);
 }
 
+bool KeySharing::has_left(std::string_view url) {
+  const std::string silent(url);  // `url` may point into the list that is replaced.
+  return connect().ok() && std::ranges::count(servers_, silent, &controlplane::ServerLink::url) == 0;
+}
+
 Result<KeySharing::Newest> KeySharing::newest(const pki::KeySet& own) {
   std::vector<KeyReport> reports;
   Newest found{own};
   for (const controlplane::ServerLink& server : servers_) {
-    TRY_ASSIGN(KeyReport report, call(server, "GET"));
+    auto answer = call(server, "GET");
+    if (!answer.ok()) return has_left(server.url) ? newest(own) : answer.status();
+    KeyReport report = *std::move(answer);
     if (found.set.files.empty() || report.set.generation > found.set.generation) found.set = report.set;
     reports.push_back(std::move(report));
   }

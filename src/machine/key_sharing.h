@@ -33,6 +33,8 @@ class KeySharing {
  private:
   Result<controlplane::KeyReport> call(const controlplane::ServerLink& server, const char* method,
                                        std::string body = {}) const;
+  /// Reads the list again, which follows the removal of an etcd member within seconds.
+  bool has_left(std::string_view url);
 
   const std::string kubeconfig_;
   const pki::KeyKind kind_;
