@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <vector>
 
 #include "linux/file.h"
@@ -23,8 +24,10 @@ std::vector<std::string> files_of(const KeyKind& kind) {
   return names;
 }
 
+/// Its name does not match `ca*` or `sa*`, which scripts for earlier releases copy between servers during a rotation.
 std::string generation_file(const std::string& folder, const KeyKind& kind) {
-  return fmt::format("{}/{}.generation", folder, kind.name);
+  std::filesystem::path path = std::filesystem::path(folder) / kind.name;
+  return path.replace_filename("generation-" + path.filename().string());
 }
 
 Status check_key_set(const KeyKind& kind, const KeySet& set) {
