@@ -123,6 +123,11 @@ std::optional<EtcdPeer> EtcdSurvey::find_successor(const EtcdRoster& roster, con
   return std::nullopt;
 }
 
+EtcdSurvey::Findings survey_roster(const config::DataFolder& folder, const EtcdFiles& files,
+                                   const std::vector<std::string>& urls) {
+  return EtcdSurvey(files).run(read_roster(folder).value_or({}), urls);
+}
+
 QuorumVerdict judge_quorum(const std::vector<MemberHealth>& members) {
   size_t voters = 0;
   std::vector<std::string> failed;

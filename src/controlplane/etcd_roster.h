@@ -58,6 +58,10 @@ class EtcdSurvey {
   std::map<std::string, EtcdMembers> connections_;
 };
 
+/// One survey of the members in the roster of `folder`, and of `urls`.
+EtcdSurvey::Findings survey_roster(const config::DataFolder& folder, const EtcdFiles& files,
+                                   const std::vector<std::string>& urls = {});
+
 struct QuorumVerdict {
   Status status;
   std::string remedy;

@@ -33,8 +33,7 @@ Result<EtcdSurvey::Findings> survey_members(const controlplane::ServerSettings& 
                     server.machine.data_dir));
   }
   TRY(controlplane::etcd_client_tls(server.store.member.files).status());
-  const auto roster = controlplane::read_roster(server.machine).value_or({});
-  return EtcdSurvey(server.store.member.files).run(roster, server.store.etcd->servers);
+  return controlplane::survey_roster(server.machine, server.store.member.files, server.store.etcd->servers);
 }
 
 Status no_quorum() {

@@ -182,9 +182,7 @@ class Rotation {
   }
 
   Status check_members_are_healthy() const {
-    controlplane::EtcdSurvey survey(controlplane::etcd_files(options_));
-    const controlplane::EtcdRoster roster = controlplane::read_roster(options_).value_or({});
-    for (const controlplane::MemberHealth& member : survey.run(roster, {}).members) {
+    for (const auto& member : controlplane::survey_roster(options_, controlplane::etcd_files(options_)).members) {
       if (member.is_healthy) continue;
       return {Reason::kConflict,
               fmt::format("the member {} of etcd is not healthy, and the others would have to restart: "

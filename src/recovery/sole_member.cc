@@ -12,8 +12,7 @@
 namespace trireme::recovery {
 
 Status check_others_are_stopped(const controlplane::ServerSettings& server) {
-  const controlplane::EtcdRoster roster = controlplane::read_roster(server.machine).value_or({});
-  const auto found = controlplane::EtcdSurvey(server.store.member.files).run(roster, server.store.member.join);
+  const auto found = controlplane::survey_roster(server.machine, server.store.member.files, server.store.member.join);
   for (const controlplane::MemberHealth& member : found.members) {
     if (!member.answers || server.store.member.is_own(member.peer)) continue;
     return {Reason::kConflict,

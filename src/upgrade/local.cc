@@ -32,8 +32,7 @@ Status copy_program(const std::string& from, const std::string& to) {
 
 Status check_other_members(const controlplane::ServerSettings& server) {
   if (!server.store.runs_member) return {};
-  const controlplane::EtcdRoster roster = controlplane::read_roster(server.machine).value_or({});
-  for (const auto& member : controlplane::EtcdSurvey(server.store.member.files).run(roster, {}).members) {
+  for (const auto& member : controlplane::survey_roster(server.machine, server.store.member.files).members) {
     if (member.is_healthy || member.peer.is_learner || server.store.member.is_own(member.peer)) continue;
     return {Reason::kConflict,
             fmt::format("the member {} of etcd is not healthy, so a restart here could stop all writes: "
