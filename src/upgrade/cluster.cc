@@ -58,19 +58,16 @@ class ClusterUpgrade {
   }
 
  private:
-  std::string beside_files(const char* name) const {
-    return std::filesystem::path(request_.files.front()).replace_filename(name);
-  }
-
   Status check_files() {
+    const std::string& first = request_.files.front();
     for (const char* name : {kSumsFile, kSignatureFile}) {
-      if (!linux::exists(beside_files(name)))
-        return Status::not_found(fmt::format("{} is missing: machines take only a signed release", beside_files(name)));
+      if (!linux::exists(beside(first, name)))
+        return Status::not_found(
+            fmt::format("{} is missing: machines take only a signed release", beside(first, name)));
     }
     for (const std::string& file : request_.files) {
       const std::string name = std::filesystem::path(file).filename();
-      if (beside_files(name.c_str()) != file)
-        return Status::bad_request("the files of a release must be in one folder");
+      if (beside(first, name) != file) return Status::bad_request("the files of a release must be in one folder");
       TRY_ASSIGN(const Release release, read_release(file, settings_.upgrade.key_file));
       digests_[name] = release.sha256;
     }
@@ -84,6 +81,17 @@ class ClusterUpgrade {
       if (digests_.size() == 1 && name.find("_linux_") == std::string::npos) return name;
     }
     return {};
+  }
+
+  /// Why the machine is left alone; empty if it may be upgraded.
+  std::string obstacle_of(const Target& target) const {
+    if (!target.report.is_allowed) return "allow-cluster-upgrades is not set there";
+    if (!target.obstacle.empty() || !file_for(target.report).empty()) return target.obstacle;
+    return "no file is for " + target.report.architecture;
+  }
+
+  bool is_current(const Target& target) const {
+    return obstacle_of(target).empty() && target.report.sha256 == digests_.at(file_for(target.report));
   }
 
   Result<Report> ask(const Target& target) {
@@ -128,8 +136,10 @@ class ClusterUpgrade {
     for (Target& server : servers_) {
       if (is_under_way(server.report.phase)) TRY(await(server, server.report.order));
     }
+    const auto is_due = [&](const Target& target) { return obstacle_of(target).empty() && !is_current(target); };
+    if (std::ranges::none_of(servers_, is_due) && std::ranges::none_of(nodes_, is_due)) return {};
     std::vector<std::string> files = request_.files;
-    files.insert(files.end(), {beside_files(kSumsFile), beside_files(kSignatureFile)});
+    files.insert(files.end(), {beside(files.front(), kSumsFile), beside(files.front(), kSignatureFile)});
     for (const Target& server : servers_) {
       TRY(clear_shelf(*server.server).with_context(server.name));
       for (const std::string& file : files) TRY(upload(*server.server, file).with_context(server.name));
@@ -191,16 +201,18 @@ class ClusterUpgrade {
 
   /// Prints why not, if the machine gets no order.
   bool needs_order(Target& target) {
-    const std::string file = file_for(target.report);
-    if (!target.report.is_allowed) target.obstacle = "allow-cluster-upgrades is not set there";
-    if (target.obstacle.empty() && file.empty()) target.obstacle = "no file is for " + target.report.architecture;
-    const bool is_current = target.obstacle.empty() && target.report.sha256 == digests_.at(file);
-    current_ += is_current ? 1 : 0;
-    const char* work = request_.dry_run ? "would be upgraded" : "upgrading";
-    say(target, !target.obstacle.empty() ? "left alone: " + target.obstacle
-                : is_current             ? "runs the release already"
-                                         : work);
-    return target.obstacle.empty() && !is_current && !request_.dry_run;
+    target.obstacle = obstacle_of(target);
+    if (!target.obstacle.empty()) {
+      say(target, "left alone: " + target.obstacle);
+      return false;
+    }
+    if (is_current(target)) {
+      ++current_;
+      say(target, "runs the release already");
+      return false;
+    }
+    say(target, request_.dry_run ? "would be upgraded" : "upgrading");
+    return !request_.dry_run;
   }
 
   /// All machines of the batch are awaited, also after a failure.

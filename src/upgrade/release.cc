@@ -37,18 +37,21 @@ std::vector<int> numbers_of(std::string_view release) {
 
 }  // namespace
 
+std::string beside(const std::string& file, std::string_view name) {
+  return std::filesystem::path(file).replace_filename(name);
+}
+
 Result<Release> read_release(const std::string& file, const std::string& key_file) {
   Release release{.proof = "no SHA256SUMS is beside it, so its origin is not checked"};
   TRY_ASSIGN(release.content, linux::read_file(file, kLargestRelease));
   release.sha256 = net::sha256_hex(release.content);
-  const auto beside = [&](const char* name) { return std::filesystem::path(file).replace_filename(name).string(); };
-  const auto sums = linux::read_file(beside(kSumsFile));
+  const auto sums = linux::read_file(beside(file, kSumsFile));
   if (key_file.empty() && sums.status().is(Reason::kNotFound)) return release;
   TRY(sums.status().with_context("the release's checksums"));
   release.proof = "its checksum is right";
   if (!key_file.empty()) {
     TRY_ASSIGN(const std::string key, linux::read_file(key_file));
-    const auto signature = linux::read_file(beside(kSignatureFile));
+    const auto signature = linux::read_file(beside(file, kSignatureFile));
     TRY(signature.status().with_context("upgrade-key-file is set, so the release needs a signature"));
     TRY(net::verify_signature(*sums, *signature, key).with_context(fmt::format("{} and {}", kSignatureFile, key_file)));
     release.proof = "its checksum is right, and signed";

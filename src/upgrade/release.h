@@ -18,6 +18,9 @@ struct Release {
   std::string_view proof;  ///< What was checked, for the operator.
 };
 
+/// The path of `name` in the folder of `file`.
+std::string beside(const std::string& file, std::string_view name);
+
 /// Reads `file`, and compares it with the checksums, if there are any. With a `key_file` they must be there, and be
 /// signed by that key.
 Result<Release> read_release(const std::string& file, const std::string& key_file);
