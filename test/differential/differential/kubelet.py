@@ -26,7 +26,9 @@ def run(trireme, programs):
         fine = cluster.run([sys.executable, ROOT / "test/scripts/run_script.py", FOLDER / "workloads.test"]).returncode == 0
         upstream = cluster.nodes["node-2"].machine.folder / "upstream"
         if not fine:
-            print(f"--- kubelet\n{last_lines(upstream / 'kubelet.log', 20)}\n--- containerd\n{last_lines(upstream / 'containerd.log', 10)}", flush=True)
+            own = cluster.nodes["node-1"]
+            for log in (own.log, own.data_dir / "containerd/containerd.log", upstream / "kubelet.log", upstream / "containerd.log"):
+                print(f"--- {log.parent.name}/{log.name}\n{last_lines(log, 15)}", flush=True)
     for group in nodes.folders_of_group("k8s.io"):  # containerd's own, when the kubelet names none
         nodes.remove_group(group)
     return fine
