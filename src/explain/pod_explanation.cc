@@ -105,6 +105,10 @@ class PodExplainer {
     if (const auto* event = facts_.events.newest_of({"FailedUnmount", "FailedUnprepareDynamicResources"})) {
       return trouble(said("is being deleted, but: {}", clause(event->message)), "Check the driver's pod on this node.");
     }
+    if (const auto* event = facts_.events.newest_of({"FailedKillPod"})) {
+      return trouble(said("is being deleted, but: {}", clause(event->message)),
+                     fmt::format("Run `trireme doctor` on node {}.", pod_.spec.node_name));
+    }
     if (is_overdue(pod_.metadata, facts_.now)) {
       return trouble(said("is being deleted, and its containers should have ended by now."),
                      fmt::format("Run `trireme doctor` on node {}.", pod_.spec.node_name));

@@ -17,5 +17,14 @@ TEST(PodExplanation, PassesOverACompletedContainerAndNamesThePodsLimit) {
               testing::HasSubstr("main was killed because the pod needed more memory than its limit of 64Mi"));
 }
 
+TEST(PodExplanation, QuotesWhyTheNodeCannotStopADeletedPod) {
+  const auto pod = api::decode_json<api::corev1::Pod>(
+      R"({"metadata":{"name":"p","deletionTimestamp":"2026-01-01T00:00:00Z"},"spec":{"nodeName":"n"}})");
+  auto event = std::make_shared<api::corev1::Event>();
+  event->reason = "FailedKillPod";
+  event->message = "error killing pod: the shim hangs";
+  EXPECT_THAT(explain_pod({*pod, WallTime(), Events({event})}).cause, testing::HasSubstr("the shim hangs"));
+}
+
 }  // namespace
 }  // namespace trireme::explain

@@ -210,7 +210,11 @@ void PodWorker::terminate(const std::shared_ptr<const Pod>& pod) {
     std::lock_guard lock(mutex_);
     drain_.reset();
   }
-  if (!stopped.ok()) return retry_soon();
+  if (!stopped.ok()) {
+    if (!stopped_.stop_requested())
+      node_.events->warning(*pod, "FailedKillPod", "error killing pod: " + stopped.message());
+    return retry_soon();
+  }
   auto after = observe(*pod);
   if (!after) return;
   if (after->any_running()) {

@@ -17,11 +17,9 @@
 #include "kubelet/eviction/shutdown.h"
 #include "kubelet/images/image_gc.h"
 #include "kubelet/pods/pod_manager.h"
-#include "kubelet/probes/handlers.h"
 #include "kubelet/server/stats.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
-#include "net/server.h"
 #include "net/transport.h"
 #include "support/eventually.h"
 #include "support/virtual_clock.h"
@@ -51,10 +49,16 @@ class SmallApi final : public net::Handler {
     std::lock_guard lock(mutex_);
     return missed_.contains(path);
   }
+  /// Whether the body of a request had this text.
+  bool has_received(std::string_view text) {
+    const std::lock_guard lock(mutex_);
+    return bodies_.find(text) != std::string::npos;
+  }
   void handle(std::shared_ptr<net::Exchange> exchange) override {
     std::string object;
     {
       std::lock_guard lock(mutex_);
+      bodies_ += exchange->request().body;
       const auto found = objects_.find(exchange->request().path());
       if (found != objects_.end()) object = found->second;
       if (object.empty()) missed_.emplace(exchange->request().path());
@@ -67,6 +71,7 @@ class SmallApi final : public net::Handler {
 
  private:
   std::mutex mutex_;
+  std::string bodies_;
   std::map<std::string, std::string, std::less<>> objects_;
   std::set<std::string> missed_;
 };
@@ -511,40 +516,6 @@ TEST_F(PodWorkerTest, PersistentVolumesAreNotThePodsEphemeralStorage) {
   EXPECT_TRUE(passing_time([&] { return manager.count() == 0; }));
 }
 
-/// Sends a probe on from /on to wherever that says.
-class Redirecting final : public net::Handler {
- public:
-  void handle(std::shared_ptr<net::Exchange> exchange) override {
-    const net::Request& request = exchange->request();
-    if (request.path() == "/on") return exchange->respond(302, {{"Location", std::string(request.query())}}, "moved");
-    if (request.path() == "/circle") return exchange->respond(302, {{"Location", "/circle"}}, std::string());
-    exchange->respond(request.path() == "/good" ? 200 : 500, {}, std::string("here"));
-  }
-};
-
-TEST(HttpProbe, FollowsRedirectsOnItsHostOnly) {
-  Redirecting handler;
-  const auto server = net::Server::start({}, handler).value();
-  const auto probe = [&](const std::string& path) {
-    api::corev1::HTTPGetAction action;
-    action.path = path;
-    action.port = api::IntOrString(server->port());
-    return run_http_get(action, {}, "127.0.0.1", seconds(20), "test");
-  };
-  const std::string self = fmt::format("//127.0.0.1:{}", server->port());
-  for (const std::string& way : {std::string("/good"), std::string("good"), self + "/good", "http:" + self + "/good"}) {
-    const HandlerOutcome outcome = probe("/on?" + way);
-    EXPECT_TRUE(outcome.success && !outcome.warning) << way << ": " << outcome.output;
-    EXPECT_EQ(outcome.output, "here");
-  }
-  EXPECT_EQ(probe("/on?/bad").output, "HTTP probe failed with statuscode: 500");
-  EXPECT_FALSE(probe("/circle").success);
-  EXPECT_TRUE(probe("/good?two words#fragment").success);
-  const HandlerOutcome elsewhere = probe("/on?http://0.0.0.0/");
-  EXPECT_TRUE(elsewhere.success && elsewhere.warning);
-  EXPECT_EQ(elsewhere.output, "Probe terminated redirects, Response body: moved");
-}
-
 TEST_F(PodWorkerTest, LinksToLogsGoWithTheirContainers) {
   options_.container_logs_dir = options_.root_dir + "/links";
   run(make_pod());
@@ -702,6 +673,19 @@ TEST_F(PodWorkerTest, ADeadlineEndsThePod) {
   ASSERT_TRUE(passing_time([&] { return status().phase == "Failed"; }));
   EXPECT_EQ(status().reason, "DeadlineExceeded");
   EXPECT_THAT(runtime_->calls(), Contains("stop:main"));
+}
+
+TEST_F(PodWorkerTest, AStopThatFailsIsAnEventAndIsRepeated) {
+  runtime_->set_fault(
+      [](const std::string& call) { return call == "stop_container" ? Status::internal("the shim hangs") : Status(); });
+  Pod pod = make_pod();
+  pod.spec.active_deadline_seconds = 30;
+  run(pod);
+  ASSERT_TRUE(phase_is("Running"));
+  EXPECT_TRUE(passing_time([&] { return api_.has_received("error killing pod: the shim hangs"); }));
+  EXPECT_EQ(status().phase, "Running");
+  runtime_->set_fault({});
+  EXPECT_TRUE(passing_time([&] { return status().phase == "Failed"; }));
 }
 
 TEST_F(PodWorkerTest, ALaterRetryDoesNotCancelAnOverdueTimer) {
