@@ -2,16 +2,16 @@
 # bin/trireme. Its linker map names the libraries whose licences tools/package.sh ships.
 set(static_dir "${CMAKE_BINARY_DIR}/static")
 # Debian has these only as shared libraries.
-set(built_archives "${static_dir}/libextra.a" "${static_dir}/libmnl.a")
+set(built_archives "${static_dir}/libextra.a")
 add_custom_command(OUTPUT ${built_archives} VERBATIM
   COMMAND "${CMAKE_SOURCE_DIR}/tools/static_libraries.sh" "${CMAKE_CXX_COMPILER}" "${static_dir}"
   DEPENDS "${CMAKE_SOURCE_DIR}/tools/static_libraries.sh")
 add_custom_target(trireme_static_libraries DEPENDS ${built_archives})
 
-pkg_check_modules(PORTABLE REQUIRED grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libnftnl libsodium zlib)
+pkg_check_modules(PORTABLE REQUIRED grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib)
 set(system_archives ${PORTABLE_STATIC_LIBRARIES})
 list(REMOVE_DUPLICATES system_archives)
-list(REMOVE_ITEM system_archives c m dl rt pthread mnl systemd)
+list(REMOVE_ITEM system_archives c m dl rt pthread systemd)
 list(TRANSFORM system_archives REPLACE ".+" "-l:lib\\0.a")
 
 add_executable(portable EXCLUDE_FROM_ALL $<TARGET_OBJECTS:trireme_main>)

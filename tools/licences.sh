@@ -28,6 +28,4 @@ $sources
 
 Each has its copyright file here. "apt-get source NAME=VERSION" fetches its source.
 The file "console" has the licences of the web console's libraries.
-libnftnl is under the GPL, version 2 or later. If you pass the program on, the terms of the GPL, version 3, apply to it as
-a whole: pass on Trireme's source and the sources above with it.
 TEXT

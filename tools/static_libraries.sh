@@ -4,7 +4,7 @@
 #   static_libraries.sh COMPILER FOLDER
 #
 # FOLDER/libextra.a has fmt, simdjson and date, compiled from the Debian source packages of the installed headers.
-# FOLDER/libmnl.a is the installed one, or Debian 13's. FOLDER/licences/PACKAGE_VERSION has each one's copyright file.
+# FOLDER/licences/PACKAGE_VERSION has each one's copyright file.
 set -euo pipefail
 compiler=$1
 rm -rf "$2"
@@ -32,16 +32,5 @@ compile libfmt-dev src/format.cc
 compile libsimdjson-dev src/simdjson.cpp -DSIMDJSON_THREADS_ENABLED=1
 compile libhowardhinnant-date-dev src/tz.cpp -DUSE_OS_TZDB=1 -DONLY_C_LOCALE=1 -DHAS_STRING_VIEW=1
 
-mnl=$("$compiler" -print-file-name=libmnl.a)
-if [ -f "$mnl" ]; then
-  cp /usr/share/doc/libmnl-dev/copyright "$folder/licences/libmnl_$(dpkg-query --show --showformat='${source:Version}' "libmnl-dev:$arch")"
-else
-  use_suite deb "$mirror" trixie -o "APT::Architecture=$arch" -o "APT::Architectures=$arch" >/dev/null
-  private_apt -o "APT::Architecture=$arch" -o "APT::Architectures=$arch" download libmnl-dev >/dev/null
-  dpkg-deb --extract libmnl-dev_*.deb mnl
-  mnl=$(echo mnl/usr/lib/*/libmnl.a)
-  cp mnl/usr/share/doc/libmnl-dev/copyright "$folder/licences/libmnl_$(dpkg-deb --field libmnl-dev_*.deb Version)"
-fi
-cp "$mnl" "$folder/libmnl.a"
 "$("$compiler" -print-prog-name=ar)" rcs "$folder/libextra.a" ./*.o
 rm -rf "$work"

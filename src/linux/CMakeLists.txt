@@ -1,6 +1,4 @@
-pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
-pkg_check_modules(NFTNL REQUIRED IMPORTED_TARGET libnftnl)
-trireme_module(linux ALONE DEPS trireme_base PRIVATE_DEPS PkgConfig::NFTNL PkgConfig::MNL)
+trireme_module(linux ALONE DEPS trireme_base)
 if(TARGET linux_test)
   target_link_libraries(linux_test PRIVATE trireme_test_support)
 endif()

@@ -2,26 +2,19 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
-#include <libmnl/libmnl.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 
-#include <array>
 #include <cerrno>
 #include <cstring>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "linux/netlink_attributes.h"
+#include "linux/netlink_socket.h"
 
 namespace trireme::linux {
 namespace {
-
-struct CloseSocket {
-  void operator()(mnl_socket* socket) const { mnl_socket_close(socket); }
-};
 
 std::string_view protocol_field(std::string_view tuple, uint16_t type) {
   return attribute(attribute(tuple, CTA_TUPLE_PROTO), type);
@@ -38,89 +31,57 @@ struct FlowKey {
   std::string id;
 };
 
-nlmsghdr* put_header(char* buffer, uint8_t type, uint16_t flags, bool ip6, uint32_t sequence) {
-  nlmsghdr* message = mnl_nlmsg_put_header(buffer);
-  message->nlmsg_type = static_cast<uint16_t>(NFNL_SUBSYS_CTNETLINK << 8 | type);
-  message->nlmsg_flags = static_cast<uint16_t>(NLM_F_REQUEST | flags);
-  message->nlmsg_seq = sequence;
-  auto* generic = static_cast<nfgenmsg*>(mnl_nlmsg_put_extra_header(message, sizeof(nfgenmsg)));
-  generic->nfgen_family = ip6 ? AF_INET6 : AF_INET;
-  generic->version = NFNETLINK_V0;
-  return message;
+constexpr uint16_t conntrack_message(uint8_t type) { return static_cast<uint16_t>(NFNL_SUBSYS_CTNETLINK << 8 | type); }
+
+Status failure(const char* doing, int error) {
+  return Status::internal(fmt::format("connection tracking: {}: {}", doing, std::strerror(error)));
 }
 
-Status failure(const char* doing) {
-  return Status::internal(fmt::format("connection tracking: {}: {}", doing, std::strerror(errno)));
-}
-
-struct Search {
-  bool ip6;
-  uint8_t protocol;
-  const std::function<bool(const Flow&)>& wanted;
-  std::vector<FlowKey> found;
-};
-
-int on_flow(const nlmsghdr* message, void* data) {
-  auto& search = *static_cast<Search*>(data);
-  const std::string_view all = attributes_of(message, sizeof(nfgenmsg));
+/// Nothing for a flow of another protocol.
+std::optional<Flow> flow_of(std::string_view all, bool ip6, uint8_t protocol) {
   const std::string_view original = attribute(all, CTA_TUPLE_ORIG);
   const std::string_view reply = attribute(all, CTA_TUPLE_REPLY);
   // A deletion without a tuple would flush the whole table.
-  if (original.empty() || payload_as<uint8_t>(protocol_field(original, CTA_PROTO_NUM)) != search.protocol)
-    return MNL_CB_OK;
-  const uint16_t source = search.ip6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC;
+  if (original.empty() || payload_as<uint8_t>(protocol_field(original, CTA_PROTO_NUM)) != protocol) return std::nullopt;
+  const uint16_t source = ip6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC;
   Flow flow;
   flow.source = attribute(attribute(original, CTA_TUPLE_IP), source);
-  flow.destination = attribute(attribute(original, CTA_TUPLE_IP), search.ip6 ? CTA_IP_V6_DST : CTA_IP_V4_DST);
+  flow.destination = attribute(attribute(original, CTA_TUPLE_IP), ip6 ? CTA_IP_V6_DST : CTA_IP_V4_DST);
   flow.reply_source = attribute(attribute(reply, CTA_TUPLE_IP), source);
   flow.source_port = port_of(original, CTA_PROTO_SRC_PORT);
   flow.destination_port = port_of(original, CTA_PROTO_DST_PORT);
   flow.reply_source_port = port_of(reply, CTA_PROTO_SRC_PORT);
-  if (search.wanted(flow)) {
-    search.found.push_back(
-        {std::string(original), std::string(attribute(all, CTA_ZONE)), std::string(attribute(all, CTA_ID))});
-  }
-  return MNL_CB_OK;
+  return flow;
 }
 
 }  // namespace
 
 Result<size_t> delete_flows(bool ip6, uint8_t protocol, const std::function<bool(const Flow&)>& wanted) {
-  std::unique_ptr<mnl_socket, CloseSocket> socket(mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC));
-  if (!socket || mnl_socket_bind(socket.get(), 0, MNL_SOCKET_AUTOPID) < 0) return failure("open a netlink socket");
-  const uint32_t port = mnl_socket_get_portid(socket.get());
-  std::vector<char> buffer(1 << 16);
+  NetlinkSocket socket(NETLINK_NETFILTER);
+  if (!socket.valid()) return failure("open a netlink socket", errno);
+  const nfgenmsg family{.nfgen_family = static_cast<uint8_t>(ip6 ? AF_INET6 : AF_INET), .version = NFNETLINK_V0};
 
-  Search search{ip6, protocol, wanted, {}};
-  nlmsghdr* request = put_header(buffer.data(), IPCTNL_MSG_CT_GET, NLM_F_DUMP, ip6, 1);
-  if (mnl_socket_sendto(socket.get(), request, request->nlmsg_len) < 0) return failure("list flows");
-  for (int more = MNL_CB_OK; more > MNL_CB_STOP;) {
-    ssize_t got = mnl_socket_recvfrom(socket.get(), buffer.data(), buffer.size());
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return failure("list flows");
-    more = mnl_cb_run(buffer.data(), static_cast<size_t>(got), 1, port, on_flow, &search);
-    // The table changes all the time; what came of it is good.
-    if (more < 0 && errno == EINTR) more = MNL_CB_OK;
-    if (more < 0) return failure("list flows");
-  }
+  std::vector<FlowKey> found;
+  // The table changes all the time, so an interrupted listing is accepted.
+  const NetlinkOutcome listed =
+      socket.call({conntrack_message(IPCTNL_MSG_CT_GET), NLM_F_DUMP, family}, [&](const NetlinkFrame& frame) {
+        const std::string_view all = frame.attributes_behind<nfgenmsg>();
+        if (const std::optional<Flow> flow = flow_of(all, ip6, protocol); !flow || !wanted(*flow)) return;
+        found.push_back({std::string(attribute(all, CTA_TUPLE_ORIG)), std::string(attribute(all, CTA_ZONE)),
+                         std::string(attribute(all, CTA_ID))});
+      });
+  if (listed.error != 0) return failure("list flows", listed.error);
 
-  uint32_t sequence = 1;
   size_t deleted = 0;
-  Status failed;  // one that cannot be deleted keeps the others from nothing
-  for (const FlowKey& flow : search.found) {
-    nlmsghdr* message = put_header(buffer.data(), IPCTNL_MSG_CT_DELETE, NLM_F_ACK, ip6, ++sequence);
-    mnl_attr_put(message, CTA_TUPLE_ORIG | NLA_F_NESTED, flow.tuple.size(), flow.tuple.data());
-    if (!flow.zone.empty()) mnl_attr_put(message, CTA_ZONE, flow.zone.size(), flow.zone.data());
-    if (!flow.id.empty()) mnl_attr_put(message, CTA_ID, flow.id.size(), flow.id.data());
-    if (mnl_socket_sendto(socket.get(), message, message->nlmsg_len) < 0) return failure("delete a flow");
-    ssize_t got = mnl_socket_recvfrom(socket.get(), buffer.data(), buffer.size());
-    if (got < 0) return failure("delete a flow");
-    int result = mnl_cb_run(buffer.data(), static_cast<size_t>(got), sequence, port, nullptr, nullptr);
-    if (result >= 0) {
-      ++deleted;
-    } else if (errno != ENOENT) {  // else it ended by itself
-      failed = failure("delete a flow");
-    }
+  Status failed;  // The other flows are still deleted.
+  for (const FlowKey& flow : found) {
+    NetlinkRequest request(conntrack_message(IPCTNL_MSG_CT_DELETE), 0, family);
+    request.put(CTA_TUPLE_ORIG | NLA_F_NESTED, flow.tuple);
+    if (!flow.zone.empty()) request.put(CTA_ZONE, flow.zone);
+    if (!flow.id.empty()) request.put(CTA_ID, flow.id);
+    const int error = socket.call(request).error;
+    deleted += error == 0 ? 1 : 0;
+    if (error != 0 && error != ENOENT) failed = failure("delete a flow", error);  // ENOENT: it has ended by itself.
   }
   if (!failed.ok()) return failed;
   return deleted;

@@ -1,7 +1,7 @@
 #include "linux/netlink_client.h"
 
+#include <endian.h>
 #include <fmt/format.h>
-#include <libmnl/libmnl.h>
 #include <linux/if_link.h>
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
@@ -9,7 +9,6 @@
 #include <net/if.h>
 #include <sys/socket.h>
 
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -19,8 +18,6 @@
 namespace trireme::linux {
 namespace {
 
-constexpr size_t kRequestSize = 2048;
-constexpr size_t kAnswerSize = size_t{64} << 10;  // a dump's datagrams are 32 KiB at most
 constexpr int kInterruptedTries = 5;
 
 Status failure(std::string_view what, int error, std::string_view explanation) {
@@ -42,46 +39,25 @@ Status failure(std::string_view what, int error, std::string_view explanation) {
   }
 }
 
-/// A request under construction.
-struct Request {
-  alignas(8) std::array<char, kRequestSize> buffer{};
-  nlmsghdr* message = mnl_nlmsg_put_header(buffer.data());
-
-  Request(uint16_t type, uint16_t flags) {
-    message->nlmsg_type = type;
-    message->nlmsg_flags = static_cast<uint16_t>(NLM_F_REQUEST | flags);
-  }
-  template <typename Header>
-  Header* header() {
-    return static_cast<Header*>(mnl_nlmsg_put_extra_header(message, sizeof(Header)));
-  }
-  void put(uint16_t type, const IpAddress& address) {
-    mnl_attr_put(message, type, address.size(), address.bytes.data());
-  }
-  void put(uint16_t type, const MacAddress& mac) { mnl_attr_put(message, type, mac.bytes.size(), mac.bytes.data()); }
-};
-
-uint16_t to_network(uint16_t value) { return static_cast<uint16_t>(value << 8 | value >> 8); }
-
-void put_vxlan(Request& request, const Vxlan& vxlan) {
-  nlmsghdr* message = request.message;
-  mnl_attr_put_u32(message, IFLA_VXLAN_ID, vxlan.vni);
-  if (!vxlan.local.empty()) request.put(vxlan.local.is_ipv6() ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL, vxlan.local);
-  if (vxlan.link > 0) mnl_attr_put_u32(message, IFLA_VXLAN_LINK, static_cast<uint32_t>(vxlan.link));
-  mnl_attr_put_u8(message, IFLA_VXLAN_LEARNING, vxlan.learning ? 1 : 0);
-  mnl_attr_put_u16(message, IFLA_VXLAN_PORT, to_network(vxlan.port));
-  if (vxlan.gbp) mnl_attr_put(message, IFLA_VXLAN_GBP, 0, nullptr);
+void put_vxlan(NetlinkRequest& request, const Vxlan& vxlan) {
+  request.put_native<uint32_t>(IFLA_VXLAN_ID, vxlan.vni);
+  if (!vxlan.local.empty())
+    request.put_address(vxlan.local.is_ipv6() ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL, vxlan.local);
+  if (vxlan.link > 0) request.put_native<uint32_t>(IFLA_VXLAN_LINK, static_cast<uint32_t>(vxlan.link));
+  request.put_native<uint8_t>(IFLA_VXLAN_LEARNING, vxlan.learning ? 1 : 0);
+  request.put_native<uint16_t>(IFLA_VXLAN_PORT, htobe16(vxlan.port));
+  if (vxlan.gbp) request.put(IFLA_VXLAN_GBP, {});
 }
 
-void put_peer(Request& request, const NewLink& link) {
-  nlattr* peer = mnl_attr_nest_start(request.message, VETH_INFO_PEER);
-  mnl_nlmsg_put_extra_header(request.message, sizeof(ifinfomsg));
-  mnl_attr_put_strz(request.message, IFLA_IFNAME, link.peer.c_str());
-  if (link.mtu > 0) mnl_attr_put_u32(request.message, IFLA_MTU, link.mtu);
+void put_peer(NetlinkRequest& request, const NewLink& link) {
+  const size_t peer = request.begin(VETH_INFO_PEER);
+  request.append(ifinfomsg{});
+  request.put_text(IFLA_IFNAME, link.peer);
+  if (link.mtu > 0) request.put_native<uint32_t>(IFLA_MTU, link.mtu);
   if (link.peer_namespace >= 0) {
-    mnl_attr_put_u32(request.message, IFLA_NET_NS_FD, static_cast<uint32_t>(link.peer_namespace));
+    request.put_native<uint32_t>(IFLA_NET_NS_FD, static_cast<uint32_t>(link.peer_namespace));
   }
-  mnl_attr_nest_end(request.message, peer);
+  request.end(peer);
 }
 
 }  // namespace
@@ -93,77 +69,36 @@ std::string to_string(const Route& route) {
   return text;
 }
 
-void Netlink::CloseSocket::operator()(mnl_socket* socket) const { mnl_socket_close(socket); }
-
 Result<Netlink> Netlink::open() {
-  Netlink result(mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC));
-  if (!result.socket_ || mnl_socket_bind(result.socket_.get(), 0, MNL_SOCKET_AUTOPID) < 0) {
-    return failure("open rtnetlink", errno, {});
-  }
-  // Both are of newer kernels and only make answers better: their words for an error, and listings that the kernel
-  // filters. Without them everything works, too.
-  int on = 1;
-  mnl_socket_setsockopt(result.socket_.get(), NETLINK_EXT_ACK, &on, sizeof on);
-  mnl_socket_setsockopt(result.socket_.get(), NETLINK_GET_STRICT_CHK, &on, sizeof on);
-  return result;
+  NetlinkSocket socket(NETLINK_ROUTE);
+  if (!socket.valid()) return failure("open rtnetlink", errno, {});
+  socket.set_option(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);  // Newer kernels then filter the listings themselves.
+  return Netlink(std::move(socket));
 }
 
 template <typename T, typename Keep>
-Result<std::vector<T>> Netlink::dump(nlmsghdr* request, std::string_view what, Keep keep) {
-  alignas(8) std::array<char, kAnswerSize> buffer;
-  request->nlmsg_flags |= NLM_F_DUMP;
+Result<std::vector<T>> Netlink::dump(const NetlinkRequest& request, std::string_view what, Keep keep) {
   for (int tries = 0; tries < kInterruptedTries; ++tries) {
-    request->nlmsg_seq = ++sequence_;
-    if (mnl_socket_sendto(socket_.get(), request, request->nlmsg_len) < 0) return failure(what, errno, {});
     std::vector<T> found;
-    bool done = false;
-    bool interrupted = false;
-    int error = 0;
-    std::string explanation;
-    while (!done) {
-      const ssize_t got = mnl_socket_recvfrom(socket_.get(), buffer.data(), buffer.size());
-      if (got < 0) return failure(what, errno, {});
-      const bool whole = parse_netlink({buffer.data(), static_cast<size_t>(got)}, [&](const NetlinkMessage& message) {
-        if (message.sequence != sequence_) return;
-        done = done || message.done || message.error.has_value();
-        interrupted = interrupted || message.interrupted;
-        if (message.error.value_or(0) != 0) error = *message.error;
-        if (!message.explanation.empty()) explanation = message.explanation;
-        const auto* object = std::get_if<T>(&message.object);
-        if (object != nullptr && !message.removed && keep(*object)) found.push_back(*object);
-      });
-      if (!whole) return failure(what, EBADMSG, {});
-    }
-    if (error != 0) return failure(what, error, explanation);
-    if (!interrupted) return found;
+    const NetlinkOutcome outcome = socket_.call(request, [&](const NetlinkFrame& frame) {
+      NetlinkMessage message = parse_netlink(frame);
+      auto* object = std::get_if<T>(&message.object);
+      if (object != nullptr && !message.removed && keep(*object)) found.push_back(std::move(*object));
+    });
+    if (outcome.error != 0) return failure(what, outcome.error, outcome.explanation);
+    if (!outcome.was_interrupted) return found;
   }
   return failure(what, EAGAIN, "it changed all the time");
 }
 
-Status Netlink::change(nlmsghdr* request, std::string_view what) {
-  alignas(8) std::array<char, 8192> buffer;
-  request->nlmsg_flags |= NLM_F_ACK;
-  request->nlmsg_seq = ++sequence_;
-  if (mnl_socket_sendto(socket_.get(), request, request->nlmsg_len) < 0) return failure(what, errno, {});
-  std::optional<int> error;
-  std::string explanation;
-  while (!error) {
-    const ssize_t got = mnl_socket_recvfrom(socket_.get(), buffer.data(), buffer.size());
-    if (got < 0) return failure(what, errno, {});
-    const bool whole = parse_netlink({buffer.data(), static_cast<size_t>(got)}, [&](const NetlinkMessage& message) {
-      if (message.sequence != sequence_ || !message.error) return;
-      error = message.error;
-      explanation = message.explanation;
-    });
-    if (!whole) return failure(what, EBADMSG, {});
-  }
-  return *error == 0 ? Status() : failure(what, *error, explanation);
+Status Netlink::change(const NetlinkRequest& request, std::string_view what) {
+  const NetlinkOutcome outcome = socket_.call(request);
+  return outcome.error == 0 ? Status() : failure(what, outcome.error, outcome.explanation);
 }
 
 Result<std::vector<Link>> Netlink::links() {
-  Request request(RTM_GETLINK, 0);
-  request.header<ifinfomsg>();
-  return dump<Link>(request.message, "list links", [](const Link&) { return true; });
+  const NetlinkRequest request(RTM_GETLINK, NLM_F_DUMP, ifinfomsg{});
+  return dump<Link>(request, "list links", [](const Link&) { return true; });
 }
 
 Result<Link> Netlink::link(std::string_view name) {
@@ -175,99 +110,86 @@ Result<Link> Netlink::link(std::string_view name) {
 }
 
 Status Netlink::add_link(const NewLink& link) {
-  Request request(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
-  request.header<ifinfomsg>();
-  nlmsghdr* message = request.message;
-  mnl_attr_put_strz(message, IFLA_IFNAME, link.name.c_str());
-  if (link.mtu > 0) mnl_attr_put_u32(message, IFLA_MTU, link.mtu);
-  if (!link.mac.empty()) request.put(IFLA_ADDRESS, link.mac);
-  nlattr* info = mnl_attr_nest_start(message, IFLA_LINKINFO);
-  mnl_attr_put_strz(message, IFLA_INFO_KIND, link.kind.c_str());
+  NetlinkRequest request(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, ifinfomsg{});
+  request.put_text(IFLA_IFNAME, link.name);
+  if (link.mtu > 0) request.put_native<uint32_t>(IFLA_MTU, link.mtu);
+  if (!link.mac.empty()) request.put_native(IFLA_ADDRESS, link.mac.bytes);
+  const size_t info = request.begin(IFLA_LINKINFO);
+  request.put_text(IFLA_INFO_KIND, link.kind);
   if (link.vxlan || !link.peer.empty()) {
-    nlattr* data = mnl_attr_nest_start(message, IFLA_INFO_DATA);
+    const size_t data = request.begin(IFLA_INFO_DATA);
     if (link.vxlan) put_vxlan(request, *link.vxlan);
     if (!link.peer.empty()) put_peer(request, link);
-    mnl_attr_nest_end(message, data);
+    request.end(data);
   }
-  mnl_attr_nest_end(message, info);
-  return change(message, fmt::format("add {} link {}", link.kind, link.name));
+  request.end(info);
+  return change(request, fmt::format("add {} link {}", link.kind, link.name));
 }
 
 Status Netlink::delete_link(int index) {
-  Request request(RTM_DELLINK, 0);
-  request.header<ifinfomsg>()->ifi_index = index;
-  return change(request.message, fmt::format("delete link {}", index));
+  const NetlinkRequest request(RTM_DELLINK, 0, ifinfomsg{.ifi_index = index});
+  return change(request, fmt::format("delete link {}", index));
 }
 
 Status Netlink::set_up(int index, bool up) {
-  Request request(RTM_NEWLINK, 0);
-  auto* header = request.header<ifinfomsg>();
-  header->ifi_index = index;
-  header->ifi_change = IFF_UP;
-  header->ifi_flags = up ? IFF_UP : 0;
-  return change(request.message, fmt::format("set link {} {}", index, up ? "up" : "down"));
+  const NetlinkRequest request(
+      RTM_NEWLINK, 0,
+      ifinfomsg{.ifi_index = index, .ifi_flags = static_cast<uint32_t>(up ? IFF_UP : 0), .ifi_change = IFF_UP});
+  return change(request, fmt::format("set link {} {}", index, up ? "up" : "down"));
 }
 
 Status Netlink::set_mtu(int index, uint32_t mtu) {
-  Request request(RTM_NEWLINK, 0);
-  request.header<ifinfomsg>()->ifi_index = index;
-  mnl_attr_put_u32(request.message, IFLA_MTU, mtu);
-  return change(request.message, fmt::format("set MTU {} of link {}", mtu, index));
+  NetlinkRequest request(RTM_NEWLINK, 0, ifinfomsg{.ifi_index = index});
+  request.put_native<uint32_t>(IFLA_MTU, mtu);
+  return change(request, fmt::format("set MTU {} of link {}", mtu, index));
 }
 
 Status Netlink::set_mac(int index, const MacAddress& mac) {
-  Request request(RTM_NEWLINK, 0);
-  request.header<ifinfomsg>()->ifi_index = index;
-  request.put(IFLA_ADDRESS, mac);
-  return change(request.message, fmt::format("set address {} of link {}", mac.to_string(), index));
+  NetlinkRequest request(RTM_NEWLINK, 0, ifinfomsg{.ifi_index = index});
+  request.put_native(IFLA_ADDRESS, mac.bytes);
+  return change(request, fmt::format("set address {} of link {}", mac.to_string(), index));
 }
 
 Status Netlink::set_master(int index, int bridge) {
-  Request request(RTM_NEWLINK, 0);
-  request.header<ifinfomsg>()->ifi_index = index;
-  mnl_attr_put_u32(request.message, IFLA_MASTER, static_cast<uint32_t>(bridge));
-  return change(request.message, fmt::format("put link {} into bridge {}", index, bridge));
+  NetlinkRequest request(RTM_NEWLINK, 0, ifinfomsg{.ifi_index = index});
+  request.put_native<uint32_t>(IFLA_MASTER, static_cast<uint32_t>(bridge));
+  return change(request, fmt::format("put link {} into bridge {}", index, bridge));
 }
 
 Result<std::vector<Address>> Netlink::addresses(int link) {
-  Request request(RTM_GETADDR, 0);
-  request.header<ifaddrmsg>();
-  return dump<Address>(request.message, "list addresses",
+  const NetlinkRequest request(RTM_GETADDR, NLM_F_DUMP, ifaddrmsg{});
+  return dump<Address>(request, "list addresses",
                        [&](const Address& address) { return link == 0 || address.link == link; });
 }
 
 Status Netlink::add_address(const Address& address) {
-  Request request(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL);
-  auto* header = request.header<ifaddrmsg>();
-  header->ifa_family = address.prefix.address.family;
-  header->ifa_prefixlen = address.prefix.length;
-  header->ifa_scope = address.scope;
-  header->ifa_index = static_cast<uint32_t>(address.link);
-  request.put(IFA_LOCAL, address.prefix.address);
-  request.put(IFA_ADDRESS, address.prefix.address);
-  if (address.flags != 0) mnl_attr_put_u32(request.message, IFA_FLAGS, address.flags);
-  return change(request.message, fmt::format("add address {} to link {}", address.prefix.to_string(), address.link));
+  NetlinkRequest request(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL,
+                         ifaddrmsg{.ifa_family = address.prefix.address.family,
+                                   .ifa_prefixlen = address.prefix.length,
+                                   .ifa_scope = address.scope,
+                                   .ifa_index = static_cast<uint32_t>(address.link)});
+  request.put_address(IFA_LOCAL, address.prefix.address);
+  request.put_address(IFA_ADDRESS, address.prefix.address);
+  if (address.flags != 0) request.put_native<uint32_t>(IFA_FLAGS, address.flags);
+  return change(request, fmt::format("add address {} to link {}", address.prefix.to_string(), address.link));
 }
 
 Status Netlink::delete_address(const Address& address) {
-  Request request(RTM_DELADDR, 0);
-  auto* header = request.header<ifaddrmsg>();
-  header->ifa_family = address.prefix.address.family;
-  header->ifa_prefixlen = address.prefix.length;
-  header->ifa_index = static_cast<uint32_t>(address.link);
-  request.put(IFA_LOCAL, address.prefix.address);
-  request.put(IFA_ADDRESS, address.prefix.address);
-  return change(request.message, fmt::format("delete address {} of link {}", address.prefix.to_string(), address.link));
+  NetlinkRequest request(RTM_DELADDR, 0,
+                         ifaddrmsg{.ifa_family = address.prefix.address.family,
+                                   .ifa_prefixlen = address.prefix.length,
+                                   .ifa_index = static_cast<uint32_t>(address.link)});
+  request.put_address(IFA_LOCAL, address.prefix.address);
+  request.put_address(IFA_ADDRESS, address.prefix.address);
+  return change(request, fmt::format("delete address {} of link {}", address.prefix.to_string(), address.link));
 }
 
 Result<std::vector<Route>> Netlink::routes(const RouteFilter& filter) {
-  Request request(RTM_GETROUTE, 0);
-  auto* header = request.header<rtmsg>();
-  header->rtm_family = filter.family;
-  header->rtm_table = RT_TABLE_MAIN;
-  header->rtm_protocol = filter.protocol;
-  if (filter.link != 0) mnl_attr_put_u32(request.message, RTA_OIF, static_cast<uint32_t>(filter.link));
-  return dump<Route>(request.message, "list routes", [&](const Route& route) {
+  NetlinkRequest request(
+      RTM_GETROUTE, NLM_F_DUMP,
+      rtmsg{.rtm_family = filter.family, .rtm_table = RT_TABLE_MAIN, .rtm_protocol = filter.protocol});
+  if (filter.link != 0) request.put_native<uint32_t>(RTA_OIF, static_cast<uint32_t>(filter.link));
+  return dump<Route>(request, "list routes", [&](const Route& route) {
     return route.table == RT_TABLE_MAIN && (filter.family == 0 || route.destination.address.family == filter.family) &&
            (filter.protocol == 0 || route.protocol == filter.protocol) &&
            (filter.link == 0 || route.link == filter.link);
@@ -275,22 +197,21 @@ Result<std::vector<Route>> Netlink::routes(const RouteFilter& filter) {
 }
 
 Status Netlink::write_route(const Route& route, uint16_t type, uint16_t flags, std::string_view verb) {
-  Request request(type, flags);
-  auto* header = request.header<rtmsg>();
-  header->rtm_family = route.destination.address.family;
-  header->rtm_dst_len = route.destination.length;
-  header->rtm_table = RT_TABLE_UNSPEC;
-  header->rtm_protocol = route.protocol;
-  header->rtm_scope = route.scope;
-  header->rtm_type = static_cast<uint8_t>(route.type);
-  header->rtm_flags = route.onlink ? RTNH_F_ONLINK : 0;
-  if (route.destination.length > 0) request.put(RTA_DST, route.destination.address);
-  mnl_attr_put_u32(request.message, RTA_TABLE, route.table);
-  if (!route.gateway.empty()) request.put(RTA_GATEWAY, route.gateway);
-  if (route.link != 0) mnl_attr_put_u32(request.message, RTA_OIF, static_cast<uint32_t>(route.link));
-  if (!route.source.empty()) request.put(RTA_PREFSRC, route.source);
-  if (route.metric != 0) mnl_attr_put_u32(request.message, RTA_PRIORITY, route.metric);
-  return change(request.message, fmt::format("{} route {}", verb, to_string(route)));
+  NetlinkRequest request(type, flags,
+                         rtmsg{.rtm_family = route.destination.address.family,
+                               .rtm_dst_len = route.destination.length,
+                               .rtm_table = RT_TABLE_UNSPEC,
+                               .rtm_protocol = route.protocol,
+                               .rtm_scope = route.scope,
+                               .rtm_type = static_cast<uint8_t>(route.type),
+                               .rtm_flags = static_cast<uint32_t>(route.onlink ? RTNH_F_ONLINK : 0)});
+  if (route.destination.length > 0) request.put_address(RTA_DST, route.destination.address);
+  request.put_native<uint32_t>(RTA_TABLE, route.table);
+  if (!route.gateway.empty()) request.put_address(RTA_GATEWAY, route.gateway);
+  if (route.link != 0) request.put_native<uint32_t>(RTA_OIF, static_cast<uint32_t>(route.link));
+  if (!route.source.empty()) request.put_address(RTA_PREFSRC, route.source);
+  if (route.metric != 0) request.put_native<uint32_t>(RTA_PRIORITY, route.metric);
+  return change(request, fmt::format("{} route {}", verb, to_string(route)));
 }
 
 Status Netlink::add_route(const Route& route) {
@@ -308,56 +229,34 @@ Status Netlink::delete_route(const Route& route) {
 }
 
 Result<Route> Netlink::route_to(const IpAddress& destination) {
-  Request request(RTM_GETROUTE, 0);
-  auto* header = request.header<rtmsg>();
-  header->rtm_family = destination.family;
-  header->rtm_dst_len = static_cast<uint8_t>(destination.bits());
-  request.put(RTA_DST, destination);
-  const std::string what = "look up the route to " + destination.to_string();
-  alignas(8) std::array<char, 8192> buffer;
-  request.message->nlmsg_seq = ++sequence_;
-  if (mnl_socket_sendto(socket_.get(), request.message, request.message->nlmsg_len) < 0) {
-    return failure(what, errno, {});
-  }
-  const ssize_t got = mnl_socket_recvfrom(socket_.get(), buffer.data(), buffer.size());
-  if (got < 0) return failure(what, errno, {});
-  std::optional<Route> route;
-  int error = ENOENT;
-  std::string explanation;
-  parse_netlink({buffer.data(), static_cast<size_t>(got)}, [&](const NetlinkMessage& message) {
-    if (message.error) error = *message.error;
-    if (!message.explanation.empty()) explanation = message.explanation;
-    if (const auto* found = std::get_if<Route>(&message.object)) route = *found;
-  });
-  if (!route) return failure(what, error, explanation);
-  return *route;
+  NetlinkRequest request(
+      RTM_GETROUTE, 0,
+      rtmsg{.rtm_family = destination.family, .rtm_dst_len = static_cast<uint8_t>(destination.bits())});
+  request.put_address(RTA_DST, destination);
+  TRY_ASSIGN(const auto found, dump<Route>(request, "look up the route to " + destination.to_string(),
+                                           [](const Route&) { return true; }));
+  if (found.empty()) return Status::not_found("there is no route to " + destination.to_string());
+  return found.front();
 }
 
 Result<std::vector<Neighbour>> Netlink::neighbours(int link) {
-  Request request(RTM_GETNEIGH, 0);
-  request.header<ndmsg>();
-  mnl_attr_put_u32(request.message, NDA_IFINDEX, static_cast<uint32_t>(link));
-  return dump<Neighbour>(request.message, "list neighbours",
+  NetlinkRequest request(RTM_GETNEIGH, NLM_F_DUMP, ndmsg{});
+  request.put_native<uint32_t>(NDA_IFINDEX, static_cast<uint32_t>(link));
+  return dump<Neighbour>(request, "list neighbours",
                          [&](const Neighbour& each) { return !each.fdb && each.link == link; });
 }
 
 Result<std::vector<Neighbour>> Netlink::forwarding(int link) {
-  Request request(RTM_GETNEIGH, 0);
-  auto* header = request.header<ndmsg>();
-  header->ndm_family = AF_BRIDGE;
-  header->ndm_ifindex = link;
-  return dump<Neighbour>(request.message, "list forwarding entries",
+  const NetlinkRequest request(RTM_GETNEIGH, NLM_F_DUMP, ndmsg{.ndm_family = AF_BRIDGE, .ndm_ifindex = link});
+  return dump<Neighbour>(request, "list forwarding entries",
                          [&](const Neighbour& each) { return each.fdb && each.link == link; });
 }
 
 Result<std::vector<Neighbour>> Netlink::proxies() {
   std::vector<Neighbour> all;
   for (const uint8_t family : {AF_INET, AF_INET6}) {
-    Request request(RTM_GETNEIGH, 0);
-    auto* header = request.header<ndmsg>();
-    header->ndm_family = family;
-    header->ndm_flags = NTF_PROXY;
-    TRY_ASSIGN(auto found, dump<Neighbour>(request.message, "list proxy neighbours", [&](const Neighbour& each) {
+    const NetlinkRequest request(RTM_GETNEIGH, NLM_F_DUMP, ndmsg{.ndm_family = family, .ndm_flags = NTF_PROXY});
+    TRY_ASSIGN(auto found, dump<Neighbour>(request, "list proxy neighbours", [&](const Neighbour& each) {
                  return each.proxy && each.address.family == family;
                }));
     all.insert(all.end(), found.begin(), found.end());
@@ -366,18 +265,18 @@ Result<std::vector<Neighbour>> Netlink::proxies() {
 }
 
 Status Netlink::write_neighbour(const Neighbour& neighbour, uint16_t type, uint16_t flags, std::string_view verb) {
-  Request request(type, flags);
-  auto* header = request.header<ndmsg>();
-  header->ndm_family = neighbour.fdb ? AF_BRIDGE : neighbour.address.family;
-  header->ndm_ifindex = neighbour.link;
-  header->ndm_state = neighbour.permanent ? NUD_PERMANENT : NUD_REACHABLE;
-  header->ndm_flags = neighbour.fdb ? NTF_SELF : neighbour.proxy ? NTF_PROXY : 0;
-  if (!neighbour.address.empty()) request.put(NDA_DST, neighbour.address);
-  if (neighbour.fdb || (type == RTM_NEWNEIGH && !neighbour.proxy)) request.put(NDA_LLADDR, neighbour.mac);
-  if (neighbour.proxy && neighbour.protocol != 0) mnl_attr_put_u8(request.message, NDA_PROTOCOL, neighbour.protocol);
-  return change(request.message,
-                fmt::format("{} {} {} {} of link {}", verb, neighbour.fdb ? "forwarding entry" : "neighbour",
-                            neighbour.address.to_string(), neighbour.mac.to_string(), neighbour.link));
+  NetlinkRequest request(type, flags,
+                         ndmsg{.ndm_family = static_cast<uint8_t>(neighbour.fdb ? AF_BRIDGE : neighbour.address.family),
+                               .ndm_ifindex = neighbour.link,
+                               .ndm_state = static_cast<uint16_t>(neighbour.permanent ? NUD_PERMANENT : NUD_REACHABLE),
+                               .ndm_flags = static_cast<uint8_t>(neighbour.fdb     ? NTF_SELF
+                                                                 : neighbour.proxy ? NTF_PROXY
+                                                                                   : 0)});
+  if (!neighbour.address.empty()) request.put_address(NDA_DST, neighbour.address);
+  if (neighbour.fdb || (type == RTM_NEWNEIGH && !neighbour.proxy)) request.put_native(NDA_LLADDR, neighbour.mac.bytes);
+  if (neighbour.proxy && neighbour.protocol != 0) request.put_native<uint8_t>(NDA_PROTOCOL, neighbour.protocol);
+  return change(request, fmt::format("{} {} {} {} of link {}", verb, neighbour.fdb ? "forwarding entry" : "neighbour",
+                                     neighbour.address.to_string(), neighbour.mac.to_string(), neighbour.link));
 }
 
 Status Netlink::set_neighbour(const Neighbour& neighbour) {

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,9 +9,7 @@
 #include "base/ip_address.h"
 #include "base/result.h"
 #include "linux/mac_address.h"
-
-struct mnl_socket;
-struct nlmsghdr;
+#include "linux/netlink_socket.h"
 
 /// Links, addresses, routes and neighbours of a network namespace, through rtnetlink.
 /// https://man7.org/linux/man-pages/man7/rtnetlink.7.html
@@ -142,20 +139,15 @@ class Netlink {
   Status delete_neighbour(const Neighbour& neighbour);
 
  private:
-  struct CloseSocket {
-    void operator()(mnl_socket* socket) const;
-  };
-  explicit Netlink(mnl_socket* socket) : socket_(socket) {}
+  explicit Netlink(NetlinkSocket socket) : socket_(std::move(socket)) {}
 
   template <typename T, typename Keep>
-  Result<std::vector<T>> dump(nlmsghdr* request, std::string_view what, Keep keep);
-  Status change(nlmsghdr* request, std::string_view what);
-  Status change_link(int index, nlmsghdr* request, std::string_view what);
+  Result<std::vector<T>> dump(const NetlinkRequest& request, std::string_view what, Keep keep);
+  Status change(const NetlinkRequest& request, std::string_view what);
   Status write_route(const Route& route, uint16_t type, uint16_t flags, std::string_view verb);
   Status write_neighbour(const Neighbour& neighbour, uint16_t type, uint16_t flags, std::string_view verb);
 
-  std::unique_ptr<mnl_socket, CloseSocket> socket_;
-  uint32_t sequence_ = 0;
+  NetlinkSocket socket_;
 };
 
 /// "10.244.1.0/24 via 10.244.1.0", for messages.

@@ -4,10 +4,10 @@
 #include <memory>
 #include <thread>
 
-#include "base/descriptor.h"
 #include "base/result.h"
 #include "base/wakeup.h"
 #include "linux/netlink_parse.h"
+#include "linux/netlink_socket.h"
 
 namespace trireme::linux {
 
@@ -25,11 +25,11 @@ class NetlinkMonitor {
   NetlinkMonitor& operator=(const NetlinkMonitor&) = delete;
 
  private:
-  explicit NetlinkMonitor(Handler handler) : handler_(std::move(handler)) {}
+  NetlinkMonitor(Handler handler, NetlinkSocket socket) : handler_(std::move(handler)), socket_(std::move(socket)) {}
   void run();
 
   const Handler handler_;
-  Descriptor socket_;
+  NetlinkSocket socket_;
   const Wakeup wake_;  ///< Ends the wait.
   std::thread thread_;
 };

@@ -1,16 +1,12 @@
 #include "linux/netlink_parse.h"
 
-#include <libmnl/libmnl.h>
+#include <endian.h>
 #include <linux/if_link.h>
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 
-#include <algorithm>
-#include <cerrno>
-#include <climits>
 #include <cstring>
-#include <vector>
 
 namespace trireme::linux {
 namespace {
@@ -18,72 +14,40 @@ namespace {
 /// The attributes of a message or of a nested attribute, by type; of several of one type the last.
 class Attributes {
  public:
-  Attributes(const void* data, size_t size) { read(data, size); }
+  explicit Attributes(std::string_view all) : all_(all) {}
 
-  std::string_view bytes(size_t type) const { return type < found_.size() ? found_[type] : std::string_view(); }
-  bool has(size_t type) const { return type < found_.size() && found_[type].data() != nullptr; }
-  Attributes nested(size_t type) const { return {bytes(type).data(), bytes(type).size()}; }
+  std::string_view bytes(uint16_t type) const { return attribute(all_, type); }
+  bool has(uint16_t type) const { return bytes(type).data() != nullptr; }
+  Attributes nested(uint16_t type) const { return Attributes(bytes(type)); }
 
   /// Zero when it is absent or of another size.
   template <typename T>
-  T number(size_t type) const {
-    T value{};
-    if (bytes(type).size() == sizeof value) std::memcpy(&value, bytes(type).data(), sizeof value);
-    return value;
+  T number(uint16_t type) const {
+    const std::string_view payload = bytes(type);
+    return payload.size() == sizeof(T) ? payload_as<T>(payload) : T{};
   }
-  std::string text(size_t type) const {
-    std::string_view raw = bytes(type);
-    return std::string(raw.substr(0, raw.find('\0')));
-  }
-  IpAddress address(size_t type) const { return IpAddress::from_bytes(bytes(type).data(), bytes(type).size()); }
-  MacAddress mac(size_t type) const {
+  std::string text(uint16_t type) const { return text_attribute(all_, type); }
+  IpAddress address(uint16_t type) const { return IpAddress::from_bytes(bytes(type).data(), bytes(type).size()); }
+  MacAddress mac(uint16_t type) const {
     MacAddress value;
     if (bytes(type).size() == value.bytes.size()) std::memcpy(value.bytes.data(), bytes(type).data(), 6);
     return value;
   }
 
  private:
-  void read(const void* data, size_t size) {
-    const char* at = static_cast<const char*>(data);
-    while (size >= sizeof(nlattr)) {
-      const auto* attribute = reinterpret_cast<const nlattr*>(at);
-      if (mnl_attr_ok(attribute, static_cast<int>(size)) == 0) return;
-      const size_t type = mnl_attr_get_type(attribute);
-      if (type < kMaxType) {
-        if (found_.size() <= type) found_.resize(type + 1);
-        found_[type] = {static_cast<const char*>(mnl_attr_get_payload(attribute)), mnl_attr_get_payload_len(attribute)};
-      }
-      const size_t step = MNL_ALIGN(attribute->nla_len);
-      if (step >= size) return;
-      at += step;
-      size -= step;
-    }
-  }
-
-  static constexpr size_t kMaxType = 128;
-  std::vector<std::string_view> found_;
+  std::string_view all_;
 };
 
 template <typename Header>
-const Header* header_of(const nlmsghdr* message) {
-  if (mnl_nlmsg_get_payload_len(message) < sizeof(Header)) return nullptr;
-  return static_cast<const Header*>(mnl_nlmsg_get_payload(message));
+std::optional<Header> header_of(const NetlinkFrame& frame) {
+  if (frame.payload.size() < sizeof(Header)) return std::nullopt;
+  return payload_as<Header>(frame.payload);
 }
-
-template <typename Header>
-Attributes attributes_of(const nlmsghdr* message) {
-  const size_t offset = MNL_ALIGN(sizeof(Header));
-  const size_t size = mnl_nlmsg_get_payload_len(message);
-  if (size <= offset) return {nullptr, 0};
-  return {static_cast<const char*>(mnl_nlmsg_get_payload(message)) + offset, size - offset};
-}
-
-uint16_t from_network(uint16_t value) { return static_cast<uint16_t>(value << 8 | value >> 8); }
 
 Vxlan parse_vxlan(const Attributes& data) {
   Vxlan vxlan;
   vxlan.vni = data.number<uint32_t>(IFLA_VXLAN_ID);
-  vxlan.port = from_network(data.number<uint16_t>(IFLA_VXLAN_PORT));
+  vxlan.port = be16toh(data.number<uint16_t>(IFLA_VXLAN_PORT));
   vxlan.local = data.address(data.has(IFLA_VXLAN_LOCAL6) ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL);
   vxlan.link = data.number<int32_t>(IFLA_VXLAN_LINK);
   vxlan.learning = data.number<uint8_t>(IFLA_VXLAN_LEARNING) != 0;
@@ -91,11 +55,11 @@ Vxlan parse_vxlan(const Attributes& data) {
   return vxlan;
 }
 
-void parse_link(const nlmsghdr* message, NetlinkMessage& out) {
-  const auto* header = header_of<ifinfomsg>(message);
+void parse_link(const NetlinkFrame& frame, NetlinkMessage& out) {
+  const auto header = header_of<ifinfomsg>(frame);
   // Bridges report their ports' own settings as links of the family AF_BRIDGE: not what is meant here.
-  if (header == nullptr || header->ifi_family == AF_BRIDGE) return;
-  const Attributes attributes = attributes_of<ifinfomsg>(message);
+  if (!header || header->ifi_family == AF_BRIDGE) return;
+  const Attributes attributes(frame.attributes_behind<ifinfomsg>());
   Link link;
   link.index = header->ifi_index;
   link.name = attributes.text(IFLA_IFNAME);
@@ -110,10 +74,10 @@ void parse_link(const nlmsghdr* message, NetlinkMessage& out) {
   out.object = std::move(link);
 }
 
-void parse_address(const nlmsghdr* message, NetlinkMessage& out) {
-  const auto* header = header_of<ifaddrmsg>(message);
-  if (header == nullptr) return;
-  const Attributes attributes = attributes_of<ifaddrmsg>(message);
+void parse_address(const NetlinkFrame& frame, NetlinkMessage& out) {
+  const auto header = header_of<ifaddrmsg>(frame);
+  if (!header) return;
+  const Attributes attributes(frame.attributes_behind<ifaddrmsg>());
   Address address;
   address.link = static_cast<int>(header->ifa_index);
   // IFA_ADDRESS is the other end's on point-to-point links.
@@ -133,10 +97,10 @@ void parse_hop(const Attributes& attributes, Route& route) {
   }
 }
 
-void parse_route(const nlmsghdr* message, NetlinkMessage& out) {
-  const auto* header = header_of<rtmsg>(message);
-  if (header == nullptr || (header->rtm_family != AF_INET && header->rtm_family != AF_INET6)) return;
-  const Attributes attributes = attributes_of<rtmsg>(message);
+void parse_route(const NetlinkFrame& frame, NetlinkMessage& out) {
+  const auto header = header_of<rtmsg>(frame);
+  if (!header || (header->rtm_family != AF_INET && header->rtm_family != AF_INET6)) return;
+  const Attributes attributes(frame.attributes_behind<rtmsg>());
   Route route;
   route.destination.address = attributes.address(RTA_DST);
   if (route.destination.empty()) route.destination.address.family = header->rtm_family;
@@ -166,16 +130,16 @@ void parse_route(const nlmsghdr* message, NetlinkMessage& out) {
     if (hop.rtnh_len >= sizeof hop && hop.rtnh_len <= hops.size()) {
       route.link = hop.rtnh_ifindex;
       route.onlink = (hop.rtnh_flags & RTNH_F_ONLINK) != 0;
-      parse_hop(Attributes(hops.data() + sizeof hop, hop.rtnh_len - sizeof hop), route);
+      parse_hop(Attributes(hops.substr(sizeof hop, hop.rtnh_len - sizeof hop)), route);
     }
   }
   out.object = route;
 }
 
-void parse_neighbour(const nlmsghdr* message, NetlinkMessage& out) {
-  const auto* header = header_of<ndmsg>(message);
-  if (header == nullptr) return;
-  const Attributes attributes = attributes_of<ndmsg>(message);
+void parse_neighbour(const NetlinkFrame& frame, NetlinkMessage& out) {
+  const auto header = header_of<ndmsg>(frame);
+  if (!header) return;
+  const Attributes attributes(frame.attributes_behind<ndmsg>());
   Neighbour neighbour;
   neighbour.link = header->ndm_ifindex;
   neighbour.address = attributes.address(NDA_DST);
@@ -187,70 +151,17 @@ void parse_neighbour(const nlmsghdr* message, NetlinkMessage& out) {
   out.object = neighbour;
 }
 
-/// The kernel sends errors negated.
-int errno_of(int code) { return code == INT_MIN ? EPROTO : -code; }
-
-void parse_error(const nlmsghdr* message, NetlinkMessage& out) {
-  const auto* error = header_of<nlmsgerr>(message);
-  if (error == nullptr) return;
-  out.error = errno_of(error->error);
-  if ((message->nlmsg_flags & NLM_F_ACK_TLVS) == 0) return;
-  // The request stands between the code and the attributes, its payload only when it failed and was not capped.
-  size_t offset = sizeof(nlmsgerr);
-  if ((message->nlmsg_flags & NLM_F_CAPPED) == 0 && error->msg.nlmsg_len > sizeof(nlmsghdr)) {
-    offset += MNL_ALIGN(error->msg.nlmsg_len - sizeof(nlmsghdr));
-  }
-  const size_t size = mnl_nlmsg_get_payload_len(message);
-  if (offset >= size) return;
-  const Attributes attributes(static_cast<const char*>(mnl_nlmsg_get_payload(message)) + offset, size - offset);
-  out.explanation = attributes.text(NLMSGERR_ATTR_MSG);
-}
-
 }  // namespace
 
-bool parse_netlink(std::string_view bytes, const std::function<void(const NetlinkMessage&)>& each) {
-  while (!bytes.empty()) {
-    const auto* message = reinterpret_cast<const nlmsghdr*>(bytes.data());
-    // libmnl's own check takes a length beyond 2^31 for a small one.
-    const bool whole =
-        bytes.size() >= sizeof *message && message->nlmsg_len >= sizeof *message && message->nlmsg_len <= bytes.size();
-    if (!whole) return false;
-    NetlinkMessage out;
-    out.sequence = message->nlmsg_seq;
-    out.interrupted = (message->nlmsg_flags & NLM_F_DUMP_INTR) != 0;
-    switch (message->nlmsg_type) {
-      case NLMSG_DONE:
-        out.done = true;
-        if (const auto* code = header_of<int32_t>(message); code != nullptr && *code < 0) out.error = errno_of(*code);
-        break;
-      case NLMSG_ERROR:
-        parse_error(message, out);
-        break;
-      case RTM_NEWLINK:
-      case RTM_DELLINK:
-        parse_link(message, out);
-        break;
-      case RTM_NEWADDR:
-      case RTM_DELADDR:
-        parse_address(message, out);
-        break;
-      case RTM_NEWROUTE:
-      case RTM_DELROUTE:
-        parse_route(message, out);
-        break;
-      case RTM_NEWNEIGH:
-      case RTM_DELNEIGH:
-        parse_neighbour(message, out);
-        break;
-      default:
-        break;
-    }
-    out.removed = message->nlmsg_type == RTM_DELLINK || message->nlmsg_type == RTM_DELADDR ||
-                  message->nlmsg_type == RTM_DELROUTE || message->nlmsg_type == RTM_DELNEIGH;
-    each(out);
-    bytes.remove_prefix(std::min<size_t>(MNL_ALIGN(message->nlmsg_len), bytes.size()));
-  }
-  return true;
+NetlinkMessage parse_netlink(const NetlinkFrame& frame) {
+  const uint16_t type = frame.header.nlmsg_type;
+  NetlinkMessage out;
+  out.removed = type == RTM_DELLINK || type == RTM_DELADDR || type == RTM_DELROUTE || type == RTM_DELNEIGH;
+  if (type == RTM_NEWLINK || type == RTM_DELLINK) parse_link(frame, out);
+  if (type == RTM_NEWADDR || type == RTM_DELADDR) parse_address(frame, out);
+  if (type == RTM_NEWROUTE || type == RTM_DELROUTE) parse_route(frame, out);
+  if (type == RTM_NEWNEIGH || type == RTM_DELNEIGH) parse_neighbour(frame, out);
+  return out;
 }
 
 }  // namespace trireme::linux

@@ -1,8 +1,6 @@
 #include "linux/nft.h"
 
-#include <endian.h>
 #include <fmt/format.h>
-#include <libnftnl/udata.h>
 #include <linux/netfilter.h>
 
 #include <algorithm>
@@ -15,91 +13,42 @@ namespace {
 // An attribute's length is 16 bits, and a list of elements is one attribute.
 constexpr size_t kMaxElementBytes = 60000;
 
-constexpr size_t align(size_t size) { return (size + NLMSG_ALIGNTO - 1) & ~static_cast<size_t>(NLMSG_ALIGNTO - 1); }
+const char* family_name(Family family) {
+  switch (family) {
+    case Family::kInet:
+      return "inet";
+    case Family::kIp6:
+      return "ip6";
+    case Family::kBridge:
+      return "bridge";
+    case Family::kIp:
+      break;
+  }
+  return "ip";
+}
 
 }  // namespace
 
 /// Appends one netlink message to a batch's buffer.
-class Batch::Message {
+class Batch::Message : public NetlinkWriter {
  public:
   Message(Batch& batch, uint16_t type, uint16_t flags, const Table& table)
-      : Message(batch, message_type(type), flags, static_cast<uint8_t>(table.family), 0) {
-    // A transaction that others overtook is begun anew by the kernel itself; sequence numbers tell operations apart.
+      : NetlinkWriter(batch.buffer_), batch_(batch), start_(batch.buffer_.size()) {
+    // The kernel's errors name an operation by its sequence number.
+    append(nlmsghdr{.nlmsg_type = message_type(type),
+                    .nlmsg_flags = static_cast<uint16_t>(NLM_F_REQUEST | flags),
+                    .nlmsg_seq = ++batch.operations_});
+    append(nfgenmsg{.nfgen_family = static_cast<uint8_t>(table.family), .version = NFNETLINK_V0});
   }
-  Message(Batch& batch, uint16_t full_type, uint16_t flags, uint8_t family, uint16_t resource)
-      : buffer_(batch.buffer_), start_(batch.buffer_.size()) {
-    nlmsghdr header{};
-    header.nlmsg_type = full_type;
-    header.nlmsg_flags = static_cast<uint16_t>(NLM_F_REQUEST | flags);
-    header.nlmsg_seq = ++batch.operations_;
-    append(&header, sizeof(header));
-    nfgenmsg generic{};
-    generic.nfgen_family = family;
-    generic.version = NFNETLINK_V0;
-    generic.res_id = htobe16(resource);
-    append(&generic, sizeof(generic));
-  }
-  Message(const Message&) = delete;
-  Message& operator=(const Message&) = delete;
   ~Message() {
-    auto size = static_cast<uint32_t>(buffer_.size() - start_);
-    std::memcpy(buffer_.data() + start_, &size, sizeof(size));
+    const auto length = static_cast<uint32_t>(size());
+    std::memcpy(batch_.buffer_.data() + start_, &length, sizeof length);
   }
 
-  void put(uint16_t type, std::string_view bytes) {
-    nlattr header{};
-    header.nla_len = static_cast<uint16_t>(sizeof(nlattr) + bytes.size());
-    header.nla_type = type;
-    append(&header, sizeof(header));
-    append(bytes.data(), bytes.size());
-    buffer_.resize(start_ + align(buffer_.size() - start_), '\0');
-  }
-  void put_u32(uint16_t type, uint32_t number) {
-    number = htobe32(number);
-    put(type, {reinterpret_cast<const char*>(&number), sizeof(number)});
-  }
-  void put_u64(uint16_t type, uint64_t number) {
-    number = htobe64(number);
-    put(type, {reinterpret_cast<const char*>(&number), sizeof(number)});
-  }
-  void put_text(uint16_t type, std::string_view text) {
-    nlattr header{};
-    header.nla_len = static_cast<uint16_t>(sizeof(nlattr) + text.size() + 1);
-    header.nla_type = type;
-    append(&header, sizeof(header));
-    append(text.data(), text.size());
-    buffer_ += '\0';
-    buffer_.resize(start_ + align(buffer_.size() - start_), '\0');
-  }
-  size_t begin(uint16_t type) {
-    size_t at = buffer_.size();
-    nlattr header{};
-    header.nla_type = static_cast<uint16_t>(type | NLA_F_NESTED);
-    append(&header, sizeof(header));
-    return at;
-  }
-  void end(size_t at) {
-    auto size = static_cast<uint16_t>(buffer_.size() - at);
-    std::memcpy(buffer_.data() + at, &size, sizeof(size));
-  }
-  void put_value(uint16_t type, std::string_view bytes) {
-    size_t nest = begin(type);
-    put(NFTA_DATA_VALUE, bytes);
-    end(nest);
-  }
-  void put_verdict(uint16_t type, const Verdict& verdict) {
-    size_t nest = begin(type);
-    size_t inner = begin(NFTA_DATA_VERDICT);
-    put_u32(NFTA_VERDICT_CODE, static_cast<uint32_t>(static_cast<int32_t>(verdict.code)));
-    if (!verdict.chain.empty()) put_text(NFTA_VERDICT_CHAIN, verdict.chain);
-    end(inner);
-    end(nest);
-  }
-  size_t size() const { return buffer_.size() - start_; }
+  size_t size() const { return batch_.buffer_.size() - start_; }
 
  private:
-  void append(const void* data, size_t size) { buffer_.append(static_cast<const char*>(data), size); }
-  std::string& buffer_;
+  Batch& batch_;
   const size_t start_;
 };
 
@@ -111,8 +60,8 @@ void Batch::clear() {
 void Batch::add_table(const Table& table, std::string_view comment) {
   Message message(*this, NFT_MSG_NEWTABLE, NLM_F_CREATE, table);
   message.put_text(NFTA_TABLE_NAME, table.name);
-  message.put_u32(NFTA_TABLE_FLAGS, 0);
-  if (!comment.empty()) message.put(NFTA_TABLE_USERDATA, comment_user_data(NFTNL_UDATA_TABLE_COMMENT, comment));
+  message.put_be32(NFTA_TABLE_FLAGS, 0);
+  if (!comment.empty()) message.put(NFTA_TABLE_USERDATA, comment_user_data(comment));
 }
 
 void Batch::delete_table(const Table& table) {
@@ -131,10 +80,10 @@ void Batch::chain_message(uint16_t type, uint16_t flags, const Table& table, con
   message.put_text(NFTA_CHAIN_NAME, chain.name);
   if (chain.hook == Hook::kNone) return;
   size_t hook = message.begin(NFTA_CHAIN_HOOK);
-  message.put_u32(NFTA_HOOK_HOOKNUM, static_cast<uint32_t>(chain.hook));
-  message.put_u32(NFTA_HOOK_PRIORITY, static_cast<uint32_t>(chain.priority));
+  message.put_be32(NFTA_HOOK_HOOKNUM, static_cast<uint32_t>(chain.hook));
+  message.put_be32(NFTA_HOOK_PRIORITY, static_cast<uint32_t>(chain.priority));
   message.end(hook);
-  message.put_u32(NFTA_CHAIN_POLICY, chain.drop_by_default ? NF_DROP : NF_ACCEPT);
+  message.put_be32(NFTA_CHAIN_POLICY, chain.drop_by_default ? NF_DROP : NF_ACCEPT);
   message.put_text(NFTA_CHAIN_TYPE, chain.type);
 }
 
@@ -150,12 +99,12 @@ void Batch::rule_message(uint16_t type, uint16_t flags, const Table& table, std:
                          const Rule* rule) {
   Message message(*this, type, flags, table);
   message.put_text(NFTA_RULE_TABLE, table.name);
-  if (!chain.empty()) message.put_text(NFTA_RULE_CHAIN, chain);
-  if (handle != 0) message.put_u64(NFTA_RULE_HANDLE, handle);
+  message.put_text(NFTA_RULE_CHAIN, chain);
+  if (handle != 0) message.put_be64(NFTA_RULE_HANDLE, handle);
   if (rule == nullptr) return;
   message.put(NFTA_RULE_EXPRESSIONS | NLA_F_NESTED, rule->expressions());
   if (!rule->comment().empty()) {
-    message.put(NFTA_RULE_USERDATA, comment_user_data(NFTNL_UDATA_RULE_COMMENT, rule->comment()));
+    message.put(NFTA_RULE_USERDATA, comment_user_data(rule->comment()));
   }
 }
 
@@ -165,16 +114,12 @@ void Batch::add_rule(const Table& table, std::string_view chain, const Rule& rul
 void Batch::insert_rule(const Table& table, std::string_view chain, const Rule& rule) {
   rule_message(NFT_MSG_NEWRULE, NLM_F_CREATE, table, chain, 0, &rule);
 }
-void Batch::replace_rule(const Table& table, std::string_view chain, uint64_t handle, const Rule& rule) {
-  rule_message(NFT_MSG_NEWRULE, NLM_F_REPLACE, table, chain, handle, &rule);
-}
 void Batch::delete_rule(const Table& table, std::string_view chain, uint64_t handle) {
   rule_message(NFT_MSG_DELRULE, 0, table, chain, handle, nullptr);
 }
 void Batch::flush_chain(const Table& table, std::string_view chain) {
   rule_message(NFT_MSG_DELRULE, 0, table, chain, 0, nullptr);
 }
-void Batch::flush_rules(const Table& table) { rule_message(NFT_MSG_DELRULE, 0, table, {}, 0, nullptr); }
 
 void Batch::add_set(const Table& table, const Set& set) {
   uint32_t flags = 0;
@@ -186,25 +131,25 @@ void Batch::add_set(const Table& table, const Set& set) {
   Message message(*this, NFT_MSG_NEWSET, NLM_F_CREATE, table);
   message.put_text(NFTA_SET_TABLE, table.name);
   message.put_text(NFTA_SET_NAME, set.name);
-  message.put_u32(NFTA_SET_FLAGS, flags);
-  message.put_u32(NFTA_SET_KEY_TYPE, type_number(set.key));
-  message.put_u32(NFTA_SET_KEY_LEN, data_size(set.key));
+  message.put_be32(NFTA_SET_FLAGS, flags);
+  message.put_be32(NFTA_SET_KEY_TYPE, type_number(set.key));
+  message.put_be32(NFTA_SET_KEY_LEN, data_size(set.key));
   if (!set.data.empty()) {
-    message.put_u32(NFTA_SET_DATA_TYPE, type_number(set.data));
-    message.put_u32(NFTA_SET_DATA_LEN, data_size(set.data));
+    message.put_be32(NFTA_SET_DATA_TYPE, type_number(set.data));
+    message.put_be32(NFTA_SET_DATA_LEN, data_size(set.data));
   }
   // Asked for by the protocol; a set with a name is found by it.
-  message.put_u32(NFTA_SET_ID, operations_);
-  if (set.timeout.count() > 0) message.put_u64(NFTA_SET_TIMEOUT, static_cast<uint64_t>(set.timeout.count()));
+  message.put_be32(NFTA_SET_ID, operations_);
+  if (set.timeout.count() > 0) message.put_be64(NFTA_SET_TIMEOUT, static_cast<uint64_t>(set.timeout.count()));
   bool ranges_of_parts = set.interval && set.key.size() > 1;
   if (set.size > 0 || ranges_of_parts) {
     size_t description = message.begin(NFTA_SET_DESC);
-    if (set.size > 0) message.put_u32(NFTA_SET_DESC_SIZE, set.size);
+    if (set.size > 0) message.put_be32(NFTA_SET_DESC_SIZE, set.size);
     if (ranges_of_parts) {
       size_t parts = message.begin(NFTA_SET_DESC_CONCAT);
       for (Type type : set.key) {
         size_t part = message.begin(NFTA_LIST_ELEM);
-        message.put_u32(NFTA_SET_FIELD_LEN, static_cast<uint32_t>(size_of(type)));
+        message.put_be32(NFTA_SET_FIELD_LEN, static_cast<uint32_t>(size_of(type)));
         message.end(part);
       }
       message.end(parts);
@@ -218,12 +163,6 @@ void Batch::delete_set(const Table& table, std::string_view set) {
   Message message(*this, NFT_MSG_DELSET, 0, table);
   message.put_text(NFTA_SET_TABLE, table.name);
   message.put_text(NFTA_SET_NAME, set);
-}
-
-void Batch::flush_set(const Table& table, std::string_view set) {
-  Message message(*this, NFT_MSG_DELSETELEM, 0, table);
-  message.put_text(NFTA_SET_ELEM_LIST_TABLE, table.name);
-  message.put_text(NFTA_SET_ELEM_LIST_SET, set);
 }
 
 namespace {
@@ -252,21 +191,21 @@ void Batch::elements_message(uint16_t type, const Table& table, const Set& set, 
     for (; next < elements.size() && message.size() < kMaxElementBytes; ++next) {
       const Element& element = elements[next];
       size_t nest = message.begin(NFTA_LIST_ELEM);
-      message.put_value(NFTA_SET_ELEM_KEY, element.key);
+      put_value(message, NFTA_SET_ELEM_KEY, element.key);
       if (set.interval && !range_of_one) {
-        message.put_value(NFTA_SET_ELEM_KEY_END, element.key_end.empty() ? element.key : element.key_end);
+        put_value(message, NFTA_SET_ELEM_KEY_END, element.key_end.empty() ? element.key : element.key_end);
       }
       if (adding) {
         if (const auto* verdict = std::get_if<Verdict>(&element.data)) {
-          message.put_verdict(NFTA_SET_ELEM_DATA, *verdict);
+          put_verdict(message, NFTA_SET_ELEM_DATA, *verdict);
         } else if (!set.data.empty()) {
-          message.put_value(NFTA_SET_ELEM_DATA, std::get<std::string>(element.data));
+          put_value(message, NFTA_SET_ELEM_DATA, std::get<std::string>(element.data));
         }
         if (element.timeout.count() > 0) {
-          message.put_u64(NFTA_SET_ELEM_TIMEOUT, static_cast<uint64_t>(element.timeout.count()));
+          message.put_be64(NFTA_SET_ELEM_TIMEOUT, static_cast<uint64_t>(element.timeout.count()));
         }
         if (!element.comment.empty()) {
-          message.put(NFTA_SET_ELEM_USERDATA, comment_user_data(NFTNL_UDATA_SET_ELEM_COMMENT, element.comment));
+          message.put(NFTA_SET_ELEM_USERDATA, comment_user_data(element.comment));
         }
       }
       message.end(nest);
@@ -275,8 +214,8 @@ void Batch::elements_message(uint16_t type, const Table& table, const Set& set, 
       std::string after = successor(element.key_end.empty() ? element.key : element.key_end);
       if (after.empty()) continue;
       nest = message.begin(NFTA_LIST_ELEM);
-      message.put_value(NFTA_SET_ELEM_KEY, after);
-      message.put_u32(NFTA_SET_ELEM_FLAGS, NFT_SET_ELEM_INTERVAL_END);
+      put_value(message, NFTA_SET_ELEM_KEY, after);
+      message.put_be32(NFTA_SET_ELEM_FLAGS, NFT_SET_ELEM_INTERVAL_END);
       message.end(nest);
     }
     message.end(list);
@@ -295,19 +234,19 @@ void Batch::add_counter(const Table& table, std::string_view name, std::string_v
   Message message(*this, NFT_MSG_NEWOBJ, NLM_F_CREATE, table);
   message.put_text(NFTA_OBJ_TABLE, table.name);
   message.put_text(NFTA_OBJ_NAME, name);
-  message.put_u32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
+  message.put_be32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
   size_t data = message.begin(NFTA_OBJ_DATA);
-  message.put_u64(NFTA_COUNTER_BYTES, 0);
-  message.put_u64(NFTA_COUNTER_PACKETS, 0);
+  message.put_be64(NFTA_COUNTER_BYTES, 0);
+  message.put_be64(NFTA_COUNTER_PACKETS, 0);
   message.end(data);
-  if (!comment.empty()) message.put(NFTA_OBJ_USERDATA, comment_user_data(NFTNL_UDATA_OBJ_COMMENT, comment));
+  if (!comment.empty()) message.put(NFTA_OBJ_USERDATA, comment_user_data(comment));
 }
 
 void Batch::delete_counter(const Table& table, std::string_view name) {
   Message message(*this, NFT_MSG_DELOBJ, 0, table);
   message.put_text(NFTA_OBJ_TABLE, table.name);
   message.put_text(NFTA_OBJ_NAME, name);
-  message.put_u32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
+  message.put_be32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
 }
 
 std::string Batch::describe(uint32_t sequence) const {
@@ -325,40 +264,22 @@ std::string Batch::describe(uint32_t sequence) const {
       {NFT_MSG_NEWOBJ, "add counter"},
       {NFT_MSG_DELOBJ, "delete counter"},
   });
-  int left = static_cast<int>(buffer_.size());
-  for (const auto* header = reinterpret_cast<const nlmsghdr*>(buffer_.data()); mnl_nlmsg_ok(header, left);
-       header = mnl_nlmsg_next(header, &left)) {
-    if (header->nlmsg_seq != sequence) continue;
+  std::string text = fmt::format("operation {}", sequence);
+  for_each_frame(buffer_, [&](const NetlinkFrame& frame) {
+    if (frame.header.nlmsg_seq != sequence) return;
+    const uint16_t sent = frame.header.nlmsg_type;
     const char* what = "operation on";
     for (auto [type, word] : kWords) {
-      if (message_type(type) == header->nlmsg_type) what = word;
+      if (message_type(type) == sent) what = word;
     }
-    // Of every kind of message the first attribute is the table, the second what is in it.
-    std::string names;
-    const auto* generic = static_cast<const nfgenmsg*>(mnl_nlmsg_get_payload(header));
-    switch (static_cast<Family>(generic->nfgen_family)) {
-      case Family::kInet:
-        names = "inet";
-        break;
-      case Family::kIp:
-        names = "ip";
-        break;
-      case Family::kIp6:
-        names = "ip6";
-        break;
-      case Family::kBridge:
-        names = "bridge";
-        break;
-    }
-    const bool table_only =
-        header->nlmsg_type == message_type(NFT_MSG_NEWTABLE) || header->nlmsg_type == message_type(NFT_MSG_DELTABLE);
-    for_each_attribute(header, sizeof(nfgenmsg), [&](const nlattr* attribute) {
-      uint16_t type = mnl_attr_get_type(attribute);
-      if (type == 1 || (type == 2 && !table_only)) names += fmt::format(" {}", mnl_attr_get_str(attribute));
-    });
-    return fmt::format("{} {}", what, names);
-  }
-  return fmt::format("operation {}", sequence);
+    // In every kind of message the attribute 1 is the table, and 2 the chain, set or object in it.
+    const std::string_view attributes = frame.attributes_behind<nfgenmsg>();
+    const auto family = static_cast<Family>(payload_as<nfgenmsg>(frame.payload).nfgen_family);
+    text = fmt::format("{} {} {}", what, family_name(family), text_attribute(attributes, 1));
+    if (sent != message_type(NFT_MSG_NEWTABLE) && sent != message_type(NFT_MSG_DELTABLE))
+      text += " " + text_attribute(attributes, 2);
+  });
+  return text;
 }
 
 }  // namespace trireme::linux::nft

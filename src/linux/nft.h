@@ -3,7 +3,7 @@
 #include <chrono>
 #include <compare>
 #include <cstdint>
-#include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "linux/netlink_socket.h"
 #include "linux/nft_rule.h"
 
 /// nftables through netlink: what is to change is gathered in a Batch and takes effect in one transaction, or not at
@@ -42,7 +43,7 @@ struct Table {
 enum class Type : uint8_t {
   kVerdict = 0,
   kNfProto = 2,  ///< meta nfproto
-  kIndex = 4,    ///< A number as numgen or jhash makes it: 4 bytes in the machine's order.
+  kIndex = 4,    ///< A number as numgen makes it: 4 bytes in the machine's order.
   kIpv4 = 7,
   kIpv6 = 8,
   kInetProto = 12,
@@ -118,17 +119,13 @@ class Batch {
 
   void add_chain(const Table& table, const Chain& chain);
   void flush_chain(const Table& table, std::string_view chain);
-  /// Of all chains.
-  void flush_rules(const Table& table);
   void delete_chain(const Table& table, std::string_view chain);
 
   void add_rule(const Table& table, std::string_view chain, const Rule& rule);
   void insert_rule(const Table& table, std::string_view chain, const Rule& rule);
-  void replace_rule(const Table& table, std::string_view chain, uint64_t handle, const Rule& rule);
   void delete_rule(const Table& table, std::string_view chain, uint64_t handle);
 
   void add_set(const Table& table, const Set& set);
-  void flush_set(const Table& table, std::string_view set);
   void delete_set(const Table& table, std::string_view set);
 
   /// Elements of single-field interval sets must neither overlap nor touch.
@@ -176,16 +173,13 @@ struct ListedRule {
   std::string chain;
   uint64_t handle = 0;
   std::string comment;
-  std::string text;  ///< In the words of libnftnl, for tests and logs.
+  std::optional<Verdict> verdict;  ///< The one that the rule names itself, not by a map.
 };
 
 /// A connection to the kernel's nftables. Calls block briefly; one thread at a time.
 class Socket {
  public:
   static Result<Socket> open();
-  Socket(Socket&&) noexcept;
-  Socket& operator=(Socket&&) noexcept;
-  ~Socket();
 
   /// All of the batch or nothing. The failure names the operation: NotFound, AlreadyExists, Conflict (busy),
   /// Forbidden, Invalid, or Internal. An empty batch does nothing.
@@ -200,9 +194,6 @@ class Socket {
   Result<std::vector<ListedRule>> rules(const Table& table);
   /// Of one chain.
   Result<std::vector<ListedRule>> rules(const Table& table, std::string_view chain);
-  /// Names, and of their making flags, key and data sizes that the caller compares: types that are unknown here are
-  /// left out.
-  Result<std::vector<Set>> sets(const Table& table);
   /// Timeouts are what remains of them.
   Result<std::vector<Element>> elements(const Table& table, std::string_view set);
   struct Counter {
@@ -216,12 +207,13 @@ class Socket {
   Result<uint32_t> generation();
 
   /// By which the kernel's notices tell who made a change.
-  uint32_t port_id() const;
+  uint32_t port_id() const { return socket_.port_id(); }
 
  private:
-  struct Impl;
-  explicit Socket(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  explicit Socket(NetlinkSocket socket) : socket_(std::move(socket)) {}
+
+  NetlinkSocket socket_;
+  int send_room_ = 0;
 };
 
 /// Tells of changes that others make. One thread at a time.
@@ -240,19 +232,16 @@ class Monitor {
 
   /// Changes made through the socket of `own_port_id` are not told.
   static Result<Monitor> open(uint32_t own_port_id);
-  Monitor(Monitor&&) noexcept;
-  Monitor& operator=(Monitor&&) noexcept;
-  ~Monitor();
 
   /// Readable when there is something to read.
-  int fd() const;
+  int fd() const { return socket_.fd(); }
   /// What has come in; empty when nothing has. Does not wait.
   std::vector<Event> read();
 
  private:
-  struct Impl;
-  explicit Monitor(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  explicit Monitor(NetlinkSocket socket) : socket_(std::move(socket)) {}
+
+  NetlinkSocket socket_;
 };
 
 }  // namespace trireme::linux::nft

@@ -107,10 +107,6 @@ TEST_F(NftRootTest, SetsAndMapsPrintAsTheToolWritesThem) {
   ASSERT_TRUE(read.ok());
   EXPECT_THAT(*read,
               ::testing::Contains(::testing::Field(&Element::data, ::testing::VariantWith<Verdict>(goto_("c")))));
-  auto sets = socket_->sets(table_);
-  ASSERT_TRUE(sets.ok());
-  EXPECT_THAT(*sets, ::testing::Contains(ports));
-  EXPECT_THAT(*sets, ::testing::Contains(picks));
   auto listed = socket_->table(table_);
   ASSERT_TRUE(listed.ok());
   EXPECT_EQ(listed->comment, "mine");
@@ -147,7 +143,11 @@ TEST_F(NftRootTest, RulesPrintAsTheToolWritesThem) {
                   .random(3, 2, 16)
                   .lookup_value("picks", 0, 0)
                   .dnat(false, 0, 1));
-  rule("nat", Rule().match(Field::kL4Proto, byte_of(6)).match(Field::kThDport, port_bytes(80)).redirect(8080));
+  rule("nat", Rule()
+                  .match(Field::kL4Proto, byte_of(6))
+                  .match(Field::kThDport, port_bytes(80))
+                  .immediate(ip4(10, 0, 0, 1), 0)
+                  .dnat(false, 0));
   rule("nat", Rule().match(Field::kFibDaddrType, bytes_of(kFibLocal)).verdict_map({Field::kIpDaddr}, "verdicts"));
   rule("post", Rule()
                    .match_bits(Field::kCtStatus, kCtDnatStatus)
@@ -166,8 +166,9 @@ TEST_F(NftRootTest, RulesPrintAsTheToolWritesThem) {
                      .match_name_prefix(Field::kOifName, "veth", true)
                      .counter()
                      .verdict(return_()));
-  rule("filter", Rule().set_mark_bits(0x4000, 0x4000));
-  rule("filter", Rule().match_bits(Field::kMark, 0x4000).log("seen "));
+  rule("filter", Rule().match_bits(Field::kMark, 0x4000).verdict(goto_("c")));
+  rule("filter",
+       Rule().match(Field::kL4Proto, byte_of(17)).match_range(Field::kThDport, port_bytes(1), port_bytes(9), true));
   rule("filter", Rule()
                      .match(Field::kL4Proto, byte_of(6))
                      .match_range(Field::kThDport, port_bytes(80), port_bytes(90))
@@ -179,7 +180,7 @@ TEST_F(NftRootTest, RulesPrintAsTheToolWritesThem) {
            "type nat hook prerouting priority dstnat; policy accept;",
            "type filter hook input priority filter; policy drop;",
            "dnat ip to meta l4proto . th dport . numgen random mod 3 offset 16 map @picks",
-           "tcp dport 80 redirect to :8080",
+           "tcp dport 80 dnat to 10.0.0.1",
            "fib daddr type local ip daddr vmap @verdicts",
            "ct status dnat ip saddr != 10.244.0.0/16 masquerade fully-random comment \"from outside\"",
            "ct state established,related accept",
@@ -189,8 +190,8 @@ TEST_F(NftRootTest, RulesPrintAsTheToolWritesThem) {
            "ip saddr != @recent jump c",
            "update @recent { ip saddr timeout 5s }",
            "iifname \"eth0\" oifname != \"veth*\" counter packets 0 bytes 0 return",
-           "meta mark set meta mark | 0x00004000",
-           "log prefix \"seen \"",
+           "meta mark & 0x00004000 != 0x00000000 goto c",
+           "udp dport != 1-9",
            "tcp dport 80-90 accept",
        }) {
     EXPECT_THAT(text, HasSubstr(expected));
@@ -199,6 +200,8 @@ TEST_F(NftRootTest, RulesPrintAsTheToolWritesThem) {
   ASSERT_TRUE(rules.ok());
   EXPECT_EQ(rules->size(), 14U);
   EXPECT_EQ((*rules)[3].comment, "from outside");
+  EXPECT_EQ((*rules)[0].verdict, std::nullopt);
+  EXPECT_EQ((*rules)[8].verdict, jump("c"));
   auto counters = socket_->counters(table_);
   ASSERT_TRUE(counters.ok());
   ASSERT_EQ(counters->size(), 1U);
@@ -209,15 +212,14 @@ TEST_F(NftRootTest, RulesPrintAsTheToolWritesThem) {
               ::testing::Contains(Chain{.name = "nat", .type = "nat", .hook = Hook::kPrerouting, .priority = -100}));
 
   batch.clear();
-  batch.replace_rule(table_, "filter", (*rules)[4].handle, Rule().verdict(accept()).comment("instead"));
   batch.delete_rule(table_, "nat", (*rules)[1].handle);
-  batch.insert_rule(table_, "c", Rule().counter());
+  batch.insert_rule(table_, "c", Rule().verdict(accept()).comment("instead"));
   commit(batch);
   text = listing();
   EXPECT_THAT(text, HasSubstr("accept comment \"instead\""));
-  EXPECT_THAT(text, Not(HasSubstr("redirect")));
+  EXPECT_THAT(text, Not(HasSubstr("dnat to 10.0.0.1")));
   batch.clear();
-  batch.flush_rules(table_);
+  for (const char* chain : {"nat", "post", "filter", "c"}) batch.flush_chain(table_, chain);
   commit(batch);
   rules = socket_->rules(table_);
   ASSERT_TRUE(rules.ok());
@@ -355,7 +357,6 @@ TEST(NftRuleTest, RulesAreValues) {
   EXPECT_EQ(one, Rule().match(Field::kL4Proto, byte_of(6)).verdict(accept()));
   EXPECT_NE(one, Rule().match(Field::kL4Proto, byte_of(17)).verdict(accept()));
   EXPECT_NE(one, Rule(one).comment("other"));
-  EXPECT_THAT(one.text(), HasSubstr("[ meta load l4proto => reg 8 ]"));
 }
 
 TEST(NftRuleTest, KeysArePaddedInConcatenationsOnly) {

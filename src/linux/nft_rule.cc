@@ -1,24 +1,21 @@
 #include "linux/nft_rule.h"
 
-#include <libmnl/libmnl.h>
-#include <libnftnl/expr.h>
-#include <libnftnl/rule.h>
 #include <linux/icmp.h>
 #include <linux/icmpv6.h>
 #include <linux/if.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_nat.h>
-#include <linux/netfilter/nf_tables.h>
 
 #include <array>
 #include <cassert>
 #include <cstring>
 
+#include "linux/nft_wire.h"
+
 namespace trireme::linux::nft {
 namespace {
 
 constexpr size_t kNameSize = IFNAMSIZ;
-constexpr size_t kMaxComment = 120;
 
 enum class Source : uint8_t { kNetwork, kTransport, kMeta, kCt, kCtOriginal, kFib };
 
@@ -59,61 +56,63 @@ constexpr auto kFields = std::to_array<FieldInfo>({
 
 const FieldInfo& info(Field field) { return kFields[static_cast<size_t>(field)]; }
 
-uint32_t register_number(int number) {
-  assert(number >= 0 && number < NFT_REG32_COUNT);
-  return NFT_REG32_00 + static_cast<uint32_t>(number);
-}
+/// Appends one expression to a rule's. It is complete when this object is destroyed.
+class Expression : public NetlinkWriter {
+ public:
+  Expression(std::string& expressions, std::string_view name)
+      : NetlinkWriter(expressions), whole_(begin(NFTA_LIST_ELEM)) {
+    put_text(NFTA_EXPR_NAME, name);
+    data_ = begin(NFTA_EXPR_DATA);
+  }
+  ~Expression() {
+    end(data_);
+    end(whole_);
+  }
 
-nftnl_expr* make(const char* name) {
-  nftnl_expr* expression = nftnl_expr_alloc(name);
-  assert(expression != nullptr);  // an unknown name, or no memory
-  return expression;
-}
+  void put_register(uint16_t type, int number) {
+    assert(number >= 0 && number < NFT_REG32_COUNT);
+    put_be32(type, NFT_REG32_00 + static_cast<uint32_t>(number));
+  }
 
-void set_data(nftnl_expr* expression, uint16_t attribute, std::string_view bytes) {
-  nftnl_expr_set(expression, attribute, bytes.data(), static_cast<uint32_t>(bytes.size()));
-}
+ private:
+  const size_t whole_;
+  size_t data_ = 0;
+};
 
-void set_register(nftnl_expr* expression, uint16_t attribute, int number) {
-  nftnl_expr_set_u32(expression, attribute, register_number(number));
-}
-
-void set_name(nftnl_expr* expression, uint16_t attribute, std::string_view name) {
-  nftnl_expr_set_str(expression, attribute, std::string(name).c_str());
-}
-
-nftnl_expr* make_load(const FieldInfo& field, int into, uint32_t size) {
-  nftnl_expr* expression = nullptr;
+void append_load(std::string& expressions, const FieldInfo& field, int into, uint32_t size) {
   switch (field.source) {
     case Source::kNetwork:
-    case Source::kTransport:
-      expression = make("payload");
-      set_register(expression, NFTNL_EXPR_PAYLOAD_DREG, into);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_PAYLOAD_BASE,
-                         field.source == Source::kNetwork ? NFT_PAYLOAD_NETWORK_HEADER : NFT_PAYLOAD_TRANSPORT_HEADER);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_PAYLOAD_OFFSET, field.key);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_PAYLOAD_LEN, size);
+    case Source::kTransport: {
+      Expression payload(expressions, "payload");
+      payload.put_register(NFTA_PAYLOAD_DREG, into);
+      payload.put_be32(NFTA_PAYLOAD_BASE,
+                       field.source == Source::kNetwork ? NFT_PAYLOAD_NETWORK_HEADER : NFT_PAYLOAD_TRANSPORT_HEADER);
+      payload.put_be32(NFTA_PAYLOAD_OFFSET, field.key);
+      payload.put_be32(NFTA_PAYLOAD_LEN, size);
       break;
-    case Source::kMeta:
-      expression = make("meta");
-      set_register(expression, NFTNL_EXPR_META_DREG, into);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_META_KEY, field.key);
+    }
+    case Source::kMeta: {
+      Expression meta(expressions, "meta");
+      meta.put_register(NFTA_META_DREG, into);
+      meta.put_be32(NFTA_META_KEY, field.key);
       break;
+    }
     case Source::kCt:
-    case Source::kCtOriginal:
-      expression = make("ct");
-      set_register(expression, NFTNL_EXPR_CT_DREG, into);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_CT_KEY, field.key);
-      if (field.source == Source::kCtOriginal) nftnl_expr_set_u8(expression, NFTNL_EXPR_CT_DIR, 0);
+    case Source::kCtOriginal: {
+      Expression ct(expressions, "ct");
+      ct.put_register(NFTA_CT_DREG, into);
+      ct.put_be32(NFTA_CT_KEY, field.key);
+      if (field.source == Source::kCtOriginal) ct.put_native<uint8_t>(NFTA_CT_DIRECTION, 0);
       break;
-    case Source::kFib:
-      expression = make("fib");
-      set_register(expression, NFTNL_EXPR_FIB_DREG, into);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
-      nftnl_expr_set_u32(expression, NFTNL_EXPR_FIB_FLAGS, field.key);
+    }
+    case Source::kFib: {
+      Expression fib(expressions, "fib");
+      fib.put_register(NFTA_FIB_DREG, into);
+      fib.put_be32(NFTA_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
+      fib.put_be32(NFTA_FIB_FLAGS, field.key);
       break;
+    }
   }
-  return expression;
 }
 
 }  // namespace
@@ -131,17 +130,6 @@ std::string interface_bytes(std::string_view name) {
   return bytes;
 }
 
-void Rule::append(void* any) {
-  auto* expression = static_cast<nftnl_expr*>(any);
-  std::array<char, 1024> buffer{};
-  nlmsghdr* message = mnl_nlmsg_put_header(buffer.data());
-  nlattr* nest = mnl_attr_nest_start(message, NFTA_LIST_ELEM);
-  nftnl_expr_build_payload(message, expression);
-  mnl_attr_nest_end(message, nest);
-  expressions_.append(static_cast<const char*>(mnl_nlmsg_get_payload(message)), mnl_nlmsg_get_payload_len(message));
-  nftnl_expr_free(expression);
-}
-
 Rule& Rule::match(Field field, std::string_view value, Compare how) { return load(field, 0).compare(0, how, value); }
 
 Rule& Rule::match_prefix(Field field, std::string_view address, unsigned length, bool invert) {
@@ -150,7 +138,7 @@ Rule& Rule::match_prefix(Field field, std::string_view address, unsigned length,
   if (length == 0) return *this;
   Compare how = invert ? Compare::kNotEqual : Compare::kEqual;
   if (of.source == Source::kNetwork && length % 8 == 0) {  // as the nft tool does: a shorter load
-    append(make_load(of, 0, length / 8));
+    append_load(expressions_, of, 0, length / 8);
     return compare(0, how, address.substr(0, length / 8));
   }
   std::string mask(of.size, '\0');
@@ -166,12 +154,11 @@ Rule& Rule::match_prefix(Field field, std::string_view address, unsigned length,
 Rule& Rule::match_range(Field field, std::string_view first, std::string_view last, bool invert) {
   load(field, 0);
   if (!invert) return compare(0, Compare::kGreaterOrEqual, first).compare(0, Compare::kLessOrEqual, last);
-  nftnl_expr* range = make("range");
-  set_register(range, NFTNL_EXPR_RANGE_SREG, 0);
-  nftnl_expr_set_u32(range, NFTNL_EXPR_RANGE_OP, NFT_RANGE_NEQ);
-  set_data(range, NFTNL_EXPR_RANGE_FROM_DATA, first);
-  set_data(range, NFTNL_EXPR_RANGE_TO_DATA, last);
-  append(range);
+  Expression range(expressions_, "range");
+  range.put_register(NFTA_RANGE_SREG, 0);
+  range.put_be32(NFTA_RANGE_OP, NFT_RANGE_NEQ);
+  put_value(range, NFTA_RANGE_FROM_DATA, first);
+  put_value(range, NFTA_RANGE_TO_DATA, last);
   return *this;
 }
 
@@ -194,7 +181,7 @@ Rule& Rule::verdict_map(std::initializer_list<Field> fields, std::string_view ma
 }
 
 Rule& Rule::load(Field field, int into) {
-  append(make_load(info(field), into, info(field).size));
+  append_load(expressions_, info(field), into, info(field).size);
   return *this;
 }
 
@@ -208,181 +195,108 @@ Rule& Rule::load(std::initializer_list<Field> fields, int into, int* next_regist
 }
 
 Rule& Rule::immediate(std::string_view bytes, int into) {
-  nftnl_expr* expression = make("immediate");
-  set_register(expression, NFTNL_EXPR_IMM_DREG, into);
-  set_data(expression, NFTNL_EXPR_IMM_DATA, bytes);
-  append(expression);
+  Expression expression(expressions_, "immediate");
+  expression.put_register(NFTA_IMMEDIATE_DREG, into);
+  put_value(expression, NFTA_IMMEDIATE_DATA, bytes);
   return *this;
 }
 
 Rule& Rule::compare(int from, Compare how, std::string_view value) {
-  nftnl_expr* expression = make("cmp");
-  set_register(expression, NFTNL_EXPR_CMP_SREG, from);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_CMP_OP, static_cast<uint32_t>(how));
-  set_data(expression, NFTNL_EXPR_CMP_DATA, value);
-  append(expression);
+  Expression expression(expressions_, "cmp");
+  expression.put_register(NFTA_CMP_SREG, from);
+  expression.put_be32(NFTA_CMP_OP, static_cast<uint32_t>(how));
+  put_value(expression, NFTA_CMP_DATA, value);
   return *this;
 }
 
 Rule& Rule::bitwise(int from, int into, std::string_view mask, std::string_view xor_with) {
-  nftnl_expr* expression = make("bitwise");
-  set_register(expression, NFTNL_EXPR_BITWISE_SREG, from);
-  set_register(expression, NFTNL_EXPR_BITWISE_DREG, into);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_BITWISE_OP, NFT_BITWISE_BOOL);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_BITWISE_LEN, static_cast<uint32_t>(mask.size()));
-  set_data(expression, NFTNL_EXPR_BITWISE_MASK, mask);
-  set_data(expression, NFTNL_EXPR_BITWISE_XOR, xor_with);
-  append(expression);
+  Expression expression(expressions_, "bitwise");
+  expression.put_register(NFTA_BITWISE_SREG, from);
+  expression.put_register(NFTA_BITWISE_DREG, into);
+  expression.put_be32(NFTA_BITWISE_LEN, static_cast<uint32_t>(mask.size()));
+  put_value(expression, NFTA_BITWISE_MASK, mask);
+  put_value(expression, NFTA_BITWISE_XOR, xor_with);
   return *this;
 }
 
 Rule& Rule::lookup(std::string_view set, int from, bool invert) {
-  nftnl_expr* expression = make("lookup");
-  set_register(expression, NFTNL_EXPR_LOOKUP_SREG, from);
-  set_name(expression, NFTNL_EXPR_LOOKUP_SET, set);
-  if (invert) nftnl_expr_set_u32(expression, NFTNL_EXPR_LOOKUP_FLAGS, NFT_LOOKUP_F_INV);
-  append(expression);
+  Expression expression(expressions_, "lookup");
+  expression.put_register(NFTA_LOOKUP_SREG, from);
+  expression.put_text(NFTA_LOOKUP_SET, set);
+  if (invert) expression.put_be32(NFTA_LOOKUP_FLAGS, NFT_LOOKUP_F_INV);
   return *this;
 }
 
 Rule& Rule::lookup_value(std::string_view map, int from, int into) {
-  nftnl_expr* expression = make("lookup");
-  set_register(expression, NFTNL_EXPR_LOOKUP_SREG, from);
-  set_register(expression, NFTNL_EXPR_LOOKUP_DREG, into);
-  set_name(expression, NFTNL_EXPR_LOOKUP_SET, map);
-  append(expression);
+  Expression expression(expressions_, "lookup");
+  expression.put_register(NFTA_LOOKUP_SREG, from);
+  expression.put_register(NFTA_LOOKUP_DREG, into);
+  expression.put_text(NFTA_LOOKUP_SET, map);
   return *this;
 }
 
 Rule& Rule::lookup_verdict(std::string_view map, int from) {
-  nftnl_expr* expression = make("lookup");
-  set_register(expression, NFTNL_EXPR_LOOKUP_SREG, from);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_LOOKUP_DREG, NFT_REG_VERDICT);
-  set_name(expression, NFTNL_EXPR_LOOKUP_SET, map);
-  append(expression);
+  Expression expression(expressions_, "lookup");
+  expression.put_register(NFTA_LOOKUP_SREG, from);
+  expression.put_be32(NFTA_LOOKUP_DREG, NFT_REG_VERDICT);
+  expression.put_text(NFTA_LOOKUP_SET, map);
   return *this;
 }
 
-Rule& Rule::number(uint32_t type, uint32_t modulus, int into, uint32_t offset) {
-  nftnl_expr* expression = make("numgen");
-  set_register(expression, NFTNL_EXPR_NG_DREG, into);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_NG_MODULUS, modulus);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_NG_TYPE, type);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_NG_OFFSET, offset);
-  append(expression);
-  return *this;
-}
-
-Rule& Rule::random(uint32_t modulus, int into, uint32_t offset) { return number(NFT_NG_RANDOM, modulus, into, offset); }
-Rule& Rule::round_robin(uint32_t modulus, int into, uint32_t offset) {
-  return number(NFT_NG_INCREMENTAL, modulus, into, offset);
-}
-
-Rule& Rule::jhash(int from, uint32_t length, uint32_t modulus, uint32_t seed, int into) {
-  nftnl_expr* expression = make("hash");
-  set_register(expression, NFTNL_EXPR_HASH_SREG, from);
-  set_register(expression, NFTNL_EXPR_HASH_DREG, into);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_HASH_LEN, length);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_HASH_MODULUS, modulus);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_HASH_SEED, seed);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_HASH_OFFSET, 0);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_HASH_TYPE, NFT_HASH_JENKINS);
-  append(expression);
+Rule& Rule::random(uint32_t modulus, int into, uint32_t offset) {
+  Expression expression(expressions_, "numgen");
+  expression.put_register(NFTA_NG_DREG, into);
+  expression.put_be32(NFTA_NG_MODULUS, modulus);
+  expression.put_be32(NFTA_NG_TYPE, NFT_NG_RANDOM);
+  expression.put_be32(NFTA_NG_OFFSET, offset);
   return *this;
 }
 
 Rule& Rule::dynamic(DynamicOperation operation, std::string_view set, int key_from, std::optional<int> data_from,
                     std::chrono::milliseconds timeout) {
-  nftnl_expr* expression = make("dynset");
-  set_register(expression, NFTNL_EXPR_DYNSET_SREG_KEY, key_from);
-  if (data_from) set_register(expression, NFTNL_EXPR_DYNSET_SREG_DATA, *data_from);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_DYNSET_OP, static_cast<uint32_t>(operation));
+  Expression expression(expressions_, "dynset");
+  expression.put_register(NFTA_DYNSET_SREG_KEY, key_from);
+  if (data_from) expression.put_register(NFTA_DYNSET_SREG_DATA, *data_from);
+  expression.put_be32(NFTA_DYNSET_OP, static_cast<uint32_t>(operation));
   if (timeout.count() > 0) {
-    nftnl_expr_set_u64(expression, NFTNL_EXPR_DYNSET_TIMEOUT, static_cast<uint64_t>(timeout.count()));
+    expression.put_be64(NFTA_DYNSET_TIMEOUT, static_cast<uint64_t>(timeout.count()));
   }
-  set_name(expression, NFTNL_EXPR_DYNSET_SET_NAME, set);
-  append(expression);
+  expression.put_text(NFTA_DYNSET_SET_NAME, set);
   return *this;
-}
-
-Rule& Rule::set_mark(int from) {
-  nftnl_expr* expression = make("meta");
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_META_KEY, NFT_META_MARK);
-  set_register(expression, NFTNL_EXPR_META_SREG, from);
-  append(expression);
-  return *this;
-}
-
-Rule& Rule::set_ct_mark(int from) {
-  nftnl_expr* expression = make("ct");
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_CT_KEY, NFT_CT_MARK);
-  set_register(expression, NFTNL_EXPR_CT_SREG, from);
-  append(expression);
-  return *this;
-}
-
-Rule& Rule::set_mark_bits(uint32_t mask, uint32_t value) {
-  return load(Field::kMark, 0).bitwise(0, 0, bytes_of(~mask), bytes_of(value & mask)).set_mark(0);
 }
 
 Rule& Rule::counter() {
-  append(make("counter"));
+  const Expression expression(expressions_, "counter");
   return *this;
 }
 
 Rule& Rule::counter(std::string_view name) {
-  nftnl_expr* expression = make("objref");
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_OBJREF_IMM_TYPE, NFT_OBJECT_COUNTER);
-  set_name(expression, NFTNL_EXPR_OBJREF_IMM_NAME, name);
-  append(expression);
-  return *this;
-}
-
-Rule& Rule::log(std::string_view prefix) {
-  nftnl_expr* expression = make("log");
-  set_name(expression, NFTNL_EXPR_LOG_PREFIX, prefix);
-  append(expression);
-  return *this;
-}
-
-Rule& Rule::nat(uint32_t type, bool ip6, int address_from, std::optional<int> port_from) {
-  nftnl_expr* expression = make("nat");
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_NAT_TYPE, type);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_NAT_FAMILY, ip6 ? NFPROTO_IPV6 : NFPROTO_IPV4);
-  set_register(expression, NFTNL_EXPR_NAT_REG_ADDR_MIN, address_from);
-  if (port_from) {
-    set_register(expression, NFTNL_EXPR_NAT_REG_PROTO_MIN, *port_from);
-    nftnl_expr_set_u32(expression, NFTNL_EXPR_NAT_FLAGS, NF_NAT_RANGE_PROTO_SPECIFIED);
-  }
-  append(expression);
+  Expression expression(expressions_, "objref");
+  expression.put_be32(NFTA_OBJREF_IMM_TYPE, NFT_OBJECT_COUNTER);
+  expression.put_text(NFTA_OBJREF_IMM_NAME, name);
   return *this;
 }
 
 Rule& Rule::dnat(bool ip6, int address_from, std::optional<int> port_from) {
-  return nat(NFT_NAT_DNAT, ip6, address_from, port_from);
-}
-Rule& Rule::snat(bool ip6, int address_from, std::optional<int> port_from) {
-  return nat(NFT_NAT_SNAT, ip6, address_from, port_from);
-}
-
-Rule& Rule::masquerade(bool fully_random) {
-  nftnl_expr* expression = make("masq");
-  if (fully_random) nftnl_expr_set_u32(expression, NFTNL_EXPR_MASQ_FLAGS, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
-  append(expression);
+  Expression expression(expressions_, "nat");
+  expression.put_be32(NFTA_NAT_TYPE, NFT_NAT_DNAT);
+  expression.put_be32(NFTA_NAT_FAMILY, ip6 ? NFPROTO_IPV6 : NFPROTO_IPV4);
+  expression.put_register(NFTA_NAT_REG_ADDR_MIN, address_from);
+  if (port_from) {
+    expression.put_register(NFTA_NAT_REG_PROTO_MIN, *port_from);
+    expression.put_be32(NFTA_NAT_FLAGS, NF_NAT_RANGE_PROTO_SPECIFIED);
+  }
   return *this;
 }
 
-Rule& Rule::redirect(uint16_t port) {
-  immediate(port_bytes(port), 0);
-  nftnl_expr* expression = make("redir");
-  set_register(expression, NFTNL_EXPR_REDIR_REG_PROTO_MIN, 0);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_REDIR_FLAGS, NF_NAT_RANGE_PROTO_SPECIFIED);
-  append(expression);
+Rule& Rule::masquerade(bool fully_random) {
+  Expression expression(expressions_, "masq");
+  if (fully_random) expression.put_be32(NFTA_MASQ_FLAGS, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
   return *this;
 }
 
 Rule& Rule::reject(RejectWith with) {
-  nftnl_expr* expression = make("reject");
+  Expression expression(expressions_, "reject");
   struct Answer {
     uint32_t type;
     uint8_t code;
@@ -397,23 +311,20 @@ Rule& Rule::reject(RejectWith with) {
       {NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_ADMIN_PROHIBITED},
   });
   const auto [type, code] = kAnswers[static_cast<size_t>(with)];
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_REJECT_TYPE, type);
-  nftnl_expr_set_u8(expression, NFTNL_EXPR_REJECT_CODE, code);
-  append(expression);
+  expression.put_be32(NFTA_REJECT_TYPE, type);
+  expression.put_native<uint8_t>(NFTA_REJECT_ICMP_CODE, code);
   return *this;
 }
 
 Rule& Rule::verdict(const Verdict& verdict) {
-  nftnl_expr* expression = make("immediate");
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_IMM_DREG, NFT_REG_VERDICT);
-  nftnl_expr_set_u32(expression, NFTNL_EXPR_IMM_VERDICT, static_cast<uint32_t>(verdict.code));
-  if (!verdict.chain.empty()) set_name(expression, NFTNL_EXPR_IMM_CHAIN, verdict.chain);
-  append(expression);
+  Expression expression(expressions_, "immediate");
+  expression.put_be32(NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
+  put_verdict(expression, NFTA_IMMEDIATE_DATA, verdict);
   return *this;
 }
 
 Rule& Rule::comment(std::string_view text) {
-  comment_ = text.substr(0, kMaxComment);
+  comment_ = text.substr(0, kLongestComment);
   return *this;
 }
 

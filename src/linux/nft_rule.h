@@ -123,27 +123,18 @@ class Rule {
   Rule& lookup(std::string_view set, int from, bool invert = false);
   Rule& lookup_value(std::string_view map, int from, int into);
   Rule& lookup_verdict(std::string_view map, int from);
-  /// A random number below `modulus`, or each in turn; plus `offset`.
+  /// A random number below `modulus`, plus `offset`.
   Rule& random(uint32_t modulus, int into, uint32_t offset = 0);
-  Rule& round_robin(uint32_t modulus, int into, uint32_t offset = 0);
-  Rule& jhash(int from, uint32_t length, uint32_t modulus, uint32_t seed, int into);
   /// Changes a dynamic set, or with `data_from` a map. `timeout` zero: the set's own.
   Rule& dynamic(DynamicOperation operation, std::string_view set, int key_from, std::optional<int> data_from = {},
                 std::chrono::milliseconds timeout = {});
-  Rule& set_mark(int from);
-  Rule& set_ct_mark(int from);
-  /// mark = (mark & ~mask) | value
-  Rule& set_mark_bits(uint32_t mask, uint32_t value);
 
   // Actions.
   Rule& counter();
   Rule& counter(std::string_view name);
-  Rule& log(std::string_view prefix);
   /// `ip6`: of which family the address in the registers is.
   Rule& dnat(bool ip6, int address_from, std::optional<int> port_from = {});
-  Rule& snat(bool ip6, int address_from, std::optional<int> port_from = {});
   Rule& masquerade(bool fully_random = false);
-  Rule& redirect(uint16_t port);
   Rule& reject(RejectWith with);
   Rule& verdict(const Verdict& verdict);
   /// At most 120 bytes are kept.
@@ -151,15 +142,9 @@ class Rule {
 
   const std::string& expressions() const { return expressions_; }
   const std::string& comment() const { return comment_; }
-  /// Every step in the words of libnftnl, for tests and logs.
-  std::string text() const;
   auto operator<=>(const Rule&) const = default;
 
  private:
-  void append(void* expression);
-  Rule& number(uint32_t type, uint32_t modulus, int into, uint32_t offset);
-  Rule& nat(uint32_t type, bool ip6, int address_from, std::optional<int> port_from);
-
   std::string expressions_;
   std::string comment_;
 };

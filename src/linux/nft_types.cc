@@ -1,5 +1,5 @@
+#include <endian.h>
 #include <fmt/format.h>
-#include <libnftnl/udata.h>
 
 #include <cassert>
 #include <cerrno>
@@ -24,6 +24,14 @@ constexpr uint32_t kHeaderIp6 = 13;
 constexpr uint32_t kIpDaddr = 12;
 constexpr uint32_t kIp6Daddr = 7;
 constexpr uint32_t kThDport = 2;
+// The entries of user data.
+constexpr uint8_t kComment = 0;
+constexpr uint8_t kSetKeyByteOrder = 0;
+constexpr uint8_t kSetDataByteOrder = 1;
+constexpr uint8_t kSetKeyExample = 3;
+constexpr uint8_t kSetDataExample = 4;
+constexpr uint8_t kSetDataInterval = 6;
+constexpr uint8_t kSetComment = 7;
 
 void put(std::string& out, uint8_t type, std::string_view value) {
   assert(value.size() < 256);
@@ -33,6 +41,10 @@ void put(std::string& out, uint8_t type, std::string_view value) {
 }
 
 void put_number(std::string& out, uint8_t type, uint32_t number) { put(out, type, bytes_of(number)); }
+
+void put_comment(std::string& out, uint8_t type, std::string_view comment) {
+  put(out, type, std::string(comment.substr(0, kLongestComment)) + '\0');
+}
 
 /// An expression by which a part of a key could be loaded: the nft tool prints "typeof" it.
 std::string example(Type type) {
@@ -151,49 +163,66 @@ uint32_t data_size(const std::vector<Type>& types) {
   return size;
 }
 
-std::vector<Type> types_of(uint32_t number) {
-  if (number == kVerdictDataType) return {Type::kVerdict};
-  std::vector<Type> types;
-  for (; number != 0; number >>= kTypeBits) {
-    auto type = static_cast<Type>(number & ((1U << kTypeBits) - 1));
-    if (size_of(type) == 0) return {};
-    types.insert(types.begin(), type);
-  }
-  return types;
-}
-
 std::string set_user_data(const Set& set) {
   std::string out;
-  put_number(out, NFTNL_UDATA_SET_KEYBYTEORDER, byte_order(set.key));
-  if (!set.data.empty()) put_number(out, NFTNL_UDATA_SET_DATABYTEORDER, byte_order(set.data));
+  put_number(out, kSetKeyByteOrder, byte_order(set.key));
+  if (!set.data.empty()) put_number(out, kSetDataByteOrder, byte_order(set.data));
   // Once the key is told by example the data must be, too.
   bool by_example = needs_example(set.key) || needs_example(set.data);
-  if (set.key.size() > 1 || by_example) put(out, NFTNL_UDATA_SET_KEY_TYPEOF, example(set.key, by_example));
+  if (set.key.size() > 1 || by_example) put(out, kSetKeyExample, example(set.key, by_example));
   bool verdicts = set.data.size() == 1 && set.data[0] == Type::kVerdict;
   if (!set.data.empty() && !verdicts && (set.data.size() > 1 || by_example)) {
-    put(out, NFTNL_UDATA_SET_DATA_TYPEOF, example(set.data, by_example));
+    put(out, kSetDataExample, example(set.data, by_example));
   }
-  if (!set.data.empty()) put_number(out, NFTNL_UDATA_SET_DATA_INTERVAL, 0);
-  if (!set.comment.empty()) out += comment_user_data(NFTNL_UDATA_SET_COMMENT, set.comment);
+  if (!set.data.empty()) put_number(out, kSetDataInterval, 0);
+  if (!set.comment.empty()) put_comment(out, kSetComment, set.comment);
   return out;
 }
 
-std::string comment_user_data(uint8_t type, std::string_view comment) {
+std::string comment_user_data(std::string_view comment) {
   std::string out;
-  std::string text(comment.substr(0, 120));
-  text += '\0';
-  put(out, type, text);
+  put_comment(out, kComment, comment);
   return out;
 }
 
-std::string comment_of(std::string_view user_data, uint8_t type) {
+std::string comment_of(std::string_view user_data) {
   while (user_data.size() >= 2) {
     auto size = static_cast<uint8_t>(user_data[1]);
     if (user_data.size() < 2U + size) break;
-    if (static_cast<uint8_t>(user_data[0]) == type && size > 0) return std::string(user_data.substr(2, size - 1U));
+    if (static_cast<uint8_t>(user_data[0]) == kComment && size > 0) return std::string(user_data.substr(2, size - 1U));
     user_data.remove_prefix(2U + size);
   }
   return {};
+}
+
+void put_value(NetlinkWriter& out, uint16_t type, std::string_view bytes) {
+  const size_t data = out.begin(type);
+  out.put(NFTA_DATA_VALUE, bytes);
+  out.end(data);
+}
+
+void put_verdict(NetlinkWriter& out, uint16_t type, const Verdict& verdict) {
+  const size_t data = out.begin(type);
+  const size_t inner = out.begin(NFTA_DATA_VERDICT);
+  out.put_be32(NFTA_VERDICT_CODE, static_cast<uint32_t>(static_cast<int32_t>(verdict.code)));
+  if (!verdict.chain.empty()) out.put_text(NFTA_VERDICT_CHAIN, verdict.chain);
+  out.end(inner);
+  out.end(data);
+}
+
+std::variant<std::string, Verdict> data_of(std::string_view payload) {
+  const std::string_view verdict = attribute(payload, NFTA_DATA_VERDICT);
+  if (verdict.empty()) return std::string(attribute(payload, NFTA_DATA_VALUE));
+  return Verdict{static_cast<Verdict::Code>(be32_attribute(verdict, NFTA_VERDICT_CODE)),
+                 text_attribute(verdict, NFTA_VERDICT_CHAIN)};
+}
+
+uint32_t be32_attribute(std::string_view attributes, uint16_t type) {
+  return be32toh(payload_as<uint32_t>(attribute(attributes, type)));
+}
+
+uint64_t be64_attribute(std::string_view attributes, uint16_t type) {
+  return be64toh(payload_as<uint64_t>(attribute(attributes, type)));
 }
 
 Status status_of(int error, const std::string& doing) {

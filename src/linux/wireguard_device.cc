@@ -6,77 +6,62 @@
 
 #include <cerrno>
 #include <functional>
-#include <memory>
 
 #include "linux/file.h"
-#include "linux/netlink_attributes.h"
+#include "linux/netlink_socket.h"
 
 namespace trireme::linux {
 namespace {
 
-using BuildRequest = std::function<void(nlmsghdr*)>;
+using BuildRequest = std::function<void(NetlinkRequest&)>;
 using ReadAnswer = std::function<void(std::string_view attributes)>;
 
 /// Sends one request on a socket of its own, and passes each answer to `read`.
-Status call_generic(uint16_t family, uint8_t command, uint16_t flags, const BuildRequest& build, ReadAnswer read = {}) {
-  const std::unique_ptr<mnl_socket, int (*)(mnl_socket*)> socket(mnl_socket_open2(NETLINK_GENERIC, SOCK_CLOEXEC),
-                                                                 mnl_socket_close);
-  if (!socket || mnl_socket_bind(socket.get(), 0, MNL_SOCKET_AUTOPID) < 0)
-    return errno_status("open", "generic netlink", errno);
-  std::vector<char> buffer(size_t{64} << 10);
-  nlmsghdr* request = mnl_nlmsg_put_header(buffer.data());
-  request->nlmsg_type = family;
-  request->nlmsg_flags = static_cast<uint16_t>(NLM_F_REQUEST | NLM_F_ACK | flags);
-  auto* header = static_cast<genlmsghdr*>(mnl_nlmsg_put_extra_header(request, sizeof(genlmsghdr)));
-  header->cmd = command;
-  header->version = WG_GENL_VERSION;
-  build(request);
-  const auto on_message = [](const nlmsghdr* message, void* reader) {
-    if (const auto& call = *static_cast<ReadAnswer*>(reader)) call(attributes_of(message, sizeof(genlmsghdr)));
-    return MNL_CB_OK;
-  };
-  ssize_t more = mnl_socket_sendto(socket.get(), request, request->nlmsg_len);
-  while (more > 0) {
-    const ssize_t size = mnl_socket_recvfrom(socket.get(), buffer.data(), buffer.size());
-    more = size < 0 ? size : mnl_cb_run(buffer.data(), static_cast<size_t>(size), 0, 0, on_message, &read);
-  }
-  return more < 0 ? errno_status("configure", "WireGuard", errno) : Status();
+Status call_generic(const NetlinkRequest& request, const ReadAnswer& read) {
+  NetlinkSocket socket(NETLINK_GENERIC);
+  if (!socket.valid()) return errno_status("open", "generic netlink", errno);
+  const NetlinkOutcome outcome = socket.call(request, [&](const NetlinkFrame& frame) {
+    if (read) read(frame.attributes_behind<genlmsghdr>());
+  });
+  // The peers of an interrupted listing may be incomplete.
+  const int error = outcome.error == 0 && outcome.was_interrupted ? EINTR : outcome.error;
+  return error == 0 ? Status() : errno_status("configure", "WireGuard", error);
 }
 
-Status call_wireguard(uint8_t command, int link, const BuildRequest& build, ReadAnswer read = {}) {
+Status call_wireguard(uint8_t command, int link, const BuildRequest& build, const ReadAnswer& read = {}) {
+  NetlinkRequest find(GENL_ID_CTRL, 0, genlmsghdr{.cmd = CTRL_CMD_GETFAMILY, .version = 1});
+  find.put_text(CTRL_ATTR_FAMILY_NAME, WG_GENL_NAME);
   uint16_t family = 0;
   TRY(call_generic(
-      GENL_ID_CTRL, CTRL_CMD_GETFAMILY, 0,
-      [](nlmsghdr* request) { mnl_attr_put_strz(request, CTRL_ATTR_FAMILY_NAME, WG_GENL_NAME); },
-      [&](std::string_view answer) { family = payload_as<uint16_t>(attribute(answer, CTRL_ATTR_FAMILY_ID)); }));
-  const auto with_link = [&](nlmsghdr* request) {
-    mnl_attr_put_u32(request, WGDEVICE_A_IFINDEX, static_cast<uint32_t>(link));
-    if (build) build(request);
-  };
-  return call_generic(family, command, command == WG_CMD_GET_DEVICE ? NLM_F_DUMP : 0, with_link, std::move(read));
+      find, [&](std::string_view answer) { family = payload_as<uint16_t>(attribute(answer, CTRL_ATTR_FAMILY_ID)); }));
+  NetlinkRequest request(family, command == WG_CMD_GET_DEVICE ? NLM_F_DUMP : 0,
+                         genlmsghdr{.cmd = command, .version = WG_GENL_VERSION});
+  request.put_native<uint32_t>(WGDEVICE_A_IFINDEX, static_cast<uint32_t>(link));
+  if (build) build(request);
+  return call_generic(request, read);
 }
 
 Status change_peer(int link, const std::string& public_key, uint32_t flags, const BuildRequest& build = {}) {
-  return call_wireguard(WG_CMD_SET_DEVICE, link, [&](nlmsghdr* request) {
-    nlattr* peers = mnl_attr_nest_start(request, WGDEVICE_A_PEERS);
-    nlattr* peer = mnl_attr_nest_start(request, 0);
-    mnl_attr_put(request, WGPEER_A_PUBLIC_KEY, public_key.size(), public_key.data());
-    mnl_attr_put_u32(request, WGPEER_A_FLAGS, flags);
+  return call_wireguard(WG_CMD_SET_DEVICE, link, [&](NetlinkRequest& request) {
+    const size_t peers = request.begin(WGDEVICE_A_PEERS);
+    const size_t peer = request.begin(0);
+    request.put(WGPEER_A_PUBLIC_KEY, public_key);
+    request.put_native<uint32_t>(WGPEER_A_FLAGS, flags);
     if (build) build(request);
-    mnl_attr_nest_end(request, peer);
-    mnl_attr_nest_end(request, peers);
+    request.end(peer);
+    request.end(peers);
   });
 }
 
-void put_endpoint(nlmsghdr* request, const WireGuardPeer& peer) {
+void put_endpoint(NetlinkRequest& request, const WireGuardPeer& peer) {
   if (peer.address.is_ipv6()) {
     sockaddr_in6 endpoint{.sin6_family = AF_INET6, .sin6_port = htons(peer.port)};
     std::memcpy(&endpoint.sin6_addr, peer.address.bytes.data(), sizeof endpoint.sin6_addr);
-    mnl_attr_put(request, WGPEER_A_ENDPOINT, sizeof endpoint, &endpoint);
+    request.put_native(WGPEER_A_ENDPOINT, endpoint);
   } else if (!peer.address.empty()) {
     sockaddr_in endpoint{.sin_family = AF_INET, .sin_port = htons(peer.port)};
     std::memcpy(&endpoint.sin_addr, peer.address.bytes.data(), sizeof endpoint.sin_addr);
-    mnl_attr_put(request, WGPEER_A_ENDPOINT, sizeof endpoint, &endpoint);
+    request.put_native(WGPEER_A_ENDPOINT, endpoint);
   }
 }
 
@@ -119,26 +104,26 @@ Result<WireGuardDevice> read_wireguard(int link) {
 }
 
 Status set_wireguard_key_and_port(int link, const std::string& private_key, uint16_t port) {
-  return call_wireguard(WG_CMD_SET_DEVICE, link, [&](nlmsghdr* request) {
-    mnl_attr_put(request, WGDEVICE_A_PRIVATE_KEY, private_key.size(), private_key.data());
-    mnl_attr_put_u16(request, WGDEVICE_A_LISTEN_PORT, port);
+  return call_wireguard(WG_CMD_SET_DEVICE, link, [&](NetlinkRequest& request) {
+    request.put(WGDEVICE_A_PRIVATE_KEY, private_key);
+    request.put_native<uint16_t>(WGDEVICE_A_LISTEN_PORT, port);
   });
 }
 
 Status set_wireguard_peer(int link, const WireGuardPeer& peer) {
-  return change_peer(link, peer.public_key, WGPEER_F_REPLACE_ALLOWEDIPS, [&](nlmsghdr* request) {
-    mnl_attr_put(request, WGPEER_A_PRESHARED_KEY, peer.preshared_key.size(), peer.preshared_key.data());
-    mnl_attr_put_u16(request, WGPEER_A_PERSISTENT_KEEPALIVE_INTERVAL, peer.keepalive_seconds);
+  return change_peer(link, peer.public_key, WGPEER_F_REPLACE_ALLOWEDIPS, [&](NetlinkRequest& request) {
+    request.put(WGPEER_A_PRESHARED_KEY, peer.preshared_key);
+    request.put_native<uint16_t>(WGPEER_A_PERSISTENT_KEEPALIVE_INTERVAL, peer.keepalive_seconds);
     put_endpoint(request, peer);
-    nlattr* ranges = mnl_attr_nest_start(request, WGPEER_A_ALLOWEDIPS);
+    const size_t ranges = request.begin(WGPEER_A_ALLOWEDIPS);
     for (const IpPrefix& allowed : peer.allowed) {
-      nlattr* range = mnl_attr_nest_start(request, 0);
-      mnl_attr_put_u16(request, WGALLOWEDIP_A_FAMILY, allowed.address.family);
-      mnl_attr_put(request, WGALLOWEDIP_A_IPADDR, allowed.address.size(), allowed.address.bytes.data());
-      mnl_attr_put_u8(request, WGALLOWEDIP_A_CIDR_MASK, allowed.length);
-      mnl_attr_nest_end(request, range);
+      const size_t range = request.begin(0);
+      request.put_native<uint16_t>(WGALLOWEDIP_A_FAMILY, allowed.address.family);
+      request.put_address(WGALLOWEDIP_A_IPADDR, allowed.address);
+      request.put_native<uint8_t>(WGALLOWEDIP_A_CIDR_MASK, allowed.length);
+      request.end(range);
     }
-    mnl_attr_nest_end(request, ranges);
+    request.end(ranges);
   });
 }
 

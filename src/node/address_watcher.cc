@@ -2,8 +2,6 @@
 
 #include <linux/rtnetlink.h>
 #include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -13,11 +11,11 @@
 #include <thread>
 #include <utility>
 
-#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "base/wakeup.h"
 #include "linux/file.h"
+#include "linux/netlink_socket.h"
 #include "linux/own_addresses.h"
 
 namespace trireme::node {
@@ -25,6 +23,8 @@ namespace {
 
 constexpr int kSettleMilliseconds = 250;
 constexpr int kRetryMilliseconds = 5000;
+constexpr uint32_t kNotices =
+    RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE;
 
 class KernelWatcher final : public AddressWatcher {
  public:
@@ -37,14 +37,7 @@ class KernelWatcher final : public AddressWatcher {
   }
 
   Status begin() {
-    socket_ = Descriptor(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
-    sockaddr_nl groups{};
-    groups.nl_family = AF_NETLINK;
-    groups.nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE;
-    if (!socket_.valid() || !wake_.valid() ||
-        ::bind(socket_.get(), reinterpret_cast<sockaddr*>(&groups), sizeof groups) != 0) {
-      return linux::errno_status("listen", "rtnetlink", errno);
-    }
+    if (!socket_.valid() || !wake_.valid()) return linux::errno_status("listen", "rtnetlink", errno);
     thread_ = std::thread([this] {
       name_thread("addresses");
       run();
@@ -55,16 +48,9 @@ class KernelWatcher final : public AddressWatcher {
  private:
   /// False when it is time to stop. `milliseconds` -1: until something happens.
   bool wait(int milliseconds) {
-    std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{socket_.get(), POLLIN, 0}};
+    std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{socket_.fd(), POLLIN, 0}};
     ::poll(files.data(), files.size(), milliseconds);
     return files[0].revents == 0;
-  }
-
-  /// What the messages say is looked up afterwards; also when some were lost (ENOBUFS).
-  void drain() const {
-    std::array<char, 16384> buffer;
-    while (::recv(socket_.get(), buffer.data(), buffer.size(), 0) >= 0 || errno == ENOBUFS || errno == EINTR) {
-    }
   }
 
   bool usable(const std::vector<std::string>& addresses) const {
@@ -80,7 +66,7 @@ class KernelWatcher final : public AddressWatcher {
       // Addresses come one by one; the sleep ends early only to stop.
       pollfd stop{wake_.fd(), POLLIN, 0};
       if (::poll(&stop, 1, kSettleMilliseconds) > 0) return;
-      drain();
+      socket_.drain([](const linux::NetlinkFrame&) {});  // The addresses are read below, so the notices are not needed.
       const std::vector<std::string> now = linux::own_addresses();
       if (now == present_ || !usable(now)) continue;
       log::info("This machine's addresses have changed",
@@ -97,7 +83,7 @@ class KernelWatcher final : public AddressWatcher {
   const AddressWatcherOptions options_;
   const Changed changed_;
   std::vector<std::string> present_;
-  Descriptor socket_;
+  const linux::NetlinkSocket socket_{NETLINK_ROUTE, kNotices};
   const Wakeup wake_;
   std::thread thread_;
 };

@@ -62,9 +62,8 @@ Result<Standing> look(nft::Socket& socket, const nft::Table& table, const std::s
   out.has_forward = forward.ok() && forward->hook == nft::Hook::kForward;
   if (out.has_forward) {
     TRY_ASSIGN(const auto rules, socket.rules(table, kBaseChain));
-    const std::string jump = fmt::format("jump -> {} ]", chain);
     for (const nft::ListedRule& rule : rules) {
-      if (rule.text.find(jump) != std::string::npos) out.jumps.push_back(rule.handle);
+      if (rule.verdict == nft::jump(chain)) out.jumps.push_back(rule.handle);
     }
   }
   const auto own = socket.chain(table, chain);

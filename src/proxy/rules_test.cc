@@ -146,13 +146,17 @@ TEST(RulesTest, AffinityHasAChainOfItsOwn) {
   ASSERT_EQ(rules.chains.size(), 1U);
   const auto& [name, chain] = *rules.chains.begin();
   ASSERT_EQ(chain.size(), 6U);
-  EXPECT_THAT(chain[0].text(),
-              AllOf(HasSubstr("lookup reg 8 set affinity"), HasSubstr("timeout 7000ms"), HasSubstr("nat dnat ip")));
-  EXPECT_THAT(chain[2].text(), HasSubstr("random mod 2"));
-  EXPECT_THAT(chain[3].text(), Not(HasSubstr("numgen")));
+  const auto has = [](const nft::Rule& steps) { return HasSubstr(steps.expressions()); };
+  const std::string& set = set_of(SetId::kAffinityTcp, false).name;
+  const auto remembers = has(nft::Rule().dynamic(nft::DynamicOperation::kUpdate, set, 0, {}, Seconds(7)));
+  const auto picks = has(nft::Rule().random(2, 0));
+  const auto translates = has(nft::Rule().dnat(false, 0, 1));
+  EXPECT_THAT(chain[0].expressions(), AllOf(has(nft::Rule().lookup(set, 0)), remembers, translates));
+  EXPECT_THAT(chain[2].expressions(), AllOf(picks, remembers));
+  EXPECT_THAT(chain[3].expressions(), Not(HasSubstr("numgen")));
   // What a full set has no room for is served all the same.
-  EXPECT_THAT(chain[4].text(), AllOf(HasSubstr("random mod 2"), HasSubstr("nat dnat ip"), Not(HasSubstr("affinity"))));
-  EXPECT_THAT(chain[5].text(), AllOf(HasSubstr("nat dnat ip"), Not(HasSubstr("affinity")), Not(HasSubstr("numgen"))));
+  EXPECT_THAT(chain[4].expressions(), AllOf(picks, translates, Not(HasSubstr(set))));
+  EXPECT_THAT(chain[5].expressions(), AllOf(translates, Not(HasSubstr(set)), Not(HasSubstr("numgen"))));
   for (const char* front :
        {"services 10.96.0.10 . tcp . 80", "services 203.0.113.9 . tcp . 80", "nodeports tcp . 30080"}) {
     EXPECT_THAT(describe(rules, false), Contains(std::string(front) + " : goto " + name));

@@ -37,8 +37,11 @@ void shape(std::vector<uint32_t>& words, size_t size) {
   }
 }
 
-void check(const trireme::linux::NetlinkMessage& message) {
+void check(const trireme::linux::NetlinkFrame& frame) {
   using namespace trireme::linux;  // NOLINT
+  trireme::fuzz::require(frame.error().value_or(0) >= 0, "an errno is positive");
+  trireme::fuzz::require(frame.explanation().size() <= frame.payload.size(), "an explanation is part of its message");
+  const NetlinkMessage message = parse_netlink(frame);
   if (const auto* address = std::get_if<Address>(&message.object)) {
     trireme::fuzz::require(address->prefix.length <= address->prefix.address.bits(), "a prefix fits its family");
   }
@@ -56,8 +59,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::vector<uint32_t> words((size + 3) / 4);
   if (size > 0) std::memcpy(words.data(), data, size);
   const std::string_view bytes(reinterpret_cast<const char*>(words.data()), size);
-  trireme::linux::parse_netlink(bytes, check);
+  trireme::linux::for_each_frame(bytes, check);
   shape(words, size);
-  trireme::linux::parse_netlink(bytes, check);
+  trireme::linux::for_each_frame(bytes, check);
   return 0;
 }

@@ -248,7 +248,7 @@ def use_tarball(tarball, switch, folder):
                 ./kubecfg -c trireme-doc/examples/redis.json create /pods; kill $!; wait $!""").stdout
             check(f"{release}: a control plane takes the guide's pod", "redis" in pods, pods)
     licences = subprocess.run(["tar", "-xOf", tarball, "trireme-doc/docs/licences/README"], check=True, capture_output=True, text=True).stdout
-    check("the tarball has the licences", all(name in licences for name in ("openssl", "grpc", "libnftnl", "boost", "simdjson")), licences)
+    check("the tarball has the licences", all(name in licences for name in ("openssl", "grpc", "boost", "simdjson")), licences)
 
 
 def debian_for(package):
