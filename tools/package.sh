@@ -4,6 +4,7 @@
 #   trireme_VERSION_linux_ARCH.tar.gz     the program, its other names and documents, for /opt/kubernetes/bin
 #   trireme_VERSION_ARCH.deb              the program, its service, settings and documents
 #   trireme-components_VERSION_all.deb    a program's name, a unit and a file of flags for each component
+#   trireme_VERSION_ARCH.cdx.json         the bill of materials (CycloneDX), which the tarball and the package have too
 #   trireme-dbgsym_VERSION_ARCH.deb       the program's symbols and line tables, for reading a crash's backtrace
 #
 #   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64]
@@ -78,7 +79,13 @@ cp docs/*.md docs/*.png docs/*.svg "$source/docs/"
 cp deploy/examples/* "$source/examples/"
 cp "$program" "$source/trireme"
 ${cross:+qemu-aarch64} "$program" manual "$source/share"
-if [ -f "$program.map" ]; then tools/licences.sh "$(dirname "$program")/.." "$source/docs/licences"; fi
+if [ -f "$program.map" ]; then
+  build=$(dirname "$program")/..
+  tools/licences.sh "$build" "$source/docs/licences"
+  ${cross:+qemu-aarch64} "$program" version -o json |
+    tools/libraries.py sbom "${cross:+aarch64-linux-gnu-}g++" "$build" "$version" "$commit_time" >"$source/docs/licences/sbom.cdx.json"
+  cp "$source/docs/licences/sbom.cdx.json" "$work/trireme_${version}_$arch.cdx.json"
+fi
 cat >"$source/debian/changelog" <<CHANGES
 trireme ($version) unstable; urgency=medium
 
@@ -104,7 +111,8 @@ cp -r LICENSE README.md "$source/docs" "$source/examples" "$tree/trireme-doc/"
 (cd "$tree" && tar --create --sort=name --owner=0 --group=0 --numeric-owner --mode=go=rX --mtime="@$commit_time" -- *) |
   gzip -9n >"$work/trireme_${version}_linux_$arch.tar.gz"
 
-for package in "$work"/*.deb "$work"/*.tar.gz; do
+shopt -s nullglob
+for package in "$work"/*.{deb,tar.gz,cdx.json}; do
   mv "$package" "$output/"
   echo "$output/${package##*/}"
 done

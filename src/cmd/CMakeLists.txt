@@ -6,6 +6,10 @@ add_library(trireme_cmd STATIC ${sources})
 target_link_libraries(trireme_cmd PUBLIC trireme_machine trireme_setup trireme_diagnosis trireme_explain trireme_kubecfg trireme_simulator)
 trireme_compile_merged(trireme_cmd trireme_common_headers)
 
+find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
+execute_process(COMMAND "${Python3_EXECUTABLE}" "${CMAKE_SOURCE_DIR}/tools/libraries.py" header "${CMAKE_CXX_COMPILER}"
+                        "${CMAKE_BINARY_DIR}/gen/cmd/libraries.inc" COMMAND_ERROR_IS_FATAL ANY)
+
 set(commit_source "${CMAKE_CURRENT_BINARY_DIR}/commit.cc")
 add_custom_target(trireme_commit BYPRODUCTS "${commit_source}" VERBATIM
   COMMAND ${CMAKE_COMMAND} -D "OUTPUT=${commit_source}" -P "${CMAKE_SOURCE_DIR}/cmake/write_commit.cmake")

@@ -10,6 +10,16 @@
 #include "settings/resolve.h"
 
 namespace trireme::cmd {
+namespace {
+
+/// The Debian packages that the program was built with (tools/libraries.py).
+api::Value::Map library_versions() {
+  return {
+#include "cmd/libraries.inc"
+  };
+}
+
+}  // namespace
 
 int status_command(const std::vector<std::string>& words) {
   settings::Input input(settings::Role::kInspect,
@@ -45,7 +55,8 @@ int version(const std::vector<std::string>& words) {
     fmt::print("{}\n", api::to_json(api::Value::Map{{"version", kRelease},
                                                     {"commit", build_commit()},
                                                     {"kubernetesVersion", kVersion},
-                                                    {"build", linux::build_id()}}));
+                                                    {"build", linux::build_id()},
+                                                    {"libraries", library_versions()}}));
   } else if (with_build) {
     fmt::print("trireme {} build {:.12}\n", kVersion, linux::build_id());
   } else {

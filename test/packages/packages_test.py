@@ -249,6 +249,8 @@ def use_tarball(tarball, switch, folder):
             check(f"{release}: a control plane takes the guide's pod", "redis" in pods, pods)
     licences = subprocess.run(["tar", "-xOf", tarball, "trireme-doc/docs/licences/README"], check=True, capture_output=True, text=True).stdout
     check("the tarball has the licences", all(name in licences for name in ("openssl", "grpc", "boost", "simdjson")), licences)
+    sbom = subprocess.run(["tar", "-xOf", tarball, "trireme-doc/docs/licences/sbom.cdx.json"], check=True, capture_output=True, text=True).stdout
+    check("the tarball has a bill of materials", all(f"pkg:{name}@" in sbom for name in ("deb/debian/openssl", "npm/preact")), sbom)
 
 
 def debian_for(package):
