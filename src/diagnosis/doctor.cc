@@ -16,6 +16,7 @@
 #include "kubelet/node/amounts.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/runtime_check.h"
+#include "linux/capabilities.h"
 #include "linux/cgroup.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -44,8 +45,7 @@ class Doctor {
   Doctor(const settings::Settings& settings, WallTime now) : settings_(settings), now_(now) {}
 
   std::vector<Finding> run() {
-    if (::geteuid() != 0)
-      add("user", Level::kWarning, "not root: a node needs root, and some checks see less without it");
+    check_rights();
     check_kernel();
     check_cgroups();
     check_forwarding();
@@ -76,6 +76,13 @@ class Doctor {
     const std::string file = "/" + name + ".ko";
     return linux::exists("/sys/module/" + name) || mentions(folder + "/modules.dep", file) ||
            mentions(folder + "/modules.builtin", file);
+  }
+
+  void check_rights() {
+    if (::geteuid() != 0)
+      return add("user", Level::kWarning, "not root: a node needs root, and some checks see less without it");
+    if (const Status rights = linux::check_may_run_containers(); node_ && !rights.ok())
+      add("user", Level::kProblem, rights.message() + ", or with --no-node");
   }
 
   void check_kernel() {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "config/folder_marker.h"
+#include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "machine/data_disk.h"
@@ -14,11 +15,8 @@ namespace trireme::machine {
 
 Result<Claim> claim_machine(const settings::Settings& settings) {
   const config::Machine& machine = settings.machine;
-  if (settings.node && ::geteuid() != 0) {
-    return Status(Reason::kForbidden, settings.server
-                                          ? "a node needs root to start containers; run as root, or with --no-node"
-                                          : "a node needs root to start containers");
-  }
+  if (const Status rights = settings.node ? linux::check_may_run_containers() : Status(); !rights.ok())
+    return Status(rights.reason(), rights.message() + (settings.server ? ", or with --no-node" : ""));
   ::umask(0022);
   TRY(check_disk_is_mounted(machine));
   TRY(config::claim_data_folder(machine.data_dir));

@@ -1,6 +1,7 @@
 #include "node/containerd.h"
 
 #include <fmt/format.h>
+#include <linux/capability.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -16,6 +17,7 @@
 #include "base/descriptor.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "node/cni_state.h"
@@ -24,7 +26,6 @@
 namespace trireme::node {
 namespace {
 
-constexpr int kCapSysResource = 24;
 constexpr auto kStopGrace = std::chrono::seconds(10);
 constexpr std::string_view kOomScoreAdjustment = "-999";  // as containerd's own unit has it
 
@@ -40,15 +41,7 @@ std::string cause_in_log(const std::string& log_file) {
 }
 
 /// Without this capability runc cannot lower a container's oom_score_adj and fails to start it.
-bool may_lower_oom_score() {
-  std::ifstream status("/proc/self/status");
-  for (std::string line; std::getline(status, line);) {
-    if (line.rfind("CapEff:", 0) != 0) continue;
-    uint64_t capabilities = std::strtoull(line.c_str() + 7, nullptr, 16);
-    return (capabilities >> kCapSysResource & 1) != 0;
-  }
-  return false;
-}
+bool may_lower_oom_score() { return linux::has_capability(CAP_SYS_RESOURCE); }
 
 /// An overlay cannot stand on an overlay: inside a container the slower copying snapshotter has to do.
 std::string_view snapshotter(const std::string& folder) {
