@@ -4,6 +4,7 @@
     tools/configuration_page.py build/release/bin/trireme [--check]
 """
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -25,16 +26,18 @@ apiserver-cert-extra-sans: [cluster.example.com]
 `trireme server --help=yaml` prints a file with every option, `trireme options COMMAND` the table of another command. `tools/configuration_page.py` writes this page.
 """
 
+AS_ROOT = {name: value for name, value in os.environ.items() if name not in ("HOME", "XDG_DATA_HOME")}  # They move the default data folder.
+
 
 def page(trireme):
-    tables = subprocess.run([trireme, "options", "server"], capture_output=True, text=True, check=True).stdout
+    tables = subprocess.run([trireme, "options", "server"], capture_output=True, text=True, check=True, env=AS_ROOT).stdout
     for everywhere in ("::", "0.0.0.0"):  # by whether the machine has IPv6
         tables = tables.replace(f"| `bind-address` | `{everywhere}` |", "| `bind-address` | all |")
     return HEAD + tables.replace("\n### ", "\n## ")
 
 
 def main(trireme, *options):
-    reference = subprocess.run([trireme, "manual"], capture_output=True, text=True, check=True).stdout
+    reference = subprocess.run([trireme, "manual"], capture_output=True, text=True, check=True, env=AS_ROOT).stdout
     for name, text in (("configuration.md", page(trireme)), ("commands.md", reference)):
         if "--check" not in options:
             (DOCS / name).write_text(text)

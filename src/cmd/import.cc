@@ -26,7 +26,7 @@ void print_remarks(std::string_view title, const std::vector<setup::Remark>& rem
 }
 
 Status run_import(const std::vector<std::string>& words) {
-  setup::K3sImportOptions options{.data_dir = config::installed_data_dir()};
+  setup::K3sImportOptions options{.data_dir = config::installed_data_dir(std::string(config::kDefaultDataDir))};
   std::string output;
   FlagSet flags(
       "trireme import k3s [flags]\n\nConverts k3s's config.yaml with its drop-ins and the flags of its unit, copies "

@@ -68,7 +68,8 @@ Status run_install(std::vector<std::string> words) {
   setup::Installation installation;
   installation.is_node = !words.empty() && words.front() == "join";
   if (!words.empty() && (installation.is_node || words.front() == "server")) words.erase(words.begin());
-  settings::Input input(installation.is_node ? settings::Role::kJoin : settings::Role::kServer, kInstallUsage);
+  settings::Input input(installation.is_node ? settings::Role::kJoin : settings::Role::kServer, kInstallUsage,
+                        std::string(config::kDefaultDataDir));
   FlagSet& flags = input.flags();
   bool no_start = false;
   flags.section("Installing");

@@ -100,6 +100,7 @@ std::string command_reference() {
   std::string text =
       "# Command reference\n\nCommands that work on a data folder use `/var/lib/trireme`, the `data-dir` of "
       "`/etc/trireme/config.yaml`, or `--data-dir`.\n"
+      "Without root they use `~/.local/share/trireme`, unless only the machine's folder exists.\n"
       "A link to the program with a component's name runs that component; `kube-controller-manager`, `kube-scheduler`, "
       "`kube-proxy`\n"
       "and `flanneld` are such names too. `trireme manual` prints this page.\n";

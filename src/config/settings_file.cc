@@ -1,6 +1,10 @@
 #include "config/settings_file.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cstdlib>
+#include <utility>
 
 #include "api/yaml.h"
 #include "linux/file.h"
@@ -26,8 +30,21 @@ std::vector<std::string> default_settings_files(const std::vector<std::string>& 
   return {file};
 }
 
-std::string installed_data_dir() {
-  std::string folder(kDefaultDataDir);
+std::string default_data_dir() {
+  const auto absolute_path_in = [](const char* variable) {
+    const char* path = std::getenv(variable);
+    return std::string(path != nullptr && path[0] == '/' ? path : "");
+  };
+  std::string machines(kDefaultDataDir);
+  const std::string data_home = absolute_path_in("XDG_DATA_HOME");
+  const std::string home = absolute_path_in("HOME");
+  if (::geteuid() == 0 || (data_home.empty() && home.empty())) return machines;
+  std::string own = (data_home.empty() ? home + "/.local/share" : data_home) + "/trireme";
+  return linux::exists(own) || !linux::exists(machines) ? own : machines;
+}
+
+std::string installed_data_dir(std::string otherwise) {
+  std::string folder = std::move(otherwise);
   const std::string text = linux::read_file(std::string(kSettingsFile)).value_or("");
   for (const std::string_view document : api::split_yaml_documents(text)) {
     const api::Value settings = api::parse_yaml(document).value_or({});

@@ -14,7 +14,10 @@ inline constexpr std::string_view kDefaultDataDir = "/var/lib/trireme";
 /// --data-dir is about another installation and gets no file.
 std::vector<std::string> default_settings_files(const std::vector<std::string>& words);
 
-/// The data folder that `kSettingsFile` names, or else `kDefaultDataDir`.
-std::string installed_data_dir();
+/// `kDefaultDataDir` for root. Another user gets ~/.local/share/trireme, unless only the machine's folder exists.
+std::string default_data_dir();
+
+/// The data folder that `kSettingsFile` names.
+std::string installed_data_dir(std::string otherwise = default_data_dir());
 
 }  // namespace trireme::config

@@ -19,7 +19,10 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
     return Status(rights.reason(), rights.message() + (settings.server ? ", or with --no-node" : ""));
   ::umask(0022);
   TRY(check_disk_is_mounted(machine));
-  TRY(config::claim_data_folder(machine.data_dir));
+  if (const Status claimed = config::claim_data_folder(machine.data_dir); !claimed.ok())
+    return ::geteuid() == 0
+               ? claimed
+               : Status(claimed.reason(), claimed.message() + "; name a folder of your own with --data-dir");
   // This comes first, because it waits for a process of the same folder that has just been killed.
   TRY_ASSIGN(auto folder_lock, process::InstanceLock::take(machine.data_dir));
   Claim claim{std::move(folder_lock)};

@@ -10,8 +10,9 @@
 
 namespace trireme::settings {
 
-Input::Input(Role role, std::string usage)
+Input::Input(Role role, std::string usage, std::string default_data_dir)
     : role_(role), values_(std::make_unique<Values>()), flags_(std::move(usage)) {
+  values_->data_dir = std::move(default_data_dir);
   if ((role == Role::kUp || role == Role::kServer) && linux::has_ipv6()) values_->bind_address = "::";
   declare(flags_, *values_, role);
 }

@@ -29,7 +29,7 @@ enum class Role : uint8_t {
 ///   TRY_ASSIGN(const Settings settings, resolve_here(input).checked());
 class Input {
  public:
-  Input(Role role, std::string usage);
+  Input(Role role, std::string usage, std::string default_data_dir = config::default_data_dir());
   ~Input();
 
   /// A command may add flags of its own before it reads.
