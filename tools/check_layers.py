@@ -72,6 +72,9 @@ SOURCE_ENDINGS = {".h", ".cc", ".py", ".sh", ".cmake"}
 
 
 def tracked_files():
+    if not (ROOT / ".git").exists():  # Sources from an archive.
+        folders = (each for each in ROOT.iterdir() if each.is_dir() and each.name not in ("build", ".cache", "console"))
+        return [path for folder in folders for path in folder.rglob("*") if path.is_file() and "__pycache__" not in path.parts]
     listing = subprocess.run(
         ["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=ROOT, capture_output=True, text=True, check=True
     )

@@ -75,7 +75,7 @@ for linter in "$@"; do
   case "$linter" in
     format)
       if clang-format --version 2>/dev/null | grep -q "version $formatter\."; then
-        verdict format "no difference" xargs -0 -r -n 60 -P "$(nproc)" clang-format --dry-run --Werror < <(git ls-files -z '*.cc' '*.h')
+        verdict format "no difference" xargs -0 -r -n 60 -P "$(nproc)" clang-format --dry-run --Werror < <(find src test -name '*.cc' -print0 -o -name '*.h' -print0)
       else
         echo "format: skipped, because clang-format $formatter is not installed"
       fi
