@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that building, running and testing Trireme need. Asks apt only for what is missing, so
 # a second run takes no time. Services that a package would start on installation are kept from starting.
+# Without apt it lists the missing programs and headers, and fails only if there are any.
 #
-#   tools/install_deps.sh build|run|test|package|roots|booted|sanitize ...     (several words: the union)
+#   tools/install_deps.sh build|run|images|test|package|roots|booted|sanitize ...     (several words: the union)
 #
 # After "build", the word "arm64" takes that architecture's libraries instead of this machine's, and a cross compiler.
 set -euo pipefail
@@ -13,15 +14,51 @@ BUILD=(g++ cmake ninja-build ccache mold pkg-config git python3 protobuf-compile
   libsodium-dev libsystemd-dev libhowardhinnant-date-dev tzdata zlib1g-dev libgtest-dev libgmock-dev libbenchmark-dev)
 # Beast and Asio; the first of these that the release has.
 BUILD_ANY=(libboost1.83-dev libboost1.81-dev)
-# A compiler, for the one small program of the images.
-RUN=(gcc libc6-dev tzdata runc containernetworking-plugins iproute2 nftables iptables ca-certificates umoci skopeo curl redis-tools
-  nginx-light zstd)
+RUN=(tzdata runc containernetworking-plugins iproute2 nftables iptables ca-certificates curl redis-tools nginx-light zstd)
+# With a compiler, for the one small program of the images.
+IMAGES=(gcc libc6-dev umoci skopeo)
 # Builds instrumented code in a third of g++'s time.
 SANITIZE=(clang libclang-rt-dev)
 PACKAGE=(debhelper dpkg-dev)
 BOOTED=(qemu-system-x86 qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 TEST=(clang-format clang-tidy python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server etcd-client mmdebstrap
   systemd e2fsprogs shellcheck mypy strace zsh fish groff-base chromium libnss3-tools)
+
+# What shows on any distribution that a package is there: a program, or one of several files. Building and running do
+# without the packages that are not listed.
+declare -A SIGNS=(
+  [g++]=g++ [cmake]=cmake [ninja-build]=ninja [pkg-config]=pkg-config [python3]=python3 [protobuf-compiler]=protoc
+  [protobuf-compiler-grpc]=grpc_cpp_plugin [libprotobuf-dev]=include/google/protobuf/message_lite.h [libgrpc++-dev]=include/grpcpp/grpcpp.h
+  [libfmt-dev]=include/fmt/format.h [libssl-dev]=include/openssl/ssl.h [libnghttp2-dev]=include/nghttp2/nghttp2.h
+  [libsimdjson-dev]=include/simdjson.h [libyaml-cpp-dev]=include/yaml-cpp/yaml.h [libre2-dev]=include/re2/re2.h
+  [libsqlite3-dev]=include/sqlite3.h [libsodium-dev]=include/sodium.h [libsystemd-dev]=include/systemd/sd-bus.h
+  [libhowardhinnant-date-dev]=include/date/tz.h [zlib1g-dev]=include/zlib.h [libgtest-dev]=include/gtest/gtest.h
+  [libgmock-dev]=include/gmock/gmock.h [libbenchmark-dev]=include/benchmark/benchmark.h [libboost-dev]=include/boost/beast.hpp
+  [containerd]=containerd [runc]=runc [iptables]=iptables [curl]=curl [redis-tools]=redis-cli [kubernetes-client]=kubectl
+  [containernetworking-plugins]="lib/cni/bridge libexec/cni/bridge cni/bin/bridge"
+)
+
+has_sign() { # has_sign PACKAGE
+  local sign prefix
+  for sign in ${SIGNS[$1]}; do
+    if [[ $sign != */* ]] && PATH=$PATH:/usr/sbin:/sbin command -v "$sign" >/dev/null; then return; fi
+    for prefix in /usr /usr/local /opt; do
+      if [[ $sign == */* ]] && [ -e "$prefix/$sign" ]; then return; fi
+    done
+  done
+  return 1
+}
+
+require_signs() { # require_signs PACKAGE... : for packages that apt cannot install
+  local package absent=()
+  for package in "$@"; do
+    [ -z "${SIGNS[$package]:-}" ] || has_sign "$package" || absent+=("${SIGNS[$package]%% *} (Debian's $package)")
+  done
+  [ ${#absent[@]} -gt 0 ] || return 0
+  echo "These programs and files are missing. Install them with this distribution's tools, and run this again:" >&2
+  printf '  %s\n' "${absent[@]}" >&2
+  exit 1
+}
 
 first_known() { # first_known PACKAGE... : the first that is installed or that apt knows
   local candidate
@@ -44,7 +81,7 @@ for group in "$@"; do
         apt-get update >/dev/null 2>&1 || true
         boost=$(first_known "${BUILD_ANY[@]}") || true
       fi
-      [ -z "$boost" ] || wanted+=("$boost")
+      wanted+=("${boost:-libboost-dev}")
       # For the console. Node.js's own packages bring an npm, and conflict with Debian's.
       command -v npm >/dev/null || wanted+=(nodejs npm)
       ;;
@@ -58,14 +95,20 @@ for group in "$@"; do
       if ! dpkg --print-foreign-architectures | grep -qx arm64; then dpkg --add-architecture arm64; fi
       mapfile -t wanted < <(printf '%s\n' "${wanted[@]}" g++-aarch64-linux-gnu pkgconf:arm64 qemu-user | sed -E 's/-dev$/&:arm64/')
       ;;
-    test) wanted+=("${TEST[@]}") ;;
+    images) wanted+=("${IMAGES[@]}") ;;
+    test) wanted+=("${IMAGES[@]}" "${TEST[@]}") ;;
     roots) wanted+=(mmdebstrap rsync) ;;
     booted) wanted+=("${BOOTED[@]}") ;;
     package) wanted+=("${PACKAGE[@]}") ;;
     sanitize) wanted+=("${SANITIZE[@]}") ;;
-    *) echo "usage: $0 build|run|test|package|roots|booted|sanitize ..." >&2; exit 2 ;;
+    *) echo "usage: $0 build|run|images|test|package|roots|booted|sanitize ..." >&2; exit 2 ;;
   esac
 done
+
+if ! command -v apt-get >/dev/null; then
+  require_signs "${wanted[@]}"
+  exit
+fi
 
 missing=()
 for package in "${wanted[@]}"; do
@@ -76,13 +119,18 @@ done
 [ ${#missing[@]} -eq 0 ] && exit 0
 
 if [ "$(id -u)" != 0 ]; then
+  # A build without the optional packages is better than none.
+  if [ "$*" = build ] && (require_signs "${missing[@]}") 2>/dev/null; then
+    echo "Building without these optional packages: ${missing[*]}" >&2
+    exit
+  fi
   echo "These packages are missing; install them as root and run this again:" >&2
   echo "  apt-get install --no-install-recommends ${missing[*]}" >&2
   exit 1
 fi
 
 echo "Installing ${#missing[@]} Debian packages: ${missing[*]}"
-export DEBIAN_FRONTEND=noninteractive
+export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 policy=/usr/sbin/policy-rc.d
 made_policy=""
 if [ ! -e "$policy" ]; then
@@ -94,11 +142,18 @@ trap '[ -z "$made_policy" ] || rm -f "$policy"' EXIT
 
 had_nginx=$(dpkg-query -W -f='${db:Status-Status}' nginx 2>/dev/null || true)  # nginx-light only adds to it
 log=$(mktemp)
-if ! { apt-get install -y --no-install-recommends "${missing[@]}" || {
-    apt-get update && apt-get install -y --no-install-recommends "${missing[@]}"; }; } >"$log" 2>&1; then
-  tail -n 30 "$log" >&2
-  echo "Installing packages failed; the full log is in $log" >&2
-  exit 1
+install() { apt-get install -y --no-install-recommends "$@" >"$log" 2>&1; }
+if ! install "${missing[@]}" && ! { apt-get update >"$log" 2>&1 && install "${missing[@]}"; }; then
+  # One name that a derived distribution does not know stops the whole installation.
+  mapfile -t unknown < <(sed -nE "s/^E: (Unable to locate package (.+)|Package '(.+)' has no installation candidate)$/\2\3/p" "$log")
+  mapfile -t missing < <(printf '%s\n' "${missing[@]}" | grep -vxFf <(printf '%s\n' "${unknown[@]}"))
+  if [ ${#unknown[@]} -eq 0 ] || ! install "${missing[@]}"; then
+    tail -n 30 "$log" >&2
+    echo "Installing packages failed; the full log is in $log" >&2
+    exit 1
+  fi
+  echo "apt does not know: ${unknown[*]}" >&2
+  require_signs "${unknown[@]}"
 fi
 rm -f "$log"
 
