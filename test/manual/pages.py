@@ -16,7 +16,7 @@ NOT_RUN = {
     ("README.md", "systemctl disable --now nginx"): BOOTED,
     ("README.md", "mkdir -p /opt/kubernetes/bin"): BOOTED,
     ("README.md", "/opt/kubernetes/bin/trireme install"): BOOTED,
-    ("README.md", "./run "): "./run and ./check install packages and build the program; ./check is what runs the tests",
+    ("README.md", "sudo ./run "): "nodes/run.test runs ./run, and ./check is what runs the tests",
     ("docs/high-availability.md", "apt install etcd-server"): BOOTED,
     ("docs/high-availability.md", "systemctl disable --now etcd"): BOOTED,
     ("docs/high-availability.md", "systemctl disable --now trireme-node"): BOOTED,
