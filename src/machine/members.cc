@@ -54,27 +54,31 @@ Result<std::optional<Member>> find_member(const controlplane::ServerSettings& se
   const config::DataFolder& machine = server.machine;
   if (!controlplane::EtcdMember::exists(machine.etcd_folder())) return std::optional<Member>();
   TRY_ASSIGN(const net::TlsClientOptions tls, controlplane::etcd_client_tls(controlplane::etcd_files(machine)));
-  TRY_ASSIGN(auto members, controlplane::EtcdMembers::connect({server.store.member.client_url()}, tls));
-  TRY_ASSIGN(const auto peers, members.list());
-  // By its id, because the machine may have had another name when the member joined.
-  TRY_ASSIGN(const controlplane::EtcdSpace local, members.space());
-  const auto own = std::ranges::find(peers, local.member, &controlplane::EtcdPeer::id);
-  if (own == peers.end()) return std::optional<Member>();
-  if (peers.size() == 1) {
+  TRY_ASSIGN(const EtcdSurvey::Findings found, survey_members(server));
+  if (!found.quorum) return no_quorum();
+  // By its id, because the machine may have had another name when the member joined. But a member ends when it is
+  // removed.
+  auto local = controlplane::EtcdMembers::connect({server.store.member.client_url()}, tls);
+  const Result<controlplane::EtcdSpace> space = local.ok() ? local->space() : local.status();
+  const auto own = std::ranges::find_if(found.members, [&](const MemberHealth& each) {
+    return space.ok() ? each.peer.id == space->member : server.store.member.is_own(each.peer);
+  });
+  if (own == found.members.end()) return std::optional<Member>();
+  if (found.members.size() == 1) {
     return Status(Reason::kConflict, "this machine has the only member of etcd: the cluster's objects are here alone");
   }
-  TRY_ASSIGN(const EtcdSurvey::Findings found, survey_members(server));
-  if (!controlplane::has_quorum_without(found.members, own->id, /*is_removed=*/true)) {
+  const std::string& id = own->peer.id;
+  if (!controlplane::has_quorum_without(found.members, id, /*is_removed=*/true)) {
     return Status(Reason::kConflict,
                   "the other members of etcd would have no quorum: start them, or remove a lost one "
                   "first with `trireme server remove`");
   }
   std::vector<std::string> others;
-  for (const controlplane::EtcdPeer& peer : peers) {
-    if (peer.id != own->id) others.insert(others.end(), peer.client_urls.begin(), peer.client_urls.end());
+  for (const auto& [peer, answers, is_healthy] : found.members) {
+    if (peer.id != id) others.insert(others.end(), peer.client_urls.begin(), peer.client_urls.end());
   }
   TRY_ASSIGN(auto staying, controlplane::EtcdMembers::connect(others, tls));
-  return std::optional(Member{own->id, peers.size() - 1, std::move(staying)});
+  return std::optional(Member{id, found.members.size() - 1, std::move(staying)});
 }
 
 }  // namespace
