@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <csignal>
+#include <filesystem>
 #include <functional>
 #include <mutex>
 #include <utility>
@@ -44,6 +45,12 @@ namespace {
 
 /// In the PKI folder: the cluster's authorities together with those of --client-ca-file.
 constexpr std::string_view kClientAuthorities = "client-authorities.pem";
+
+/// SQLite takes an empty file for a new database.
+bool has_no_bytes(const std::string& file) {
+  std::error_code error;
+  return !linux::exists(file) || std::filesystem::file_size(file, error) == 0;
+}
 
 class InProcessControlPlane final : public ControlPlane {
  public:
@@ -199,13 +206,13 @@ class InProcessControlPlane final : public ControlPlane {
   Status check_state_is_present(const ApiSettings& settings) const {
     if (!linux::exists(machine_.kubeconfig_file()) || linux::exists(machine_.restore_mark())) return {};
     const bool is_empty =
-        settings.store ? store::check_empty(*settings.store).ok() : !linux::exists(machine_.database_file());
+        settings.store ? store::check_empty(*settings.store).ok() : has_no_bytes(machine_.database_file());
     if (!is_empty) return {};
     return {Reason::kConflict,
             fmt::format("a cluster has run in {}, but {}. Name the store that has its objects, restore a backup with "
                         "`trireme restore`, or begin a new cluster after `trireme reset`",
                         machine_.data_dir,
-                        settings.store ? "this etcd is empty" : machine_.database_file() + " is missing")};
+                        settings.store ? "this etcd is empty" : machine_.database_file() + " is missing or empty")};
   }
 
   /// A store in a file is opened only afterwards.

@@ -25,6 +25,8 @@ bool contains_all(const std::vector<std::string>& have, const std::vector<std::s
                      [&](const std::string& each) { return std::find(have.begin(), have.end(), each) != have.end(); });
 }
 
+constexpr std::string_view kKeyFileRemedy = "Copy the file from another server, or restore a backup";
+
 bool has_subject(const net::CertificateInfo& info, const Pki::Identity& identity) {
   return info.common_name == identity.common_name && info.organizations == identity.organizations;
 }
@@ -56,7 +58,8 @@ Result<Pki> Pki::open(std::string folder, Clock& clock) {
   TRY(pki.create_authority("ca", "kubernetes"));
   TRY(pki.create_authority("front-proxy-ca", "front-proxy-ca"));
   TRY(pki.create_account_key());
-  TRY(pki.reload());
+  if (const Status loaded = pki.reload(); !loaded.ok())
+    return Status(loaded.reason(), fmt::format("{}. {}", loaded.message(), kKeyFileRemedy));
   if (clock.now() < valid_from(pki.authority_)) {
     log::warning("The clock is behind the cluster's CA, so no certificate is accepted until it is set (timedatectl)");
   }
@@ -69,8 +72,13 @@ Result<Pki> Pki::open(std::string folder, Clock& clock) {
 }
 
 Status Pki::create_authority(std::string_view name, std::string_view common_name) const {
-  // The key is written first: without a certificate an earlier start was interrupted.
   if (linux::exists(path(name) + ".crt")) return {};
+  // A first start writes the key, the certificate, and later sa.key. So without sa.key it was only interrupted.
+  if (linux::exists(path(name) + ".key") && linux::exists(path("sa.key"))) {
+    return {Reason::kConflict, fmt::format("{0}.crt is missing. {1}. If you delete {0}.key too, a new CA is made, "
+                                           "which no node and no kubeconfig trusts",
+                                           path(name), kKeyFileRemedy)};
+  }
   TRY_ASSIGN(const net::CertifiedKey created,
              net::create_authority(common_name, clock_->now() - kBackdate, clock_->now() + kAuthorityLifetime));
   return save(name, created);
@@ -117,7 +125,7 @@ Result<net::CertifiedKey> Pki::load_authority(std::string_view name) const {
   if (key.status().is(Reason::kNotFound)) return authority;
   TRY_ASSIGN(authority.key_pem, std::move(key));
   auto bundle = net::with_owner_first(authority.certificate_pem, authority.key_pem);
-  if (!bundle.ok()) return bundle.status().with_context(path(name));
+  if (!bundle.ok()) return bundle.status().with_context(path(name) + ".key");
   authority.certificate_pem = std::move(*bundle);
   return authority;
 }
