@@ -113,6 +113,9 @@ Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
     TRY(save_pair(files.authority, authority_key, made));
   }
   for (const char* own : {"127.0.0.1", "::1"}) addresses.emplace_back(own);
+  TRY_ASSIGN(const std::string trusted, linux::read_file(files.authority));
+  if (!net::parse_certificate(trusted).ok())
+    return Status::bad_request(files.authority + " is damaged. Copy the file from another server, or restore a backup");
   if (has_good_certificate(files, addresses, now)) return {};
   TRY_ASSIGN(const auto lock, process::InstanceLock::take(machine.pki_folder()));  // `trireme certs` writes them, too.
   TRY_ASSIGN(const net::CertifiedKey authority, load_signer(files));
@@ -336,6 +339,15 @@ Status EtcdMember::settle(const std::stop_token& stop) {
   if (self == peers->end()) return Status::not_found("this machine's member was removed from etcd");
   if (self->is_learner) TRY(asked.promote(self->id));
   if (self->peer_urls != std::vector{options_.peer_url()}) {
+    if (const EtcdPeer* holder = find_peer(*peers, options_.peer_url()); holder != nullptr && holder->id != self->id) {
+      // Two machines may have swapped their addresses, so this member frees its earlier one, for a port that is closed.
+      const std::string nowhere = options_.peer_url().substr(0, options_.peer_url().rfind(':')) + ":1";
+      if (self->peer_urls != std::vector{nowhere}) TRY(asked.set_peer_url(self->id, nowhere));
+      return {
+          Reason::kConflict,
+          fmt::format("the member {0} has this machine's address. Start its server, or run `trireme server remove {0}`",
+                      holder->label())};
+    }
     log::info("This machine's address has changed; telling etcd", {{"url", options_.peer_url()}});
     TRY(asked.set_peer_url(self->id, options_.peer_url()));
   }
