@@ -43,6 +43,8 @@
 namespace trireme::controlplane {
 namespace {
 
+constexpr Duration kKeysCheck = std::chrono::seconds(10);
+
 /// In the PKI folder: the cluster's authorities together with those of --client-ca-file.
 constexpr std::string_view kClientAuthorities = "client-authorities.pem";
 
@@ -93,7 +95,12 @@ class InProcessControlPlane final : public ControlPlane {
                }));
     started_api_ = api_.get();
     TRY(publish_names(pki));
-    if (parts != nullptr) add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
+    if (parts == nullptr) return {};
+    add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
+    parts->add(
+        {.name = "encryption",
+         .remedy = "Give every server the same encryption-provider-config, with all keys, and start its KMS plugins",
+         .reconcile = [this](const std::stop_token&) { return health::Outcome(api_->check_keys(), kKeysCheck); }});
     return {};
   }
 

@@ -96,6 +96,11 @@ void StoreLayers::add_to(apiserver::ApiServer& api) const {
   });
 }
 
+Status StoreLayers::check_keys() const {
+  TRY(encrypted_->check());
+  return encrypted_->check_readable();
+}
+
 Status StoreLayers::check_next_keys(const std::string& file) const {
   TRY_ASSIGN(const auto next, encryption::read_scopes(file, clock_));
   const auto keeps_writer = [](const encryption::Scope& now, const encryption::Scope& then) {

@@ -54,6 +54,8 @@ class StoreLayers {
   const apiserver::encryption::Keyring& keys() const;
   /// Adds the layers' checks and metrics. /readyz fails while the store has an object that no key decrypts.
   void add_to(apiserver::ApiServer& api) const;
+  /// Fails while a KMS plugin does, or while the store has an object that no key decrypts.
+  Status check_keys() const;
   /// Rewrites the objects that are not under the first key, drops their old versions, and logs the outcome.
   Status rewrite_encrypted(const std::stop_token& stop) const;
   /// Conflict unless the encryption configuration in `file` has the same resources, and the keys that write now.
