@@ -215,6 +215,7 @@ class Life:
         server.machine.shell(f"cat /dev/zero >>{hog}", check=False)
         server.start()
         require(wait_until(lambda: trireme(server, "server", "list").stdout.count(" healthy") == 3, PATIENCE, 1), "its member does not start")
+        require("disk on" in trireme(server, "status", check=False).stdout, "status takes the member's reserve for free space")
         server.machine.run("rm", hog)
 
     def bad_policy(self):
