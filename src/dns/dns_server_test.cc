@@ -632,6 +632,8 @@ TEST(Upstreams, AreReadFromText) {
   EXPECT_EQ(to_text(*parse_endpoint("10.0.0.1:5353")), "10.0.0.1:5353");
   EXPECT_EQ(to_text(*parse_endpoint("fd00::1")), "[fd00::1]:53");
   EXPECT_EQ(to_text(*parse_endpoint("[fd00::1]:99")), "[fd00::1]:99");
+  EXPECT_EQ(parse_endpoint("fe80::1%lo")->scope, 1U);
+  EXPECT_EQ(parse_endpoint("fe80::1%7")->scope, 7U);
   for (const char* bad : {"", "x", "10.0.0.1:", "10.0.0.1:0", "10.0.0.1:x", "[fd00::1", "[fd00::1]x", "1.2.3"}) {
     EXPECT_FALSE(parse_endpoint(bad).ok()) << bad;
   }

@@ -33,7 +33,10 @@ Result<Endpoint> parse_endpoint(std::string_view text) {
     if (port.empty()) return bad();
   }
   if (const size_t percent = host.find('%'); percent != std::string_view::npos) {
-    endpoint.scope = ::if_nametoindex(std::string(host.substr(percent + 1)).c_str());
+    const std::string zone(host.substr(percent + 1));
+    endpoint.scope = ::if_nametoindex(zone.c_str());
+    // systemd-resolved writes the interface's index.
+    if (endpoint.scope == 0) std::from_chars(zone.data(), zone.data() + zone.size(), endpoint.scope);
     host = host.substr(0, percent);
   }
   const auto address = parse_address(host);
