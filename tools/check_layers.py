@@ -7,6 +7,7 @@ file:line: message and exits 1 when there is one.
 
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
@@ -72,13 +73,13 @@ SOURCE_ENDINGS = {".h", ".cc", ".py", ".sh", ".cmake"}
 
 
 def tracked_files():
-    if not (ROOT / ".git").exists():  # Sources from an archive.
-        folders = (each for each in ROOT.iterdir() if each.is_dir() and each.name not in ("build", ".cache", "console"))
-        return [path for folder in folders for path in folder.rglob("*") if path.is_file() and "__pycache__" not in path.parts]
-    listing = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=ROOT, capture_output=True, text=True, check=True
-    )
-    return [ROOT / line for line in listing.stdout.splitlines() if (ROOT / line).is_file()]
+    if shutil.which("git") and (ROOT / ".git").exists():
+        listing = subprocess.run(["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=ROOT, capture_output=True, text=True, check=False)
+        if listing.returncode == 0:
+            return [ROOT / line for line in listing.stdout.splitlines() if (ROOT / line).is_file()]
+    # Sources from an archive, or a clone that git refuses because it is another user's.
+    folders = (each for each in ROOT.iterdir() if each.is_dir() and each.name not in ("build", ".cache", ".git", "console"))
+    return [path for folder in folders for path in folder.rglob("*") if path.is_file() and "__pycache__" not in path.parts]
 
 
 def may_include(module, folder, target):
