@@ -44,6 +44,8 @@ namespace trireme::controlplane {
 namespace {
 
 constexpr Duration kKeysCheck = std::chrono::seconds(10);
+/// For a sole server without encryption. A shorter pause would keep a thread alive.
+constexpr Duration kRareKeysCheck = std::chrono::minutes(1);
 
 /// In the PKI folder: the cluster's authorities together with those of --client-ca-file.
 constexpr std::string_view kClientAuthorities = "client-authorities.pem";
@@ -97,10 +99,12 @@ class InProcessControlPlane final : public ControlPlane {
     TRY(publish_names(pki));
     if (parts == nullptr) return {};
     add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
+    const bool may_change = shares_store() || !settings_.api.security.encryption_config.empty();
+    const Duration pause = may_change ? kKeysCheck : kRareKeysCheck;
     parts->add(
         {.name = "encryption",
          .remedy = "Give every server the same encryption-provider-config, with all keys, and start its KMS plugins",
-         .reconcile = [this](const std::stop_token&) { return health::Outcome(api_->check_keys(), kKeysCheck); }});
+         .reconcile = [this, pause](const std::stop_token&) { return health::Outcome(api_->check_keys(), pause); }});
     return {};
   }
 
