@@ -45,7 +45,7 @@ class NetlinkSocket {
 
   bool valid() const { return socket_.valid(); }
   int fd() const { return socket_.get(); }
-  /// By which the kernel's notices name who has made a change.
+  /// The kernel's notices carry the port id of the socket that made the change.
   uint32_t port_id() const { return port_id_; }
   bool set_option(int level, int option, int value) const;
 
