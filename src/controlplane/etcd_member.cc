@@ -16,6 +16,7 @@
 #include "linux/process.h"
 #include "linux/reserve_file.h"
 #include "net/x509.h"
+#include "pki/pki.h"
 #include "process/instance_lock.h"
 #include "store/store.h"
 
@@ -103,19 +104,15 @@ Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
   const std::string folder = machine.pki_folder() + "/etcd";
   TRY(linux::make_dirs(folder, 0700));
   const EtcdFiles files = etcd_files(machine);
-  const std::string authority_key = folder + "/ca.key";
   const std::string& name = machine.node_name;
   std::vector<std::string> addresses = machine.addresses;
   addresses.push_back(machine.advertise_address);
   const WallTime now = clock.now();
-  if (!linux::exists(files.authority)) {
-    TRY_ASSIGN(const net::CertifiedKey made, net::create_authority("etcd-ca", now - kBackdate, now + 10 * kYear));
-    TRY(save_pair(files.authority, authority_key, made));
-  }
+  TRY(pki::ensure_authority(folder + "/ca", "etcd-ca", files.certificate, now));
   for (const char* own : {"127.0.0.1", "::1"}) addresses.emplace_back(own);
   TRY_ASSIGN(const std::string trusted, linux::read_file(files.authority));
   if (!net::parse_certificate(trusted).ok())
-    return Status::bad_request(files.authority + " is damaged. Copy the file from another server, or restore a backup");
+    return Status::bad_request(fmt::format("{} is damaged. {}", files.authority, pki::kKeyFileRemedy));
   if (has_good_certificate(files, addresses, now)) return {};
   TRY_ASSIGN(const auto lock, process::InstanceLock::take(machine.pki_folder()));  // `trireme certs` writes them, too.
   TRY_ASSIGN(const net::CertifiedKey authority, load_signer(files));

@@ -90,6 +90,16 @@ class EtcdMemberTest : public testing::Test {
   std::map<std::string, std::string> urls_;  ///< By the member's name.
 };
 
+TEST_F(EtcdMemberTest, AMissingCaCertificateDoesNotReplaceItsKey) {
+  const config::Machine machine{{folder_}, "test", {"127.0.0.1"}, "127.0.0.1"};
+  ASSERT_TRUE(ensure_etcd_certificates(machine, *clock_).ok());
+  const std::string key = linux::read_file(folder_ + "/pki/etcd/ca.key").value();
+  ASSERT_TRUE(linux::remove_tree(folder_ + "/pki/etcd/ca.crt").ok());
+
+  EXPECT_TRUE(ensure_etcd_certificates(machine, *clock_).is(Reason::kConflict));
+  EXPECT_EQ(linux::read_file(folder_ + "/pki/etcd/ca.key").value(), key);
+}
+
 TEST_F(EtcdMemberTest, OneJoinsAnotherGetsAVoteAndLeaves) {
   auto first = EtcdMember::start(options("a"), clock_);
   ASSERT_TRUE(first.ok()) << first.status().to_string();

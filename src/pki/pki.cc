@@ -25,7 +25,10 @@ bool contains_all(const std::vector<std::string>& have, const std::vector<std::s
                      [&](const std::string& each) { return std::find(have.begin(), have.end(), each) != have.end(); });
 }
 
-constexpr std::string_view kKeyFileRemedy = "Copy the file from another server, or restore a backup";
+Status save_pair(const std::string& stem, const net::CertifiedKey& pair) {
+  TRY(linux::replace_file(stem + ".key", pair.key_pem));
+  return linux::replace_file(stem + ".crt", pair.certificate_pem, 0644);
+}
 
 bool has_subject(const net::CertificateInfo& info, const Pki::Identity& identity) {
   return info.common_name == identity.common_name && info.organizations == identity.organizations;
@@ -55,8 +58,8 @@ net::CertificateSpec spec_of(const Pki::Identity& identity) {
 Result<Pki> Pki::open(std::string folder, Clock& clock) {
   TRY(linux::make_dirs(folder, 0700));
   Pki pki(std::move(folder), clock);
-  TRY(pki.create_authority("ca", "kubernetes"));
-  TRY(pki.create_authority("front-proxy-ca", "front-proxy-ca"));
+  TRY(ensure_authority(pki.path("ca"), "kubernetes", pki.path("sa.key"), clock.now()));
+  TRY(ensure_authority(pki.path("front-proxy-ca"), "front-proxy-ca", pki.path("sa.key"), clock.now()));
   TRY(pki.create_account_key());
   if (const Status loaded = pki.reload(); !loaded.ok())
     return Status(loaded.reason(), fmt::format("{}. {}", loaded.message(), kKeyFileRemedy));
@@ -71,17 +74,17 @@ Result<Pki> Pki::open(std::string folder, Clock& clock) {
   return pki;
 }
 
-Status Pki::create_authority(std::string_view name, std::string_view common_name) const {
-  if (linux::exists(path(name) + ".crt")) return {};
-  // A first start writes the key, the certificate, and later sa.key. So without sa.key it was only interrupted.
-  if (linux::exists(path(name) + ".key") && linux::exists(path("sa.key"))) {
+Status ensure_authority(const std::string& stem, std::string_view common_name, const std::string& later_file,
+                        WallTime now) {
+  if (linux::exists(stem + ".crt")) return {};
+  if (linux::exists(stem + ".key") && linux::exists(later_file)) {
     return {Reason::kConflict, fmt::format("{0}.crt is missing. {1}. If you delete {0}.key too, a new CA is made, "
                                            "which no node and no kubeconfig trusts",
-                                           path(name), kKeyFileRemedy)};
+                                           stem, kKeyFileRemedy)};
   }
   TRY_ASSIGN(const net::CertifiedKey created,
-             net::create_authority(common_name, clock_->now() - kBackdate, clock_->now() + kAuthorityLifetime));
-  return save(name, created);
+             net::create_authority(common_name, now - kBackdate, now + kAuthorityLifetime));
+  return save_pair(stem, created);
 }
 
 Status Pki::create_account_key() const {
@@ -138,10 +141,7 @@ Result<net::CertifiedKey> Pki::load(std::string_view name) const {
   return pair;
 }
 
-Status Pki::save(std::string_view name, const net::CertifiedKey& pair) const {
-  TRY(linux::replace_file(path(name) + ".key", pair.key_pem));
-  return linux::replace_file(path(name) + ".crt", pair.certificate_pem, 0644);
-}
+Status Pki::save(std::string_view name, const net::CertifiedKey& pair) const { return save_pair(path(name), pair); }
 
 /// By which an earlier authority vouches for the present one.
 std::string Pki::cross_certificates(std::string_view name, const net::CertifiedKey& authority) const {

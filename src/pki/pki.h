@@ -10,6 +10,13 @@
 
 namespace trireme::pki {
 
+inline constexpr std::string_view kKeyFileRemedy = "Copy the file from another server, or restore a backup";
+
+/// Makes a CA in STEM.key and STEM.crt, unless STEM.crt exists. `later_file` is one that a first start writes after
+/// them: if it exists, the certificate was lost, and the key is not replaced.
+Status ensure_authority(const std::string& stem, std::string_view common_name, const std::string& later_file,
+                        WallTime now);
+
 /// The cluster's certificates and keys as files below one folder, named as kubeadm names them. What is missing is made,
 /// what ends within 30 days or lacks a name is made anew. Authorities and the service account key stay until an
 /// operator rotates them (rotation.h).
@@ -67,7 +74,6 @@ class Pki {
 
  private:
   Pki(std::string folder, Clock& clock) : folder_(std::move(folder)), clock_(&clock) {}
-  Status create_authority(std::string_view name, std::string_view common_name) const;
   Status create_account_key() const;
   std::string cross_certificates(std::string_view name, const net::CertifiedKey& authority) const;
   const net::CertifiedKey& signer_of(const Identity& identity) const;
