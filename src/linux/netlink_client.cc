@@ -18,8 +18,6 @@
 namespace trireme::linux {
 namespace {
 
-constexpr int kInterruptedTries = 5;
-
 Status failure(std::string_view what, int error, std::string_view explanation) {
   std::string message = fmt::format("{}: {}", what, std::strerror(error));
   if (!explanation.empty()) message += fmt::format(" ({})", explanation);
@@ -78,17 +76,17 @@ Result<Netlink> Netlink::open() {
 
 template <typename T, typename Keep>
 Result<std::vector<T>> Netlink::dump(const NetlinkRequest& request, std::string_view what, Keep keep) {
-  for (int tries = 0; tries < kInterruptedTries; ++tries) {
-    std::vector<T> found;
-    const NetlinkOutcome outcome = socket_.call(request, [&](const NetlinkFrame& frame) {
-      NetlinkMessage message = parse_netlink(frame);
-      auto* object = std::get_if<T>(&message.object);
-      if (object != nullptr && !message.removed && keep(*object)) found.push_back(std::move(*object));
-    });
-    if (outcome.error != 0) return failure(what, outcome.error, outcome.explanation);
-    if (!outcome.was_interrupted) return found;
-  }
-  return failure(what, EAGAIN, "it changed all the time");
+  std::vector<T> found;
+  const auto read = [&](const NetlinkFrame& frame) {
+    NetlinkMessage message = parse_netlink(frame);
+    auto* object = std::get_if<T>(&message.object);
+    if (object != nullptr && !message.removed && keep(*object)) found.push_back(std::move(*object));
+  };
+  const NetlinkOutcome outcome = socket_.list(
+      request, [&] { found.clear(); }, read);
+  if (outcome.error != 0) return failure(what, outcome.error, outcome.explanation);
+  if (outcome.was_interrupted) return failure(what, EAGAIN, outcome.explanation);
+  return found;
 }
 
 Status Netlink::change(const NetlinkRequest& request, std::string_view what) {

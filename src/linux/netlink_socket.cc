@@ -70,6 +70,17 @@ NetlinkOutcome NetlinkSocket::call(const NetlinkRequest& request, const Visit& v
   return outcome;
 }
 
+NetlinkOutcome NetlinkSocket::list(const NetlinkRequest& request, const std::function<void()>& begin,
+                                   const Visit& visit) {
+  constexpr int kTries = 20;
+  for (int tries = 0; tries < kTries; ++tries) {
+    begin();
+    NetlinkOutcome outcome = call(request, visit);
+    if (outcome.error != EINTR && (outcome.error != 0 || !outcome.was_interrupted)) return outcome;
+  }
+  return {.explanation = "it changes all the time", .was_interrupted = true};
+}
+
 bool NetlinkSocket::drain(const Visit& visit) const {
   for (bool is_complete = true;;) {
     const int error = receive(MSG_DONTWAIT, visit);

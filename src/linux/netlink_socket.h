@@ -51,6 +51,8 @@ class NetlinkSocket {
 
   /// Sends `request`, and passes each message of the answer to `visit`. With NLM_F_DUMP that is a listing.
   NetlinkOutcome call(const NetlinkRequest& request, const Visit& visit = {});
+  /// As `call`, but repeats a listing that a change has interrupted, up to 20 times. Calls `begin` before each try.
+  NetlinkOutcome list(const NetlinkRequest& request, const std::function<void()>& begin, const Visit& visit);
   /// Passes on the messages that have arrived, and does not wait. False if some were lost.
   bool drain(const Visit& visit) const;
 

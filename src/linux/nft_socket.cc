@@ -15,23 +15,22 @@ namespace trireme::linux::nft {
 namespace {
 
 constexpr int kErrorsRoom = 1 << 20;
-constexpr int kDumpTries = 20;
 
 NetlinkRequest make_request(uint16_t type, uint16_t flags, Family family) {
   return {message_type(type), flags, nfgenmsg{.nfgen_family = static_cast<uint8_t>(family), .version = NFNETLINK_V0}};
 }
 
-/// What `read` has appended for the messages of the answer. A listing that a change has interrupted is begun again.
+/// What `read` has appended for the messages of the answer.
 template <typename T>
 Result<std::vector<T>> ask(NetlinkSocket& socket, const NetlinkRequest& request, const std::string& doing,
                            const std::function<void(const NetlinkFrame&, std::vector<T>&)>& read) {
-  for (int tries = 0; tries < kDumpTries; ++tries) {
-    std::vector<T> found;
-    const NetlinkOutcome outcome = socket.call(request, [&](const NetlinkFrame& frame) { read(frame, found); });
-    if (outcome.error != 0 && outcome.error != EINTR) return status_of(outcome.error, doing);
-    if (outcome.error == 0 && !outcome.was_interrupted) return found;
-  }
-  return Status(Reason::kConflict, fmt::format("nftables: {}: it changes all the time", doing));
+  std::vector<T> found;
+  const NetlinkOutcome outcome = socket.list(
+      request, [&] { found.clear(); }, [&](const NetlinkFrame& frame) { read(frame, found); });
+  if (outcome.error != 0) return status_of(outcome.error, doing);
+  if (outcome.was_interrupted)
+    return Status(Reason::kConflict, fmt::format("nftables: {}: {}", doing, outcome.explanation));
+  return found;
 }
 
 template <typename T>
