@@ -2,6 +2,7 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -51,8 +52,11 @@ struct DataFolder {
   std::string restore_mark() const { return data_dir + "/restore-under-way"; }
   /// Exists from the moment a move between the stores is decided until it is complete.
   std::string committed_move_file() const { return data_dir + "/move-committed.json"; }
-  /// The folders, perhaps on disks of their own, that must have room for the cluster to change.
-  std::vector<std::string> state_folders() const { return {data_dir, store_folder(), etcd_folder()}; }
+  /// The folders, perhaps on disks of their own, and the free MiB that each needs for the cluster to change. etcd's is
+  /// more than a member takes from its reserve to start on a full disk: each file of its log has 64 MB.
+  std::vector<std::pair<std::string, int64_t>> state_folders() const {
+    return {{data_dir, 16}, {store_folder(), 16}, {etcd_folder(), 96}};
+  }
 
   /// Objects that the control plane applies.
   std::string manifests_folder() const { return data_dir + "/manifests"; }

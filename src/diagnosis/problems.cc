@@ -52,8 +52,7 @@ std::vector<health::Problem> find_problems(const config::Machine& machine, const
     check_way_to_servers(machine, problems);
     // The process looks at the disk only once a minute.
     std::erase_if(problems, [](const health::Problem& each) { return each.part == health::kDiskPart; });
-    if (const health::Outcome disks = health::check_disks(machine.state_folders(), machine.etcd_folder());
-        !disks.status.ok())
+    if (const health::Outcome disks = health::check_disks(machine.state_folders()); !disks.status.ok())
       problems.push_back({machine.node_name, health::kDiskPart, disks.status.message(), disks.remedy});
   }
   if (!cluster) return problems;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "health/supervisor.h"
@@ -9,8 +10,7 @@ namespace trireme::health {
 
 inline constexpr const char* kDiskPart = "disk";
 
-/// An attempt of the part "disk". It fails while the file system of one of the folders is nearly full.
-/// `etcd_folder`, which may be among them, needs more room.
-Outcome check_disks(const std::vector<std::string>& folders, const std::string& etcd_folder);
+/// An attempt of the part "disk". It fails while the file system of one of the folders has fewer free MiB than given.
+Outcome check_disks(const std::vector<std::pair<std::string, int64_t>>& folders);
 
 }  // namespace trireme::health
