@@ -142,13 +142,6 @@ Status too_many_requests(std::string_view message, int retry_after_seconds) {
   return {Reason::kTooManyRequests, std::string(message), retry_after(retry_after_seconds)};
 }
 
-Status server_timeout(GroupResource about, std::string_view operation, int retry_after_seconds) {
-  return {Reason::kServerTimeout,
-          fmt::format("The {} operation against {} could not be completed at this time, please try again.", operation,
-                      about.to_string()),
-          details_of(about, operation, retry_after_seconds)};
-}
-
 Status request_timeout(std::string_view message, int retry_after_seconds) {
   return {Reason::kTimeout, fmt::format("Timeout: {}", message), retry_after(retry_after_seconds)};
 }

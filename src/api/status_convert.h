@@ -45,7 +45,6 @@ Status gone(std::string_view message);
 /// The requested resource version lies before the oldest kept one: `too old resource version: 5 (17)`.
 Status too_old_resource_version(uint64_t requested, uint64_t oldest);
 Status too_many_requests(std::string_view message, int retry_after_seconds);
-Status server_timeout(GroupResource about, std::string_view operation, int retry_after_seconds);
 Status request_timeout(std::string_view message, int retry_after_seconds);
 Status request_entity_too_large(std::string_view message);
 Status internal_error(std::string_view message);

@@ -51,7 +51,6 @@ class Forwarder {
   /// Takes the request; false when there are too many (it is not answered then). Any thread.
   bool submit(ForwardRequest request);
 
-  size_t in_flight() const { return in_flight_; }
   const Cache& cache() const { return cache_; }
   const Metrics& metrics() const { return metrics_; }
 

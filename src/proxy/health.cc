@@ -46,11 +46,6 @@ bool Health::healthy() const {
   return !waits_since_ || clock_->monotonic() - *waits_since_ < timeout_;
 }
 
-bool Health::node_eligible() const {
-  const std::lock_guard lock(mutex_);
-  return node_eligible_;
-}
-
 Health::Answer Health::answer(bool with_node) const {
   bool well = healthy();
   const std::lock_guard lock(mutex_);

@@ -25,7 +25,6 @@ class Health {
   void set_node_eligible(bool eligible);
 
   bool healthy() const;
-  bool node_eligible() const;
   struct Answer {
     int status = 200;
     std::string body;

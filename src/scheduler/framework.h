@@ -120,10 +120,6 @@ struct ClusterChange {
   const T* object_as() const {
     return static_cast<const T*>(object.get());
   }
-  template <typename T>
-  const T* before_as() const {
-    return static_cast<const T*>(object_before.get());
-  }
 };
 
 /// What a plugin has set aside for a pod on its way to a node, and what it has to do before and after the binding.

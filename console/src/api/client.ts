@@ -101,7 +101,7 @@ export async function request<T>(path: string, options: RequestOptions = {}): Pr
   return (await send(path, options)).json();
 }
 
-export function patch(path: string, type: "merge" | "strategic-merge" | "json", body: unknown): Promise<Response> {
+export function patch(path: string, type: "merge" | "json", body: unknown): Promise<Response> {
   return send(path, { method: "PATCH", contentType: `application/${type}-patch+json`, body });
 }
 

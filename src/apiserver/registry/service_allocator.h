@@ -84,7 +84,6 @@ class ServiceAllocator {
   std::string first_ip() const { return ranges_.front().address(1); }
   /// The ranges of the flag.
   std::vector<std::string> default_ranges() const;
-  const std::string& first_family() const { return families_.front(); }
 
  private:
   ServiceAllocator(std::shared_ptr<Caches> caches, std::vector<ServiceRange> ranges, uint16_t first_port,

@@ -673,9 +673,4 @@ void ResourceCache::on_bookmark_timer() {
   request_bookmarks();
 }
 
-size_t ResourceCache::watcher_count() const {
-  std::scoped_lock lock(mutex_);
-  return watchers_->count;
-}
-
 }  // namespace trireme::apiserver

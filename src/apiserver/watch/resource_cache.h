@@ -136,7 +136,6 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   /// Ends every watch and stops following.
   void stop();
   std::vector<std::shared_ptr<Watcher>> watchers() const;
-  size_t watcher_count() const;
   size_t size() const {
     const std::scoped_lock lock(mutex_);
     return tree_.size();

@@ -36,7 +36,6 @@ class IndexSet {
   /// The first `count` indexes below `limit` that are not in the set, ascending.
   std::vector<int32_t> missing(size_t count, int32_t limit) const;
 
-  std::span<const Interval> intervals() const { return intervals_; }
   bool operator==(const IndexSet&) const = default;
 
  private:

@@ -29,7 +29,6 @@ class JobMemory {
   void released(const std::string& uid) { released_.insert(uid); }
   void tracked_again(const std::string& uid) { released_.erase(uid); }
   void deleted(const std::string& uid) { deleted_.insert(uid); }
-  bool is_deleted(const std::string& uid) const { return deleted_.contains(uid); }
 
   /// The pods of the cache as new as they are known, with those that it does not show yet.
   std::vector<PodPointer> newest(std::vector<PodPointer> cached, uint64_t cache_version);
