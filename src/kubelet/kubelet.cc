@@ -36,7 +36,8 @@ constexpr std::chrono::seconds kStartRetry{1};
 constexpr std::chrono::milliseconds kQuickStartRetry{100};
 constexpr int kQuickStartAttempts = 20;  // A runtime that is started together with the kubelet needs a moment.
 
-PullSettings pull_settings(const KubeletOptions& options, CredentialProviders providers, UnpackJournal* journal) {
+PullSettings pull_settings(const KubeletOptions& options, CredentialProviders providers, UnpackJournal* journal,
+                           std::function<void()> after_pull) {
   const char* const home = std::getenv("HOME");
   return {options.serialize_image_pulls ? 1 : options.max_parallel_image_pulls,
           {options.root_dir + "/config.json", std::string(home != nullptr ? home : "/root") + "/.docker/config.json"},
@@ -45,7 +46,8 @@ PullSettings pull_settings(const KubeletOptions& options, CredentialProviders pr
           options.registry_burst,
           {options.image_pull_credentials_verification_policy, options.preloaded_images_verification_allowlist,
            options.root_dir + "/pulled-images"},
-          journal};
+          journal,
+          std::move(after_pull)};
 }
 
 std::shared_ptr<cri::Runtime> measured_runtime(const std::string& endpoint, std::shared_ptr<KubeletMetrics> metrics) {
@@ -67,8 +69,9 @@ class KubeletImpl final : public Kubelet {
         runtime_(dependencies.runtime ? dependencies.runtime
                                       : measured_runtime(options_.container_runtime_endpoint, metrics_)),
         factory_(raw_client_, clock_),
-        images_(runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
-                pull_settings(options_, std::move(providers), &unpack_journal_)) {
+        images_(
+            runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
+            pull_settings(options_, std::move(providers), &unpack_journal_, [this] { node_agent_.images_changed(); })) {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;

@@ -124,6 +124,14 @@ TEST_F(PullRestrictions, EachPodProvesItsRightToAnImageThatWasPulled) {
   EXPECT_EQ(pulls_for(always, "p4", "trusted/app:1"), 1);
 }
 
+TEST_F(PullRestrictions, OnlyAPullIsAnnounced) {
+  int announced = 0;
+  ImageManager images(runtime_, clock_, &events_, nullptr, {.after_pull = [&] { ++announced; }});
+  pulls_for(images, "p1", "app:1");
+  pulls_for(images, "p2", "app:1");
+  EXPECT_EQ(announced, 1);
+}
+
 TEST_F(PullRestrictions, ASecretKeepsItsRightWhenItsLoginIsRotated) {
   ImageManager images(runtime_, clock_, &events_, nullptr, verifying("NeverVerifyPreloadedImages"));
   EXPECT_EQ(pulls_for(images, "p1", "private:1", "first"), 1);

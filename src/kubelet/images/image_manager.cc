@@ -90,8 +90,9 @@ Result<std::string> ImageManager::pull(const ImageName& name, std::vector<cri::A
   lock.lock();
   --pulls_;
   pull_ended_.notify_all();
-  if (result.ok()) return result;
-  return Status(result.status().reason(), result.status().message() + provider_failures);
+  if (!result.ok()) return Status(result.status().reason(), result.status().message() + provider_failures);
+  if (settings_.after_pull) settings_.after_pull();
+  return result;
 }
 
 std::vector<cri::AuthConfig> ImageManager::logins_for(const ImageName& name,

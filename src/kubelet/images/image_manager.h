@@ -54,6 +54,7 @@ struct PullSettings {
   int burst = 1;
   PullVerification verification = {};
   UnpackJournal* journal = nullptr;
+  std::function<void()> after_pull = {};  ///< Called for each successful one.
 };
 
 /// Makes sure that images are on the node, by pull policy and with back-off (10 s doubling to 5 min). Thread-safe;
