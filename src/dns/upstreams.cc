@@ -8,9 +8,9 @@
 #include <algorithm>
 #include <charconv>
 #include <cstring>
-#include <sstream>
 
 #include "base/host_port.h"
+#include "base/resolv_conf.h"
 #include "base/text.h"
 
 namespace trireme::dns {
@@ -116,12 +116,7 @@ Result<std::vector<StubDomain>> parse_stub_domains(const std::vector<std::string
 
 std::vector<Endpoint> read_resolv_conf(std::string_view text) {
   std::vector<Endpoint> servers;
-  std::istringstream lines{std::string(text)};
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream words(line);
-    std::string key;
-    std::string value;
-    if (!(words >> key >> value) || key != "nameserver") continue;
+  for (const std::string& value : ResolvConf::parse(text).servers) {
     if (auto endpoint = parse_endpoint(value); endpoint.ok()) servers.push_back(*endpoint);
   }
   return servers;

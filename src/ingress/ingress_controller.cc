@@ -20,6 +20,7 @@
 #include "api/ingress_source.h"
 #include "base/descriptor.h"
 #include "base/log.h"
+#include "base/resolv_conf.h"
 #include "base/text.h"
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
@@ -50,12 +51,8 @@ constexpr auto kCertificateLife = std::chrono::hours(24 * 3650);
 constexpr Duration kMissingSecretRefresh = std::chrono::seconds(5);
 
 std::vector<std::string> system_resolvers() {
-  std::vector<std::string> addresses;
-  const std::string text = replace_all(linux::read_file("/etc/resolv.conf").value_or(""), "\t", " ");
-  for (const std::string_view line : split_list(text, '\n')) {
-    const std::vector<std::string_view> words = split_list(line, ' ');
-    if (words.size() > 1 && words[0] == "nameserver" && IpAddress::parse(words[1])) addresses.emplace_back(words[1]);
-  }
+  std::vector<std::string> addresses = ResolvConf::parse(linux::read_file("/etc/resolv.conf").value_or("")).servers;
+  std::erase_if(addresses, [](const std::string& each) { return !IpAddress::parse(each); });
   return addresses;
 }
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <sstream>
 
 #include "api/codec.h"
 #include "api/pod_resources.h"
+#include "base/resolv_conf.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/spec/environment.h"
 #include "kubelet/spec/priority.h"
@@ -275,27 +275,10 @@ std::string pod_log_directory(const std::string& logs_dir, std::string_view ns, 
 }
 
 cri::DnsConfig parse_resolv_conf(std::string_view text) {
-  cri::DnsConfig config;
-  std::istringstream lines{std::string(text)};
-  for (std::string line; std::getline(lines, line);) {
-    line = line.substr(0, line.find_first_of("#;"));
-    std::istringstream words(line);
-    std::string key;
-    if (!(words >> key)) continue;
-    std::vector<std::string> values;
-    for (std::string word; words >> word;) values.push_back(word);
-    if (key == "nameserver" && !values.empty()) config.servers.push_back(values[0]);
-    if (key == "search" || key == "domain") {
-      config.searches.clear();
-      // systemd-resolved writes "search ." for an empty list. In a pod that entry breaks the resolver of older musl.
-      for (std::string& value : values) {
-        if (value.ends_with('.')) value.pop_back();
-        if (!value.empty()) config.searches.push_back(std::move(value));
-      }
-    }
-    if (key == "options") append_unique(config.options, values);
-  }
-  return config;
+  ResolvConf config = ResolvConf::parse(text);
+  return {.servers = std::move(config.servers),
+          .searches = std::move(config.searches),
+          .options = std::move(config.options)};
 }
 
 HostNames host_names(const Pod& pod, const std::string& cluster_domain) {
