@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "api/owners.h"
+
 namespace trireme::api {
 
 std::vector<corev1::PodResourceClaim> claim_entries(const corev1::Pod& pod) {
@@ -41,9 +43,7 @@ metav1::OwnerReference claim_owner(const corev1::Pod& pod) {
 }
 
 bool is_generated_for(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {
-  return std::ranges::any_of(claim.metadata.owner_references, [&](const metav1::OwnerReference& owner) {
-    return owner.controller.value_or(false) && owner.uid == pod.metadata.uid;
-  });
+  return is_controlled_by(claim.metadata, pod.metadata);
 }
 
 bool is_extended_claim_of(const resourcev1::ResourceClaim& claim, const corev1::Pod& pod) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/default_class.h"
+#include "api/owners.h"
 #include "api/selectors.h"
 
 namespace trireme::api {
@@ -154,12 +155,7 @@ std::set<std::string> attributes_classes_of(const PersistentVolumeClaim& claim) 
 }
 
 Status check_ephemeral_owner(const corev1::Pod& pod, const PersistentVolumeClaim& claim) {
-  const auto& owners = claim.metadata.owner_references;
-  const bool owned = claim.metadata.namespace_ == pod.metadata.namespace_ &&
-                     std::ranges::any_of(owners, [&](const metav1::OwnerReference& owner) {
-                       return owner.controller.value_or(false) && owner.uid == pod.metadata.uid;
-                     });
-  if (owned) return {};
+  if (claim.metadata.namespace_ == pod.metadata.namespace_ && is_controlled_by(claim.metadata, pod.metadata)) return {};
   return Status::bad_request(fmt::format("PVC {}/{} was not created for pod {}/{} (pod is not owner)",
                                          claim.metadata.namespace_, claim.metadata.name, pod.metadata.namespace_,
                                          pod.metadata.name));

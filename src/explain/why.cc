@@ -7,6 +7,7 @@
 #include "api/conditions.h"
 #include "api/endpoint_slices.h"
 #include "api/ingress_backends.h"
+#include "api/owners.h"
 #include "base/text.h"
 #include "explain/claims.h"
 #include "explain/deletions.h"
@@ -103,12 +104,11 @@ class TroubleSearch {
 
   /// Null unless the object's controller is a workload, whose explanation then covers the object.
   static const api::metav1::OwnerReference* workload_of(const api::metav1::ObjectMeta& metadata) {
-    for (const auto& owner : metadata.owner_references) {
-      const bool is_workload = owner.api_version == "apps/v1" || owner.api_version == "batch/v1" ||
-                               (owner.api_version == "v1" && owner.kind == "ReplicationController");
-      if (is_workload && owner.controller.value_or(false)) return &owner;
-    }
-    return nullptr;
+    const api::metav1::OwnerReference* owner = api::controller_of(metadata);
+    if (owner == nullptr) return nullptr;
+    const bool is_workload = owner->api_version == "apps/v1" || owner->api_version == "batch/v1" ||
+                             (owner->api_version == "v1" && owner->kind == "ReplicationController");
+    return is_workload ? owner : nullptr;
   }
 
   template <typename T, typename IsSuspect>

@@ -2,18 +2,13 @@
 
 #include <algorithm>
 
+#include "api/owners.h"
 #include "api/pod_selectors.h"
 
 namespace trireme::scheduler {
 namespace {
 
 using api::corev1::Pod;
-
-const api::metav1::OwnerReference* controller_of(const Pod& pod) {
-  const auto& owners = pod.metadata.owner_references;
-  const auto found = std::ranges::find_if(owners, [](const auto& each) { return each.controller.value_or(false); });
-  return found == owners.end() ? nullptr : &*found;
-}
 
 void add(api::metav1::LabelSelector& into, const api::metav1::LabelSelector& from) {
   // As expressions: a label that a service asks for, too, must keep both values' say.
@@ -43,7 +38,7 @@ api::LabelSelector SiblingFinder::find(const Pod& pod) const {
   for (const auto& service : services_.selecting(ns, pod.metadata.labels)) {
     for (const auto& [key, value] : service->spec.selector) merged.match_labels.insert_or_assign(key, value);
   }
-  if (const auto* owner = controller_of(pod)) {
+  if (const auto* owner = api::controller_of(pod.metadata)) {
     if (owner->kind == "ReplicationController" && owner->api_version == "v1") {
       const auto controller = controllers_.get(ns, owner->name);
       if (controller) {

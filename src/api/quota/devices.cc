@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "api/owners.h"
 #include "api/resource_claims.h"
 
 namespace trireme::api::quota {
@@ -37,9 +38,8 @@ ResourceList extended_resource_usage(const resourcev1::ResourceClaim& claim, con
 }
 
 std::shared_ptr<const corev1::Pod> pod_served_by(const resourcev1::ResourceClaim& claim, const DeviceLookup& lookup) {
-  const auto& owners = claim.metadata.owner_references;
-  const auto owner = std::ranges::find_if(owners, [](const auto& each) { return each.controller.value_or(false); });
-  auto pod = owner != owners.end() ? lookup.pod(claim.metadata.namespace_, owner->name) : nullptr;
+  const metav1::OwnerReference* owner = controller_of(claim.metadata);
+  auto pod = owner != nullptr ? lookup.pod(claim.metadata.namespace_, owner->name) : nullptr;
   if (!pod || !is_extended_claim_of(claim, *pod)) return nullptr;
   const auto& status = pod->status.extended_resource_claim_status;
   const std::string named = status ? status->resource_claim_name : "";

@@ -16,13 +16,6 @@ void index_by_node(client::Informer<Pod>& pods) {
   });
 }
 
-const api::metav1::OwnerReference* controller_of(const api::metav1::ObjectMeta& metadata) {
-  for (const auto& owner : metadata.owner_references) {
-    if (owner.controller.value_or(false)) return &owner;
-  }
-  return nullptr;
-}
-
 bool is_active(const Pod& pod) { return !is_finished(pod) && !pod.metadata.deletion_timestamp; }
 
 bool was_refused(const Pod& pod) {

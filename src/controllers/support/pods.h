@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "api/owners.h"
 #include "api/pod_phase.h"
 #include "api/types/corev1.h"
 #include "base/clock.h"
@@ -18,8 +19,7 @@ using PodPointer = std::shared_ptr<const api::corev1::Pod>;
 inline constexpr std::string_view kPodsByNode = "node";
 void index_by_node(client::Informer<api::corev1::Pod>& pods);
 
-/// The owner that manages the object; null when none does.
-const api::metav1::OwnerReference* controller_of(const api::metav1::ObjectMeta& metadata);
+using api::controller_of;
 
 /// Neither finished nor being deleted: it counts as a replica.
 bool is_active(const api::corev1::Pod& pod);
