@@ -52,10 +52,8 @@ Result<std::vector<api::Value>> parse_manifest(std::string_view text) {
   std::vector<api::Value> objects;
   for (const std::string_view document : api::split_yaml_documents(text)) {
     const auto lines_before = [&] { return static_cast<size_t>(std::count(text.data(), document.data(), '\n')); };
-    auto value = api::parse_yaml(document);
-    // The blank lines make a syntax error name the line of the file.
-    if (!value.ok()) return api::parse_yaml(std::string(lines_before(), '\n').append(document)).status();
-    if (const Status added = add_objects(std::move(*value), objects); !added.ok())
+    TRY_ASSIGN(api::Value value, api::parse_yaml_document(text, document));
+    if (const Status added = add_objects(std::move(value), objects); !added.ok())
       return added.with_context(fmt::format("the document at line {}", lines_before() + 1));
   }
   return objects;

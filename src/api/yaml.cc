@@ -375,6 +375,13 @@ Result<std::string> yaml_to_json(std::string_view yaml, std::vector<std::string>
   return to_json(value);
 }
 
+Result<Value> parse_yaml_document(std::string_view yaml, std::string_view document) {
+  Result<Value> value = parse_yaml(document);
+  if (value.ok()) return value;
+  const auto lines_before = static_cast<size_t>(std::count(yaml.data(), document.data(), '\n'));
+  return parse_yaml(std::string(lines_before, '\n').append(document));
+}
+
 std::vector<std::string_view> split_yaml_documents(std::string_view yaml) {
   if (yaml.starts_with("\xEF\xBB\xBF")) yaml.remove_prefix(3);
   std::vector<std::string_view> documents;

@@ -22,6 +22,8 @@ Result<std::string> yaml_to_json(std::string_view yaml, std::vector<std::string>
 
 /// The texts between lines that begin with `---`; blank ones are left out.
 std::vector<std::string_view> split_yaml_documents(std::string_view yaml);
+/// Parses one of `split_yaml_documents(yaml)`. A syntax error names its line in `yaml`.
+Result<Value> parse_yaml_document(std::string_view yaml, std::string_view document);
 
 /// Block style, keys sorted, strings quoted where a reader would take them for something else. Ends with a newline.
 std::string to_yaml(const Value& value);

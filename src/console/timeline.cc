@@ -7,6 +7,7 @@
 #include "api/names.h"
 #include "api/time.h"
 #include "client/discovery.h"
+#include "explain/explanation.h"
 #include "explain/reader.h"
 #include "history/undelete.h"
 
@@ -43,11 +44,9 @@ Value entry_of(const api::ResourceInfo& resource, const ObjectChange& change, co
       {"change", history::to_string(change.kind)},
       {"by", change.by},
       {"fields", Value::Array(fields.begin(), fields.end())},
-      {"object",
-       Value::Map{{"resource", resource.group.empty() ? resource.resource : resource.resource + "." + resource.group},
-                  {"kind", resource.kind},
-                  {"namespace", change.object.text_at({"metadata", "namespace"})},
-                  {"name", change.object.text_at({"metadata", "name"})}}}};
+      {"object", explain::as_value(explain::ObjectName{api::GroupResource(resource).to_string(), resource.kind,
+                                                       std::string(change.object.text_at({"metadata", "namespace"})),
+                                                       std::string(change.object.text_at({"metadata", "name"}))})}};
 }
 
 std::string yaml_or_nothing(Value object) {

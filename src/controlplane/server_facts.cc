@@ -20,8 +20,7 @@ api::Value server_facts(const ServerSettings& settings, store::Store& store, Wal
   if (!snapshots.empty()) facts["lastSnapshot"] = snapshots.front().info.created.to_string();
 
   const std::vector<pki::KeptCertificate> certificates = pki::kept_certificates(settings.machine.data_dir);
-  const auto first = std::ranges::min_element(certificates, {}, [](const auto& each) { return each.info.not_after; });
-  if (first != certificates.end()) {
+  if (const pki::KeptCertificate* first = pki::first_to_expire(certificates)) {
     facts["firstCertificate"] =
         api::Value::Map{{"name", first->name},
                         {"expires", api::Time(first->info.not_after).to_string()},

@@ -41,8 +41,8 @@ void add_server(StatusReport& report, const controlplane::ServerSettings& server
 
 void add_certificates(StatusReport& report, const std::string& data_dir, WallTime now) {
   const auto all = pki::kept_certificates(data_dir);
-  const auto first = std::ranges::min_element(all, {}, [](const auto& each) { return each.info.not_after; });
-  if (first == all.end()) return;
+  const pki::KeptCertificate* first = pki::first_to_expire(all);
+  if (first == nullptr) return;
   const std::string end = api::Time(first->info.not_after).to_string();
   report.facts["machine"]["firstCertificateExpiry"] = end;
   add_line(report, "Certificates", fmt::format("{} expires first, on {}", first->name, end));

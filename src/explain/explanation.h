@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "api/scheme.h"
+#include "api/status_convert.h"
 #include "api/value.h"
 
 /// Why an object does not work, and what to do: the engine of `trireme why` and of the console.
@@ -21,8 +22,7 @@ struct ObjectName {
 template <typename T>
 ObjectName name_of(const T& object) {
   const api::ResourceInfo& info = api::resource_of<T>();
-  return {info.group.empty() ? info.resource : info.resource + "." + info.group, info.kind, object.metadata.namespace_,
-          object.metadata.name};
+  return {api::GroupResource(info).to_string(), info.kind, object.metadata.namespace_, object.metadata.name};
 }
 
 /// kUnknown: there is nothing to judge by, or the user may not read it. That does not count against the object.

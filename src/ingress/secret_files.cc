@@ -35,8 +35,7 @@ Result<std::string> checked_passwords(std::string passwords) {
   return passwords;
 }
 
-}  // namespace
-
+/// What nginx reads of a secret; empty if the secret lacks an optional part. BadRequest says why it cannot be used.
 Result<std::string> secret_content(const api::corev1::Secret& secret, SecretUse use) {
   const auto part = [&](const char* key) { return std::string(secret.data.get(key)); };
   // nginx would wait for a passphrase from the terminal.
@@ -65,6 +64,8 @@ Result<std::string> secret_content(const api::corev1::Secret& secret, SecretUse 
   }
   return part("ca.crl");
 }
+
+}  // namespace
 
 SecretFile SecretFiles::write(const SecretKey& key, const api::corev1::Secret& secret) const {
   const auto content = secret_content(secret, key.use);

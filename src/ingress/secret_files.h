@@ -11,9 +11,6 @@
 
 namespace trireme::ingress {
 
-/// What nginx reads of a secret; empty if the secret lacks an optional part. BadRequest says why it cannot be used.
-Result<std::string> secret_content(const api::corev1::Secret& secret, SecretUse use);
-
 /// Keeps the secrets that Ingresses name as files. The controller may not watch secrets, so it asks for each by name.
 /// Used by one thread.
 class SecretFiles {

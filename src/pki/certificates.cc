@@ -146,6 +146,11 @@ class Collector {
 
 std::vector<KeptCertificate> kept_certificates(const std::string& data_dir) { return Collector(data_dir).collect(); }
 
+const KeptCertificate* first_to_expire(const std::vector<KeptCertificate>& all) {
+  const auto first = std::ranges::min_element(all, {}, [](const auto& each) { return each.info.not_after; });
+  return first == all.end() ? nullptr : &*first;
+}
+
 std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> all, WallTime now) {
   std::erase_if(all, [&](const KeptCertificate& each) {
     return each.renewal == KeptCertificate::Renewal::kAutomatic || each.info.not_after - now > kWarnBefore;

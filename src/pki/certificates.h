@@ -31,6 +31,8 @@ struct KeptCertificate {
 
 /// Of a cluster's data folder or a joined node's; authorities last. Files that are no certificates are left out.
 std::vector<KeptCertificate> kept_certificates(const std::string& data_dir);
+/// Null if there is none.
+const KeptCertificate* first_to_expire(const std::vector<KeptCertificate>& all);
 /// Those that end within 30 days and that nothing renews unless a person sees to it.
 std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> all, WallTime now);
 /// What to do about one of `ending_certificates`.

@@ -38,20 +38,15 @@ Status set_from(FlagSet& flags, const Value& options, const std::string& file, c
   return errors.empty() ? Status() : Status::bad_request(fmt::format("{}", fmt::join(errors, "\n")));
 }
 
-Status read_options(FlagSet& flags, std::string_view document, const std::string& file, const FlagSet* skipped) {
-  auto parsed = api::parse_yaml(document);
-  if (!parsed.ok()) return parsed.status().with_context(file);
-  if (parsed->is_null()) return {};  // nothing but comments
-  if (!parsed->is_object()) return Status::bad_request(file + ": must be a map of options, such as `https-port: 6443`");
-  return set_from(flags, *parsed, file, skipped);
-}
-
 Status read_options_file(FlagSet& flags, const std::string& file, const FlagSet* skipped) {
   TRY_ASSIGN(const std::string text, linux::read_file(file));
   for (const std::string_view document : api::split_yaml_documents(text)) {
-    // The blank lines make a syntax error name the line of the file.
-    const auto lines_before = static_cast<size_t>(std::count(text.data(), document.data(), '\n'));
-    TRY(read_options(flags, std::string(lines_before, '\n').append(document), file, skipped));
+    const Result<Value> parsed = api::parse_yaml_document(text, document);
+    if (!parsed.ok()) return parsed.status().with_context(file);
+    if (parsed->is_null()) continue;
+    if (!parsed->is_object())
+      return Status::bad_request(file + ": must be a map of options, such as `https-port: 6443`");
+    TRY(set_from(flags, *parsed, file, skipped));
   }
   return {};
 }
@@ -126,13 +121,8 @@ Value json_value(const FlagSet::Flag& flag) {
 }  // namespace
 
 std::string yaml_value(const FlagSet::Flag& flag) {
-  if (flag.type == FlagSet::Type::kList) {
-    Value list = Value::array();
-    for (const std::string& each : flag.value()) list.push_back(each);
-    return api::to_json(list);
-  }
-  const std::string value = flag.value().front();
-  return flag.type == FlagSet::Type::kText ? api::to_json(Value(value)) : value;
+  const bool is_json = flag.type == FlagSet::Type::kList || flag.type == FlagSet::Type::kText;
+  return is_json ? api::to_json(json_value(flag)) : flag.value().front();
 }
 
 Status set_options(FlagSet& flags, const Value& options) { return set_from(flags, options, "settings", nullptr); }

@@ -38,6 +38,7 @@ export interface RequestOptions {
   signal?: AbortSignal;
 }
 
+export const AS_METADATA = "application/json;g=meta.k8s.io;v=v1;as=PartialObjectMetadata";
 export const AS_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 export function withQuery(path: string, query: Query): string {

@@ -1,4 +1,4 @@
-import { ApiError, asApiError, linesOf, pause, request, send } from "./client";
+import { ApiError, AS_METADATA, asApiError, linesOf, pause, request, send } from "./client";
 import type { ObjectList } from "./types";
 
 interface Versioned {
@@ -52,7 +52,7 @@ export async function follow<T extends Versioned>(
 
 /** Calls `changed` for every change in the collection. Does nothing if the user may not watch it. */
 export async function followChanges(path: string, changed: () => void, signal: AbortSignal): Promise<void> {
-  const accept = "application/json;g=meta.k8s.io;v=v1;as=PartialObjectMetadata";
+  const accept = AS_METADATA;
   const list = async () => {
     const { metadata } = await request<Versioned>(path, { query: { limit: 1 }, accept: `${accept}List`, signal });
     // The caller may have read before this version.

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { connected, request, token } from "../api/client";
+import { AS_METADATA, connected, request, token } from "../api/client";
 import { knownKind, pluralOf } from "../api/kinds";
 import { useRights } from "../api/rights";
 import { ALL_NAMESPACES, logOut, type User, useNamespace } from "../api/session";
@@ -64,7 +64,7 @@ function Navigation({ user }: { user: User }) {
 function NamespacePicker({ user }: { user: User }) {
   const namespace = useNamespace();
   const [opened, setOpened] = useState(0);
-  const accept = "application/json;g=meta.k8s.io;v=v1;as=PartialObjectMetadataList";
+  const accept = `${AS_METADATA}List`;
   const list = (signal: AbortSignal) => request<ObjectList<KubeObject>>("/api/v1/namespaces", { accept, signal });
   const { data } = useLoad(user.home, async (signal) => (user.home ? undefined : list(signal)), opened);
   const choose = ({ currentTarget }: { currentTarget: { value: string } }) => {
