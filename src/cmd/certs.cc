@@ -67,13 +67,13 @@ Status run_certs(const std::vector<std::string>& words) {
   FlagSet flags(
       "trireme certs [list] [flags]\n"
       "       trireme certs renew [NAME...|all] [flags]\n"
-      "       trireme certs rotate authority|front-proxy-authority|etcd-authority [flags]\n"
+      "       trireme certs rotate ca|front-proxy-ca|etcd-ca [flags]\n"
       "       trireme certs rotate service-account-key|encryption-key [flags]");
   flags.add("data-dir", &options.data_dir, "folder of the cluster or node");
   process::add_output_flag(flags, options.output);
-  flags.add("prepare", &options.prepare, "rotate: have the new one trusted, and let it not sign yet");
-  flags.add("finish", &options.finish, "rotate: accept nothing of the earlier one any more, if nothing depends on it");
-  flags.add("force", &options.force, "rotate --finish: whatever depends on it");
+  flags.add("prepare", &options.prepare, "rotate: trust the new CA or key, but do not sign with it yet");
+  flags.add("finish", &options.finish, "rotate: stop trusting the old CA or key, unless it is still in use");
+  flags.add("force", &options.force, "rotate --finish: even if it is still in use");
   add_dry_run_flag(flags, options.dry_run);
   if (process::print_help_if_asked(flags, words)) return {};
   TRY_ASSIGN(std::vector<std::string> arguments, flags.parse(words));

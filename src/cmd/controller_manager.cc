@@ -85,7 +85,7 @@ int controller_manager(const std::vector<std::string>& words) {
   std::string cluster_cidr;
   flags.add("cluster-cidr", &cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range")
       .in_configz("KubeCloudShared.ClusterCIDR");
-  flags.add("cluster-signing-cert-file", &files.signing_certificate, "authority that signs certificate requests");
+  flags.add("cluster-signing-cert-file", &files.signing_certificate, "CA that signs certificate requests");
   flags.add("cluster-signing-key-file", &files.signing_key, "its key");
   flags.add("service-account-private-key-file", &files.service_account_key,
             "key that signs the tokens of service account secrets");

@@ -30,7 +30,7 @@ int dns(const std::vector<std::string>& words) {
   flags.add("state-dir", &dns_options.folder, "folder of the saved names and the assigned addresses");
   flags.add("fallback", &fallback, "serve only the saved names, without an API server");
   flags.add("ready-file", &ready_file, "create this file when names are served");
-  flags.add("remove", &remove, "take the addresses away again, and end");
+  flags.add("remove", &remove, "remove the addresses from the interface, and exit");
   if (const auto code = process::parse(flags, words, options, "dns")) return *code;
   if (remove) {
     Status removed = node::remove_node_dns(dns_options.folder);

@@ -88,7 +88,7 @@ std::string reference_of(const Command& command) {
     text += fmt::format("`trireme {} --help=all` lists its flags.\n\n", command.name);
   } else if (!flags.visible().empty()) {
     for (const FlagSet::Flag* flag : flags.visible())
-      text += fmt::format("- `{}`: {}\n", flag->synopsis(), flag->help.substr(0, flag->help.find('\n')));
+      text += fmt::format("- `{}`: {}\n", flag->synopsis(), replace_all(flag->help, "\n", "\n  - "));
     text += '\n';
   }
   return text + fmt::format("```sh\n{}\n```\n", command.example);

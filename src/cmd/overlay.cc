@@ -60,7 +60,7 @@ FlagSet flanneld_flags(FlanneldOptions& options) {
             "report the node's condition NetworkUnavailable as False");
   flags.add("etcd-endpoints", &options.etcd.endpoints, "URLs of etcd's members");
   flags.add("etcd-prefix", &options.etcd_prefix, "what the keys in etcd begin with");
-  flags.add("etcd-cafile", &options.etcd.ca_file, "authority of etcd's certificates");
+  flags.add("etcd-cafile", &options.etcd.ca_file, "CA of etcd's certificates");
   flags.add("etcd-certfile", &options.etcd.certificate_file, "client certificate for etcd");
   flags.add("etcd-keyfile", &options.etcd.key_file, "its key");
   flags.add("etcd-username", &options.etcd.username, "name of a user of etcd's");

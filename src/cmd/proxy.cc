@@ -48,8 +48,8 @@ FlagSet proxy_flags(ProxyFlags& given) {
   proxy::Configuration& config = given.config;
   proxy::ConntrackSettings& conntrack = config.conntrack;
   FlagSet flags("proxy --kubeconfig FILE [flags]");
-  flags.add("config", &given.config_file, "a KubeProxyConfiguration; flags count for more");
-  flags.add("kubeconfig", &config.kubeconfig, "how to reach the API server, and as whom");
+  flags.add("config", &given.config_file, "a KubeProxyConfiguration; flags override them");
+  flags.add("kubeconfig", &config.kubeconfig, "kubeconfig file to use");
   flags.add("hostname-override", &config.hostname_override, "name of this node (default: the host's name)");
   flags.add("cluster-cidr", &config.cluster_cidr,
             "addresses of pods: what comes from elsewhere to a cluster address is masqueraded");

@@ -27,9 +27,9 @@ Status write_whole(const std::string& path, std::string_view text) {
 }
 
 std::string scenario_help() {
-  std::string out = "what happens, one or several of:";
+  std::string out = "what happens: \"all\", or one or several of these";
   for (const auto& each : simulator::scenarios()) out += fmt::format("\n{}: {}", each.name, each.help);
-  return out + "\n     or \"all\"";
+  return out;
 }
 
 }  // namespace
@@ -44,7 +44,7 @@ int simulate(const std::vector<std::string>& words) {
   std::string svg, trace;
   FlagSet flags("trireme simulate [flags]");
   flags.add("scenario", &names, scenario_help());
-  flags.add("seed", &seed, "decides everything that happens: the same seed is the same run");
+  flags.add("seed", &seed, "random seed; the same seed repeats a run");
   flags.add("nodes", &options.nodes, "hollow nodes");
   flags.add("pods", &options.pods, "pods that the workloads ask for");
   flags.add("zones", &options.zones, "zones that the nodes are spread over");
@@ -53,7 +53,7 @@ int simulate(const std::vector<std::string>& words) {
   flags.add("trace", &trace, "file for a line per write to the store, to compare two runs");
   flags.add("follow", &options.follow, "print every change of pods and workloads whose NAMESPACE/NAME begins so");
   flags.add("quiet", &quiet, "no progress on stderr");
-  flags.add("v", &verbosity, "1: the components' warnings, 2: all they tell");
+  flags.add("v", &verbosity, "1: log the components' warnings, 2: log everything");
   if (process::print_help_if_asked(flags, words)) return 0;
   const auto refuse = [](const Status& status) {
     fmt::print(stderr, "trireme simulate: {}\n", status.message());

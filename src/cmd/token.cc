@@ -117,17 +117,17 @@ Status run(const std::vector<std::string>& words) {
   process::add_access_flags(flags, options.access, "as administrator, else as kubectl does");
   process::add_output_flag(flags, options.output);
   flags.add("data-dir", &options.data_dir, "folder of a cluster of this machine");
-  flags.add("ttl", &options.settings.ttl, "time until the token ends; 0: never");
+  flags.add("ttl", &options.settings.ttl, "time until the token expires; 0: never");
   flags.add("description", &options.settings.description, "what the token is for");
   std::vector<std::string> usages;
   std::vector<std::string> groups;
   flags.add("usages", &usages, "what the token may be used for (default: signing,authentication)");
-  flags.add("groups", &groups, "groups of who uses it (default: the one that may join nodes)");
+  flags.add("groups", &groups, "extra groups that the token authenticates as (default: the one that may join nodes)");
   flags.add("control-plane", &options.control_plane,
-            "the token lets a machine become one more server, which gets all keys of the cluster; it ends after 2h");
+            "the token lets a machine become one more server, which gets all keys of the cluster; it expires after 2h");
   flags.add(
       "standby", &options.standby,
-      "the token lets a machine become a node that keeps a copy of the cluster's state and keys; it ends after 2h");
+      "the token lets a machine become a node that keeps a copy of the cluster's state and keys; it expires after 2h");
   flags.add("print-join-command", &options.print_join_command, "print the whole command that joins a machine");
   if (process::print_help_if_asked(flags, words)) return {};
   TRY_ASSIGN(std::vector<std::string> arguments, flags.parse(words));

@@ -52,7 +52,7 @@ int why(const std::vector<std::string>& words) {
   bool all_namespaces = false;
   FlagSet flags(
       "trireme why [KIND/NAME] [flags]\n\nExplains a pod, workload, Job, Service, Ingress, claim or node, or why an "
-      "object is not deleted. Without an object: lists all that have trouble. The exit code is 1 if there is trouble.");
+      "object is not deleted. Without an object: lists all failing objects. The exit code is 1 if one is failing.");
   flags.add("namespace", &ns, "its namespace (default: that of the kubeconfig's context)").also("n");
   flags.add("all-namespaces", &all_namespaces, "without an object: look at the whole cluster").also("A");
   user.add_to(flags);

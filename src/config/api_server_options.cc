@@ -19,11 +19,11 @@ void add_api_server_flags(FlagSet& flags, ApiServerOptions& options) {
   flags.add("service-account-key-file", &options.token_key_files, "more keys or certificates that verify such tokens");
   flags.add("tls-cert-file", &options.tls_cert_file, "the server's certificate");
   flags.add("tls-private-key-file", &options.tls_key_file, "its key");
-  flags.add("client-ca-file", &options.client_ca_file, "authority of the clients' certificates");
+  flags.add("client-ca-file", &options.client_ca_file, "CA of the clients' certificates");
   flags.add("proxy-client-cert-file", &options.proxy_client_cert_file,
             "certificate for connections to extension API servers");
   flags.add("proxy-client-key-file", &options.proxy_client_key_file, "its key");
-  flags.add("kubelet-certificate-authority", &options.kubelet_ca_file, "authority of the kubelets' certificates");
+  flags.add("kubelet-certificate-authority", &options.kubelet_ca_file, "CA of the kubelets' certificates");
   flags.add("kubelet-client-certificate", &options.kubelet_client_cert_file, "certificate for connections to kubelets");
   flags.add("kubelet-client-key", &options.kubelet_client_key_file, "its key");
 }

@@ -12,7 +12,7 @@ void add_security_flags(FlagSet& flags, SecurityOptions& options) {
             "an AuthenticationConfiguration: OIDC providers and anonymous paths");
   flags.add("oidc-issuer-url", &options.oidc_issuer_url, "URL of an OpenID Connect provider whose tokens are accepted");
   flags.add("oidc-client-id", &options.oidc_client_id, "audience that its tokens must name");
-  flags.add("oidc-ca-file", &options.oidc_ca_file, "authority of the provider's certificate (default: the system's)");
+  flags.add("oidc-ca-file", &options.oidc_ca_file, "CA of the provider's certificate (default: the system's)");
   flags.add("oidc-username-claim", &options.oidc_username_claim, "claim with the user name");
   flags.add("oidc-username-prefix", &options.oidc_username_prefix,
             "put before user names; - for none (default: the issuer and #, except for the claim email)");
@@ -28,7 +28,7 @@ void add_security_flags(FlagSet& flags, SecurityOptions& options) {
   flags.add("authentication-token-webhook-cache-ttl", &options.token_webhook_ttl,
             "time for which its answers are kept");
   flags.add("requestheader-client-ca-file", &options.proxy_ca_file,
-            "authority of proxies that name the user in request headers");
+            "CA of proxies that name the user in request headers");
   flags.add("requestheader-allowed-names", &options.proxy_names, "common names of those proxies (default: any)");
   flags.add("requestheader-username-headers", &options.proxy_username_headers,
             "headers with the user name; without them no proxy is believed");
@@ -84,8 +84,10 @@ void add_security_flags(FlagSet& flags, SecurityOptions& options) {
   flags.add("max-audit-object-bytes", &options.max_audit_object_bytes, "size of an object in an audit event");
   flags.add("enable-priority-and-fairness", &options.priority_and_fairness,
             "limit requests by flow schemas and priority levels");
-  flags.add("max-requests-inflight", &options.max_requests, "with the next flag: requests that are executed at a time");
-  flags.add("max-mutating-requests-inflight", &options.max_mutating_requests, "is added to the previous flag");
+  flags.add("max-requests-inflight", &options.max_requests,
+            "concurrent requests; --max-mutating-requests-inflight is added to it");
+  flags.add("max-mutating-requests-inflight", &options.max_mutating_requests,
+            "concurrent requests in addition to --max-requests-inflight");
   flags.add("shutdown-delay-duration", &options.shutdown_delay,
             "time for which /readyz fails while requests are still served");
   flags.add("shutdown-watch-termination-grace-period", &options.watch_drain_period,

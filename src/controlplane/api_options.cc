@@ -68,9 +68,8 @@ Status check_signed_by_cluster(const std::string& certificate_pem, const std::st
                                const std::string& authority_pem, WallTime now) {
   const Status verified = net::verify_certificate(certificate_pem, authority_pem, net::CertificateUse::kServer, now);
   if (verified.ok()) return {};
-  return Status::bad_request(
-      fmt::format("flag --tls-cert-file: nodes and pods need a certificate of an authority in {}: {}", authority_file,
-                  verified.message()));
+  return Status::bad_request(fmt::format("flag --tls-cert-file: nodes and pods need a certificate of a CA in {}: {}",
+                                         authority_file, verified.message()));
 }
 
 std::vector<std::string> credential_folders(const config::ApiServerOptions& options,

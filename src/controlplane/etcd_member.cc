@@ -136,10 +136,10 @@ Result<net::TlsClientOptions> etcd_client_tls(const EtcdFiles& files) {
 
 Status check_etcd_follows_authority(const EtcdMemberOptions& member) {
   if (!is_by_signer(member.files, linux::read_file(member.files.certificate).value_or("")))
-    return Status::unavailable("its certificate for etcd is of the earlier authority");
+    return Status::unavailable("its certificate for etcd is of the earlier CA");
   const auto trusted = linux::read_file(trusted_file(member.folder));
   if (!trusted.ok() || *trusted == linux::read_file(member.files.authority).value_or("")) return {};
-  return Status::unavailable("its member of etcd has not restarted with the new list of authorities");
+  return Status::unavailable("its member of etcd has not restarted with the new list of CAs");
 }
 
 void EtcdMember::end_leftover(const std::string& folder) {
@@ -179,7 +179,7 @@ Result<std::unique_ptr<EtcdMember>> EtcdMember::start(EtcdMemberOptions options,
 Status EtcdMember::reconcile(const std::stop_token& stop) {
   const std::string authorities = linux::read_file(options_.files.authority).value_or("");
   if (keeper_ && authorities != trusted_ && !authorities.empty()) {
-    log::info("The authorities of etcd have changed; restarting this machine's member");
+    log::info("The CAs of etcd have changed; restarting this machine's member");
     this->stop();
   }
   if (keeper_) return settle_within(Duration::zero(), stop);

@@ -37,7 +37,7 @@ bool is_stand_in(const std::vector<std::string>& servers) {
 void add_etcd_flags(FlagSet& flags, store::EtcdOptions& options) {
   flags.section("Store");
   flags.add("etcd-servers", &options.servers, "URLs of etcd's members");
-  flags.add("etcd-cafile", &options.ca_file, "authority of etcd's certificates");
+  flags.add("etcd-cafile", &options.ca_file, "CA of etcd's certificates");
   flags.add("etcd-certfile", &options.certificate_file, "client certificate for etcd");
   flags.add("etcd-keyfile", &options.key_file, "its key");
   flags.add("etcd-prefix", &options.prefix, "what the keys in etcd begin with");

@@ -349,7 +349,7 @@ void ServedApi::add_checks() {
   }
   add("poststarthook/rbac/bootstrap-roles", roles_ready_, "the default roles are being written");
   add("poststarthook/start-cluster-authentication-info-controller", authorities_published_,
-      "the authorities of clients are not published");
+      "the CAs of clients are not published");
   add("poststarthook/priority-and-fairness-config-producer", flow_objects_written_,
       "the flow schemas are being written");
   for (const char* name : {"autoregister-completion", "poststarthook/kube-apiserver-autoregistration",
@@ -370,7 +370,7 @@ bool ServedApi::write_defaults(const std::stop_token& stop) {
   };
   {
     const std::jthread others([&] {
-      write(authorities_published_, "the authorities of clients", [this] { return publish_authorities(); });
+      write(authorities_published_, "the CAs of clients", [this] { return publish_authorities(); });
       write(groups_registered_, "the APIServices", [this] { return api_->register_groups(); });
     });
     const std::jthread flows(

@@ -27,8 +27,8 @@ api::Value server_facts(const ServerSettings& settings, store::Store& store, Wal
                         {"renewsItself", first->renewal == pki::KeptCertificate::Renewal::kAutomatic}};
   }
   for (const pki::KeptCertificate& each : pki::ending_certificates(certificates, now)) {
-    facts["problems"].push_back("Certificate " + each.name + " ends on " + api::Time(each.info.not_after).to_string() +
-                                ": " + pki::remedy_for(each));
+    facts["problems"].push_back("Certificate " + each.name + " expires on " +
+                                api::Time(each.info.not_after).to_string() + ": " + pki::remedy_for(each));
   }
   return facts;
 }

@@ -172,10 +172,10 @@ Result<std::string> pinned_authorities(std::string_view ca_pem, const std::vecto
     found.push_back(std::move(hash));
   }
   if (!pinned.empty()) return pinned;
-  return Status::unauthorized(
-      fmt::format("this is another cluster, or somebody stands between: its certificate authority has the hash {}, "
-                  "and the command asks for {}",
-                  fmt::join(found, " or "), fmt::join(hashes, " or ")));
+  return Status::unauthorized(fmt::format(
+      "this is another cluster, or the connection is intercepted: its certificate authority has the hash {}, "
+      "and the command asks for {}",
+      fmt::join(found, " or "), fmt::join(hashes, " or ")));
 }
 
 Status check_ca(std::string_view ca_pem, const std::vector<std::string>& hashes) {

@@ -186,7 +186,7 @@ Status NodeCertificates::trust(const std::string& authorities_pem) {
   TRY_ASSIGN(const net::CertifiedKey pair, read_pair(client_file(options_.folder)));
   TRY_ASSIGN(auto transport, connect(pair));
   transport_->set(std::move(transport));
-  log::info("The node trusts the authorities that the cluster has now", {{"node", options_.node_name}});
+  log::info("The node trusts the CAs that the cluster has now", {{"node", options_.node_name}});
   return {};
 }
 
@@ -202,7 +202,7 @@ void NodeCertificates::report_authority() {
   const std::string patch =
       fmt::format(R"({{"metadata":{{"annotations":{{"{}":"{}"}}}}}})", api::kNodeAuthorityAnnotation, *hash);
   const auto written = client_->patch<api::corev1::Node>("", options_.node_name, client::PatchType::kMerge, patch);
-  if (!written.ok()) log::debug("The node's authority could not be noted", {{"error", written.status()}});
+  if (!written.ok()) log::debug("The node's CA could not be noted", {{"error", written.status()}});
 }
 
 Status NodeCertificates::renew_client(std::stop_token stop) {
@@ -287,7 +287,7 @@ void NodeCertificates::run(std::stop_token stop) {
   while (!stop.stop_requested()) {
     // A server that cannot be asked now is asked again; certificates matter more.
     if (const Status followed = follow_authorities(stop); !followed.ok()) {
-      log::debug("The cluster's authorities could not be read", {{"error", followed}});
+      log::debug("The cluster's CAs could not be read", {{"error", followed}});
     }
     const bool client_outdated = !is_current(client_file(options_.folder));
     const bool serving_outdated = !is_current(serving_file());

@@ -156,8 +156,7 @@ FlagSet make_flags(Options& options) {
   flags.add("ns_file", &options.ns_file, "file with the namespace to use when -ns is absent");
   flags.add("verbose", &options.verbose, "show what is sent");
   flags.add("api_version", &options.api_version, "v1beta1 or v1beta2");
-  flags.add("certificate_authority", &options.certificate_authority,
-            "file with the authority of the server's certificate");
+  flags.add("certificate_authority", &options.certificate_authority, "file with the CA of the server's certificate");
   flags.add("client_certificate", &options.client_certificate, "file with a client certificate");
   flags.add("client_key", &options.client_key, "file with its key");
   flags.add("insecure_skip_tls_verify", &options.insecure_skip_tls_verify, "do not check the server's certificate");

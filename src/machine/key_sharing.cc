@@ -30,7 +30,7 @@ Result<size_t> KeySharing::connect() {
 
 Result<KeyReport> KeySharing::call(const controlplane::ServerLink& server, const char* method, std::string body) const {
   const auto answer = controlplane::call_route(
-      *server.transport, method, fmt::format("{}/{}", controlplane::kKeysPath, kind_.word), std::move(body));
+      *server.transport, method, fmt::format("{}/{}", controlplane::kKeysPath, kind_.path), std::move(body));
   if (answer.ok()) return controlplane::read_key_report(*answer);
   const bool is_away = answer.status().is(Reason::kServiceUnavailable) || answer.status().is(Reason::kTimeout);
   return is_away ? incomplete(server.url, answer.status().message())

@@ -118,12 +118,12 @@ class Rotation {
       // An interrupted --finish may have dropped the authority, and left it in the kubeconfigs.
       if (!options_.dry_run && step == RotationStep::kNone) TRY(pki::renew_outdated(pki_, options_.data_dir));
       if (has_just_finished(step)) return say_authority_is_dropped();
-      TRY(check_finish(step, "authority", [&] {
+      TRY(check_finish(step, "CA", [&] {
         return name_ == "ca" ? servers_->users_of_earlier_authority(pki_, options_.data_dir, now()) : Findings();
       }));
-      return options_.dry_run ? describe(step, "authority") : drop_authority();
+      return options_.dry_run ? describe(step, "CA") : drop_authority();
     }
-    if (options_.dry_run) return describe(step, "authority");
+    if (options_.dry_run) return describe(step, "CA");
     if (step != RotationStep::kSigning) {
       TRY(trust_authority());
       if (options_.prepare) return say_how_to_continue();
@@ -134,7 +134,7 @@ class Rotation {
       TRY(wait_until_none([&] { return servers_->showing_earlier_authority(pki_); }));
     say_if_not_shared();
     fmt::print(
-        "The new authority signs. What the earlier one has signed stays good until the rotation is finished:\n"
+        "The new CA signs. What the earlier one has signed stays good until the rotation is finished:\n"
         "trireme certs rotate {} --finish\n",
         kind_.word);
     return {};
@@ -145,7 +145,7 @@ class Rotation {
     const std::string next = pki::next_authority_pem(pki_, name_);
     if (servers_ && name_ != pki::kEtcdAuthority)
       TRY(wait_until_none([&] { return servers_->without_authority(name_, next); }));
-    fmt::print("The new authority is trusted beside the present one.\n");
+    fmt::print("The new CA is trusted beside the present one.\n");
     return {};
   }
 
@@ -176,7 +176,7 @@ class Rotation {
       if (options_.prepare) return say_how_to_continue();
     }
     TRY(take_step([&] { return pki::sign_with_next_authority(pki_, name_); }));
-    fmt::print("The new authority signs.\n");
+    fmt::print("The new CA signs.\n");
     TRY(check_members_are_healthy());
     return drop_authority();
   }
@@ -221,7 +221,7 @@ class Rotation {
   }
 
   static Status say_authority_is_dropped() {
-    fmt::print("Only the authority that signs is trusted now.\n");
+    fmt::print("Only the CA that signs is trusted now.\n");
     return {};
   }
 
@@ -240,7 +240,7 @@ class Rotation {
 
   static WallTime now() { return real_clock()->now(); }
 
-  /// For a dry run. `what` is "key" or "authority".
+  /// For a dry run. `what` is "key" or "CA".
   Status describe(RotationStep step, std::string_view what) const {
     if (options_.finish) {
       fmt::print("Would stop trusting the earlier {}.\n", what);

@@ -117,7 +117,7 @@ Status check_name_constraints(const GeneralNames& names, const NameConstraints& 
            std::ranges::none_of(constraints.excluded.*kind, [&](const auto& tree) { return overlaps(name, tree); });
   };
   const auto refused = [](const std::string& name) {
-    return Status::unauthorized("x509: the name constraints of an authority do not allow " + name);
+    return Status::unauthorized("x509: the name constraints of a CA do not allow " + name);
   };
   for (const std::string& name : names.dns) {
     if (!is_domain(name) || !allows(&GeneralNames::dns, name, in_domain, overlaps_domain)) return refused(name);

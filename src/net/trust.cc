@@ -61,7 +61,7 @@ Status check_link(const Chain& chain, const CertificateFields& child) {
   if (!has_accepted_algorithm(child.source))
     return refused(fmt::format("the algorithm {} is not accepted", OBJ_nid2ln(X509_get_signature_nid(child.source))));
   if (X509_verify(child.source, X509_get0_pubkey(parent.source)) != 1)
-    return refused("the signature does not match the authority of that name");
+    return refused("the signature does not match the CA of that name");
   return {};
 }
 
@@ -219,7 +219,7 @@ Result<StorePtr> client_trust_store(std::string_view pem) {
   if (!pem.empty()) return trust_store(pem);
   StorePtr store(X509_STORE_new());
   if (!store || X509_STORE_set_default_paths(store.get()) != 1)
-    return openssl_status(Reason::kInternalError, "cannot load the system's authorities");
+    return openssl_status(Reason::kInternalError, "cannot load the system's CAs");
   // The release has Debian's OpenSSL linked in, whose folder other distributions lack.
   if (::access(X509_get_default_cert_dir(), F_OK) != 0 && std::getenv(X509_get_default_cert_file_env()) == nullptr) {
     for (const char* bundle :

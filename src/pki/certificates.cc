@@ -10,6 +10,7 @@
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/text.h"
 #include "base/thread_name.h"
 #include "client/kubeconfig.h"
 #include "linux/file.h"
@@ -160,17 +161,15 @@ std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> al
 
 std::string remedy_for(const KeptCertificate& certificate) {
   if (certificate.renewal == KeptCertificate::Renewal::kRotation) {
-    return fmt::format("`trireme certs rotate {}authority` replaces it while everything runs",
-                       certificate.name == "ca"        ? ""
-                       : certificate.name == "etcd/ca" ? "etcd-"
-                                                       : "front-proxy-");
+    return fmt::format("`trireme certs rotate {}` replaces it while everything runs",
+                       replace_all(certificate.name, "/", "-"));
   }
   if (certificate.info.is_ca) return fmt::format("have a new one trusted, beside it, in {}", certificate.file);
   std::filesystem::path pair(certificate.file);
   // A kubeconfig is made anew from the pair below pki.
   if (pair.extension() == kKubeconfigEnd) pair = pair.parent_path() / "pki" / pair.filename();
   pair.replace_extension();
-  return fmt::format("sign {0}.csr by the authority and replace {0}.crt", pair.string());
+  return fmt::format("sign {0}.csr by the CA and replace {0}.crt", pair.string());
 }
 
 void warn_of_ending(const std::string& data_dir, WallTime now, client::EventRecorder events) {
@@ -208,7 +207,7 @@ Status renew_certificate(Pki& pki, const std::string& data_dir, const std::strin
     return Status::not_found(fmt::format("{} has no certificate \"{}\"; `trireme certs` lists them", data_dir, name));
   }
   if (found->info.is_ca) {
-    return Status::bad_request(fmt::format("{} is an authority: {}", name, remedy_for(*found)));
+    return Status::bad_request(fmt::format("{} is a CA: {}", name, remedy_for(*found)));
   }
   std::string pair = found->name;
   const bool in_kubeconfig = pair.ends_with(kKubeconfigEnd);

@@ -18,7 +18,7 @@ namespace trireme::pki {
 struct KeptCertificate {
   enum class Renewal {
     kAutomatic,  ///< By the running cluster or node.
-    kRotation,   ///< An authority: `trireme certs rotate authority`.
+    kRotation,   ///< A CA: `trireme certs rotate ca`.
     kElsewhere,  ///< Signed by an authority whose key is not here.
   };
   std::string name;  ///< By which `trireme certs renew` takes it: "apiserver", "admin.kubeconfig".

@@ -67,7 +67,7 @@ Status check_external_certificates(const config::Machine& machine, bool has_node
   if (missing.empty()) return {};
   return Status(Reason::kForbidden,
                 fmt::format("the key of the certificate authority is kept elsewhere: sign {0}/NAME.csr with that "
-                            "authority, store the certificates as {0}/NAME.crt, and start again; NAME is {1}",
+                            "CA, store the certificates as {0}/NAME.crt, and start again; NAME is {1}",
                             pki.folder(), fmt::join(missing, ", ")));
 }
 

@@ -52,7 +52,7 @@ Status check_key_set(const KeyKind& kind, const KeySet& set) {
 Result<KeyKind> find_key_kind(std::string_view word) {
   std::vector<std::string_view> words;
   for (const KeyKind& kind : kKeyKinds) {
-    if (kind.word == word) return kind;
+    if (kind.word == word || kind.path == word) return kind;
     words.push_back(kind.word);
   }
   return Status::bad_request(fmt::format("name what to rotate: {}", fmt::join(words, ", ")));

@@ -13,15 +13,17 @@ namespace trireme::pki {
 /// What can be rotated.
 struct KeyKind {
   enum class Type : uint8_t { kAuthority, kAccountKey, kEncryptionKey };
-  std::string_view word;  ///< In `trireme certs rotate`, and in the URL.
+  std::string_view word;  ///< In `trireme certs rotate`.
   std::string_view name;  ///< Its files in the folder of keys begin with this.
   Type type;
+  std::string_view path = word;  ///< In the URL. The command accepts it, too.
 };
-inline constexpr KeyKind kKeyKinds[] = {{"authority", "ca", KeyKind::Type::kAuthority},
-                                        {"front-proxy-authority", "front-proxy-ca", KeyKind::Type::kAuthority},
-                                        {"etcd-authority", "etcd/ca", KeyKind::Type::kAuthority},
-                                        {"service-account-key", "sa", KeyKind::Type::kAccountKey},
-                                        {"encryption-key", "encryption", KeyKind::Type::kEncryptionKey}};
+inline constexpr KeyKind kKeyKinds[] = {
+    {"ca", "ca", KeyKind::Type::kAuthority, "authority"},
+    {"front-proxy-ca", "front-proxy-ca", KeyKind::Type::kAuthority, "front-proxy-authority"},
+    {"etcd-ca", "etcd/ca", KeyKind::Type::kAuthority, "etcd-authority"},
+    {"service-account-key", "sa", KeyKind::Type::kAccountKey},
+    {"encryption-key", "encryption", KeyKind::Type::kEncryptionKey}};
 /// BadRequest lists the words.
 Result<KeyKind> find_key_kind(std::string_view word);
 

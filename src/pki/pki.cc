@@ -191,8 +191,8 @@ Result<net::CertifiedKey> Pki::issue(const Identity& identity, const net::Certif
   spec.not_before = clock_->now() - kBackdate;
   spec.not_after = std::min<WallTime>(clock_->now() + kLifetime, authority.not_after);
   if (spec.not_after <= clock_->now()) {
-    return Status(Reason::kExpired, fmt::format("the certificate authority {} has ended; `trireme certs rotate "
-                                                "authority` makes a new one",
+    return Status(Reason::kExpired, fmt::format("the certificate authority {} has expired; `trireme certs rotate "
+                                                "ca` makes a new one",
                                                 authority.common_name));
   }
   TRY_ASSIGN(net::CertifiedKey pair, net::issue_certificate(signer, spec));
@@ -216,12 +216,12 @@ Result<net::CertifiedKey> Pki::request(const Identity& identity, const Result<ne
     TRY(linux::replace_file(file, text, 0644));
   }
   if (existing.ok() && fits(*existing, identity)) {
-    log::warning("A certificate should be renewed by the authority, whose key is kept elsewhere",
+    log::warning("A certificate should be renewed by the CA, whose key is kept elsewhere",
                  {{"sign", file}, {"replace", path(identity.name) + ".crt"}});
     return existing;
   }
   return Status(Reason::kForbidden, fmt::format("the key of the certificate authority is kept elsewhere: sign {0}.csr "
-                                                "with that authority and store the certificate as {0}.crt",
+                                                "with that CA and store the certificate as {0}.crt",
                                                 path(identity.name)));
 }
 

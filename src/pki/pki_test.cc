@@ -197,7 +197,7 @@ TEST_F(PkiTest, AnAuthorityWhoseKeyIsElsewhereIsAskedByRequests) {
   const auto ending = ending_certificates(kept_certificates(folder_), clock_.now());
   ASSERT_EQ(ending.size(), 4U);
   EXPECT_EQ(remedy_for(ending[0]),
-            fmt::format("sign {0}/pki/admin.csr by the authority and replace {0}/pki/admin.crt", folder_));
+            fmt::format("sign {0}/pki/admin.csr by the CA and replace {0}/pki/admin.crt", folder_));
   EXPECT_EQ(pki.ensure(admin_identity())->certificate_pem, first);
   options.data_dir = folder_;
   ASSERT_TRUE(write_client_kubeconfig(pki, options, 6443, "admin", "kubernetes-admin", {"system:masters"}).ok());
@@ -268,7 +268,7 @@ TEST_F(PkiTest, EveryCertificateIsListedAndCanBeRenewedAtAnyTime) {
   clock_.advance(kDay * (3650 - 30));
   const auto ending = ending_certificates(kept_certificates(folder_), clock_.now());
   ASSERT_EQ(ending.size(), 2U);
-  EXPECT_EQ(remedy_for(ending[0]), "`trireme certs rotate authority` replaces it while everything runs");
+  EXPECT_EQ(remedy_for(ending[0]), "`trireme certs rotate ca` replaces it while everything runs");
 }
 
 }  // namespace

@@ -145,11 +145,11 @@ Status trust_next_authority(Pki& pki, const std::string& name) {
   TRY(pki.reload());
   const RotationStep step = authority_step(pki, name);
   if (step == RotationStep::kTrusted) return {};
-  if (step != RotationStep::kNone) return not_now("the authority");
+  if (step != RotationStep::kNone) return not_now("the CA");
   const net::CertifiedKey authority = authority_of(pki, name);
   if (authority.key_pem.empty()) {
     return Status(Reason::kForbidden,
-                  fmt::format("the key of the authority is kept elsewhere: append the certificate of the next one to "
+                  fmt::format("the key of the CA is kept elsewhere: append the certificate of the next one to "
                               "{}.crt, and replace the certificates in {} one after the other",
                               pki.path(name), pki.folder()));
   }
@@ -178,7 +178,7 @@ Status sign_with_next_authority(Pki& pki, const std::string& name) {
   TRY_ASSIGN(const process::InstanceLock lock, process::InstanceLock::take(pki.folder()));
   TRY(pki.reload());
   const RotationStep step = authority_step(pki, name);
-  if (step == RotationStep::kNone) return not_now("the authority");
+  if (step == RotationStep::kNone) return not_now("the CA");
   const std::string cross = text_of(pki.path(name + "-next-cross.crt"));
   // It is taken for the signer's only when it fits, so that it may come first.
   if (!cross.empty()) TRY(linux::replace_file(pki.path(name + "-cross.crt"), cross, 0644));
@@ -196,7 +196,7 @@ Status sign_with_next_authority(Pki& pki, const std::string& name) {
 Status drop_earlier_authority(Pki& pki, const std::string& name) {
   TRY_ASSIGN(const process::InstanceLock lock, process::InstanceLock::take(pki.folder()));
   TRY(pki.reload());
-  if (authority_step(pki, name) != RotationStep::kSigning) return not_now("the authority");
+  if (authority_step(pki, name) != RotationStep::kSigning) return not_now("the CA");
   TRY(linux::replace_file(pki.path(name) + ".crt", net::first_certificate(authority_of(pki, name).certificate_pem),
                           0644));
   // Last: it tells that a rotation is under way. The cross certificate stays for those who have not noticed it.

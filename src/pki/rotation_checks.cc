@@ -134,7 +134,7 @@ Findings ApiServers::without_authority(const std::string& name, const std::strin
   const std::string wanted(trimmed(authority_pem));
   const auto check = [&](const std::string& ns, const std::string& map, const std::string& text) {
     if (text.find(wanted) == std::string::npos) {
-      findings.push_back(fmt::format("config map {}/{} does not hold the new authority", ns, map));
+      findings.push_back(fmt::format("config map {}/{} does not hold the new CA", ns, map));
     }
   };
   constexpr const char* kAuthentication = "extension-apiserver-authentication";
@@ -244,7 +244,7 @@ Findings ApiServers::showing_earlier_authority(const Pki& pki) const {
     version.target = "/version";
     if (const auto answer = (*transport)->round_trip(version); !answer.ok()) {
       findings.push_back(
-          fmt::format("{} shows no certificate of the new authority; a further server needs the files ca* of {}: {}",
+          fmt::format("{} shows no certificate of the new CA; a further server needs the files ca* of {}: {}",
                       server.url, pki.folder(), answer.status().message()));
     }
   }
@@ -261,8 +261,7 @@ Findings ApiServers::users_of_earlier_authority(const Pki& pki, const std::strin
     if (!each.info.is_ca && each.authority == "ca" &&
         !net::is_signed_by(linux::read_file(each.file).value_or(""), net::first_certificate(pki.authority_pem())) &&
         !each.name.ends_with(".kubeconfig")) {
-      findings.push_back(
-          fmt::format("certificate {0} is of the earlier authority: trireme certs renew {0}", each.name));
+      findings.push_back(fmt::format("certificate {0} is of the earlier CA: trireme certs renew {0}", each.name));
     }
   }
   for (std::string& server : showing_earlier_authority(pki)) findings.push_back(std::move(server));
@@ -271,10 +270,10 @@ Findings ApiServers::users_of_earlier_authority(const Pki& pki, const std::strin
   for (const Node& node : nodes->items) {
     if (own_nodes.contains(node.metadata.name)) continue;
     if (node.metadata.annotations.get(api::kNodeAuthorityAnnotation) == hash) continue;
-    findings.push_back(fmt::format(
-        "node {} has certificates of the earlier authority: it asks for new ones within ten minutes while it "
-        "runs; one that stays off joins again with a new join command",
-        node.metadata.name));
+    findings.push_back(
+        fmt::format("node {} has certificates of the earlier CA: it asks for new ones within ten minutes while it "
+                    "runs; one that stays off joins again with a new join command",
+                    node.metadata.name));
   }
   std::vector<std::string> earlier;
   const auto authorities = net::split_certificates(linux::read_file(pki.path("ca-old.crt")).value_or(""));
@@ -282,7 +281,7 @@ Findings ApiServers::users_of_earlier_authority(const Pki& pki, const std::strin
     const auto info = net::parse_certificate(each);
     if (info.ok()) earlier.push_back(info->common_name);
   }
-  for (std::string& user : recent_users(earlier, "the earlier authority's certificates", now)) {
+  for (std::string& user : recent_users(earlier, "the earlier CA's certificates", now)) {
     findings.push_back(std::move(user));
   }
   return findings;

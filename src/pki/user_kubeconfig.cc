@@ -43,7 +43,7 @@ Result<std::string> user_kubeconfig(const config::Machine& machine, const Kubeco
   TRY_ASSIGN(const Pki pki, Pki::open(machine.pki_folder(), clock));
   if (pki.authority().key_pem.empty())
     return Status(Reason::kForbidden,
-                  "the key of the certificate authority is kept elsewhere: have that authority sign a certificate");
+                  "the key of the certificate authority is kept elsewhere: have that CA sign a certificate");
   client::KubeconfigCluster cluster{.ca_pem = pki.authority_pem()};
   TRY_ASSIGN(cluster.server, server_for_user(machine, pki, request));
   const Pki::Identity admin = admin_identity();

@@ -129,7 +129,7 @@ Status set_options(FlagSet& flags, const Value& options) { return set_from(flags
 
 void add_config_flag(FlagSet& flags, std::vector<std::string>& files) {
   flags.add("config", &files,
-            "file of these options as YAML (`https-port: 6443`), or a folder of such files; flags count for more");
+            "file of these options as YAML (`https-port: 6443`), or a folder of such files; flags override them");
 }
 
 Result<std::vector<std::string>> parse_with_files(FlagSet& flags, const std::vector<std::string>& words,

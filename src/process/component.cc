@@ -21,7 +21,7 @@ void add_log_flags(FlagSet& flags, int& verbosity, std::string& format) {
 FlagSet common_flags(std::string usage, CommonOptions& options) {
   FlagSet flags(std::move(usage));
   flags.add("kubeconfig", &options.kubeconfig,
-            "how to reach the API server, and as whom (default: as kubectl does; in a pod as its service account)");
+            "kubeconfig file to use (default: as kubectl does; in a pod as its service account)");
   add_log_flags(flags, options.verbosity, options.log_format);
   flags.add_ignored("logtostderr");
   return flags;

@@ -86,13 +86,13 @@ void add_serving_flags(FlagSet& flags, ServingOptions& options) {
   net::add_tls_flags(flags, options.tls_policy);
   flags.add("http2-max-streams-per-connection", &options.max_streams, "requests on one HTTP/2 connection; 0: 1000");
   flags.add("client-ca-file", &options.client_ca_file,
-            "authority of the clients' certificates; empty: the one that the API server publishes");
+            "CA of the clients' certificates; empty: the one that the API server publishes");
   flags.add("authentication-kubeconfig", &options.authentication_kubeconfig,
             "how to reach the API server that knows the tokens; empty: as --kubeconfig");
   flags.add("authorization-kubeconfig", &options.authorization_kubeconfig,
             "how to reach the API server that knows the rights; empty: as --kubeconfig");
   flags.add("authentication-tolerate-lookup-failure", &options.tolerate_lookup_failure,
-            "serve without client certificates when the API server's authority cannot be read");
+            "serve without client certificates when the API server's CA cannot be read");
   flags.add("authentication-token-webhook-cache-ttl", &options.access.token_ttl, "how long a token stays known");
   flags.add("authorization-webhook-cache-authorized-ttl", &options.access.allowed_ttl, "how long a right stays known");
   flags.add("authorization-webhook-cache-unauthorized-ttl", &options.access.denied_ttl,

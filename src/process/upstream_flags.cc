@@ -73,7 +73,7 @@ constexpr Group kGroups[] = {
      "etcd-readycheck-timeout external-hostname kubelet-preferred-address-types kubelet-timeout "
      "kubernetes-service-node-port lease-reuse-duration-seconds livez-grace-period min-request-timeout "
      "request-timeout service-account-jwks-uri shutdown-send-retry-after? tracing-config-file"},
-    {"kube-controller-manager", true, "one authority signs for all signers: --cluster-signing-cert-file",
+    {"kube-controller-manager", true, "one CA signs for all signers: --cluster-signing-cert-file",
      "cluster-signing-kube-apiserver-client-cert-file cluster-signing-kube-apiserver-client-key-file "
      "cluster-signing-kubelet-client-cert-file cluster-signing-kubelet-client-key-file "
      "cluster-signing-kubelet-serving-cert-file cluster-signing-kubelet-serving-key-file "

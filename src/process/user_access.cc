@@ -13,8 +13,7 @@
 namespace trireme::process {
 
 void add_access_flags(FlagSet& flags, UserAccess& access, std::string_view otherwise) {
-  flags.add("kubeconfig", &access.kubeconfig,
-            fmt::format("how to reach the API server, and as whom (default: {})", otherwise));
+  flags.add("kubeconfig", &access.kubeconfig, fmt::format("kubeconfig file to use (default: {})", otherwise));
   flags.add("context", &access.context, "context of the kubeconfig (default: the current one)");
 }
 

@@ -173,7 +173,7 @@ void declare_node(Table& table, Values& values) {
   table.add("registry-mirror", &values.registry_mirrors, "HOST=URL: ask URL before HOST for images; may be repeated")
       .check_each(parse_mirror);
   table.add("registry-config", &values.registry_config,
-            "mirrors, logins and authorities of registries, in the format of k3s's registries.yaml");
+            "mirrors, logins and CAs of registries, in the format of k3s's registries.yaml");
   table.add("sandbox-image", &values.sandbox_image, "image that holds a pod's namespaces; the default is built in");
   table
       .add("cluster-dns", &values.cluster_dns,
@@ -282,7 +282,7 @@ void declare_control_plane(Table& table, Values& values) {
             "URLs of an etcd that runs elsewhere and keeps the cluster's objects (default: a file in the data folder)");
   table.add("etcd-servers-overrides", &values.etcd_servers_overrides,
             "an etcd for events alone, with the same credentials: /events#URL[;URL]");
-  table.add("etcd-cafile", &values.etcd_ca_file, "authority of that etcd's certificates");
+  table.add("etcd-cafile", &values.etcd_ca_file, "CA of that etcd's certificates");
   table.add("etcd-certfile", &values.etcd_certificate_file, "client certificate for it");
   table.add("etcd-keyfile", &values.etcd_key_file, "its key");
   table.add("etcd-prefix", &values.etcd_prefix, "what the keys in etcd begin with");
@@ -309,14 +309,13 @@ void declare_joining_server(Table& table, Values& values) {
   table.add("join", &values.invitation.address,
             "ADDRESS:PORT of a server of a cluster that keeps its objects in etcd: become one more server of it");
   table.add("token", &values.invitation.token, "what `trireme token create --control-plane` on that server printed");
-  table.add("ca-hash", &values.invitation.ca_hashes,
-            "SHA-256 of the cluster's authority's public key; may be repeated");
+  table.add("ca-hash", &values.invitation.ca_hashes, "SHA-256 of the cluster CA's public key; may be repeated");
 }
 
 void declare_joining_node(Table& table, Values& values) {
   table.add("token", &values.invitation.token,
             "bootstrap token that `trireme token create` or `trireme server` printed");
-  table.add("ca-hash", &values.invitation.ca_hashes, "SHA-256 of the cluster's authority's public key; may be repeated")
+  table.add("ca-hash", &values.invitation.ca_hashes, "SHA-256 of the cluster CA's public key; may be repeated")
       .also("discovery-token-ca-cert-hash");
   table.section("Warm standby");
   table.add("standby", &values.standby,

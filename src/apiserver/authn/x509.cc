@@ -44,7 +44,7 @@ std::string ClientCertificates::signer() const {
 
 Result<std::optional<UserInfo>> X509Authenticator::authenticate(const net::Request& request) {
   if (request.peer.certificate_rejected) {
-    return Status::unauthorized("x509: the client certificate has expired, or its authority is not trusted");
+    return Status::unauthorized("x509: the client certificate has expired, or its CA is not trusted");
   }
   const auto& certificate = request.peer.certificate;
   // A certificate without a name says nothing about who calls.

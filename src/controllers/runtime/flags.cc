@@ -66,11 +66,11 @@ void add_flags(FlagSet& flags, ControllerOptions& options) {
       .in_configz("NodeLifecycleController.SecondaryNodeEvictionRate");
   flags
       .add("unhealthy-zone-threshold", &options.unhealthy_zone_threshold,
-           "share of nodes that are not ready from which on a zone counts as unhealthy")
+           "share of nodes that are not ready at which a zone counts as unhealthy")
       .in_configz("NodeLifecycleController.UnhealthyZoneThreshold");
   flags
       .add("large-cluster-size-threshold", &options.large_cluster_size_threshold,
-           "number of nodes from which on a cluster counts as large")
+           "number of nodes above which a cluster counts as large")
       .in_configz("NodeLifecycleController.LargeClusterSizeThreshold");
   flags.add("terminated-pod-gc-threshold", &options.terminated_pod_gc_threshold, "finished pods that are kept; 0: all")
       .in_configz("PodGCController.TerminatedPodGCThreshold");
