@@ -19,12 +19,12 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
-sys.path[:0] = [str(ROOT / "tools/apigen"), str(ROOT / "test/differential"), str(ROOT / "test/scripts")]
+sys.path.insert(0, str(ROOT / "tools/apigen"))
 
 import level  # noqa: E402
 import structs  # noqa: E402
-from cluster.processes import SKIPPED  # noqa: E402
-from differential import clusters, schema  # noqa: E402
+from harness.processes import SKIPPED  # noqa: E402
+from harness.differential import clusters, schema  # noqa: E402
 from model import Model  # noqa: E402
 
 WRONG = {str: "A b!", int: -1}  # by the type of the value that they replace

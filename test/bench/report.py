@@ -41,7 +41,7 @@ def measure(command: str, upstream: str) -> str | None:
         return describe_machine(upstream)
     # The folder is on the disk of the checkout, because /tmp may be in memory.
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:
-        environment = {**os.environ, "PATH": f"{ROOT}/build/release/bin:{ROOT}/test/scripts:{os.environ['PATH']}",
+        environment = {**os.environ, "PATH": f"{ROOT}/build/release/bin:{ROOT}/test/bench:{ROOT}/test/scripts:{os.environ['PATH']}",
                        "TRIREME": f"{ROOT}/build/release/bin/trireme", "IMAGES": f"{ROOT}/build/images", "DIR": folder,
                        "UPSTREAM": upstream, "TRIREME_UPSTREAM_DIR": upstream}
         lines = []

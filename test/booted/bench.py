@@ -4,8 +4,8 @@ import dataclasses
 import pathlib
 import time
 
-from cluster.crashes import Crashes
-from cluster.processes import wait_until
+from harness.crashes import Crashes
+from harness.processes import wait_until
 from inputs import archive_of, commands_of
 from machine import ADDRESS, HERE, HOST_TIMEOUT, Failure
 

@@ -14,11 +14,10 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path[1:1] = [str(ROOT / "test/scripts"), str(ROOT / "test/packages")]
 
 from bench import JOURNAL, Bench
-from cluster.processes import SKIPPED, exit_on_sigterm, storm_seed, why_no_images
-from debian_root import release_name
+from harness.processes import SKIPPED, exit_on_sigterm, storm_seed, why_no_images
+from harness.debian_root import release_name
 from inputs import RELEASES, Packages, find_old, has_old_commit, needed_by, old_package, old_tarball, read_images
 from machine import Failure, Machine, why_no_machine
 from scenarios import SCENARIOS

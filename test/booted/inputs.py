@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import tarfile
 
-from cluster.processes import ROOT, Registry
+from harness.processes import ROOT, Registry
 from machine import Failure
 
 RELEASES = {"bookworm": "12", "trixie": "13"}

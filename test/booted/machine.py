@@ -12,7 +12,7 @@ import shutil
 import ssl
 import subprocess
 
-from cluster.processes import free_port, wait_until
+from harness.processes import free_port, wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent
 ADDRESS = "10.0.2.15"

@@ -3,7 +3,7 @@
 import time
 
 from bench import COMPONENTS, CURL, DATA, JOURNAL, KEEPER
-from cluster.processes import ROOT
+from harness.processes import ROOT
 from inputs import commands_of
 from machine import ADDRESS
 from power_cuts import power_cuts

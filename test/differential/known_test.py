@@ -13,10 +13,10 @@ except ImportError:
     print("skipped: needs python3-yaml")
     sys.exit(77)
 
-from differential import generator, normal
-from differential.case import Difference
-from differential.known import Known, TableError
-from differential.normal import ABSENT
+from harness.differential import generator, normal
+from harness.differential.case import Difference
+from harness.differential.known import Known, TableError
+from harness.differential.normal import ABSENT
 
 HERE = pathlib.Path(__file__).resolve().parent
 CORE = "/api/v1/namespaces/generated"

@@ -41,7 +41,7 @@ def all_needed(options, known, parts):
 
 
 def run_cases(options, mode, pair, kubectl, folder, known):
-    from differential import case
+    from harness.differential import case
 
     cases = case.load(HERE / mode, options.names)
     cases.sort(key=lambda each: each.about.startswith("Alone:"))
@@ -67,7 +67,7 @@ def run_cases(options, mode, pair, kubectl, folder, known):
 
 
 def generate(options, mode, pair, known):
-    from differential import generator, schema, search, sweep
+    from harness.differential import generator, schema, search, sweep
 
     print(f"seed {options.seed}", flush=True)
     seeds = schema.load_seeds(HERE / "seeds.yaml")
@@ -98,7 +98,7 @@ def serve(pair):
 
 def run_kubelet(options, programs):
     """Whether all is as expected; None where the machine lacks what nodes need."""
-    from differential import kubelet
+    from harness.differential import kubelet
 
     if missing := kubelet.why_not(programs):
         print(f"skipped: {missing}")
@@ -108,7 +108,7 @@ def run_kubelet(options, programs):
 
 def run_mode(options, mode, programs, kubectl, folder, known):
     """Starts the clusters that a mode needs; whether all is as expected."""
-    from differential import clusters, expressions, extension, handover, hollow, kubeadm
+    from harness.differential import clusters, expressions, extension, handover, hollow, kubeadm
 
     if mode == "kubelet":
         return run_kubelet(options, programs)
@@ -165,10 +165,10 @@ def main():
     except ImportError:
         print("skipped: needs python3-yaml")
         return SKIPPED
-    from differential import clusters
-    from differential.known import Known, TableError
-    from cluster.crashes import Crashes
-    from cluster.processes import exit_on_sigterm
+    from harness.differential import clusters
+    from harness.differential.known import Known, TableError
+    from harness.crashes import Crashes
+    from harness.processes import exit_on_sigterm
 
     programs, missing = clusters.upstream_programs(options.emulate)
     kubectl = programs and clusters.kubectl(programs)

@@ -12,10 +12,9 @@ import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
 import pages
-from cluster import nodes
-from cluster.processes import SKIPPED, exit_on_sigterm
+from harness import nodes
+from harness.processes import SKIPPED, exit_on_sigterm
 from scenarios import SCENARIOS
 from terminal import Terminal, check
 

@@ -5,7 +5,7 @@ import re
 import shlex
 import subprocess
 
-from cluster.processes import wait_until
+from harness.processes import wait_until
 from pages import ROOT
 
 SETTINGS = "/etc/trireme/config.yaml"

@@ -14,8 +14,7 @@ import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
-from cluster.api import Api, memory, server_pid  # noqa: E402
+from harness.api import Api, memory, server_pid
 
 PODS = "/api/v1/namespaces/default/pods"
 # Threads that come with work and end when there has been none for ten seconds (src/base/task_pool.h).

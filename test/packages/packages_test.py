@@ -18,14 +18,13 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "test/scripts"))
 
-from cluster import machines  # noqa: E402
-from cluster.crashes import Crashes  # noqa: E402
-from cluster.nodes import folders_of_group, remove_group  # noqa: E402
-from cluster.processes import SKIPPED, Registry, last_lines, wait_until, why_no_images  # noqa: E402
-from debian_root import copy, dependencies, prepared, release_name, why_no_root  # noqa: E402
-from service_manager import ServiceManager  # noqa: E402
+from harness import machines
+from harness.crashes import Crashes
+from harness.nodes import folders_of_group, remove_group
+from harness.processes import SKIPPED, Registry, last_lines, wait_until, why_no_images
+from harness.debian_root import copy, dependencies, prepared, release_name, why_no_root
+from service_manager import ServiceManager
 
 COMPONENTS = "kube-apiserver kube-controller-manager kube-scheduler trireme-overlay trireme-dns kubelet kube-proxy"
 DATA = "var/lib/trireme"

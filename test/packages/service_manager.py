@@ -12,7 +12,7 @@ import subprocess
 import threading
 import uuid
 
-from cluster.processes import wait_until
+from harness.processes import wait_until
 
 START_TIMEOUT = 60.0
 STOP_TIMEOUT = 60.0

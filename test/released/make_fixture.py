@@ -14,9 +14,8 @@ import tempfile
 import time
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(TESTS / "scripts"), str(TESTS / "differential")]
 
-from differential.schema import load_seeds
+from harness.differential.schema import load_seeds
 from server import KEYS, LOG, NO_CONTROLLERS, all_objects, collection_of, serving, stored_resources
 
 ENCRYPTION = """{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration,

@@ -9,9 +9,8 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
 
-from cluster.processes import START_TIMEOUT, exit_on_sigterm, wait_until
+from harness.processes import START_TIMEOUT, exit_on_sigterm, wait_until
 from server import NO_CONTROLLERS, all_objects, encryption_flags, serving
 
 AUTHORITY = pathlib.Path("data/pki/ca.crt")

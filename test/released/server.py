@@ -6,8 +6,8 @@ import os
 import pathlib
 import subprocess
 
-from cluster.api import Api, endpoint
-from cluster.processes import START_TIMEOUT, STOP_TIMEOUT, free_port, last_lines, wait_until
+from harness.api import Api, endpoint
+from harness.processes import START_TIMEOUT, STOP_TIMEOUT, free_port, last_lines, wait_until
 
 LOG = pathlib.Path("server.log")
 KEYS = pathlib.Path("encryption.yaml")

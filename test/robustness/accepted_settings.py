@@ -12,9 +12,8 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
 
-from cluster.processes import START_TIMEOUT, storm_seed, wait_until
+from harness.processes import START_TIMEOUT, storm_seed, wait_until
 
 # These name ports, programs or other hosts, so only the machine can refuse their values.
 OF_THE_HOST = re.compile(r"config|data-dir|ready-file|no-node|etcd|etcd-servers.*|(https|secure)-port|bind-address|.*-command|oidc-issuer-url")

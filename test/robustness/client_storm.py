@@ -15,9 +15,8 @@ import random
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
-from cluster.api import Api, server_pid
-from cluster.processes import START_TIMEOUT, storm_seed, wait_until
+from harness.api import Api, server_pid
+from harness.processes import START_TIMEOUT, storm_seed, wait_until
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 BINDINGS = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"

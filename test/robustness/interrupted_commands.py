@@ -20,9 +20,8 @@ import sys
 import tempfile
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
-from cluster import api
-from cluster.processes import SKIPPED, StartTimeout, conclude, last_lines, wait_until
+from harness import api
+from harness.processes import SKIPPED, StartTimeout, conclude, last_lines, wait_until
 
 STORES = ("embedded", "own-etcd", "external-etcd")
 ETCD = "http://127.0.0.1:12379"

@@ -16,9 +16,8 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
-from cluster.api import Api, endpoint, memory, server_pid  # noqa: E402
-from cluster.processes import wait_until  # noqa: E402
+from harness.api import Api, endpoint, memory, server_pid
+from harness.processes import wait_until
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 REGISTRATION = "/apis/admissionregistration.k8s.io/v1"

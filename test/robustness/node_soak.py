@@ -15,9 +15,8 @@ import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "scripts"))
-from cluster import machines, nodes  # noqa: E402
-from cluster.processes import SKIPPED, conclude, storm_seed, wait_until  # noqa: E402
+from harness import machines, nodes
+from harness.processes import SKIPPED, conclude, storm_seed, wait_until
 
 AT_ONCE = 10
 PATIENCE = 120  # seconds; housekeeping comes once a minute

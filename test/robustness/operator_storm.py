@@ -18,10 +18,9 @@ import threading
 import time
 
 SCRIPTS = pathlib.Path(__file__).resolve().parent.parent / "scripts"
-sys.path.insert(1, str(SCRIPTS))
 
-from cluster import nodes
-from cluster.processes import ROOT, SKIPPED, SLOWDOWN, exit_on_sigterm, storm_seed, wait_until
+from harness import nodes
+from harness.processes import ROOT, SKIPPED, SLOWDOWN, exit_on_sigterm, storm_seed, wait_until
 from make_release import make_key, make_release
 
 ENCRYPTION = """{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration,

@@ -11,7 +11,7 @@ import tempfile
 import time
 import urllib.request
 
-from cluster.processes import free_port, last_lines
+from harness.processes import free_port, last_lines
 
 SKIPPED = 77
 TIMEOUT = 60.0

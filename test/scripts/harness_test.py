@@ -11,8 +11,8 @@ import sys
 import tempfile
 import unittest
 
-from cluster import nodes
-from cluster.processes import ROOT, SKIPPED, TIMED_OUT
+from harness import nodes
+from harness.processes import ROOT, SKIPPED, TIMED_OUT
 
 HERE = pathlib.Path(__file__).resolve().parent
 IMAGES = ROOT / "build/images"

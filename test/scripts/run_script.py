@@ -36,9 +36,9 @@ import sys
 import tempfile
 import time
 
-from cluster.crashes import Crashes
-from cluster.options import EXPECT_CRASH, script_options
-from cluster.processes import SLOWDOWN, TIMED_OUT, conclude
+from harness.crashes import Crashes
+from harness.options import EXPECT_CRASH, script_options
+from harness.processes import SLOWDOWN, TIMED_OUT, conclude
 
 DEFAULT_WAIT = 30.0
 COMMAND_TIMEOUT = 120.0 * SLOWDOWN

@@ -6,7 +6,7 @@ import select
 import signal
 import sys
 
-from cluster.processes import SLOWDOWN
+from harness.processes import SLOWDOWN
 
 process = os.pidfd_open(int(sys.argv[1]))
 signal.pidfd_send_signal(process, signal.SIGTERM)

@@ -23,10 +23,10 @@ import sys
 import tempfile
 import time
 
-from cluster import machines
-from cluster.crashes import Crashes
-from cluster.options import parse_options
-from cluster.processes import (ROOT, SKIPPED, START_TIMEOUT, STOP_TIMEOUT, TIMED_OUT, Registry, conclude, exit_on_sigterm, free_port,
+from harness import machines
+from harness.crashes import Crashes
+from harness.options import parse_options
+from harness.processes import (ROOT, SKIPPED, START_TIMEOUT, STOP_TIMEOUT, TIMED_OUT, Registry, conclude, exit_on_sigterm, free_port,
                                last_lines, wait_until, why_no_node)
 
 

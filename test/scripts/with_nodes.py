@@ -5,17 +5,17 @@
 
 A script of run_script.py may choose these options itself, in lines that begin with "#! ".
 
-The command finds KUBECONFIG set and the programs of cluster/node_commands.py (on, in-pod, cut-off, heal, kill-node, …) on
+The command finds KUBECONFIG set and the programs of node_commands.py (on, in-pod, cut-off, heal, kill-node, …) on
 its PATH. Exits 77, which ctest counts as skipped, when the machine lacks what this needs, and says what. A pause of one's
 own: with_nodes.py … bash.
 """
 
 import argparse
 
-from cluster import nodes
-from cluster.crashes import Crashes
-from cluster.options import parse_options
-from cluster.processes import SKIPPED, conclude, exit_on_sigterm, last_lines
+from harness import nodes
+from harness.crashes import Crashes
+from harness.options import parse_options
+from harness.processes import SKIPPED, conclude, exit_on_sigterm, last_lines
 
 
 def main():

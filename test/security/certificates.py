@@ -17,12 +17,11 @@ import sys
 import tempfile
 import threading
 
-sys.path[1:1] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("differential", "scripts")]
 from certificate_shapes import HOST, NAMESAKE, SHAPES, Shape, leaf, middle
 from certificate_writer import Writer
-from cluster.crashes import Crashes
-from cluster.processes import SKIPPED, exit_on_sigterm, wait_until
-from differential import clusters
+from harness.crashes import Crashes
+from harness.processes import SKIPPED, exit_on_sigterm, wait_until
+from harness.differential import clusters
 
 # The API server and etcd both have this chain, which OpenSSL's rules refuse. So the start of the server tests its gRPC client.
 OWN = Shape("own", (), leaf(names=["IP:127.0.0.1"], by=middle(name="peer", by=NAMESAKE)))

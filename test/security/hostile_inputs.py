@@ -19,9 +19,8 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "scripts"))
-from cluster.api import Api, endpoint, server_pid
-from cluster.processes import wait_until
+from harness.api import Api, endpoint, server_pid
+from harness.processes import wait_until
 
 CAP_MB = 256
 PODS = "/api/v1/namespaces/default/pods"

@@ -10,8 +10,7 @@ import time
 import yaml
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent.parent / "scripts"))
-from cluster.api import Api  # noqa: E402
+from harness.api import Api
 
 NAMESPACE = "/api/v1/namespaces/same"
 NODES = {"node-1": "trireme", "node-2": "upstream"}

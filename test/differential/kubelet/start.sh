@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts containerd and upstream's kubelet on a test machine (test/scripts/cluster/machines.py), and stays until the kubelet ends.
+# Starts containerd and upstream's kubelet on a test machine (test/harness/machines.py), and stays until the kubelet ends.
 #
 #   start.sh KUBELET FOLDER SERVER TOKEN ADDRESS     FOLDER holds the cluster's ca.crt, and everything else afterwards
 set -euo pipefail

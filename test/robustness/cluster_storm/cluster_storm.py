@@ -4,7 +4,7 @@
     cluster_storm.py --trireme PATH [--images DIR] [--seconds 30] [--seed N] [--keep] [--upstream DIR]
 
 Three machines run an etcd member each, two an API server, controllers and a scheduler each, and three are nodes with real containers
-(machines are namespaces, see test/scripts/cluster/machines.py). clients.py writes, reads and watches through both API servers; history_check.py says
+(machines are namespaces, see test/harness/machines.py). clients.py writes, reads and watches through both API servers; history_check.py says
 what of that a correct cluster could not have answered. The first round has every machine fail once, and etcd lose its
 quorum; then faults are chosen by the seed until --seconds are over. ReplicaSets and services that are made all the time have to have their
 pods, once and bound to a node, and addresses of their own at the end. The pods of a StatefulSet are deleted all the time, and evicted from
@@ -29,13 +29,12 @@ import threading
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent.parent / "scripts"))
-import clients  # noqa: E402
-import history_check  # noqa: E402
-import identities  # noqa: E402
-from cluster import machines, nodes  # noqa: E402
-from cluster.crashes import Crashes  # noqa: E402
-from cluster.processes import SKIPPED, Registry, last_lines, storm_seed, wait_until  # noqa: E402
+import clients
+import history_check
+import identities
+from harness import machines, nodes
+from harness.crashes import Crashes
+from harness.processes import SKIPPED, Registry, last_lines, storm_seed, wait_until
 
 TOKEN = "storm-administrator"
 FAULT_SECONDS = 3.0

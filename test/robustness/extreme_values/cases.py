@@ -4,9 +4,9 @@ import dataclasses
 import json
 import pathlib
 
-from differential import ROOT
-from differential.schema import at, load_seeds, places, value_at
-from differential.sweep import KEY, SweepGenerator
+from harness.processes import ROOT
+from harness.differential.schema import at, load_seeds, places, value_at
+from harness.differential.sweep import KEY, SweepGenerator
 
 INT32 = [2**31 - 1, -2**31, 0]
 LONGEST_SECONDS = (2**63 - 1) // 10**9

@@ -20,14 +20,13 @@ import time
 import types
 import urllib.parse
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / folder) for folder in ("scripts", "differential")]
 if not importlib.util.find_spec("yaml"):
     print("skipped: needs python3-yaml")
     sys.exit(77)
 from cases import INT32, INT64, TEMPLATE, TEXTS, WORKLOAD, Cases
-from cluster.api import Api, restart_server
-from cluster.processes import ROOT, START_TIMEOUT, storm_seed, wait_until
-from differential.schema import Schemas
+from harness.api import Api, restart_server
+from harness.processes import ROOT, START_TIMEOUT, storm_seed, wait_until
+from harness.differential.schema import Schemas
 
 BATCH = 40
 MERGE = {"Content-Type": "application/merge-patch+json"}

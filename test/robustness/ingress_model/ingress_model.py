@@ -11,9 +11,8 @@ import sys
 import tempfile
 from random import Random
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 
-from cluster.processes import conclude, exit_on_sigterm, storm_seed
+from harness.processes import conclude, exit_on_sigterm, storm_seed
 from examples import examples
 from generator import draw_round
 from model import CHALLENGE, Cluster, for_challenge, has_certificate_for

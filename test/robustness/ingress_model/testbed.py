@@ -14,8 +14,8 @@ import sys
 import time
 import urllib.parse
 
-from cluster.api import Api
-from cluster.processes import START_TIMEOUT, StartTimeout, last_lines, wait_until
+from harness.api import Api
+from harness.processes import START_TIMEOUT, StartTimeout, last_lines, wait_until
 from model import Answer
 
 ADDRESS = "192.0.2.1"  # The machine of with_cluster.py --isolated has it.

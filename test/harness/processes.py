@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 SKIPPED = 77  # ctest counts a test that exits with this as skipped
 TIMED_OUT = 75  # No answer came in time, and nothing else was wrong. tools/run_tests.py may repeat such a test.
 SLOWDOWN = float(os.environ.get("TRIREME_SLOWDOWN") or 1)  # How much longer the harness waits for an instrumented program.

@@ -13,8 +13,8 @@ import statistics
 import subprocess
 import sys
 
-from cluster import nodes
-from cluster.processes import SKIPPED
+from harness import nodes
+from harness.processes import SKIPPED
 
 
 def memory(node):

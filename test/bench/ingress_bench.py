@@ -17,8 +17,8 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from cluster.api import Api
-from cluster.processes import wait_until
+from harness.api import Api
+from harness.processes import wait_until
 
 ADDRESS = "192.0.2.1"
 PLAIN_PORT = 8080

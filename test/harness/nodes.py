@@ -12,11 +12,11 @@ import tempfile
 
 from . import machines
 from .crashes import Crashes
-from .processes import START_TIMEOUT, STOP_TIMEOUT, Registry, StartTimeout, last_lines, wait_until, why_no_images, why_no_node
+from .processes import ROOT, START_TIMEOUT, STOP_TIMEOUT, Registry, StartTimeout, last_lines, wait_until, why_no_images, why_no_node
 
 HTTPS_PORT = 6443
 STATE = "TRIREME_NODES"  # the environment variable that names the file which describes the nodes
-COMMANDS = pathlib.Path(__file__).resolve().parent / "node_commands.py"
+COMMANDS = ROOT / "test/scripts/node_commands.py"
 COMMAND_NAMES = ("in-pod", "cut-off", "heal", "kill-node", "stop-node", "start-node", "reset-node", "matrix", "requests", "picture")
 
 
@@ -175,10 +175,10 @@ class Cluster:
         programs.mkdir()
         for name in COMMAND_NAMES:
             os.symlink(COMMANDS, programs / name)
-        os.symlink(COMMANDS.with_name("on.sh"), programs / "on")
+        os.symlink(ROOT / "test/harness/on.sh", programs / "on")
         return {**os.environ, "KUBECONFIG": str(self.folder / "kubeconfig"), "HOME": str(self.folder), STATE: str(self.folder / "nodes.json"),
                 "NODES": str(self.folder),
-                "EXAMPLES": str(COMMANDS.parents[3] / "deploy/examples"),
+                "EXAMPLES": str(ROOT / "deploy/examples"),
                 "PATH": f"{programs}:{os.path.dirname(self.trireme)}:{os.environ['PATH']}"}
 
     def _save(self):

@@ -3,10 +3,9 @@
 import os
 import sys
 
-from cluster import nodes
-from cluster.processes import last_lines
+from .. import nodes
+from ..processes import ROOT, last_lines
 
-from . import ROOT
 from .clusters import emulating
 
 FOLDER = ROOT / "test/differential/kubelet"

@@ -13,9 +13,9 @@ import ssl
 import subprocess
 import threading
 
-from cluster.processes import last_lines, wait_until
+from ..processes import ROOT, last_lines, wait_until
 
-from . import ROOT, protobuf
+from . import protobuf
 
 INSTALLER = ROOT / "tools/fetch_upstream_programs.sh"
 SERVER_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")

@@ -6,11 +6,12 @@ import pathlib
 import re
 import shutil
 
+from ..processes import ROOT
 from . import generator, schema
 from .case import PATCHES
 from .clusters import Upstream, emulating
 
-ENCRYPTION = pathlib.Path(__file__).resolve().parent.parent / "encryption.yaml"
+ENCRYPTION = ROOT / "test/differential/encryption.yaml"
 # What upstream's server complains of whenever it takes over an etcd from any server, itself included.
 USUAL = re.compile(r"Found stale data, removed previous endpoints|Failed to ensure lease exists|"
                    r"unable to fetch openapi|OpenAPI AggregationController|error building openapi|"

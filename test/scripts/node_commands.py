@@ -22,8 +22,7 @@ import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from cluster import machines, matrix, nodes, pods, requests  # noqa: E402
+from harness import machines, matrix, nodes, pods, requests
 
 
 def fail(text):

@@ -18,9 +18,9 @@ import sys
 import threading
 import time
 
-from cluster import nodes
-from cluster.api import Api
-from cluster.processes import SKIPPED, wait_until
+from harness import nodes
+from harness.api import Api
+from harness.processes import SKIPPED, wait_until
 
 START_KUBELET = pathlib.Path(__file__).resolve().parent.parent / "differential/kubelet/start.sh"
 PODS = "/api/v1/namespaces/default/pods"

@@ -12,10 +12,10 @@ import os
 import sys
 import time
 
-from cluster import nodes
-from cluster.api import Api
-from cluster.machines import Machine
-from cluster.processes import SKIPPED
+from harness import nodes
+from harness.api import Api
+from harness.machines import Machine
+from harness.processes import SKIPPED
 from kubelet_bench import Pods
 
 PODS = 20
