@@ -23,6 +23,7 @@ added() { # added COMMIT PATTERN... : the files that COMMIT does not have, track
 new_shell_scripts() {
   local file
   added "$others_since" . | while read -r file; do
+    [ -f "$file" ] || continue
     if [[ $file == *.sh ]] || head -n 1 "$file" | grep -qaE '^#!.*[/ ](ba)?sh\b'; then echo "$file"; fi
   done
 }

@@ -13,13 +13,11 @@ import sys
 import tempfile
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-
 from bench import JOURNAL, Bench
-from harness.processes import SKIPPED, exit_on_sigterm, storm_seed, why_no_images
+from harness.processes import ROOT, SKIPPED, exit_on_sigterm, storm_seed, why_no_images
 from harness.debian_root import release_name
 from inputs import RELEASES, Packages, find_old, has_old_commit, needed_by, old_package, old_tarball, read_images
-from machine import Failure, Machine, why_no_machine
+from machine import Failure, VirtualMachine, why_no_machine
 from scenarios import SCENARIOS
 
 WORK = ROOT / "build/booted"
@@ -136,7 +134,7 @@ def main():
         packages = packages or Packages.build(options.trireme, folder)
         old = find_old_package(options) if "upgrade" in options.scenarios else None
         print(f"Debian {RELEASES[release]}, {packages.trireme.name}", flush=True)
-        machine = Machine(WORK / release)
+        machine = VirtualMachine(WORK / release)
         try:
             machine.build(release, needed_by(packages.trireme, packages.components, *([old] if old else [])))
         except RuntimeError as error:

@@ -1,6 +1,5 @@
 """A Debian in qemu, built by build.sh and run by vm.sh, and a client for the Kubernetes API in it."""
 
-import base64
 import hashlib
 import http.client
 import json
@@ -9,9 +8,9 @@ import pathlib
 import re
 import shlex
 import shutil
-import ssl
 import subprocess
 
+from harness.api import Api
 from harness.processes import free_port, wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -35,7 +34,7 @@ def why_no_machine():
     return None
 
 
-class Machine:
+class VirtualMachine:
     def __init__(self, folder):
         self.folder = folder
         self._qemu = None
@@ -124,35 +123,23 @@ class Machine:
         self.run(f"cat >{shlex.quote(name or file.name)}", data=file.read_bytes())
 
     def api(self):
-        return Api(self._vm("kubeconfig"), self.folder / "administrator.pem")
+        return GuestApi(kubeconfig=self._vm("kubeconfig"), timeout=HOST_TIMEOUT)
 
 
-class Api:
+class GuestApi(Api):
     """Calls the API as the administrator over one connection, because kubectl's handshakes would keep the guest busy.
     Not safe for threads. Raises OSError or http.client.HTTPException when the server is away."""
-
-    def __init__(self, kubeconfig, credentials):
-        def field(name):
-            return base64.b64decode(re.search(rf'{name}-data"?: *"?([\w+/=]+)', kubeconfig)[1]).decode()
-
-        credentials.touch(0o600)
-        credentials.write_text(field("client-certificate") + field("client-key"))
-        context = ssl.create_default_context(cadata=field("certificate-authority"))
-        context.load_cert_chain(credentials)
-        port = int(re.search(r"https://127\.0\.0\.1:(\d+)", kubeconfig)[1])
-        self._connection = http.client.HTTPSConnection("127.0.0.1", port, context=context, timeout=HOST_TIMEOUT)
 
     def call(self, method, path, body=None):
         """`path` is absolute, or a core resource in the default namespace. Returns None if a GET finds no such object."""
         url = path if path.startswith("/") else f"/api/v1/namespaces/default/{path}"
-        self._connection.request(method, url, body, {"Content-Type": "application/yaml", "Accept": "application/json"})
-        answer = self._connection.getresponse()
-        text = answer.read().decode()
-        if answer.status == http.HTTPStatus.NOT_FOUND and method == "GET":
+        data = body.encode() if isinstance(body, str) else body
+        status, answer = self.send(method, url, data, {"Content-Type": "application/yaml", "Accept": "application/json"})
+        if status == http.HTTPStatus.NOT_FOUND and method == "GET":
             return None
-        if answer.status >= http.HTTPStatus.MULTIPLE_CHOICES:
-            raise Failure(f"{method} {url}: {answer.status} {text}")
-        return json.loads(text)
+        if status >= http.HTTPStatus.MULTIPLE_CHOICES:
+            raise Failure(f"{method} {url}: {status} {answer.decode()}")
+        return json.loads(answer)
 
     def get(self, path):
         return self.call("GET", path)
@@ -167,4 +154,4 @@ class Api:
             self.call("POST", f"/{'apis' if '/' in version else 'api'}/{version}/namespaces/default/{kind.lower()}s", manifest)
 
     def close(self):
-        self._connection.close()
+        self.connection.close()

@@ -18,9 +18,9 @@ from .processes import START_TIMEOUT, STOP_TIMEOUT, wait_until
 
 
 @functools.cache
-def endpoint():
-    """Host, port, and a TLS context with the administrator's certificate."""
-    text = pathlib.Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8")
+def endpoint(kubeconfig=None):
+    """Host, port, and a TLS context with the user's certificate. `kubeconfig` is a text; by default that of KUBECONFIG."""
+    text = kubeconfig or pathlib.Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8")
     found = {name: value.strip('"') for name, value in re.findall(r"([\w-]+): (\S+)", text)}
     server = urllib.parse.urlsplit(found["server"])
     context = ssl.create_default_context(cadata=base64.b64decode(found["certificate-authority-data"]).decode())
@@ -34,9 +34,9 @@ def endpoint():
 class Api:
     """One kept-alive connection, as the administrator or as the `user` that the administrator impersonates."""
 
-    def __init__(self, user=None):
-        host, port, context = endpoint()
-        self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=START_TIMEOUT)
+    def __init__(self, user=None, kubeconfig=None, timeout=START_TIMEOUT):
+        host, port, context = endpoint(kubeconfig)
+        self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=timeout)
         self.headers = {"Content-Type": "application/json", **({"Impersonate-User": user} if user else {})}
 
     def send(self, method, path, body=None, headers=None):

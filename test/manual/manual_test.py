@@ -8,7 +8,6 @@ Exits 77, which ctest counts as skipped, when the machine lacks what a scenario 
 """
 
 import argparse
-import pathlib
 import shutil
 import sys
 

@@ -17,12 +17,10 @@ import sys
 import tempfile
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-
 from harness import machines
 from harness.crashes import Crashes
 from harness.nodes import folders_of_group, remove_group
-from harness.processes import SKIPPED, Registry, last_lines, wait_until, why_no_images
+from harness.processes import ROOT, SKIPPED, Registry, last_lines, wait_until, why_no_images
 from harness.debian_root import copy, dependencies, prepared, release_name, why_no_root
 from service_manager import ServiceManager
 

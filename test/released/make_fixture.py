@@ -13,10 +13,9 @@ import sys
 import tempfile
 import time
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-
 from harness.differential.schema import load_seeds
-from server import KEYS, LOG, NO_CONTROLLERS, all_objects, collection_of, serving, stored_resources
+from harness.processes import ROOT
+from server import KEYS, NO_CONTROLLERS, all_objects, collection_of, serving, stored_resources
 
 ENCRYPTION = """{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration,
   resources: [{resources: [secrets], providers: [{aesgcm: {keys: [{name: fixture, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]}
@@ -28,7 +27,7 @@ def fill(api):
     """Creates an object of each kind that the release serves, and lets the controllers act."""
     for name in ("generated", "limited"):
         api("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
-    for seed in load_seeds(TESTS / "differential/seeds.yaml"):
+    for seed in load_seeds(ROOT / "test/differential/seeds.yaml"):
         time.sleep(0.1)
         for resource in stored_resources(api, seed["apiVersion"]):
             if resource["kind"] == seed["kind"]:
@@ -59,7 +58,7 @@ def main():
             pathlib.Path("objects.json").write_text(json.dumps(all_objects(api)), encoding="utf-8")
             if has_backup:
                 subprocess.run([program, "backup", "backup", "--data-dir=data"], check=True)
-        subprocess.run(["tar", "--create", "--xz", f"--file={archive}", f"--exclude={LOG}", "--exclude=ready", "."], check=True)
+        subprocess.run(["tar", "--create", "--xz", f"--file={archive}", "--exclude=server.log", "--exclude=ready", "."], check=True)
 
 
 if __name__ == "__main__":

@@ -2,14 +2,10 @@
 
 import contextlib
 import json
-import os
 import pathlib
-import subprocess
 
-from harness.api import Api, endpoint
-from harness.processes import START_TIMEOUT, STOP_TIMEOUT, free_port, last_lines, wait_until
+from harness.control_plane import ControlPlane
 
-LOG = pathlib.Path("server.log")
 KEYS = pathlib.Path("encryption.yaml")
 NO_CONTROLLERS = "--controllers="
 
@@ -21,22 +17,13 @@ def encryption_flags():
 @contextlib.contextmanager
 def serving(program, *flags, kill=False):
     """Yields the administrator's connection. With `kill` the server ends as in a crash."""
-    ready = pathlib.Path("ready")
-    ready.unlink(missing_ok=True)
-    command = [program, "up", "--no-node", "--data-dir=data", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-               f"--https-port={free_port()}", f"--ready-file={ready}", *encryption_flags(), *flags]
-    with LOG.open("a", encoding="utf-8") as log, subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log) as server:
-        try:
-            wait_until(lambda: ready.exists() or server.poll() is not None, START_TIMEOUT)
-            assert ready.exists(), f"the server does not start:\n{last_lines(LOG)}"
-            os.environ["KUBECONFIG"] = "data/admin.kubeconfig"
-            endpoint.cache_clear()
-            yield Api()
-            if not kill:
-                server.terminate()
-                assert server.wait(STOP_TIMEOUT) == 0, f"the server has failed:\n{last_lines(LOG)}"
-        finally:
-            server.kill()
+    server = ControlPlane(program, ".")
+    try:
+        yield server.must_start("--advertise-address=127.0.0.1", *encryption_flags(), *flags)
+        if not kill:
+            server.stop()
+    finally:
+        server.kill()
 
 
 def root_of(version):

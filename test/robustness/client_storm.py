@@ -10,10 +10,8 @@ import argparse
 import concurrent.futures
 import contextlib
 import json
-import pathlib
 import random
 import subprocess
-import sys
 
 from harness.api import Api, server_pid
 from harness.processes import START_TIMEOUT, storm_seed, wait_until

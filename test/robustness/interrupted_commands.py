@@ -21,7 +21,8 @@ import tempfile
 import urllib.request
 
 from harness import api
-from harness.processes import SKIPPED, StartTimeout, conclude, last_lines, wait_until
+from harness.control_plane import ControlPlane
+from harness.processes import SKIPPED, StartTimeout, conclude, wait_until
 
 STORES = ("embedded", "own-etcd", "external-etcd")
 ETCD = "http://127.0.0.1:12379"
@@ -32,17 +33,15 @@ SECRETS = "/api/v1/namespaces/default/secrets"
 OBJECTS = 40
 
 
-class Cluster:
+class FilledControlPlane(ControlPlane):
     """A control plane that has changed and deleted objects, and runs only while it is examined."""
 
     def __init__(self, trireme, folder, encrypted):
-        self.trireme, self.folder, self.data = trireme, folder, folder / "data"
+        super().__init__(trireme, folder)
         (folder / "keys.yaml").write_text(KEYS)
         self.flags = [f"--encryption-provider-config={folder}/keys.yaml"] if encrypted else []
         self.store_flags = []
-        self.server = None
-        self.must_start()
-        client = api.Api()
+        client = self.must_start()
         for number in range(OBJECTS + 1):
             client("POST", SECRETS, {"metadata": {"name": f"s{number}"}, "stringData": {"v": "first"}})
             client("PUT", f"{SECRETS}/s{number}", {"metadata": {"name": f"s{number}"}, "stringData": {"v": str(number)}})
@@ -50,7 +49,7 @@ class Cluster:
         self.stop()
 
     def command(self, words, before=()):
-        return subprocess.run([*before, self.trireme, *words, f"--data-dir={self.data}"], text=True, timeout=120,
+        return subprocess.run([*before, self.program, *words, f"--data-dir={self.data}"], text=True, timeout=120,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
 
     def run(self, *words, done_already=None):
@@ -59,28 +58,7 @@ class Cluster:
             sys.exit(f"trireme {' '.join(words)}: {done.stdout}")
 
     def start(self):
-        """False if the server refuses to."""
-        ready, log = self.folder / "ready", self.folder / "log"
-        ready.unlink(missing_ok=True)
-        with log.open("w") as out:
-            self.server = subprocess.Popen(
-                [self.trireme, "up", "--no-node", f"--data-dir={self.data}", "--bind-address=127.0.0.1", "--node-ip=127.0.0.1",
-                 "--node-name=test", f"--ready-file={ready}", *self.flags, *self.store_flags], stdout=out, stderr=out)
-        if not wait_until(lambda: ready.exists() or self.server.poll() is not None, 90):
-            raise StartTimeout(last_lines(log))
-        if self.server.poll() not in (None, 1):
-            sys.exit(f"the server crashed:\n{last_lines(log)}")
-        os.environ["KUBECONFIG"] = str(self.data / "admin.kubeconfig")
-        api.endpoint.cache_clear()
-        return ready.exists()
-
-    def must_start(self):
-        if not self.start():
-            sys.exit(f"the server does not start:\n{last_lines(self.folder / 'log')}")
-
-    def stop(self):
-        self.server.terminate()
-        self.server.wait(60)
+        return super().start("--node-ip=127.0.0.1", "--node-name=test", *self.flags, *self.store_flags)
 
     def check_objects(self, without_later):
         """Of the running server. Leaves the secret "later", which no backup has."""
@@ -181,7 +159,7 @@ def try_rotation(cluster):
 def try_store(trireme, folder, store, encrypted):
     print(f"{store}, {'encrypted' if encrypted else 'plain'}", flush=True)
     folder.mkdir()
-    cluster = Cluster(trireme, folder, encrypted)
+    cluster = FilledControlPlane(trireme, folder, encrypted)
     backup = str(folder / "backup")
     cluster.run("backup", backup)
     if store != "embedded":

@@ -8,7 +8,6 @@ memory, and to answer every request of another user. Run by with_cluster.py; tim
 import argparse
 import contextlib
 import json
-import pathlib
 import re
 import resource
 import socket

@@ -10,9 +10,7 @@ phase. Without kills the same process serves all pods, and its descriptors and m
 import argparse
 import json
 import os
-import pathlib
 import random
-import sys
 import time
 
 from harness import machines, nodes

@@ -9,15 +9,12 @@ stop the writes.
 import argparse
 import json
 import os
-import pathlib
 import random
 import shutil
 import subprocess
 import sys
 import threading
 import time
-
-SCRIPTS = pathlib.Path(__file__).resolve().parent.parent / "scripts"
 
 from harness import nodes
 from harness.processes import ROOT, SKIPPED, SLOWDOWN, exit_on_sigterm, storm_seed, wait_until
@@ -106,7 +103,7 @@ class Life:
             machine.trireme = str(machine.machine.folder / "trireme")
             subprocess.run(["strip", "--strip-debug", "-o", machine.trireme, cluster.trireme], check=True)
             machine.words += ["--allow-cluster-upgrades", f"--upgrade-key-file={self.key}.pub",
-                              f"--upgrade-restart-command={SCRIPTS}/restart.sh {machine.data_dir}"]
+                              f"--upgrade-restart-command={ROOT}/test/scripts/restart.sh {machine.data_dir}"]
         for machine in self.spares:
             machine.words = ["server", *machine.words[1:], "--etcd", "--no-node", f"--encryption-provider-config={self.keys_of(machine)}"]
 
@@ -245,7 +242,7 @@ class Life:
         self.rotate("service-account-key", 1.5, "--finish", "--force")
 
     def rotate_etcd_authority(self):
-        self.rotate("etcd-authority", 15)
+        self.rotate("etcd-ca", 15)
 
     def rotate_encryption_key(self):
         self.rotate("encryption-key", 4)

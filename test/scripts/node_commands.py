@@ -18,7 +18,6 @@
 
 import json
 import os
-import pathlib
 import subprocess
 import sys
 

@@ -4,14 +4,13 @@
 import json
 import pathlib
 import re
-import sys
 import time
 
 import yaml
 
-HERE = pathlib.Path(__file__).resolve().parent
 from harness.api import Api
 
+HERE = pathlib.Path(__file__).resolve().parent
 NAMESPACE = "/api/v1/namespaces/same"
 NODES = {"node-1": "trireme", "node-2": "upstream"}
 PATIENCE = 40

@@ -102,7 +102,7 @@ class Answer:
                 self.body = text
 
 
-class Cluster:
+class Server:
     """One API server, reached as the administrator. Threads may share it: each has a connection of its own."""
 
     def __init__(self, folder):
@@ -183,7 +183,7 @@ class Cluster:
             self.end(name)
 
 
-class Upstream(Cluster):
+class Upstream(Server):
     """kube-apiserver with Debian's etcd, the controller manager and the scheduler."""
 
     def __init__(self, folder, programs, flags=()):
@@ -255,7 +255,7 @@ class Upstream(Cluster):
                     f"--cert-dir={self.folder}/certs-scheduler")
 
 
-class Trireme(Cluster):
+class Trireme(Server):
     def __init__(self, folder, program, flags=()):
         super().__init__(folder)
         self.flags = flags
@@ -336,7 +336,7 @@ def secured(trireme, programs, folder, settings):
 @contextlib.contextmanager
 def running(ports, folder):
     """A pair that `run.py serve` has started."""
-    pair = (Cluster(folder / "upstream"), Cluster(folder / "trireme"))
+    pair = (Server(folder / "upstream"), Server(folder / "trireme"))
     for cluster, port in zip(pair, ports):
         cluster.port = int(port)
     yield pair

@@ -28,7 +28,6 @@ import tempfile
 import threading
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
 import clients
 import history_check
 import identities
@@ -36,6 +35,7 @@ from harness import machines, nodes
 from harness.crashes import Crashes
 from harness.processes import SKIPPED, Registry, last_lines, storm_seed, wait_until
 
+HERE = pathlib.Path(__file__).resolve().parent
 TOKEN = "storm-administrator"
 FAULT_SECONDS = 3.0
 CALM_SECONDS = 1.5

@@ -13,7 +13,6 @@ import http.client
 import importlib.util
 import itertools
 import json
-import pathlib
 import re
 import sys
 import time

@@ -7,7 +7,6 @@
 import argparse
 import collections
 import pathlib
-import sys
 import tempfile
 from random import Random
 
@@ -15,7 +14,7 @@ from random import Random
 from harness.processes import conclude, exit_on_sigterm, storm_seed
 from examples import examples
 from generator import draw_round
-from model import CHALLENGE, Cluster, for_challenge, has_certificate_for
+from model import CHALLENGE, Routing, for_challenge, has_certificate_for
 from testbed import NAMESPACES, SECRETS, Testbed
 
 SETS_PER_ROUND = 40
@@ -69,7 +68,7 @@ class Judge:
     def run_examples(self):
         ingresses, expected = examples()
         self.testbed.set_ingresses(ingresses)
-        cluster = Cluster(ingresses, SECRETS)
+        cluster = Routing(ingresses, SECRETS)
         for request, answer in self.compare(cluster, expected).items():
             if answer[:2] != expected[request]:
                 self.fault(f"example {request.host}", cluster, request, f"{answer}, not {expected[request]}")
@@ -77,11 +76,11 @@ class Judge:
     def run_round(self, random):
         ingresses, requests = draw_round(random, SETS_PER_ROUND)
         self.testbed.set_ingresses(ingresses)
-        whole = Cluster(ingresses, SECRETS)
+        whole = Routing(ingresses, SECRETS)
         before = self.compare(whole, requests)
 
         lost = random.sample(sorted(SECRETS), 5)
-        damaged = Cluster(ingresses, SECRETS - set(lost))
+        damaged = Routing(ingresses, SECRETS - set(lost))
         self.testbed.set_secrets(damaged.secrets, broken=set(lost[:2]))
         for request, answer in self.compare(damaged, requests).items():
             if answer.backend and answer != before[request]:
@@ -91,7 +90,7 @@ class Judge:
         # Namespaces may share a host, so the requests that a rule of the leaving namespace has won are exempt.
         leaving = random.choice(NAMESPACES)
         self.testbed.remove_ingresses(leaving)
-        rest = Cluster([each for each in ingresses if each.namespace != leaving], SECRETS)
+        rest = Routing([each for each in ingresses if each.namespace != leaving], SECRETS)
         for request, answer in self.compare(rest, requests).items():
             host = whole.host_of(request)
             if answer == before[request] or whole.owner(host) == leaving or rest.host_of(request) != host:

@@ -1,7 +1,7 @@
 """The reference: which rule and which guards a request meets. Pure, and without nginx's locations.
 
 It follows ingress-nginx's pages on path matching and annotations. A comment that begins with "Ours" marks a difference
-that docs/ingress.md names. A new guard is a branch of Cluster.refusal; a setting of the controller is a field of Cluster.
+that docs/ingress.md names. A new guard is a branch of Routing.refusal; a setting of the controller is a field of Routing.
 """
 
 import dataclasses
@@ -105,7 +105,7 @@ def claims(ingress, rule, host_uses_regex):
         yield f"{case}^{re.escape(stem)}(/|$)", stem
 
 
-class Cluster:
+class Routing:
     def __init__(self, ingresses, secrets):
         """`ingresses`: oldest first. `secrets`: the namespace and name of each usable one."""
         self.ingresses = ingresses
