@@ -1,6 +1,6 @@
 #pragma once
 
-#include <memory>
+#include <cstdlib>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,24 +25,30 @@ template <typename T>
 class Box {
  public:
   Box() = default;
-  Box(std::nullopt_t) {}                                           // NOLINT: implicit by intent
-  Box(T value) : value_(std::make_unique<T>(std::move(value))) {}  // NOLINT: implicit by intent
+  Box(std::nullopt_t) {}                             // NOLINT: implicit by intent
+  Box(T value) : value_(new T(std::move(value))) {}  // NOLINT: implicit by intent
   template <TextOf<T> U>
-  Box(const U& text) : value_(std::make_unique<T>(std::string_view(text))) {}  // NOLINT: implicit by intent
-  Box(const Box& other) : value_(other.value_ ? std::make_unique<T>(*other.value_) : nullptr) {}
-  Box(Box&& other) noexcept = default;
+  Box(const U& text) : value_(new T(std::string_view(text))) {}  // NOLINT: implicit by intent
+  Box(const Box& other) : value_(other.value_ ? new T(*other.value_) : nullptr) {}
+  Box(Box&& other) noexcept : value_(other.value_) { other.value_ = nullptr; }
+  ~Box() { delete value_; }
   Box& operator=(const Box& other) {
     if (this == &other) return *this;
     if (value_ && other.value_) {
       *value_ = *other.value_;
     } else {
-      value_ = other.value_ ? std::make_unique<T>(*other.value_) : nullptr;
+      replace(other.value_ ? new T(*other.value_) : nullptr);
     }
     return *this;
   }
-  Box& operator=(Box&& other) noexcept = default;
+  Box& operator=(Box&& other) noexcept {
+    T* taken = other.value_;
+    other.value_ = nullptr;
+    replace(taken);
+    return *this;
+  }
   Box& operator=(T value) {
-    value_ = std::make_unique<T>(std::move(value));
+    replace(new T(std::move(value)));
     return *this;
   }
 
@@ -53,20 +59,20 @@ class Box {
 
   bool has_value() const { return value_ != nullptr; }
   explicit operator bool() const { return value_ != nullptr; }
-  T& operator*() { return *value_; }
-  const T& operator*() const { return *value_; }
-  T* operator->() { return value_.get(); }
-  const T* operator->() const { return value_.get(); }
-  T& value() { return *value_; }
-  const T& value() const { return *value_; }
+  T& operator*() { return *checked(); }
+  const T& operator*() const { return *checked(); }
+  T* operator->() { return value_; }
+  const T* operator->() const { return value_; }
+  T& value() { return *checked(); }
+  const T& value() const { return *checked(); }
   /// Null when empty.
-  T* get() { return value_.get(); }
-  const T* get() const { return value_.get(); }
+  T* get() { return value_; }
+  const T* get() const { return value_; }
 
   /// Replaces the content by a value made from `arguments`.
   template <typename... Arguments>
   T& emplace(Arguments&&... arguments) {
-    value_ = std::make_unique<T>(std::forward<Arguments>(arguments)...);
+    replace(new T(std::forward<Arguments>(arguments)...));
     return *value_;
   }
   template <typename U>
@@ -75,7 +81,7 @@ class Box {
   }
   /// The value, default-made first when there is none.
   T& ensure() { return value_ ? *value_ : emplace(); }
-  void reset() { value_.reset(); }
+  void reset() { replace(nullptr); }
 
   friend bool operator==(const Box& a, const Box& b) {
     return a.value_ && b.value_ ? *a.value_ == *b.value_ : a.value_ == b.value_;
@@ -87,7 +93,18 @@ class Box {
   }
 
  private:
-  std::unique_ptr<T> value_;
+  T* checked() const {
+    if (value_ == nullptr) std::abort();
+    return value_;
+  }
+  void replace(T* value) {
+    T* old = value_;
+    value_ = value;
+    delete old;
+  }
+
+  // Not a unique_ptr: the API's types have hundreds of kinds of boxes, and instantiating it for each is slow.
+  T* value_ = nullptr;
 };
 
 }  // namespace trireme

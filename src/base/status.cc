@@ -1,6 +1,7 @@
 #include "base/status.h"
 
 #include <array>
+#include <atomic>
 #include <utility>
 
 namespace trireme {
@@ -55,10 +56,27 @@ Reason reason_from_string(std::string_view text) {
 
 int http_code(Reason reason) { return row(reason).code; }
 
+struct Status::Failure {
+  Reason reason;
+  int code;
+  std::string message;
+  StatusDetails details;
+  mutable std::atomic<size_t> owners = 1;
+};
+
 Status::Status(Reason reason, std::string message) : Status(reason, std::move(message), {}) {}
 
 Status::Status(Reason reason, std::string message, StatusDetails details)
-    : failure_(std::make_shared<Failure>(Failure{reason, http_code(reason), std::move(message), std::move(details)})) {}
+    : Status(reason, http_code(reason), std::move(message), std::move(details)) {}
+
+Status::Status(Reason reason, int code, std::string message, StatusDetails details)
+    : failure_(new Failure{reason, code, std::move(message), std::move(details)}) {}
+
+void Status::retain() const noexcept { failure_->owners.fetch_add(1, std::memory_order_relaxed); }
+
+void Status::release() const noexcept {
+  if (failure_->owners.fetch_sub(1, std::memory_order_acq_rel) == 1) delete failure_;
+}
 
 Status Status::bad_request(std::string message) { return {Reason::kBadRequest, std::move(message)}; }
 Status Status::unauthorized(std::string message) { return {Reason::kUnauthorized, std::move(message)}; }
@@ -81,31 +99,14 @@ const StatusDetails& Status::details() const {
   return failure_ ? failure_->details : empty;
 }
 
-Status Status::with_code(int code) const {
-  if (ok()) return *this;
-  Failure changed = *failure_;
-  changed.code = code;
-  Status result;
-  result.failure_ = std::make_shared<Failure>(std::move(changed));
-  return result;
-}
+Status Status::with_code(int code) const { return ok() ? *this : Status(reason(), code, message(), details()); }
 
 Status Status::with_details(StatusDetails details) const {
-  if (ok()) return *this;
-  Failure changed = *failure_;
-  changed.details = std::move(details);
-  Status result;
-  result.failure_ = std::make_shared<Failure>(std::move(changed));
-  return result;
+  return ok() ? *this : Status(reason(), code(), message(), std::move(details));
 }
 
 Status Status::with_context(std::string_view context) const {
-  if (ok()) return *this;
-  Failure changed = *failure_;
-  changed.message = std::string(context) + ": " + changed.message;
-  Status result;
-  result.failure_ = std::make_shared<Failure>(std::move(changed));
-  return result;
+  return ok() ? *this : Status(reason(), code(), std::string(context) + ": " + message(), details());
 }
 
 std::string Status::to_string() const {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace trireme {
@@ -63,6 +64,17 @@ class [[nodiscard]] Status {
   Status() = default;  // OK
   Status(Reason reason, std::string message);
   Status(Reason reason, std::string message, StatusDetails details);
+  Status(const Status& other) : failure_(other.failure_) {
+    if (failure_ != nullptr) retain();
+  }
+  Status(Status&& other) noexcept : failure_(other.failure_) { other.failure_ = nullptr; }
+  Status& operator=(Status other) noexcept {
+    std::swap(failure_, other.failure_);
+    return *this;
+  }
+  ~Status() {
+    if (failure_ != nullptr) release();
+  }
 
   static Status bad_request(std::string message);
   static Status unauthorized(std::string message);
@@ -87,13 +99,13 @@ class [[nodiscard]] Status {
   std::string to_string() const;
 
  private:
-  struct Failure {
-    Reason reason;
-    int code;
-    std::string message;
-    StatusDetails details;
-  };
-  std::shared_ptr<const Failure> failure_;
+  // Counted here and not by shared_ptr, whose inlined code would be repeated at each of thousands of returns.
+  struct Failure;
+  Status(Reason reason, int code, std::string message, StatusDetails details);
+  void retain() const noexcept;
+  void release() const noexcept;
+
+  const Failure* failure_ = nullptr;
 };
 
 }  // namespace trireme
