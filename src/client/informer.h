@@ -11,6 +11,7 @@
 #include "api/selectors.h"
 #include "base/clock.h"
 #include "client/client.h"
+#include "client/reflector.h"
 
 /// Watched, cached collections. One informer per kind is shared by everything in a process (InformerFactory).
 namespace trireme::client {
@@ -36,45 +37,73 @@ class Informer {
  public:
   using Pointer = std::shared_ptr<const T>;
 
-  virtual ~Informer() = default;
+  explicit Informer(std::shared_ptr<Reflector> reflector) : reflector_(std::move(reflector)) {}
 
   /// Null when absent.
-  virtual Pointer get(std::string_view ns, std::string_view name) const = 0;
+  Pointer get(std::string_view ns, std::string_view name) const { return cast(reflector_->cache().get(ns, name)); }
   Pointer get(std::string_view key) const {
     ObjectKey parts = split_key(key);
     return get(parts.ns, parts.name);
   }
   /// In the order of their keys.
-  virtual std::vector<Pointer> list(std::string_view ns = {}) const = 0;
+  std::vector<Pointer> list(std::string_view ns = {}) const { return cast(reflector_->cache().list(ns)); }
 
   /// Objects for which `index(object)` gave `value`; an index must be added before the informer starts.
   /// Adding an index of a name that is there already does nothing: an index is known by its name.
   using IndexFunction = std::function<std::vector<std::string>(const T&)>;
-  virtual void add_index(std::string name, IndexFunction index) = 0;
-  virtual std::vector<Pointer> by_index(std::string_view name, std::string_view value) const = 0;
+  void add_index(std::string name, IndexFunction index) {
+    reflector_->cache().add_index(std::move(name), [index = std::move(index)](const void* object) {
+      return index(*static_cast<const T*>(object));
+    });
+  }
+  std::vector<Pointer> by_index(std::string_view name, std::string_view value) const {
+    return cast(reflector_->cache().by_index(name, value));
+  }
   /// How many objects `by_index` would return, for one value or for each that an object has.
-  virtual size_t count(std::string_view name, std::string_view value) const = 0;
-  virtual std::map<std::string, size_t> counts(std::string_view name) const = 0;
+  size_t count(std::string_view name, std::string_view value) const { return reflector_->cache().count(name, value); }
+  std::map<std::string, size_t> counts(std::string_view name) const { return reflector_->cache().counts(name); }
 
   /// The objects of `ns` whose labels match, in the order of their names. `ns` is empty for cluster-scoped kinds. It
   /// costs what the rarest requirement with values matches; without such a requirement, the whole namespace.
-  virtual std::vector<Pointer> select(std::string_view ns, const api::LabelSelector& selector) const = 0;
+  std::vector<Pointer> select(std::string_view ns, const api::LabelSelector& selector) const {
+    return cast(reflector_->cache().select(ns, selector));
+  }
 
   /// The reverse of `select`: the objects of `ns` whose own selector matches `labels`, in the order of their names.
   /// `index_selectors` must have been called before. Its first call counts, so all callers pass the same function.
   using SelectorFunction = std::function<api::LabelSelector(const T&)>;
-  virtual void index_selectors(SelectorFunction selector_of) = 0;
-  virtual std::vector<Pointer> selecting(std::string_view ns, const api::Map<std::string>& labels) const = 0;
+  void index_selectors(SelectorFunction selector_of) {
+    reflector_->cache().index_selectors([selector_of = std::move(selector_of)](const void* object) {
+      return selector_of(*static_cast<const T*>(object));
+    });
+  }
+  std::vector<Pointer> selecting(std::string_view ns, const api::Map<std::string>& labels) const {
+    return cast(reflector_->cache().selecting(ns, labels));
+  }
 
   /// Existing objects are reported as added. Handlers live as long as the informer.
-  virtual void add_handler(EventHandler<T> handler) = 0;
+  void add_handler(EventHandler<T> handler) {
+    reflector_->add_handler([handler = std::move(handler)](const AnyPointer& before, const AnyPointer& after) {
+      handler(cast(before), cast(after));
+    });
+  }
 
   /// The resource version that the cache has reached: an object written at this or an earlier version is in it (or
   /// gone again). 0 before the first list.
-  virtual uint64_t version() const = 0;
+  uint64_t version() const { return reflector_->version(); }
 
   /// True once the first list has been delivered to the cache.
-  virtual bool synced() const = 0;
+  bool synced() const { return reflector_->synced(); }
+
+ private:
+  static Pointer cast(const AnyPointer& object) { return std::static_pointer_cast<const T>(object); }
+  static std::vector<Pointer> cast(std::vector<AnyPointer> objects) {
+    std::vector<Pointer> out(objects.size());
+    for (size_t i = 0; i < out.size(); ++i) out[i] = std::static_pointer_cast<const T>(std::move(objects[i]));
+    return out;
+  }
+
+  const std::shared_ptr<Reflector> reflector_;
 };
 
 /// The objects of an informer that have some property, kept as an index. All subsets of one name share the index.

@@ -14,63 +14,6 @@
 
 namespace trireme::client {
 
-/// `Informer<T>` over a shared reflector: casts and nothing else.
-template <typename T>
-class TypedInformer final : public Informer<T> {
- public:
-  using typename Informer<T>::Pointer;
-  explicit TypedInformer(std::shared_ptr<Reflector> reflector) : reflector_(std::move(reflector)) {}
-
-  Pointer get(std::string_view ns, std::string_view name) const override {
-    return cast(reflector_->cache().get(ns, name));
-  }
-  using Informer<T>::get;
-  std::vector<Pointer> list(std::string_view ns) const override { return cast(reflector_->cache().list(ns)); }
-  void add_index(std::string name, typename Informer<T>::IndexFunction index) override {
-    reflector_->cache().add_index(std::move(name), [index = std::move(index)](const void* object) {
-      return index(*static_cast<const T*>(object));
-    });
-  }
-  std::vector<Pointer> by_index(std::string_view name, std::string_view value) const override {
-    return cast(reflector_->cache().by_index(name, value));
-  }
-  size_t count(std::string_view name, std::string_view value) const override {
-    return reflector_->cache().count(name, value);
-  }
-  std::map<std::string, size_t> counts(std::string_view name) const override {
-    return reflector_->cache().counts(name);
-  }
-  std::vector<Pointer> select(std::string_view ns, const api::LabelSelector& selector) const override {
-    return cast(reflector_->cache().select(ns, selector));
-  }
-  void index_selectors(typename Informer<T>::SelectorFunction selector_of) override {
-    reflector_->cache().index_selectors([selector_of = std::move(selector_of)](const void* object) {
-      return selector_of(*static_cast<const T*>(object));
-    });
-  }
-  std::vector<Pointer> selecting(std::string_view ns, const api::Map<std::string>& labels) const override {
-    return cast(reflector_->cache().selecting(ns, labels));
-  }
-  void add_handler(EventHandler<T> handler) override {
-    reflector_->add_handler([handler = std::move(handler)](const AnyPointer& before, const AnyPointer& after) {
-      handler(cast(before), cast(after));
-    });
-  }
-  uint64_t version() const override { return reflector_->version(); }
-  bool synced() const override { return reflector_->synced(); }
-
- private:
-  static Pointer cast(const AnyPointer& object) { return std::static_pointer_cast<const T>(object); }
-  static std::vector<Pointer> cast(std::vector<AnyPointer> objects) {
-    std::vector<Pointer> out;
-    out.reserve(objects.size());
-    for (AnyPointer& object : objects) out.push_back(std::static_pointer_cast<const T>(std::move(object)));
-    return out;
-  }
-
-  std::shared_ptr<Reflector> reflector_;
-};
-
 /// Makes informers and shares them: one per kind and scope, whoever asks. Thread-safe.
 /// Where the server runs in this process its own objects are cached, and one thread moves all informers. Elsewhere each
 /// has a thread, and managedFields are dropped from every cached object (the server keeps its own when an update brings
@@ -105,8 +48,8 @@ class InformerFactory {
     const api::ResourceInfo& resource = api::resource_of<T>();
     const std::lock_guard lock(mutex_);
     Entry& entry = find_or_make(resource, scope, std::move(any));
-    if (!entry.typed) entry.typed = std::make_shared<TypedInformer<T>>(entry.reflector);
-    return *static_cast<TypedInformer<T>*>(entry.typed.get());
+    if (!entry.typed) entry.typed = std::make_shared<Informer<T>>(entry.reflector);
+    return *static_cast<Informer<T>*>(entry.typed.get());
   }
 
   /// Any kind, without its type: the typed informer of all its objects when somebody asked for one or the objects are

@@ -9,6 +9,7 @@
 #include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "client/informer.h"
 #include "client/watch_frames.h"
 
 namespace trireme::client {

@@ -8,8 +8,9 @@
 #include <random>
 #include <thread>
 
+#include "base/clock.h"
 #include "client/cache.h"
-#include "client/informer.h"
+#include "client/client.h"
 
 namespace trireme::client {
 
