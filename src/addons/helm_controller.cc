@@ -8,6 +8,7 @@
 #include "addons/manifests.h"
 #include "base/doubling.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "base/thread_name.h"
 #include "client/discovery.h"
 #include "linux/file.h"
@@ -192,7 +193,7 @@ Status HelmController::install(const api::Value& chart, const HelmPlan& plan, co
   if (!plan.unused_fields.empty()) {
     events_.warning(reference_of(chart), "FieldIgnored",
                     fmt::format("helm runs on the server and not in a Job, so these have no effect: {}",
-                                fmt::join(plan.unused_fields, ", ")));
+                                join_texts(plan.unused_fields, ", ")));
   }
   TRY(linux::make_dirs(folder_, 0700));
   for (const auto& [file, content] : plan.files) TRY(linux::write_file(folder_ + "/" + file, content));

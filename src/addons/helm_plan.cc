@@ -28,8 +28,8 @@ class HelmPlanner {
     for (const char* name : {"jobImage", "backOffLimit", "securityContext", "podSecurityContext"}) {
       if (chart_.at_path({"spec", name}) != nullptr) plan_.unused_fields.emplace_back(name);
     }
-    std::string inputs = fmt::format("{} {} {}", fmt::join(plan_.upgrade, "\n"), fmt::join(plan_.add_repository, "\n"),
-                                     plan_.repository_password);
+    std::string inputs = fmt::format("{} {} {}", join_texts(plan_.upgrade, "\n"),
+                                     join_texts(plan_.add_repository, "\n"), plan_.repository_password);
     for (const auto& [name, content] : plan_.files) inputs += name + (name.starts_with("untracked") ? "" : content);
     plan_.digest = net::sha256_hex(inputs);
     return std::move(plan_);

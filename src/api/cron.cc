@@ -178,7 +178,7 @@ Result<CronSchedule> CronSchedule::parse(std::string_view text) {
   const auto fields = words(text, kSpace);
   if (fields.size() != 5) {
     return Status::bad_request(
-        fmt::format("expected exactly 5 fields, found {}: [{}]", fields.size(), fmt::join(fields, " ")));
+        fmt::format("expected exactly 5 fields, found {}: [{}]", fields.size(), join_texts(fields, " ")));
   }
   TRY_ASSIGN(out.minutes_, parse_field(fields[0], kMinute));
   TRY_ASSIGN(out.hours_, parse_field(fields[1], kHour));

@@ -214,7 +214,7 @@ Result<std::string> checked_list(std::string_view value, const AnnotationRule& r
     elements.push_back(range->masked().to_string());
   }
   if (elements.empty()) return expected("a list");
-  return fmt::format("{}", fmt::join(elements, ","));
+  return join_texts(elements, ",");
 }
 
 Result<std::string> checked_value(const AnnotationRule& rule, std::string_view value,
@@ -234,7 +234,7 @@ Result<std::string> checked_value(const AnnotationRule& rule, std::string_view v
       for (const std::string_view choice : split(rule.pattern, ' ')) {
         if (same_ignoring_case(choice, value)) return std::string(choice);
       }
-      return expected(fmt::format("{}", fmt::join(split(rule.pattern, ' '), " or ")));
+      return expected(join_texts(split(rule.pattern, ' '), " or "));
     case Syntax::kSeconds:
       if (value.ends_with('s')) value.remove_suffix(1);
       return checked_pattern(value, R"(\d{1,9})", "a number of seconds");

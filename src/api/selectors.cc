@@ -1,7 +1,6 @@
 #include "api/selectors.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -13,6 +12,7 @@
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
 #include "api/validation/shown_json.h"
+#include "base/text.h"
 
 namespace trireme::api {
 namespace {
@@ -34,7 +34,7 @@ std::string invalid_value(std::string_view path, std::string_view shown, std::st
 /// One error stands alone, several in brackets, as upstream's aggregates print.
 Status aggregate(const std::vector<std::string>& errors) {
   if (errors.size() == 1) return Status::bad_request(errors.front());
-  return Status::bad_request(fmt::format("[{}]", fmt::join(errors, ", ")));
+  return Status::bad_request(fmt::format("[{}]", join_texts(errors, ", ")));
 }
 
 void sort_by_key(std::vector<LabelRequirement>& requirements) {
@@ -161,8 +161,7 @@ class LabelParser {
     const Item& key = take();
     if (as_value(key.token) != Token::kIdentifier) return failure("found '{}', expected: identifier", key.literal);
     if (NameErrors errors = check_qualified_name(key.literal); !errors.empty())
-      return Status::bad_request(
-          invalid_value("<nil>", go_quote(key.literal), fmt::to_string(fmt::join(errors, "; "))));
+      return Status::bad_request(invalid_value("<nil>", go_quote(key.literal), join_texts(errors, "; ")));
     bool alone = peek() == Token::kEnd || peek() == Token::kComma;
     if (negated) return LabelRequirement::make(key.literal, Op::kDoesNotExist, {});
     if (alone) return LabelRequirement::make(key.literal, Op::kExists, {});
@@ -312,7 +311,7 @@ bool LabelRequirement::matches(const std::string* value) const {
 std::string LabelRequirement::to_string() const {
   std::vector<std::string> sorted = values;
   std::sort(sorted.begin(), sorted.end());
-  std::string joined = fmt::to_string(fmt::join(sorted, ","));
+  std::string joined = join_texts(sorted, ",");
   switch (op) {
     case Op::kEquals:
       return key + "=" + joined;
@@ -342,7 +341,7 @@ Result<LabelRequirement> LabelRequirement::make(std::string key, SelectorOperato
   std::string prefix = path.empty() ? "" : std::string(path) + ".";
   std::string values_path = prefix + "values";
   if (NameErrors wrong = check_qualified_name(key); !wrong.empty())
-    errors.push_back(invalid_value(prefix + "key", go_quote(key), fmt::to_string(fmt::join(wrong, "; "))));
+    errors.push_back(invalid_value(prefix + "key", go_quote(key), join_texts(wrong, "; ")));
   auto wrong_count = [&](std::string_view detail) {
     errors.push_back(invalid_value(values_path, validation::shown_json(values).text(), detail));
   };
@@ -372,8 +371,8 @@ Result<LabelRequirement> LabelRequirement::make(std::string key, SelectorOperato
   }
   for (size_t i = 0; i < values.size(); ++i) {
     if (NameErrors wrong = check_label_value(values[i]); !wrong.empty())
-      errors.push_back(invalid_value(fmt::format("{}[{}][{}]", values_path, i, key), go_quote(values[i]),
-                                     fmt::to_string(fmt::join(wrong, "; "))));
+      errors.push_back(
+          invalid_value(fmt::format("{}[{}][{}]", values_path, i, key), go_quote(values[i]), join_texts(wrong, "; ")));
   }
   if (!errors.empty()) return aggregate(errors);
   return LabelRequirement{std::move(key), op, std::move(values)};

@@ -1,13 +1,13 @@
 #include "api/status_convert.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>
 
 #include "api/codec.h"
 #include "api/types/metav1.h"
+#include "base/text.h"
 
 namespace trireme::api {
 namespace {
@@ -119,7 +119,7 @@ Status invalid(std::string_view group, std::string_view kind, std::string_view n
   }
   std::string text = fmt::format("{} {} is invalid", qualified(kind, group), go_quote(name));
   if (messages.size() == 1) text += fmt::format(": {}", messages.front());
-  if (messages.size() > 1) text += fmt::format(": [{}]", fmt::join(messages, ", "));
+  if (messages.size() > 1) text += fmt::format(": [{}]", join_texts(messages, ", "));
   StatusDetails details = details_of({group, kind}, name);
   details.causes = std::move(causes);
   return {Reason::kInvalid, std::move(text), std::move(details)};

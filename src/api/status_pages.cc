@@ -71,7 +71,7 @@ void record_flags(const FlagSet& flags) {
   const std::lock_guard lock(recorded.mutex);
   for (const FlagSet::Flag* flag : flags.visible()) {
     if (!flag->value) continue;
-    const std::string value = fmt::format("{}", fmt::join(flag->value(), ","));
+    const std::string value = join_texts(flag->value(), ",");
     recorded.values[flag->name] = !value.empty() && is_secret_flag(flag->name, value) ? "CLASSIFIED" : value;
   }
 }

@@ -132,7 +132,7 @@ FlagSet::Flag& FlagSet::add(std::string name, std::vector<std::string>* value, s
   };
   return insert({.name = std::move(name),
                  .help = std::move(help),
-                 .default_text = fmt::format("{}", fmt::join(*value, ",")),
+                 .default_text = join_texts(*value, ","),
                  .type = Type::kList,
                  .set = set,
                  .value = [value] { return *value; },
@@ -145,7 +145,7 @@ FlagSet::Flag& FlagSet::add_choice(std::string name, std::string* value, std::ve
   flag.choices = choices;
   flag.set = [value, choices = std::move(choices)](std::string_view text) {
     if (std::ranges::count(choices, text) == 0)
-      return Status::bad_request(fmt::format("\"{}\" is not {}", text, fmt::join(choices, " or ")));
+      return Status::bad_request(fmt::format("\"{}\" is not {}", text, join_texts(choices, " or ")));
     *value = text;
     return Status();
   };
@@ -271,7 +271,7 @@ std::string FlagSet::Flag::synopsis() const {
   std::string text;
   for (const std::string& alias : aliases) text += fmt::format("{}{}, ", alias.size() == 1 ? "-" : "--", alias);
   text += (name.size() == 1 ? "-" : "--") + name;
-  if (!choices.empty()) return fmt::format("{} {}", text, fmt::join(choices, "|"));
+  if (!choices.empty()) return fmt::format("{} {}", text, join_texts(choices, "|"));
   if (type == Type::kText && (name.ends_with("file") || name.ends_with("config"))) return text + " FILE";
   if (type == Type::kText && name.ends_with("dir")) return text + " DIR";
   return text + kValues[static_cast<size_t>(type)];

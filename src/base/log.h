@@ -22,7 +22,7 @@ struct Field {
   Field(std::string_view name, const char* text);
   Field(std::string_view name, const Status& status);
   template <typename T>
-  Field(std::string_view name, const T& any) : key(name), value(fmt::to_string(any)) {}
+  Field(std::string_view name, const T& any) : key(name), value(fmt::format("{}", any)) {}
 
   std::string_view key;
   std::string value;

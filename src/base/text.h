@@ -19,6 +19,18 @@ inline std::vector<std::string_view> split(std::string_view text, char separator
   }
 }
 
+/// The texts of `parts` with `separator` between them. Unlike fmt::join it costs the compiler next to nothing.
+template <typename Texts>
+std::string join_texts(Texts&& parts, std::string_view separator) {
+  std::string text;
+  std::string_view before;
+  for (const auto& part : parts) {
+    text.append(before).append(part);
+    before = separator;
+  }
+  return text;
+}
+
 /// `text` without the blanks (and tabs and line ends) around it.
 inline std::string_view trimmed(std::string_view text) {
   constexpr std::string_view kBlanks = " \t\r\n";

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/text.h"
 #include "cel/functions.h"
 #include "cel/unifier.h"
 
@@ -39,7 +40,7 @@ class Checker {
     std::vector<std::string> lines;
     lines.reserve(errors_.size());
     for (const auto& [position, problem] : errors_) lines.push_back(located_error(text_, position, problem));
-    return Status::bad_request(fmt::format("{}", fmt::join(lines, "\n")));
+    return Status::bad_request(join_texts(lines, "\n"));
   }
 
  private:
@@ -165,9 +166,9 @@ class Checker {
     std::vector<std::string> shown;
     shown.reserve(arguments.size());
     for (const Type& each : arguments) shown.push_back(unifier_.resolve(each, /*finally=*/true).to_string());
-    return report(*typed.expression,
-                  fmt::format("found no matching overload for '{}' applied to '{}({})'", function,
-                              method ? shown[0] + "." : "", fmt::join(std::span(shown).subspan(method ? 1 : 0), ", ")));
+    return report(*typed.expression, fmt::format("found no matching overload for '{}' applied to '{}({})'", function,
+                                                 method ? shown[0] + "." : "",
+                                                 join_texts(std::span(shown).subspan(method ? 1 : 0), ", ")));
   }
 
   /// The type of an element, key or value of a literal; that of the content for `[?x]`.

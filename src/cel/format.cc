@@ -32,9 +32,9 @@ Result<std::string> format_collection(const Value& value) {
     if ((size += part.size()) > kMaxFormatted) return Status::bad_request("the formatted text is too long");
     parts.push_back(std::move(part));
   }
-  if (value.is_list()) return fmt::format("[{}]", fmt::join(parts, ", "));
+  if (value.is_list()) return fmt::format("[{}]", join_texts(parts, ", "));
   std::ranges::sort(parts);
-  return fmt::format("{{{}}}", fmt::join(parts, ", "));
+  return fmt::format("{{{}}}", join_texts(parts, ", "));
 }
 
 /// "1.234500×10⁰³", as upstream's locale has it. Upstream takes a clause's precision for the width of the text.

@@ -159,7 +159,7 @@ std::string Type::to_string() const {
   std::vector<std::string> shown;
   shown.reserve(parameters.size());
   for (const Type& each : parameters) shown.push_back(each.to_string());
-  return fmt::format("{}({})", name, fmt::join(shown, ", "));
+  return fmt::format("{}({})", name, join_texts(shown, ", "));
 }
 
 std::optional<Type> type_of(const Schema& schema, const std::string& name, bool is_resource) {

@@ -82,7 +82,7 @@ std::string canonical(const Value& value) {
     parts.push_back(value.is_map() ? canonical(each) + ":" + canonical(*value.member(each).value) : canonical(each));
   }
   if (value.is_map() || is_unordered(value)) std::ranges::sort(parts);
-  return fmt::format("[{}]", fmt::join(parts, ","));
+  return fmt::format("[{}]", join_texts(parts, ","));
 }
 
 std::vector<std::string> sorted_elements(const Value& list) {

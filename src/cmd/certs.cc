@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/text.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "config/settings_file.h"
@@ -49,7 +50,7 @@ Status renew_certificates(const CertsOptions& options, std::vector<std::string> 
     }
   }
   if (options.dry_run) {
-    fmt::print("Would renew {}\n", fmt::join(names, ", "));
+    fmt::print("Would renew {}\n", join_texts(names, ", "));
     return {};
   }
   Status first_failure;

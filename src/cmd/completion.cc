@@ -31,9 +31,9 @@ std::string bash_script() {
     std::string choices;
     const FlagSet all = process::flags_of_command(command.run);
     for (const FlagSet::Flag* flag : all.visible()) {
-      flags += fmt::format(" {}", fmt::join(spellings(*flag), " "));
+      flags += fmt::format(" {}", join_texts(spellings(*flag), " "));
       if (!flag->choices.empty())
-        choices += fmt::format(" {}) words='{}' ;;", fmt::join(spellings(*flag), "|"), fmt::join(flag->choices, " "));
+        choices += fmt::format(" {}) words='{}' ;;", join_texts(spellings(*flag), "|"), join_texts(flag->choices, " "));
     }
     cases += fmt::format("    {}) verbs='{}' flags='{}'; case $previous in{} esac ;;\n", command.name, command.verbs,
                          flags, choices);
@@ -66,7 +66,7 @@ std::string zsh_script() {
     std::vector<std::string> specifications = {"--help[print the help]"};
     const FlagSet all = process::flags_of_command(command.run);
     for (const FlagSet::Flag* flag : all.visible()) {
-      const std::string action = flag->choices.empty() ? "_files" : fmt::format("({})", fmt::join(flag->choices, " "));
+      const std::string action = flag->choices.empty() ? "_files" : fmt::format("({})", join_texts(flag->choices, " "));
       const bool has_value = flag->type != FlagSet::Type::kBool;
       for (const std::string& name : spellings(*flag))
         specifications.push_back(fmt::format("*{}{}[{}]{}", name, has_value && name.size() > 2 ? "=" : "",
@@ -113,7 +113,7 @@ end
       for (const std::string& name : spellings(*flag))
         script += name.size() == 2 ? " -s " + name.substr(1) : " -l " + name.substr(2);
       if (flag->type != FlagSet::Type::kBool)
-        script += flag->choices.empty() ? " -r" : fmt::format(" -x -a '{}'", fmt::join(flag->choices, " "));
+        script += flag->choices.empty() ? " -r" : fmt::format(" -x -a '{}'", join_texts(flag->choices, " "));
       script += fmt::format(" -d {}\n", in_quotes(menu_text(*flag)));
     }
   }

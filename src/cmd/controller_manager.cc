@@ -114,7 +114,7 @@ int controller_manager(const std::vector<std::string>& words) {
     TRY(controllers::check_load_balancer_options(controller_options));
     // The first rule that names a controller counts.
     const std::string rules =
-        fmt::format("{}{}", collects_garbage ? "" : "-garbagecollector,", fmt::join(selection, ","));
+        fmt::format("{}{}", collects_garbage ? "" : "-garbagecollector,", join_texts(selection, ","));
     TRY_ASSIGN(const auto selected, controllers::select_controllers(controllers::all_controllers(), rules));
     std::shared_ptr<net::Transport> anonymous;
     if (uses_accounts) {

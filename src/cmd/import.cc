@@ -55,9 +55,9 @@ Status run_import(const std::vector<std::string>& words) {
                                             {"notes", remarks_json(translation.notes)}}));
     return {};
   }
-  fmt::print("Read:\n  {}\n\n{}:\n  {}\n", fmt::join(done.read, "\n  "), options.dry_run ? "Would write" : "Wrote",
-             fmt::join(done.written, "\n  "));
-  fmt::print("\nSettings:\n  {}\n", fmt::join(split(trimmed(api::to_yaml(translation.settings)), '\n'), "\n  "));
+  fmt::print("Read:\n  {}\n\n{}:\n  {}\n", join_texts(done.read, "\n  "), options.dry_run ? "Would write" : "Wrote",
+             join_texts(done.written, "\n  "));
+  fmt::print("\nSettings:\n  {}\n", join_texts(split(trimmed(api::to_yaml(translation.settings)), '\n'), "\n  "));
   print_remarks("Without a counterpart", translation.without_counterpart);
   print_remarks("Notes", translation.notes);
   if (!options.dry_run) fmt::print("\nNext: stop k3s and its pods (k3s-killall.sh), then run `trireme install`.\n");

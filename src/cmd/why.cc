@@ -64,7 +64,7 @@ int why(const std::vector<std::string>& words) {
   explain::Reader reader(connection->client, real_clock()->now());
   if (ns.empty()) ns = connection->ns;
   if (arguments->empty()) return print_troubles(reader, all_namespaces ? "" : ns, output);
-  const auto explanation = ask_why(reader, ns, fmt::format("{}", fmt::join(*arguments, "/")));
+  const auto explanation = ask_why(reader, ns, join_texts(*arguments, "/"));
   if (!explanation.ok()) return exit_code(explanation.status());
   fmt::print("{}\n", output == "json" ? api::to_json(explain::as_value(*explanation)) : explanation->paragraph());
   return explanation->healthy() ? 0 : 1;

@@ -24,9 +24,7 @@ std::vector<std::string> range_texts(const std::vector<IpPrefix>& ranges) {
   return texts;
 }
 
-std::string joined_ranges(const std::vector<IpPrefix>& ranges) {
-  return fmt::format("{}", fmt::join(range_texts(ranges), ","));
-}
+std::string joined_ranges(const std::vector<IpPrefix>& ranges) { return join_texts(range_texts(ranges), ","); }
 
 std::string default_node_name() {
   const std::string name = lowered(host_name());

@@ -15,6 +15,7 @@
 #include "backup/snapshots.h"
 #include "base/host_name.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "config/api_level.h"
 #include "controllers/certificates/server_names.h"
 #include "controllers/runtime/manager.h"
@@ -233,7 +234,7 @@ class InProcessControlPlane final : public ControlPlane {
     std::vector<std::string> etcd;
     if (const auto& options = settings_.store.etcd) {
       open = [store = settings.store] { return store::snapshot_of(*store); };
-      etcd = {fmt::format("--etcd-servers={}", fmt::join(options->servers, ",")), "--etcd-cafile=" + options->ca_file,
+      etcd = {fmt::format("--etcd-servers={}", join_texts(options->servers, ",")), "--etcd-cafile=" + options->ca_file,
               "--etcd-certfile=" + options->certificate_file, "--etcd-keyfile=" + options->key_file};
       if (options->prefix != store::EtcdOptions().prefix) etcd.push_back("--etcd-prefix=" + options->prefix);
     }

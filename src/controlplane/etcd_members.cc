@@ -168,7 +168,7 @@ Result<std::vector<std::string>> EtcdMembers::superseded_members(const std::stop
 Status EtcdMembers::add_superseded_members(std::vector<std::string> ids) {
   TRY_ASSIGN(const std::vector<std::string> earlier, superseded_members());
   ids.insert(ids.end(), earlier.begin(), earlier.end());
-  const std::string list = fmt::format("{}", fmt::join(ids, ","));
+  const std::string list = join_texts(ids, ",");
   return call("kv/put",
               fmt::format(R"({{"key":"{}","value":"{}"}})", base64_encode(kSupersededKey), base64_encode(list)))
       .status();

@@ -7,6 +7,7 @@
 
 #include "api/codec.h"
 #include "api/value.h"
+#include "base/text.h"
 #include "linux/file.h"
 
 namespace trireme::controlplane {
@@ -138,7 +139,7 @@ QuorumVerdict judge_quorum(const std::vector<MemberHealth>& members) {
   }
   const size_t healthy = voters - failed.size();
   const std::string count = fmt::format("{} of {} voting members of etcd are healthy{}{}", healthy, voters,
-                                        failed.empty() ? "" : ", but not ", fmt::join(failed, ", "));
+                                        failed.empty() ? "" : ", but not ", join_texts(failed, ", "));
   if (healthy < quorum_of(voters)) {
     return {
         Status::unavailable("writes have stopped: " + count),

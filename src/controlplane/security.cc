@@ -21,7 +21,7 @@ Result<apiserver::authn::OidcIssuer> issuer_of_flags(const config::SecurityOptio
   for (const std::string& algorithm : options.oidc_signing_algorithms) {
     if (std::ranges::count(issuer.algorithms, algorithm) == 0) {
       return Status::bad_request(fmt::format("flag --oidc-signing-algs: \"{}\" is not one of {}", algorithm,
-                                             fmt::join(issuer.algorithms, ", ")));
+                                             join_texts(issuer.algorithms, ", ")));
     }
   }
   issuer.algorithms = options.oidc_signing_algorithms;
@@ -94,7 +94,7 @@ void apply_restrictions(const config::SecurityOptions& security, apiserver::Opti
   options.max_unsent_bytes = static_cast<size_t>(security.max_buffered_megabytes) << 20;
   options.max_token_lifetime = security.max_token_expiration;
   options.extend_pod_tokens = security.extend_token_expiration;
-  options.strict_transport_security = fmt::format("{}", fmt::join(security.strict_transport_security, "; "));
+  options.strict_transport_security = join_texts(security.strict_transport_security, "; ");
   for (const auto* names :
        {&security.proxy_username_headers, &security.proxy_uid_headers, &security.proxy_group_headers}) {
     for (const std::string& name : *names) options.identity_headers.push_back(lowered(name));

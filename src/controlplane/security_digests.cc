@@ -111,9 +111,9 @@ Result<std::string> compared_content(const std::vector<std::string>& values, Com
   if (by == ComparedBy::kPresence) return std::string();
   if (by == ComparedBy::kLines) {
     TRY_ASSIGN(const std::string text, linux::read_file(values.front()));
-    return fmt::format("{}", fmt::join(split_list(text, '\n'), "\n"));
+    return join_texts(split_list(text, '\n'), "\n");
   }
-  return fmt::format("{}", fmt::join(std::set(values.begin(), values.end()), "\n"));
+  return join_texts(std::set(values.begin(), values.end()), "\n");
 }
 
 }  // namespace
@@ -165,7 +165,7 @@ Status check_same_security(const SecurityDigests& joining, const SecurityDigests
   return {Reason::kConflict,
           fmt::format("this server has not joined, because its security settings are not the cluster's: {}. Give it "
                       "the same flags as the running server, and copies of their files",
-                      fmt::join(differences, "; "))};
+                      join_texts(differences, "; "))};
 }
 
 }  // namespace trireme::controlplane

@@ -95,7 +95,7 @@ void add_cluster(StatusReport& report, const process::UserConnection& connection
     facts["pods"][lowered(phase)] = static_cast<int64_t>(pods->items.size());
     counts.push_back(fmt::format("{} {}", pods->items.size(), lowered(phase)));
   }
-  add_line(report, "Pods", fmt::format("{}", fmt::join(counts, ", ")));
+  add_line(report, "Pods", join_texts(counts, ", "));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/conditions.h"
+#include "base/text.h"
 
 namespace trireme::explain {
 namespace {
@@ -26,7 +27,7 @@ Explanation explain_deletion(std::string_view kind, const api::metav1::ObjectMet
   const Health health = is_overdue(metadata, now) ? Health::kTrouble : Health::kProgressing;
   if (metadata.finalizers == std::vector<std::string>{"foregroundDeletion"})
     return {health, subject + " and waits for the objects that it owns.", "Find out why these are not deleted."};
-  return {health, fmt::format("{} and waits for the finalizers {}.", subject, fmt::join(metadata.finalizers, ", ")),
+  return {health, fmt::format("{} and waits for the finalizers {}.", subject, join_texts(metadata.finalizers, ", ")),
           kCheckFinalizer};
 }
 

@@ -8,6 +8,7 @@
 #include "api/containers.h"
 #include "api/restart_rules.h"
 #include "api/selectors.h"
+#include "base/text.h"
 #include "explain/deletions.h"
 #include "explain/remedies.h"
 
@@ -349,12 +350,12 @@ class PodExplainer {
     for (const auto& policy : facts_.policies) {
       const auto selector = api::LabelSelector::from(policy->spec.pod_selector);
       if (!selector.ok() || !selector->matches(pod_.metadata.labels) || pod_.spec.host_network) continue;
-      names.push_back(fmt::format("{} ({})", policy->metadata.name, fmt::join(policy->spec.policy_types, ", ")));
+      names.push_back(fmt::format("{} ({})", policy->metadata.name, join_texts(policy->spec.policy_types, ", ")));
     }
     if (names.empty()) return {};
     return fmt::format(
         "If connections fail: network policies restrict it, {}; `trireme policy` on the node counts what they drop.",
-        fmt::join(names, ", "));
+        join_texts(names, ", "));
   }
 
   static constexpr const char* kCheckCommand = "Correct the container's command, working directory or mounts.";

@@ -9,6 +9,7 @@
 #include "api/ingress_backends.h"
 #include "api/pod_phase.h"
 #include "api/pod_selectors.h"
+#include "base/text.h"
 #include "explain/pods.h"
 
 namespace trireme::explain {
@@ -55,7 +56,7 @@ Explanation served_by(const corev1::Service& service, const Objects<corev1::Pod>
     }
     if (ports.empty()) continue;
     explanation.remedy = fmt::format("If connections are refused: its targetPort is {}, but the pods declare {}.",
-                                     target, fmt::join(ports, ", "));
+                                     target, join_texts(ports, ", "));
   }
   return explanation;
 }

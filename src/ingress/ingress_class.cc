@@ -1,11 +1,10 @@
 #include "ingress/ingress_class.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "api/ingress_guards.h"
 #include "api/types/networkingv1.h"
+#include "base/text.h"
 #include "ingress/plan.h"
 
 namespace trireme::ingress {
@@ -31,8 +30,7 @@ api::IngressClassPointer own_class(const std::vector<api::IngressClassPointer>& 
 
 void set_taken_over(networking::IngressClass& own, const std::vector<std::string>& names) {
   own.metadata.annotations.erase(api::kClassesTakenOver);
-  if (!names.empty())
-    own.metadata.annotations.insert_or_assign(api::kClassesTakenOver, fmt::format("{}", fmt::join(names, ",")));
+  if (!names.empty()) own.metadata.annotations.insert_or_assign(api::kClassesTakenOver, join_texts(names, ","));
 }
 
 }  // namespace

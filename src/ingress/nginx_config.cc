@@ -116,7 +116,7 @@ class ConfigWriter {
     out.line("real_ip_header X-Forwarded-For;");
     out.line("real_ip_recursive on;");
     out.line("geo $realip_remote_addr $from_proxy {{ default 0; {} 1; }}",
-             fmt::join(settings_.trusted_proxies, " 1; "));
+             join_texts(settings_.trusted_proxies, " 1; "));
     out.line(
         R"(map "$from_proxy $http_x_forwarded_proto" $client_scheme {{ default $scheme; "1 https" https; "1 http" http; }})");
   }

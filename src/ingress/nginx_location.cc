@@ -77,7 +77,7 @@ void write_cors(NginxText& out, const api::IngressSettings& settings) {
     for (const std::string_view origin : origins)
       patterns.push_back(replace_all(regex_for(origin), "\\*", "[a-z0-9-]+"));
     out.line("if ($http_origin ~* {}) {{ set $cors_origin $http_origin; }}",
-             in_quotes(fmt::format("^({})$", fmt::join(patterns, "|"))));
+             in_quotes(fmt::format("^({})$", join_texts(patterns, "|"))));
     out.line("add_header Vary Origin always;");
   }
   header("Allow-Origin", "$cors_origin");
@@ -306,7 +306,7 @@ void LocationWriter::write_rate_limits(NginxText& out, const Behavior& behavior)
       key = "$client_" + short_digest(exempt);
       definitions_.insert(
           fmt::format("geo {0}_exempt {{ default 0; {1} 1; }} map {0}_exempt {0} {{ 0 $binary_remote_addr; }}", key,
-                      fmt::join(split(exempt, ','), " 1; ")));
+                      join_texts(split(exempt, ','), " 1; ")));
     }
     // The key is part of the name, because nginx does not reload a zone with another key.
     const std::string zone =

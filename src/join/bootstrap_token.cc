@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "api/time.h"
+#include "base/text.h"
 #include "process/table.h"
 
 namespace trireme::join {
@@ -37,7 +38,7 @@ std::string random_word(size_t length) {
   return word;
 }
 
-std::string joined(const std::vector<std::string>& words) { return fmt::format("{}", fmt::join(words, ",")); }
+std::string joined(const std::vector<std::string>& words) { return join_texts(words, ","); }
 
 /// "23h", "59m", "10s", "6d": the largest unit that counts at least 2, as kubectl shows ages.
 std::string short_duration(Duration duration) {

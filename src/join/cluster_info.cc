@@ -175,7 +175,7 @@ Result<std::string> pinned_authorities(std::string_view ca_pem, const std::vecto
   return Status::unauthorized(fmt::format(
       "this is another cluster, or the connection is intercepted: its certificate authority has the hash {}, "
       "and the command asks for {}",
-      fmt::join(found, " or "), fmt::join(hashes, " or ")));
+      join_texts(found, " or "), join_texts(hashes, " or ")));
 }
 
 Status check_ca(std::string_view ca_pem, const std::vector<std::string>& hashes) {
@@ -269,7 +269,7 @@ Status change_servers(client::Client client, Clock& clock, const std::function<v
     change(servers);
     if (servers == before) return {};
     for (const auto& [key, list] : kServerKeys) {
-      if (servers.*list != before.*list) map.data[std::string(key)] = fmt::format("{}", fmt::join(servers.*list, ","));
+      if (servers.*list != before.*list) map.data[std::string(key)] = join_texts(servers.*list, ",");
     }
     return client.update(map).status();
   });

@@ -6,6 +6,7 @@
 
 #include "api/conditions.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "base/thread_name.h"
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
@@ -156,7 +157,7 @@ class KubeletImpl final : public Kubelet {
     const std::vector<std::string> differences = unexpected_kernel_settings();
     if (differences.empty()) return;
     const std::string message =
-        fmt::format("protectKernelDefaults: {}; set them with sysctl", fmt::join(differences, "; "));
+        fmt::format("protectKernelDefaults: {}; set them with sysctl", join_texts(differences, "; "));
     log::warning(message);
     events_.warning(node_reference(options_.node_name), "KernelDefaultsDiffer", message);
   }
@@ -216,9 +217,7 @@ class KubeletImpl final : public Kubelet {
       });
     }
     if (node.spec.pod_cidrs.empty() || (before != nullptr && before->spec.pod_cidrs == node.spec.pod_cidrs)) return;
-    pool_.post([this, ranges = fmt::format("{}", fmt::join(node.spec.pod_cidrs, ","))] {
-      (void)runtime_->set_pod_cidr(ranges);
-    });
+    pool_.post([this, ranges = join_texts(node.spec.pod_cidrs, ",")] { (void)runtime_->set_pod_cidr(ranges); });
   }
 
   Result<std::vector<std::string>> import_archive(const std::string& archive) {

@@ -24,6 +24,7 @@
 #include "base/cut_off.h"
 #include "base/descriptor.h"
 #include "base/poll_timeout.h"
+#include "base/text.h"
 #include "base/wakeup.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
@@ -348,7 +349,7 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, const
   if (!texts.ok()) ::kill(pid, SIGKILL);
   int status = 0;
   ::waitpid(pid, &status, 0);
-  const std::string command = options.quote_arguments ? fmt::format("{}", fmt::join(arguments, " ")) : arguments[0];
+  const std::string command = options.quote_arguments ? join_texts(arguments, " ") : arguments[0];
   if (!texts.ok()) return texts.status().with_context(command);
   auto& [printed, complaints] = *texts;
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return std::move(printed);

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "client/client.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
@@ -106,7 +107,7 @@ Status leave_control_plane(const controlplane::ServerSettings& server, bool dry_
   TRY(check_others_remain());
   TRY_ASSIGN(std::optional<Member> member, find_member(server));
   if (dry_run) {
-    fmt::print("Would point nodes to {}\n", fmt::join(left, ", "));
+    fmt::print("Would point nodes to {}\n", join_texts(left, ", "));
     if (member) fmt::print("Would remove this machine's member of etcd, which leaves {}\n", member->others);
     return {};
   }
@@ -115,7 +116,7 @@ Status leave_control_plane(const controlplane::ServerSettings& server, bool dry_
   // Machines that join later ask a server that stays.
   TRY_ASSIGN(const std::string authority, linux::read_file(machine.pki_folder() + "/ca.crt"));
   if (!left.empty()) TRY(join::update_cluster_address(admin, {left.front(), authority}));
-  fmt::print("  nodes use {} from now on\n", fmt::join(left, ", "));
+  fmt::print("  nodes use {} from now on\n", join_texts(left, ", "));
   if (member) {
     TRY(member->staying.remove(member->id, *real_clock()));
     fmt::print("  etcd continues with {} members\n", member->others);

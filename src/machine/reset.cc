@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "base/text.h"
 #include "config/folder_marker.h"
 #include "controlplane/etcd_member.h"
 #include "ingress/nginx.h"
@@ -131,11 +132,11 @@ Status remove_files(const std::string& folder, const std::vector<std::string>& f
 void describe_reset(const config::DataFolder& options, const std::vector<std::string>& foreign, bool keep_data) {
   fmt::print("Would end the pods of {}, and remove their control groups, network and mounts\n", options.data_dir);
   if (keep_data) return;
-  fmt::print("Would delete from it: {}\n", fmt::join(own_entries(options.data_dir, foreign), ", "));
+  fmt::print("Would delete from it: {}\n", join_texts(own_entries(options.data_dir, foreign), ", "));
   if (const std::vector<std::string> volumes = linux::list_dir(options.local_path_folder()); !volumes.empty()) {
-    fmt::print("The data of these volumes would be lost: {}\n", fmt::join(volumes, ", "));
+    fmt::print("The data of these volumes would be lost: {}\n", join_texts(volumes, ", "));
   }
-  if (!foreign.empty()) fmt::print("Would keep: {}\n", fmt::join(foreign, ", "));
+  if (!foreign.empty()) fmt::print("Would keep: {}\n", join_texts(foreign, ", "));
 }
 
 }  // namespace
@@ -189,7 +190,7 @@ Status reset(const settings::Settings& settings, bool keep_data, bool dry_run) {
   remove_disk_note(options);
   TRY(process::step("files", [&] { return remove_files(options.data_dir, foreign); }));
   if (!foreign.empty()) {
-    fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, fmt::join(foreign, ", "));
+    fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, join_texts(foreign, ", "));
   }
   return pods;
 }

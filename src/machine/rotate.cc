@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "controlplane/encryption_rotation.h"
 #include "controlplane/etcd_roster.h"
 #include "linux/file.h"
@@ -260,7 +261,7 @@ class Rotation {
   }
 
   static Status refuse(std::string_view why, const Findings& findings) {
-    return Status(Reason::kConflict, fmt::format("{}:\n  {}", why, fmt::join(findings, "\n  ")));
+    return Status(Reason::kConflict, fmt::format("{}:\n  {}", why, join_texts(findings, "\n  ")));
   }
 
   template <typename Check>

@@ -1,7 +1,6 @@
 #include "net/certificate_names.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
@@ -104,7 +103,7 @@ Status check_host_name(const GeneralNames& names, std::string_view host) {
         fmt::format("x509: certificate is not valid for {}, because it has no {} SANs", host, address ? "IP" : "DNS"));
   }
   if (others.size() > kMostNamesInMessage) others = {fmt::format("{} other names", others.size())};
-  return Status::unauthorized(fmt::format("x509: certificate is valid for {}, not {}", fmt::join(others, ", "), host));
+  return Status::unauthorized(fmt::format("x509: certificate is valid for {}, not {}", join_texts(others, ", "), host));
 }
 
 Status check_name_constraints(const GeneralNames& names, const NameConstraints& constraints) {

@@ -31,7 +31,7 @@ std::string without_dot_segments(std::string_view path, bool keep_empty) {
     if (segment != "." && segment != ".." && (keep_empty || !segment.empty())) kept.push_back(segment);
   }
   if (keep_empty && !segments.empty() && (segments.back() == "." || segments.back() == "..")) kept.emplace_back();
-  return fmt::format("/{}", fmt::join(kept, "/"));
+  return fmt::format("/{}", join_texts(kept, "/"));
 }
 
 }  // namespace

@@ -250,7 +250,7 @@ Result<std::shared_ptr<Exchange>> message_exchange(std::shared_ptr<Exchange> exc
     return std::shared_ptr<Exchange>(std::make_shared<MessageExchange>(std::move(exchange), *form));
   }
   return Status(Reason::kForbidden,
-                fmt::format("none of the WebSocket protocols is supported: {}", fmt::join(names, ", ")));
+                fmt::format("none of the WebSocket protocols is supported: {}", join_texts(names, ", ")));
 }
 
 }  // namespace trireme::net

@@ -106,7 +106,7 @@ std::string imports_setting(const ContainerdOptions& options) {
       contents += linux::read_file(fmt::format("{}/{}", folder, name)).value_or("");
     }
   }
-  return fmt::format("imports = [{}]  # {:08x}", fmt::join(patterns, ", "), fnv1a_32(contents));
+  return fmt::format("imports = [{}]  # {:08x}", join_texts(patterns, ", "), fnv1a_32(contents));
 }
 
 std::string configuration(const ContainerdOptions& options, const std::string& socket) {

@@ -12,6 +12,7 @@
 #include "api/dns_service.h"
 #include "api/types/corev1.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "client/get_or_create.h"
 #include "client/informer_factory.h"
 #include "dns/dns_server.h"
@@ -114,7 +115,7 @@ Result<std::unique_ptr<NodeDns>> NodeDns::start(const NodeDnsOptions& options, c
   }
   // Written before anything is assigned: a crash must not leave an address that nobody knows of.
   if (informers != nullptr) {
-    TRY(linux::update_file(record_file(options.folder), fmt::format("{}\n", fmt::join(recorded, "\n")), 0644));
+    TRY(linux::update_file(record_file(options.folder), fmt::format("{}\n", join_texts(recorded, "\n")), 0644));
   }
   TRY(assign(options.addresses));
 

@@ -69,7 +69,7 @@ Status remember_networks(const config::DataFolder& options, const std::vector<st
   }
   if (all == before) return {};
   TRY(linux::make_dirs(options.network_folder()));
-  return linux::replace_file(networks_file(options), fmt::format("{}\n", fmt::join(all, "\n")), 0644);
+  return linux::replace_file(networks_file(options), fmt::format("{}\n", join_texts(all, "\n")), 0644);
 }
 
 }  // namespace

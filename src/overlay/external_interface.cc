@@ -8,6 +8,8 @@
 #include <optional>
 #include <regex>
 
+#include "base/text.h"
+
 namespace trireme::overlay {
 namespace {
 
@@ -33,7 +35,7 @@ class Chooser {
     }
     if (!options_.iface.empty() || !options_.iface_regex.empty()) {
       return Status::not_found(fmt::format(
-          "no interface is {}", fmt::join(options_.iface.empty() ? options_.iface_regex : options_.iface, ", nor ")));
+          "no interface is {}", join_texts(options_.iface.empty() ? options_.iface_regex : options_.iface, ", nor ")));
     }
     if (const linux::Link* link = link_of(facts_.default_link)) return describe(*link);
     return Status::not_found(

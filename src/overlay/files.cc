@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "base/text.h"
+
 namespace trireme::overlay {
 namespace {
 
@@ -75,7 +77,7 @@ std::string cni_conflist(const CniConfig& config) {
 }}
 )",
                      fmt::arg("bridge", config.bridge), fmt::arg("mtu", mtu), fmt::arg("folder", config.address_folder),
-                     fmt::arg("ranges", fmt::join(ranges, ", ")), fmt::arg("routes", fmt::join(routes, ", ")));
+                     fmt::arg("ranges", join_texts(ranges, ", ")), fmt::arg("routes", join_texts(routes, ", ")));
 }
 
 }  // namespace trireme::overlay

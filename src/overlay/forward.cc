@@ -135,7 +135,7 @@ Status change_legacy_rules(bool ipv6, const std::vector<std::string>& commands) 
   const int fd = ::mkstemp(file.data());
   if (fd < 0) return linux::errno_status("create", file, errno);
   ::close(fd);
-  Status status = linux::write_file(file, fmt::format("*filter\n{}\nCOMMIT\n", fmt::join(commands, "\n")), 0600);
+  Status status = linux::write_file(file, fmt::format("*filter\n{}\nCOMMIT\n", join_texts(commands, "\n")), 0600);
   if (status.ok()) {
     status = linux::run_program({legacy_program(ipv6, "-restore"), "-w", "5", "--noflush", file}).status();
   }

@@ -8,6 +8,7 @@
 
 #include "base/host_port.h"
 #include "base/ip_address.h"
+#include "base/text.h"
 #include "client/kubeconfig.h"
 #include "linux/file.h"
 
@@ -68,7 +69,7 @@ Status check_external_certificates(const config::Machine& machine, bool has_node
   return Status(Reason::kForbidden,
                 fmt::format("the key of the certificate authority is kept elsewhere: sign {0}/NAME.csr with that "
                             "CA, store the certificates as {0}/NAME.crt, and start again; NAME is {1}",
-                            pki.folder(), fmt::join(missing, ", ")));
+                            pki.folder(), join_texts(missing, ", ")));
 }
 
 Status ensure_server_certificate(const config::Machine& machine, Pki& pki) {

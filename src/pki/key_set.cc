@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "base/text.h"
 #include "linux/file.h"
 #include "net/x509.h"
 #include "process/instance_lock.h"
@@ -55,7 +56,7 @@ Result<KeyKind> find_key_kind(std::string_view word) {
     if (kind.word == word || kind.path == word) return kind;
     words.push_back(kind.word);
   }
-  return Status::bad_request(fmt::format("name what to rotate: {}", fmt::join(words, ", ")));
+  return Status::bad_request(fmt::format("name what to rotate: {}", join_texts(words, ", ")));
 }
 
 KeySet read_key_set(const std::string& folder, const KeyKind& kind) {

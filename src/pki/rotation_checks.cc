@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "api/node_authority.h"
@@ -32,7 +33,7 @@ constexpr std::string_view kLastUse = "trireme_replaced_credential_last_use_time
 /// "a, b and 3 more"
 std::string some_of(const std::vector<std::string>& names) {
   const size_t shown = std::min(names.size(), kMostNames);
-  std::string text = fmt::format("{}", fmt::join(names.begin(), names.begin() + static_cast<ptrdiff_t>(shown), ", "));
+  std::string text = join_texts(std::span(names).first(shown), ", ");
   if (names.size() > shown) text += fmt::format(" and {} more", names.size() - shown);
   return text;
 }

@@ -35,7 +35,7 @@ Status set_from(FlagSet& flags, const Value& options, const std::string& file, c
     }
     if (const Status set = flags.set(name, values); !set.ok()) errors.push_back(set.with_context(file).message());
   }
-  return errors.empty() ? Status() : Status::bad_request(fmt::format("{}", fmt::join(errors, "\n")));
+  return errors.empty() ? Status() : Status::bad_request(join_texts(errors, "\n"));
 }
 
 Status read_options_file(FlagSet& flags, const std::string& file, const FlagSet* skipped) {

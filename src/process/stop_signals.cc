@@ -1,6 +1,5 @@
 #include "process/stop_signals.h"
 
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -13,6 +12,7 @@
 #include "base/cut_off.h"
 #include "base/log.h"
 #include "base/sanitizers.h"
+#include "base/text.h"
 #include "base/thread_name.h"
 #include "linux/process.h"
 #include "process/watchdog.h"
@@ -65,8 +65,7 @@ void count_down(Duration remaining, std::chrono::steady_clock::time_point signal
   }).detach();
   count_down(kFromCutOffToExit, signalled);
   ::ualarm(kLastLogMicroseconds, 0);  // SIGALRM ends the process if the log blocks, too.
-  log::error("Exiting without waiting any longer",
-             {{"blocked", fmt::format("{}", fmt::join(linux::blocked_threads(), ", "))}});
+  log::error("Exiting without waiting any longer", {{"blocked", join_texts(linux::blocked_threads(), ", ")}});
   std::_Exit(0);
 }
 

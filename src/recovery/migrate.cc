@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/text.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "linux/file.h"
@@ -138,7 +139,7 @@ Result<store::Revision> copy_out_of(store::Store& etcd, const config::DataFolder
 
 Status describe_move_to_etcd(const config::DataFolder& options, store::EtcdOptions given) {
   TRY(check_in_file(options));
-  std::string target = fmt::format("the etcd at {}", fmt::join(given.servers, ","));
+  std::string target = fmt::format("the etcd at {}", join_texts(given.servers, ","));
   if (given.servers.empty()) {
     TRY(check_no_own_etcd(options));
     if (!linux::find_program("etcd"))
@@ -171,7 +172,7 @@ Status migrate_to_etcd(const config::DataFolder& options, store::EtcdOptions giv
   if (!linux::exists(options.last_start_file())) TRY(check_control_plane(options));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
   TRY(check_in_file(options));
-  const std::string servers = fmt::format("{}", fmt::join(given.servers, ","));
+  const std::string servers = join_texts(given.servers, ",");
   TRY_ASSIGN(const store::Revision revision,
              servers.empty() ? move_into_own_etcd(options) : move_into_other_etcd(options, std::move(given)));
   TRY_ASSIGN(const std::string kept, settle_move(options));

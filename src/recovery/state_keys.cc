@@ -12,6 +12,7 @@
 #include "apiserver/encryption/providers.h"
 #include "backup/key_files.h"
 #include "base/descriptor.h"
+#include "base/text.h"
 #include "config/last_start.h"
 #include "linux/file.h"
 #include "recovery/cluster_state.h"
@@ -117,7 +118,7 @@ Result<CheckedKeys> choose_keys(const EntrySource& source, std::vector<KeyCandid
   if (missing.count > 0 && !options.drop_unreadable) {
     std::string cause = "their key is kept apart from them";
     if (!old_place.empty()) cause += fmt::format(", but is not at {}", old_place);
-    if (!tried.empty()) cause = fmt::format("no key in {} decrypts them", fmt::join(tried, " or "));
+    if (!tried.empty()) cause = fmt::format("no key in {} decrypts them", join_texts(tried, " or "));
     return Status::bad_request(
         fmt::format("nothing was changed: {} objects are encrypted, such as {}, and {}. Name the file with their key "
                     "by --encryption-provider-config. If the key is lost, --drop-undecryptable leaves them out",

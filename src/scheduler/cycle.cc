@@ -8,6 +8,7 @@
 #include <unordered_set>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "scheduler/extender.h"
 
 namespace trireme::scheduler {
@@ -68,7 +69,7 @@ std::string Refusal::message() const {
   std::ranges::sort(parts);
   std::string out = fmt::format("0/{} nodes are available:", all_nodes);
   if (!pre_filter.empty()) out += fmt::format(" {}.", pre_filter);
-  if (!parts.empty()) out += fmt::format(" {}.", fmt::join(parts, ", "));
+  if (!parts.empty()) out += fmt::format(" {}.", join_texts(parts, ", "));
   if (!preemption.empty()) out += " preemption: " + preemption;
   return out;
 }
@@ -268,7 +269,7 @@ void Cycle::check_named(PodFilters& filters, Decision& decision) {
     decision.refusal.plugins |= 1U << plugin;
   }
   std::ranges::sort(names);
-  decision.refusal.count(fmt::format("node(s) didn't satisfy plugin(s) [{}]", fmt::join(names, " ")),
+  decision.refusal.count(fmt::format("node(s) didn't satisfy plugin(s) [{}]", join_texts(names, " ")),
                          decision.refusal.all_nodes - decision.evaluated);
 }
 

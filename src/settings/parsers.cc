@@ -39,7 +39,7 @@ Status check_built_ins(const std::vector<std::string>& names) {
       continue;
     std::vector<std::string_view> known;
     for (const auto& each : kBuiltInNames) known.push_back(each.first);
-    return Status::bad_request(fmt::format("\"{}\" is not one of {}", name, fmt::join(known, ", ")));
+    return Status::bad_request(fmt::format("\"{}\" is not one of {}", name, join_texts(known, ", ")));
   }
   return {};
 }

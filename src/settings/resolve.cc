@@ -116,8 +116,7 @@ Status check_role(const Resolution& in, const config::DataFolder& folder) {
 join::ClusterFacts published_facts(const BoundValues& bound, const std::optional<overlay::NetworkConfig>& overlay) {
   join::ClusterFacts facts;
   for (const Declaration& setting : bound.declarations) {
-    if (setting.fact != nullptr)
-      facts.*setting.fact = fmt::format("{}", fmt::join(bound.flag_of(setting).value(), ","));
+    if (setting.fact != nullptr) facts.*setting.fact = join_texts(bound.flag_of(setting).value(), ",");
   }
   // Other machines do not have the file that the setting may name.
   facts.network = overlay ? overlay::network_config_json(*overlay) : "none";
@@ -162,7 +161,7 @@ Result<Settings> Resolved::checked() && {
   for (const Status& error : errors) {
     if (std::ranges::count(lines, error.message()) == 0) lines.push_back(error.message());
   }
-  return Status(errors.front().reason(), fmt::format("{}", fmt::join(lines, "\n")));
+  return Status(errors.front().reason(), join_texts(lines, "\n"));
 }
 
 Resolved resolve(const Input& input, const Host& host, const Records& records) {

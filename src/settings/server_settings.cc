@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "config/api_level.h"
 #include "controllers/all.h"
 #include "controllers/servicelb/balancer_addresses.h"
@@ -145,8 +146,8 @@ controlplane::ServerSettings server_settings(const Resolution& in, const config:
   server.feature_gates = values.feature_gates;
   server.credential_files = values.api;
   server.serves_console = in.runs(BuiltIn::kConsole);
-  server.controllers = in.take(controllers::select_controllers(controllers::all_controllers(),
-                                                               fmt::format("{}", fmt::join(values.controllers, ","))));
+  server.controllers =
+      in.take(controllers::select_controllers(controllers::all_controllers(), join_texts(values.controllers, ",")));
   server.controller_options = controller_options(in, machine.network);
   server.controller_options.level = chosen.level;
   server.snapshots = {values.snapshot_dir.empty() ? machine.snapshot_folder() : values.snapshot_dir,

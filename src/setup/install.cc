@@ -57,7 +57,7 @@ std::vector<std::string> missing_programs(const settings::Settings& settings) {
     packages.insert("containernetworking-plugins");
   }
   if (!packages.empty() && linux::find_program("apt-get"))
-    lines.push_back(fmt::format("to install them: apt-get install {}", fmt::join(packages, " ")));
+    lines.push_back(fmt::format("to install them: apt-get install {}", join_texts(packages, " ")));
   return lines;
 }
 
@@ -78,7 +78,7 @@ Status check_host(const Installation& installation) {
   }
   if (lacks.empty()) return {};
   return Status::bad_request(
-      fmt::format("nothing was installed, because this host lacks:\n  {}", fmt::join(lacks, "\n  ")));
+      fmt::format("nothing was installed, because this host lacks:\n  {}", join_texts(lacks, "\n  ")));
 }
 
 class Installer {
@@ -139,7 +139,7 @@ class Installer {
 
   Status systemctl(std::vector<std::string> words) const {
     words.insert(words.begin(), "systemctl");
-    return announce(fmt::format("run {}", fmt::join(words, " "))) ? linux::run_program(words).status() : Status();
+    return announce(fmt::format("run {}", join_texts(words, " "))) ? linux::run_program(words).status() : Status();
   }
 
   /// The unit waits for the disks of the default data folder. A drop-in names those of another folder, or of a link's

@@ -1,7 +1,5 @@
 #include "setup/k3s_settings.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "api/node_labels.h"
@@ -145,7 +143,7 @@ class Translator {
       return lacks(subject, refused.ok() ? "it has no effect in Trireme" : refused.message());
     }
     const FlagSet::Flag& flag = **found;
-    Values all = {fmt::format("{}", fmt::join(values, ","))};
+    Values all = {join_texts(values, ",")};
     if (flag.type == FlagSet::Type::kList) {
       all = out_.settings.find(flag.name) != nullptr ? flag.value() : Values();
       for (const std::string& value : values) {
@@ -211,7 +209,7 @@ class Translator {
                   key)) {
       for (const std::string& value : values) translate_argument(key, value);
     } else if (key == "disable" || key == "node-label") {
-      const std::string all = fmt::format("{}", fmt::join(values, ","));
+      const std::string all = join_texts(values, ",");
       for (const std::string_view each : split_list(all))
         key == "disable" ? disable(std::string(each)) : add_label(std::string(each));
     } else if (key == "disable-kube-proxy" || key == "disable-network-policy") {

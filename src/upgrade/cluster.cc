@@ -13,6 +13,7 @@
 #include "api/types/corev1.h"
 #include "api/value.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "controlplane/routes.h"
 #include "linux/file.h"
 #include "process/connect.h"
@@ -240,7 +241,8 @@ class ClusterUpgrade {
       }
     }
     if (failed.empty()) return {};
-    return Status::unavailable(fmt::format("stopped at {}; the same command continues there", fmt::join(failed, ", ")));
+    return Status::unavailable(
+        fmt::format("stopped at {}; the same command continues there", join_texts(failed, ", ")));
   }
 
   const settings::Settings& settings_;

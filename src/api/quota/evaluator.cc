@@ -14,6 +14,7 @@
 #include "api/types/resourcev1.h"
 #include "api/validation/resources.h"
 #include "api/volumes.h"
+#include "base/text.h"
 
 namespace trireme::api::quota {
 namespace {
@@ -318,9 +319,9 @@ std::string Evaluator::missing(const std::vector<std::string>& tracked, const vo
   if (containers_without.empty()) return {};
   std::vector<std::string> parts;
   for (const auto& [name, containers] : containers_without) {
-    parts.push_back(fmt::format("{} for: {}", name, fmt::join(containers, ",")));
+    parts.push_back(fmt::format("{} for: {}", name, join_texts(containers, ",")));
   }
-  return fmt::format("must specify {}", fmt::join(parts, "; "));
+  return fmt::format("must specify {}", join_texts(parts, "; "));
 }
 
 std::vector<ScopedResourceSelectorRequirement> scopes_of(const corev1::ResourceQuotaSpec& quota) {

@@ -87,7 +87,7 @@ void check_resource(const Value& object, const Path& path, ErrorList& errors) {
     const std::string& kind = object.find("kind")->as_string();
     if (const NameErrors problems = check_dns1035_label(lowered(kind)); !problems.empty()) {
       errors.invalid(path.child("kind"), kind,
-                     fmt::format("may have mixed case, but should otherwise match: {}", fmt::join(problems, ",")));
+                     fmt::format("may have mixed case, but should otherwise match: {}", join_texts(problems, ",")));
     }
   }
   if (const Value* metadata = object.find("metadata")) check_metadata(*metadata, path.child("metadata"), errors);

@@ -133,7 +133,7 @@ LaterRules rules_kept_by(const std::vector<Webhook>& old, const std::vector<Webh
 void check_webhook_name(const std::string& name, const Path& at, ErrorList& errors) {
   if (name.empty()) return errors.required(at);
   const auto problems = name_problems(NameRule::kSubdomain, name);
-  if (!problems.empty()) return errors.invalid(at, name, fmt::format("{}", fmt::join(problems, ",")));
+  if (!problems.empty()) return errors.invalid(at, name, join_texts(problems, ","));
   if (std::ranges::count(name, '.') < 2) {
     errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
   }
@@ -235,7 +235,7 @@ void check_param_kind(const admission::ParamKind& kind, const Path& at, ErrorLis
   const auto check = [&](NameRule rule, std::string_view checked, std::string_view shown, const Path& where,
                          std::string_view start) {
     const auto problems = name_problems(rule, checked);
-    if (!problems.empty()) errors.invalid(where, shown, fmt::format("{}{}", start, fmt::join(problems, ",")));
+    if (!problems.empty()) errors.invalid(where, shown, fmt::format("{}{}", start, join_texts(problems, ",")));
   };
   const Path version_at = at.child("apiVersion");
   const std::string& api_version = kind.api_version;

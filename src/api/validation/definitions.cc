@@ -31,7 +31,7 @@ void check_definition_name(const std::string& name, bool any_case, const Path& a
   if (problems.empty()) return;
   errors.invalid(at, name,
                  fmt::format("{}{}", any_case ? "may have mixed case, but should otherwise match: " : "",
-                             fmt::join(problems, ",")));
+                             join_texts(problems, ",")));
 }
 
 void check_definition_names(const crd::CustomResourceDefinitionNames& names, const Path& at, ErrorList& errors) {
@@ -43,7 +43,7 @@ void check_definition_names(const crd::CustomResourceDefinitionNames& names, con
     for (size_t i = 0; i < list.size(); ++i) {
       const NameErrors problems = check_dns1035_label(list[i]);
       if (problems.empty()) continue;
-      errors.invalid(at.child(field).index(i), list[i], fmt::format("{}", fmt::join(problems, ",")));
+      errors.invalid(at.child(field).index(i), list[i], join_texts(problems, ","));
     }
   };
   check_each(names.short_names, "shortNames");
@@ -324,7 +324,7 @@ void check_versions(const std::vector<Version>& versions, ErrorList& errors) {
       errors.required(at.index(i).child("schema", "openAPIV3Schema"));
     }
     if (const NameErrors problems = check_dns1035_label(version.name); !problems.empty()) {
-      const std::string all = fmt::format("{}", fmt::join(problems, ","));
+      const std::string all = join_texts(problems, ",");
       errors.invalid(at.index(i).child("name"), version.name, all);
       if (i == 0 && !version.name.empty()) errors.invalid(Path("spec.version"), version.name, all);
     }
@@ -344,7 +344,7 @@ void check_definition(const crd::CustomResourceDefinition& object, ErrorList& er
   if (spec.group.empty()) {
     errors.required(at.child("group"));
   } else if (const NameErrors problems = check_dns1123_subdomain(spec.group); !problems.empty()) {
-    errors.invalid(at.child("group"), spec.group, fmt::format("{}", fmt::join(problems, ",")));
+    errors.invalid(at.child("group"), spec.group, join_texts(problems, ","));
   } else if (spec.group.find('.') == std::string::npos) {
     errors.invalid(at.child("group"), spec.group, "should be a domain with at least one dot");
   }

@@ -153,7 +153,7 @@ void check_device_nodes(const dra::Device& device, bool per_device, const Path& 
   const std::string one_of =
       fmt::format("exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {}", kWhen);
   if (given.empty()) errors.required(at, one_of);
-  if (given.size() > 1) errors.invalid(at, fmt::format("{{{}}}", fmt::join(given, ", ")), one_of);
+  if (given.size() > 1) errors.invalid(at, fmt::format("{{{}}}", join_texts(given, ", ")), one_of);
 }
 
 void check_device(const dra::Device& device, bool per_device, const Path& at, ErrorList& errors) {
@@ -195,7 +195,7 @@ void check_slice_nodes(const dra::ResourceSliceSpec& spec, const Path& at, Error
       "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
   if (given.empty()) errors.required(at, kOneOf);
   if (given.size() > 1)
-    errors.invalid(at, fmt::format("{{{}}}", fmt::join(given, ", ")),
+    errors.invalid(at, fmt::format("{{{}}}", join_texts(given, ", ")),
                    fmt::format("{}, but multiple fields are set", kOneOf));
 }
 

@@ -1,7 +1,6 @@
 #include "api/validation/meta.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -13,6 +12,7 @@
 #include "api/names.h"
 #include "api/validation/equal.h"
 #include "api/validation/shown_json.h"
+#include "base/text.h"
 
 namespace trireme::api::validation {
 namespace {
@@ -375,7 +375,7 @@ void check_object_meta_update(const metav1::ObjectMeta& updated, const metav1::O
       errors.forbidden(at.child("finalizers"),
                        fmt::format("no new finalizers can be added if the object is being deleted, found new "
                                    "finalizers []string{{{}}}",
-                                   fmt::join(extra, ", ")));
+                                   join_texts(extra, ", ")));
     }
   }
   if (updated.resource_version.empty()) {

@@ -302,14 +302,14 @@ void check_domain_name(std::string_view name, const Path& at, ErrorList& errors)
   if (name.empty()) return errors.required(at);
   if (name.ends_with('.')) name.remove_suffix(1);
   if (const NameErrors problems = check_dns1123_subdomain(name); !problems.empty()) {
-    return errors.invalid(at, name, fmt::format("{}", fmt::join(problems, ",")));
+    return errors.invalid(at, name, join_texts(problems, ","));
   }
   const auto labels = split(name, '.');
   if (labels.size() < 2)
     return errors.invalid(at, name, "should be a domain with at least two segments separated by dots");
   for (const std::string_view label : labels) {
     const NameErrors problems = check_dns1123_label(label);
-    if (!problems.empty()) return errors.invalid(at, label, fmt::format("{}", fmt::join(problems, ",")));
+    if (!problems.empty()) return errors.invalid(at, label, join_texts(problems, ","));
   }
 }
 

@@ -6,6 +6,7 @@
 #include "api/pod_resources.h"
 #include "api/status_convert.h"
 #include "apiserver/admission/plugins.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -74,7 +75,7 @@ class NodeDeclaredFeatureValidator final : public NodePlugin {
     std::erase_if(needed, [&](std::string_view feature) { return api::declares(*node, feature); });
     if (needed.empty()) return {};
     return forbidden(attributes, fmt::format("pod update requires features {} which are not available on node {}",
-                                             fmt::join(needed, ", "), api::go_quote(node->metadata.name)));
+                                             join_texts(needed, ", "), api::go_quote(node->metadata.name)));
   }
 };
 
@@ -105,7 +106,7 @@ class PodResizeValidator final : public NodePlugin {
     }
     if (lacking.empty()) return {};
     return refuse(attributes, "NodeCapacity",
-                  fmt::format("node didn't have enough allocatable resources: {}", fmt::join(lacking, "; ")));
+                  fmt::format("node didn't have enough allocatable resources: {}", join_texts(lacking, "; ")));
   }
 
  private:

@@ -8,6 +8,7 @@
 #include "api/validation/equal.h"
 #include "api/validation/field.h"
 #include "apiserver/admission/plugins.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -95,7 +96,7 @@ class ClaimStatusPermissions final : public Plugin {
           api::validation::Path("status.devices"),
           fmt::format(
               R"(changing status.devices requires resource="resourceclaims/driver", verb="[{}]" permission: {})",
-              fmt::join(verbs, " "), first.message()));
+              join_texts(verbs, " "), first.message()));
     }
   }
 

@@ -11,6 +11,7 @@
 #include "api/config_reader.h"
 #include "api/validation/meta.h"
 #include "api/yaml.h"
+#include "base/text.h"
 #include "base/whole_file.h"
 
 namespace trireme::apiserver::admission {
@@ -95,8 +96,8 @@ Result<std::set<std::string, std::less<>>> disabled_by(const Flags& flags) {
     disabled.insert(name);
   }
   if (!both.empty()) {
-    return Status::bad_request(
-        fmt::format("[{}] in enable-admission-plugins and disable-admission-plugins overlapped", fmt::join(both, " ")));
+    return Status::bad_request(fmt::format("[{}] in enable-admission-plugins and disable-admission-plugins overlapped",
+                                           join_texts(both, " ")));
   }
   return disabled;
 }
@@ -138,7 +139,7 @@ void check_exemptions(const std::vector<std::string>& names, const Path& at, Err
   for (size_t i = 0; i < names.size(); ++i) {
     const std::vector<std::string> wrong = problems(names[i]);
     if (!wrong.empty()) {
-      errors.invalid(at.index(i), names[i], fmt::format("{}", fmt::join(wrong, ", ")));
+      errors.invalid(at.index(i), names[i], join_texts(wrong, ", "));
     } else if (!seen.insert(names[i]).second) {
       errors.duplicate(at.index(i), names[i]);
     }

@@ -5,6 +5,7 @@
 #include "api/pod_resources.h"
 #include "api/types/corev1.h"
 #include "apiserver/admission/plugins.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -133,7 +134,7 @@ std::string fill(ResourceList& list, const ResourceList& defaults) {
   for (const auto& [name, quantity] : defaults) {
     if (list.emplace(name, quantity).second) names.push_back(name);
   }
-  return fmt::format("{}", fmt::join(names, ", "));
+  return join_texts(names, ", ");
 }
 
 void apply_defaults(const LimitRange& range, Pod& pod) {
@@ -158,7 +159,7 @@ void apply_defaults(const LimitRange& range, Pod& pod) {
   apply(pod.spec.init_containers, "init container");
   if (notes.empty()) return;
   pod.metadata.annotations.insert_or_assign(kAnnotation,
-                                            fmt::format("LimitRanger plugin set: {}", fmt::join(notes, "; ")));
+                                            fmt::format("LimitRanger plugin set: {}", join_texts(notes, "; ")));
 }
 
 class LimitRangerPlugin final : public Plugin {
@@ -183,7 +184,7 @@ class LimitRangerPlugin final : public Plugin {
       const Problems problems = pod != nullptr ? check_pod(*range, *pod)
                                                : check_claim(*range, *attributes.object->as<PersistentVolumeClaim>());
       if (problems.size() == 1) return forbidden(attributes, problems.front());
-      if (!problems.empty()) return forbidden(attributes, fmt::format("[{}]", fmt::join(problems, ", ")));
+      if (!problems.empty()) return forbidden(attributes, fmt::format("[{}]", join_texts(problems, ", ")));
     }
     return {};
   }

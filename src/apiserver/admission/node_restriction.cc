@@ -16,6 +16,7 @@
 #include "api/volumes.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/authz/node.h"
+#include "base/text.h"
 #include "net/x509.h"
 
 namespace trireme::apiserver::admission {
@@ -42,7 +43,7 @@ std::string forbidden_labels(const api::Map<std::string>& before, const api::Map
     if (!after.contains(label)) changed.insert(label);
   }
   std::erase_if(changed, api::kubelet_may_set_label);
-  return fmt::format("{}", fmt::join(changed, ", "));
+  return join_texts(changed, ", ");
 }
 
 /// The CSI driver of a pod's volume; empty if the volume has none, or is not bound.

@@ -7,6 +7,7 @@
 #include "api/validation/equal.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/authz/coverage.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -110,7 +111,7 @@ class RbacEscalation final : public Plugin {
       groups += (groups.empty() ? "" : " ") + api::go_quote(group);
     std::string why =
         fmt::format("user {} (groups=[{}]) is attempting to grant RBAC permissions not currently held:\n{}",
-                    api::go_quote(attributes.user->name), groups, fmt::join(missing, "\n"));
+                    api::go_quote(attributes.user->name), groups, join_texts(missing, "\n"));
     if (held.incomplete) why += "; resolution errors: [" + held.evaluation_error + "]";
     return forbidden(attributes, why);
   }

@@ -13,6 +13,7 @@
 #include "api/types/corev1.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/watch/storage.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -62,9 +63,9 @@ bool is_known(const ResourceQuota& quota, const std::vector<std::string>& names)
 std::string to_string(const std::vector<ScopedResourceSelectorRequirement>& scopes) {
   std::vector<std::string> parts;
   for (const auto& scope : scopes) {
-    parts.push_back(fmt::format("{{{} {} [{}]}}", scope.scope_name, scope.operator_, fmt::join(scope.values, " ")));
+    parts.push_back(fmt::format("{{{} {} [{}]}}", scope.scope_name, scope.operator_, join_texts(scope.values, " ")));
   }
-  return fmt::format("[{}]", fmt::join(parts, " "));
+  return fmt::format("[{}]", join_texts(parts, " "));
 }
 
 /// What a request consumes that is limited by default, and so must be covered by a quota.
@@ -95,7 +96,7 @@ class Obligations {
   }
   Status check(const Attributes& attributes) const {
     if (!names_.empty()) {
-      return forbidden(attributes, fmt::format("insufficient quota to consume: {}", fmt::join(names_, ",")));
+      return forbidden(attributes, fmt::format("insufficient quota to consume: {}", join_texts(names_, ",")));
     }
     if (!scopes_.empty()) {
       // By intent no Forbidden: upstream answers with the bare error.
@@ -131,7 +132,7 @@ Status charge(const Attributes& attributes, const quota::DeviceLookup* devices, 
     }
     if (!is_known(each, names)) {
       return forbidden(attributes, fmt::format("status unknown for quota: {}, resources: {}", each.metadata.name,
-                                               fmt::join(names, ",")));
+                                               join_texts(names, ",")));
     }
     concerned.push_back(&account);
     obligations.cover(names);
@@ -143,7 +144,7 @@ Status charge(const Attributes& attributes, const quota::DeviceLookup* devices, 
     if (quantity.sign() < 0) negative.push_back(name);
   }
   if (!negative.empty()) {
-    return forbidden(attributes, fmt::format("quota usage is negative for resource(s): {}", fmt::join(negative, ",")));
+    return forbidden(attributes, fmt::format("quota usage is negative for resource(s): {}", join_texts(negative, ",")));
   }
 
   std::vector<std::pair<Account*, ResourceList>> charges;

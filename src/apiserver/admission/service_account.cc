@@ -11,6 +11,7 @@
 #include "api/types/corev1.h"
 #include "apiserver/admission/mountable_secrets.h"
 #include "apiserver/admission/plugins.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -102,7 +103,7 @@ class ServiceAccountPlugin final : public Plugin {
       const api::NameErrors problems = api::check_path_segment(name);
       const std::string reason = problems.empty() ? fmt::format("serviceaccount {} not found", api::go_quote(name))
                                                   : fmt::format("invalid resource name {}: [{}]", api::go_quote(name),
-                                                                fmt::join(problems, " "));
+                                                                join_texts(problems, " "));
       return forbidden(attributes,
                        fmt::format("error looking up service account {}/{}: {}", attributes.ns, name, reason));
     }

@@ -15,6 +15,7 @@
 #include "api/yaml.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/http/body_gate.h"
+#include "base/text.h"
 
 namespace trireme::apiserver {
 
@@ -187,7 +188,7 @@ Result<api::Object> from_json(RequestContext& context, std::string_view json, co
     return object;
   }
   std::string all;
-  if (!repeated_keys.empty()) all = fmt::format("yaml: unmarshal errors:\n  {}", fmt::join(repeated_keys, "\n  "));
+  if (!repeated_keys.empty()) all = fmt::format("yaml: unmarshal errors:\n  {}", join_texts(repeated_keys, "\n  "));
   for (const std::string& problem : problems) all += (all.empty() ? "" : ", ") + problem;
   return unusable(given, expected, "strict decoding error: " + all);
 }

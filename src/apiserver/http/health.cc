@@ -7,6 +7,8 @@
 #include <iterator>
 #include <set>
 
+#include "base/text.h"
+
 namespace trireme::apiserver {
 
 namespace {
@@ -118,7 +120,7 @@ bool Health::serve(RequestContext& context) const {
   }
   if (!excluded.empty() && !single) {
     report += fmt::format("warn: some health checks cannot be excluded: no matches for \"{}\"\n",
-                          fmt::join(excluded, "\",\""));
+                          join_texts(excluded, "\",\""));
   }
   if (!healthy) {
     context.respond(500, kText, fmt::format("{}{} check failed\n", report, endpoint));

@@ -12,6 +12,7 @@
 #include "api/yaml.h"
 #include "apiserver/legacy/convert.h"
 #include "apiserver/legacy/translating_exchange.h"
+#include "base/text.h"
 #include "net/query.h"
 
 namespace trireme::apiserver::legacy {
@@ -169,7 +170,7 @@ class Handler final : public PathHandler {
       query.push_back("resourceVersion=" + net::percent_encode(target.resource_version));
     }
     translated.target = path;
-    if (!query.empty()) translated.target += fmt::format("?{}", fmt::join(query, "&"));
+    if (!query.empty()) translated.target += fmt::format("?{}", join_texts(query, "&"));
     return translated;
   }
 

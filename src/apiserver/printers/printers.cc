@@ -8,6 +8,7 @@
 #include "api/selectors.h"
 #include "api/value.h"
 #include "apiserver/printers/row.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::printers {
 namespace {
@@ -164,7 +165,7 @@ std::string format_selector(const api::metav1::LabelSelector& selector) {
 }
 
 std::string join(std::span<const std::string> parts, std::string_view separator) {
-  return fmt::format("{}", fmt::join(parts, separator));
+  return join_texts(parts, separator);
 }
 
 std::string first_three(std::span<const std::string> parts, size_t count) {

@@ -19,6 +19,7 @@
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/registry.h"
 #include "apiserver/registry/scale.h"
+#include "base/text.h"
 
 namespace trireme::apiserver {
 
@@ -69,7 +70,7 @@ Result<api::Object> read_patched(RequestContext& context, const api::TypeInfo& t
     problems.push_back(why.substr(kStrict.size()));
     why.clear();
   }
-  if (why.empty()) why = fmt::format("{}{}", kStrict, fmt::join(problems, ", "));
+  if (why.empty()) why = fmt::format("{}{}", kStrict, join_texts(problems, ", "));
   // Unlike a body that cannot be read, that is Invalid.
   api::validation::ErrorList errors;
   errors.invalid(api::validation::Path("patch"), patched, why);
@@ -113,7 +114,7 @@ Result<api::Value> read_configuration(const RequestContext& context, const std::
   if (validation == FieldValidation::kStrict && !repeated.empty()) {
     return Status::bad_request(
         fmt::format("error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
-                    fmt::join(repeated, "\n  ")));
+                    join_texts(repeated, "\n  ")));
   }
   return configuration;
 }

@@ -35,7 +35,7 @@ Options stream_options(const Query& query) {
 template <typename Options>
 api::Object proxy_options(const RequestInfo& info) {
   Options options;
-  options.path = fmt::format("/{}", fmt::join(std::span(info.parts).subspan(3), "/"));
+  options.path = fmt::format("/{}", join_texts(std::span(info.parts).subspan(3), "/"));
   return api::Object::of(std::move(options));
 }
 

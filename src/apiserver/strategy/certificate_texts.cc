@@ -7,6 +7,7 @@
 
 #include <vector>
 
+#include "base/text.h"
 #include "net/openssl_util.h"
 
 namespace trireme::apiserver::strategy {
@@ -50,7 +51,7 @@ std::string key_pair_problem(std::string_view certificate_pem, std::string_view 
     return fmt::format(
         "tls: failed to find \"CERTIFICATE\" PEM block in certificate input after skipping PEM blocks of "
         "the following types: [{}]",
-        fmt::join(skipped, " "));
+        join_texts(skipped, " "));
   }
   skipped = block_types(key_pem, is_key, found);
   if (!found) {
@@ -61,7 +62,7 @@ std::string key_pair_problem(std::string_view certificate_pem, std::string_view 
     return fmt::format(
         "tls: failed to find PEM block with type ending in \"PRIVATE KEY\" in key input after skipping PEM "
         "blocks of the following types: [{}]",
-        fmt::join(skipped, " "));
+        join_texts(skipped, " "));
   }
   const net::CertificatePtr certificate(
       PEM_read_bio_X509(net::read_bio(certificate_pem).get(), nullptr, nullptr, nullptr));

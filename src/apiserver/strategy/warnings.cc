@@ -240,7 +240,7 @@ void warn_name(const Object& object, WarningList& out) {
   if (problems.empty()) return;
   warn(out, Path("metadata.name"),
        fmt::format("this is used in {}, which can result in surprising behavior; a DNS label is recommended: [{}]", use,
-                   fmt::join(problems, " ")));
+                   join_texts(problems, " ")));
 }
 
 void warn_contents(const Object& object, Level level, WarningList& out) {

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "api/types/apiextensionsv1.h"
+#include "base/text.h"
 #include "cel/admission.h"
 
 namespace trireme::controllers {
@@ -86,7 +87,7 @@ std::vector<registration::ExpressionWarning> type_warnings(const Policy& policy,
     if (problems.empty()) return;
     registration::ExpressionWarning& warning = warnings.emplace_back();
     warning.field_ref = fmt::format("spec.validations[{}].{}", index, field);
-    warning.warning = fmt::format("{}", fmt::join(problems, "\n"));
+    warning.warning = join_texts(problems, "\n");
   };
   for (size_t i = 0; i < policy.spec.validations.size(); ++i) {
     check(policy.spec.validations[i].expression, i, "expression");

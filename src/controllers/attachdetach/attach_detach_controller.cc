@@ -8,6 +8,7 @@
 #include "api/codec.h"
 #include "api/volumes.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "client/csi_names.h"
 #include "controllers/persistentvolume/persistent_volume_binder.h"
 #include "controllers/support/nodes.h"
@@ -158,7 +159,7 @@ bool AttachDetachController::is_taken(const std::string& node, const Wanted& wan
   }
   const std::string why = users.empty()
                               ? "Volume is already exclusively attached to one node and can't be attached to another"
-                              : fmt::format("Volume is already used by pod(s) {}", fmt::join(users, ", "));
+                              : fmt::format("Volume is already used by pod(s) {}", join_texts(users, ", "));
   for (const PodPointer& pod : wanted.pods) {
     events_.warning(*pod, "FailedAttachVolume", fmt::format("Multi-Attach error for volume \"{}\" {}", name, why));
   }

@@ -1,7 +1,5 @@
 #include "controllers/certificates/server_names.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cctype>
 
@@ -57,7 +55,7 @@ Status ServerNamesPublisher::write() {
   map.metadata.namespace_ = kServerNamesNamespace;
   map.metadata.name = kServerNamesMap;
   if (entry_.is_only_server) map.data.clear();
-  map.data[server_key(entry_.url)] = fmt::format("{}", fmt::join(entry_.names, ","));
+  map.data[server_key(entry_.url)] = join_texts(entry_.names, ",");
   if (!stored.ok()) return client_->create(map).status();
   return map.data == stored->data ? Status() : client_->update(map).status();
 }

@@ -1,9 +1,10 @@
 #include "controllers/namespace/namespace_content.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
+
+#include "base/text.h"
 
 namespace trireme::controllers {
 namespace {
@@ -89,7 +90,7 @@ std::string counted(const std::map<std::string, int64_t>& counts, std::string_vi
   std::vector<std::string> parts;
   for (const auto& [name, count] : counts)
     parts.push_back(fmt::format("{} {} {} resource instances", name, verb, count));
-  return fmt::format("{}", fmt::join(parts, ", "));
+  return join_texts(parts, ", ");
 }
 
 struct Wanted {
@@ -154,7 +155,7 @@ bool update_conditions(api::corev1::NamespaceStatus& status, const ContentReport
        "All legacy kube types successfully parsed"},
       {api::corev1::kNamespaceDeletionContentFailure, !report.deletion_failures.empty(), "ContentDeletionFailed",
        fmt::format("Failed to delete all resource types, {} remaining: {}", report.deletion_failures.size(),
-                   fmt::join(report.deletion_failures, ", ")),
+                   join_texts(report.deletion_failures, ", ")),
        "ContentDeleted", "All content successfully deleted, may be waiting on finalization"},
       {api::corev1::kNamespaceContentRemaining, !report.remaining.empty(), "SomeResourcesRemain",
        "Some resources are remaining: " + counted(report.remaining, "has"), "ContentRemoved",

@@ -7,6 +7,7 @@
 
 #include "api/local_path.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "client/volume_index.h"
 #include "controllers/support/key_kind.h"
 
@@ -198,7 +199,7 @@ void PersistentVolumeBinder::tell_what_it_waits_for(const Claim& claim) {
   } else {
     events_.normal(
         claim, "WaitForPodScheduled",
-        fmt::format("waiting for pod{} {} to be scheduled", names.size() > 1 ? "s" : "", fmt::join(names, ",")));
+        fmt::format("waiting for pod{} {} to be scheduled", names.size() > 1 ? "s" : "", join_texts(names, ",")));
   }
 }
 

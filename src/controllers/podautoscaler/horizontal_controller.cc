@@ -8,6 +8,7 @@
 #include "api/codec.h"
 #include "api/conditions.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "client/discovery.h"
 #include "client/escape.h"
 
@@ -136,7 +137,7 @@ Status HorizontalController::select_pods(Pass& pass, const std::string& key) {
   }
   if (sharing.size() > 1) {
     return refuse("AmbiguousSelector", fmt::format("pods by selector {} are controlled by multiple HPAs: [{}]", text,
-                                                   fmt::join(sharing, " ")));
+                                                   join_texts(sharing, " ")));
   }
   return {};
 }

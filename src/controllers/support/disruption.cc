@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/conditions.h"
+#include "base/text.h"
 #include "controllers/support/pods.h"
 
 namespace trireme::controllers {
@@ -32,7 +33,7 @@ std::string status_patch(const Pod& pod, const Disruption& why, WallTime now) {
         before && before->status == condition.status ? before->last_transition_time : api::Time(now);
     fields.push_back(fmt::format(R"("conditions":[{}])", api::encode_json(condition)));
   }
-  return fmt::format(R"({{"metadata":{{"uid":"{}"}},"status":{{{}}}}})", pod.metadata.uid, fmt::join(fields, ","));
+  return fmt::format(R"({{"metadata":{{"uid":"{}"}},"status":{{{}}}}})", pod.metadata.uid, join_texts(fields, ","));
 }
 
 }  // namespace

@@ -291,7 +291,7 @@ Result<Configuration> read_configuration(const std::string& file, const std::str
     if (const Status syntax = api::parse_yaml(texts.back()).status(); !syntax.ok()) return syntax.with_context(each);
   }
   auto config = parse_configuration(texts, std::move(defaults));
-  if (!config.ok()) return config.status().with_context(fmt::format("{}", fmt::join(files, ", ")));
+  if (!config.ok()) return config.status().with_context(join_texts(files, ", "));
   return config;
 }
 

@@ -7,6 +7,7 @@
 #include "api/types/storagev1.h"
 #include "api/value.h"
 #include "base/log.h"
+#include "base/text.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -19,7 +20,7 @@ Status CsiDriverRegistry::add(const Plugin& plugin) {
   const auto is_v1 = [](const std::string& version) { return version.starts_with("1.") || version.starts_with("v1."); };
   if (std::ranges::none_of(plugin.versions, is_v1)) {
     return Status::bad_request(fmt::format("none of the CSI versions {} is supported; the kubelet speaks 1.x",
-                                           fmt::join(plugin.versions, ", ")));
+                                           join_texts(plugin.versions, ", ")));
   }
   auto driver = std::make_shared<const CsiDriver>(plugin.socket);
   TRY_ASSIGN(const CsiDriver::Info info, driver->info());

@@ -115,7 +115,7 @@ void ImageFolder::import_archive(const std::string& name) {
   archive->images = std::move(*images);
   // containerd's CRI part learns of an import by an event.
   eventually([&] { return runtime_has(archive->images); });
-  log::info("Images imported", {{"archive", path}, {"images", fmt::format("{}", fmt::join(archive->images, ", "))}});
+  log::info("Images imported", {{"archive", path}, {"images", join_texts(archive->images, ", ")}});
   const std::lock_guard lock(mutex_);
   archives_[name] = std::move(*archive);
   write_record_locked();
@@ -152,7 +152,7 @@ void ImageFolder::write_record_locked() const {
   std::string text;
   for (const auto& [name, archive] : archives_) {
     if (archive.images.empty() || !linux::exists(folder_ + "/" + name)) continue;
-    text += fmt::format("{} {} {} {}\n", archive.size, archive.modified, fmt::join(archive.images, ","), name);
+    text += fmt::format("{} {} {} {}\n", archive.size, archive.modified, join_texts(archive.images, ","), name);
   }
   const Status written = linux::replace_file(folder_ + std::string(kRecord), text, 0644);
   if (!written.ok()) log::warning("Archives will be imported again at the next start", {{"error", written}});

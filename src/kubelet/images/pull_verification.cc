@@ -101,7 +101,7 @@ Status PullVerification::note_pulled(const ImageName& name, const std::string& i
   if (earned.empty()) return {};
   proofs.insert(proofs.end(), earned.begin(), earned.end());
   if (proofs.size() > kMaxProofs) proofs.erase(proofs.begin(), proofs.end() - kMaxProofs);
-  return linux::replace_file(record_of(image_id), fmt::format("{}\n", fmt::join(proofs, "\n")));
+  return linux::replace_file(record_of(image_id), fmt::format("{}\n", join_texts(proofs, "\n")));
 }
 
 void PullVerification::end_pull(const std::string& marker) const {

@@ -11,6 +11,7 @@
 #include "api/reserved_ports.h"
 #include "api/validation/equal.h"
 #include "api/volumes.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "kubelet/node/amounts.h"
 
@@ -49,7 +50,7 @@ std::string not_ready_reason(const NodeFacts& facts) {
     const bool counts = condition.type == kRuntimeReady || condition.type == kNetworkReady;
     if (counts && !condition.status) problems.push_back(problem_of(condition));
   }
-  return fmt::format("{}", fmt::join(problems, ", "));
+  return join_texts(problems, ", ");
 }
 
 class ConditionMaker {
@@ -178,11 +179,11 @@ std::map<std::string, std::string> node_annotations(const NodeFacts& facts) {
       {std::string(api::kManagedAttach), "true"},
       {std::string(api::kLocalPathRoot), facts.options.local_path_folder()}};
   if (const auto& ports = facts.options.reserved_ports; !ports.empty()) {
-    annotations[std::string(api::kReservedPorts)] = fmt::format("{}", fmt::join(ports, ","));
+    annotations[std::string(api::kReservedPorts)] = join_texts(ports, ",");
   }
   if (facts.options.serves_ingress) annotations[std::string(api::kServesIngress)] = "true";
   if (const auto& ips = facts.options.node_ip; facts.options.has_cloud_controller() && !ips.empty())
-    annotations["alpha.kubernetes.io/provided-node-ip"] = fmt::format("{}", fmt::join(ips, ","));
+    annotations["alpha.kubernetes.io/provided-node-ip"] = join_texts(ips, ",");
   return annotations;
 }
 

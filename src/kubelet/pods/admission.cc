@@ -11,6 +11,7 @@
 #include "api/node_matching.h"
 #include "api/pod_resources.h"
 #include "api/resource_claims.h"
+#include "base/text.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/priority.h"
 #include "kubelet/spec/resources.h"
@@ -242,7 +243,7 @@ std::optional<PodFailure> pressure_refusal(const Pod& pod, Pressure pressure) {
   if (pressure.memory) conditions.emplace_back("MemoryPressure");
   if (pressure.disk) conditions.emplace_back("DiskPressure");
   if (pressure.pids) conditions.emplace_back("PIDPressure");
-  return PodFailure::rejection("Evicted", fmt::format("The node had condition: [{}]. ", fmt::join(conditions, " ")));
+  return PodFailure::rejection("Evicted", fmt::format("The node had condition: [{}]. ", join_texts(conditions, " ")));
 }
 
 std::vector<std::shared_ptr<const Pod>> victims_for(const Pod& pod, std::vector<std::shared_ptr<const Pod>> others,

@@ -64,7 +64,7 @@ HandlerOutcome run_hook(NodeServices& node, const api::corev1::LifecycleHandler&
 }
 
 std::string hook_detail(const api::corev1::LifecycleHandler& handler) {
-  return handler.exec ? fmt::format("Exec lifecycle hook ({})", fmt::join(handler.exec->command, " "))
+  return handler.exec ? fmt::format("Exec lifecycle hook ({})", join_texts(handler.exec->command, " "))
                       : std::string("HTTP lifecycle hook");
 }
 

@@ -8,6 +8,7 @@
 #include "api/conditions.h"
 #include "api/pod_phase.h"
 #include "api/restart_rules.h"
+#include "base/text.h"
 #include "kubelet/pods/actions.h"
 #include "kubelet/pods/restart_round.h"
 #include "kubelet/spec/container_config.h"
@@ -409,7 +410,7 @@ class StatusMaker {
       add_condition("Initialized", true, succeeded ? "PodCompleted" : "");
     } else {
       add_condition("Initialized", false, "ContainersNotInitialized",
-                    fmt::format("containers with incomplete status: [{}]", fmt::join(unready_init(), " ")));
+                    fmt::format("containers with incomplete status: [{}]", join_texts(unready_init(), " ")));
     }
     std::vector<std::string> unready;
     for (const ContainerStatus& init : status_.init_container_statuses) {
@@ -428,7 +429,7 @@ class StatusMaker {
       if (!unready.empty()) message.clear();
     } else if (!ready) {
       reason = "ContainersNotReady";
-      message = fmt::format("containers with unready status: [{}]", fmt::join(unready, " "));
+      message = fmt::format("containers with unready status: [{}]", join_texts(unready, " "));
     }
     add_ready_condition(ready, reason, message);
     add_condition("ContainersReady", ready, reason, message);
@@ -466,7 +467,7 @@ class StatusMaker {
     if (closed.empty()) {
       add_condition("Ready", true);
     } else {
-      add_condition("Ready", false, "ReadinessGatesNotReady", fmt::format("{}", fmt::join(closed, ", ")));
+      add_condition("Ready", false, "ReadinessGatesNotReady", join_texts(closed, ", "));
     }
   }
 

@@ -16,6 +16,7 @@
 #include "base/descriptor.h"
 #include "base/host_port.h"
 #include "base/poll_timeout.h"
+#include "base/text.h"
 #include "base/wakeup.h"
 #include "net/transport.h"
 #include "net/web_client.h"
@@ -106,7 +107,7 @@ HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, 
   auto result = runtime.exec_sync(container_id, action.command, timeout, std::move(stop));
   if (!result.ok()) {
     if (result.status().is(Reason::kTimeout)) {
-      return {false, fmt::format("command timed out: \"{}\" timed out after {}s", fmt::join(action.command, " "),
+      return {false, fmt::format("command timed out: \"{}\" timed out after {}s", join_texts(action.command, " "),
                                  timeout.count())};
     }
     return {false, result.status().message(), true};

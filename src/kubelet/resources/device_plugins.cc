@@ -83,7 +83,7 @@ Status DevicePlugins::add(const Plugin& plugin) {
   if (std::ranges::count(plugin.versions, "v1beta1") == 0) {
     return Status::bad_request(
         fmt::format("requested API version \"{}\" is not supported by kubelet. Supported version is \"v1beta1\"",
-                    fmt::join(plugin.versions, ",")));
+                    join_texts(plugin.versions, ",")));
   }
   if (!api::validation::is_extended_resource(plugin.name)) {
     return Status::bad_request(fmt::format("the ResourceName \"{}\" is invalid", plugin.name));

@@ -12,6 +12,7 @@
 #include "api/resource_claims.h"
 #include "api/types/resourcev1.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "dra.pb.h"
 #include "kubelet/cri/grpc_call.h"
 
@@ -112,7 +113,7 @@ Status ResourceClaims::add(const Plugin& plugin) {
   if (dra_service(plugin).empty()) {
     return Status::bad_request(
         fmt::format("none of the services {} is supported; the kubelet knows v1.DRAPlugin and v1beta1.DRAPlugin",
-                    fmt::join(plugin.versions, ", ")));
+                    join_texts(plugin.versions, ", ")));
   }
   auto health = std::make_unique<DriverHealth>(plugin.socket, clock_, on_health_);
   const std::lock_guard lock(mutex_);

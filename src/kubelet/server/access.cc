@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+
 namespace trireme::kubelet {
 namespace {
 
@@ -43,7 +45,7 @@ Status ServerAccess::check(const net::Request& request, const std::string& resou
     if (!allowed.is(Reason::kForbidden)) return allowed;
   }
   return {Reason::kForbidden, fmt::format("Forbidden (user={}, verb={}, resource=nodes, subresource(s)=[{}])",
-                                          user.name, verb, fmt::join(subresources, " "))};
+                                          user.name, verb, join_texts(subresources, " "))};
 }
 
 }  // namespace trireme::kubelet

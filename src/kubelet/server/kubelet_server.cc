@@ -8,6 +8,7 @@
 #include "api/status_pages.h"
 #include "base/health_metrics.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "kubelet/config/config.h"
 #include "kubelet/server/access.h"
 #include "kubelet/server/container_metrics.h"
@@ -110,7 +111,7 @@ class KubeletServerImpl final : public KubeletServer, public net::Handler {
     if (first == "checkpoint" && path.size() == 4)
       return respond_generated(*exchange, kJsonType, checkpoint(path[1], path[2], path[3], request.query()));
     if (first == "containerLogs" && path.size() == 4) return respond_logs(exchange, path[1], path[2], path[3]);
-    respond_state(*exchange, fmt::format("{}", fmt::join(path, "/")));
+    respond_state(*exchange, join_texts(path, "/"));
   }
 
  private:

@@ -9,6 +9,7 @@
 #include "api/codec.h"
 #include "api/pod_resources.h"
 #include "base/resolv_conf.h"
+#include "base/text.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/spec/environment.h"
 #include "kubelet/spec/priority.h"
@@ -63,7 +64,7 @@ bool fit_searches(std::vector<std::string>& searches) {
   const size_t before = searches.size();
   if (searches.size() > kMaxDnsSearches) searches.resize(kMaxDnsSearches);
   std::erase_if(searches, [](const std::string& search) { return search.size() > kMaxSearchPath; });
-  const auto line = [&] { return fmt::formatted_size("{}", fmt::join(searches, " ")); };
+  const auto line = [&] { return fmt::formatted_size("{}", join_texts(searches, " ")); };
   while (!searches.empty() && line() > kMaxSearchLine) searches.pop_back();
   return searches.size() != before;
 }
@@ -341,13 +342,13 @@ cri::DnsConfig pod_dns(const Pod& pod, const NodeContext& node, std::vector<DnsW
     warn("DNSConfigForming",
          fmt::format("Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line "
                      "is: {}",
-                     fmt::join(dns.servers, " ")));
+                     join_texts(dns.servers, " ")));
   }
   if (fit_searches(dns.searches)) {
     warn("DNSConfigForming",
          fmt::format("Search Line limits were exceeded, some search paths have been omitted, the applied search line "
                      "is: {}",
-                     fmt::join(dns.searches, " ")));
+                     join_texts(dns.searches, " ")));
   }
   return dns;
 }
@@ -388,7 +389,7 @@ std::string hosts_file(const Pod& pod, const std::vector<std::string>& pod_ips, 
   if (!pod.spec.host_aliases.empty()) {
     text += "\n# Entries added by HostAliases.\n";
     for (const auto& alias : pod.spec.host_aliases) {
-      text += fmt::format("{}\t{}\n", alias.ip, fmt::join(alias.hostnames, "\t"));
+      text += fmt::format("{}\t{}\n", alias.ip, join_texts(alias.hostnames, "\t"));
     }
   }
   return text;

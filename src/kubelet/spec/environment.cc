@@ -10,6 +10,7 @@
 #include "api/containers.h"
 #include "api/status_convert.h"
 #include "base/host_port.h"
+#include "base/text.h"
 #include "kubelet/spec/env_file.h"
 
 namespace trireme::kubelet {
@@ -18,7 +19,7 @@ namespace {
 using api::corev1::EnvVar;
 using api::corev1::Service;
 
-std::string joined(const std::vector<std::string>& parts) { return fmt::format("{}", fmt::join(parts, ",")); }
+std::string joined(const std::vector<std::string>& parts) { return join_texts(parts, ","); }
 
 /// "metadata.labels['app']" into "metadata.labels" and "app".
 struct FieldPath {

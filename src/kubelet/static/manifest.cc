@@ -10,6 +10,7 @@
 #include "api/pod_references.h"
 #include "api/validation/validation.h"
 #include "api/yaml.h"
+#include "base/text.h"
 #include "kubelet/cri/labels.h"
 #include "net/digest.h"
 
@@ -52,7 +53,7 @@ Result<api::corev1::Pod> parse_static_pod(std::string_view text, const std::stri
   std::vector<std::string> problems;
   for (const StatusCause& cause : problems_at_every_level(api::Object::of(pod)))
     problems.push_back(cause.field + ": " + cause.message);
-  if (!problems.empty()) return Status::bad_request(fmt::format("{}", fmt::join(problems, "; ")));
+  if (!problems.empty()) return Status::bad_request(join_texts(problems, "; "));
 
   // Of the manifest's own fields, so that new defaults of a later release do not restart the pod.
   pod.metadata.uid =

@@ -28,7 +28,7 @@ Result<std::string> system_program(const std::string& name, std::string_view pac
 Status run_mount(const std::string& type, const std::vector<std::string>& options, const std::string& source,
                  const std::string& target) {
   std::vector<std::string> command = {"mount", "-t", type};
-  if (!options.empty()) command.insert(command.end(), {"-o", fmt::format("{}", fmt::join(options, ","))});
+  if (!options.empty()) command.insert(command.end(), {"-o", join_texts(options, ",")});
   command.insert(command.end(), {"--", source, target});
   return linux::run_program(command).status();
 }

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/codec.h"
+#include "base/text.h"
 #include "scheduler/plugins/plugins.h"
 
 namespace trireme::scheduler::plugins {
@@ -65,7 +66,7 @@ std::shared_ptr<const Tally> count_pods(const Constraint& constraint, const std:
   const std::string& ns = pod.pod->metadata.namespace_;
   const bool any_node = key == Topology::kEachNode;
   std::string name =
-      fmt::format("spread\n{}\n{}\n{}\n{}\n", ns, constraint.selector.to_string(), key, fmt::join(needed_keys, ","));
+      fmt::format("spread\n{}\n{}\n{}\n{}\n", ns, constraint.selector.to_string(), key, join_texts(needed_keys, ","));
   if (!any_node && constraint.honor_affinity) name += pod.placement;
   if (!any_node && constraint.honor_taints) {
     name += '\n';

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "apiserver/admission/dynamic/authorizer_library.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 
@@ -74,7 +75,7 @@ Result<bool> Evaluation::meets(const std::vector<Program>& conditions) {
     }
   }
   if (errors.empty()) return true;
-  return Status::bad_request(errors.size() == 1 ? errors.front() : fmt::format("[{}]", fmt::join(errors, ", ")));
+  return Status::bad_request(errors.size() == 1 ? errors.front() : fmt::format("[{}]", join_texts(errors, ", ")));
 }
 
 }  // namespace trireme::apiserver::admission

@@ -10,6 +10,7 @@
 #include "apiserver/admission/dynamic/bound_policy.h"
 #include "apiserver/admission/plugins.h"
 #include "apiserver/watch/derived.h"
+#include "base/text.h"
 #include "cel/admission.h"
 
 namespace trireme::apiserver::admission {
@@ -60,7 +61,7 @@ Result<api::Value> apply_configuration(const api::Value& object, const api::Valu
   if (atomics.empty()) return api::managed::merged(object, configuration, shape);
   return Status::bad_request(
       fmt::format("error applying patch: invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: {}",
-                  fmt::join(atomics, ", ")));
+                  join_texts(atomics, ", ")));
 }
 
 /// A patch whose `test` fails leaves the object as it is.
@@ -80,7 +81,7 @@ Status check_fields(const api::TypeInfo& type, const api::Value& patched) {
   if (!parsed.ok()) return api::internal_error(parsed.message());
   if (notes.unknown.empty()) return {};
   return api::internal_error(
-      fmt::format(R"(strict decoding error: unknown field "{}")", fmt::join(notes.unknown, R"(", unknown field ")")));
+      fmt::format(R"(strict decoding error: unknown field "{}")", join_texts(notes.unknown, R"(", unknown field ")")));
 }
 
 /// One request's way through all mutating policies.

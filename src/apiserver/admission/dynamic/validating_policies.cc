@@ -51,7 +51,7 @@ class PolicyRun {
                      return {};
                    });
     for (const auto& [key, values] : annotations_) {
-      attributes_.annotate(fmt::format("{}/{}", name(), key), fmt::format("{}", fmt::join(values, ", ")));
+      attributes_.annotate(fmt::format("{}/{}", name(), key), join_texts(values, ", "));
     }
     return denial_;
   }

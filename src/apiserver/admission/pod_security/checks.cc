@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "api/validation/pod_parts.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission::pod_security {
 namespace {
@@ -62,7 +63,7 @@ std::string plural(std::string_view noun, size_t count) { return fmt::format("{}
 
 template <typename List>
 std::string quoted(const List& list) {
-  return list.empty() ? "" : fmt::format("\"{}\"", fmt::join(list, "\", \""));
+  return list.empty() ? "" : fmt::format("\"{}\"", join_texts(list, "\", \""));
 }
 
 /// `container "a"`, `containers "a", "b"`.
@@ -140,7 +141,7 @@ Found host_namespaces(const Subject& subject) {
   if (subject.spec.host_pid) shared.emplace_back("hostPID=true");
   if (subject.spec.host_ipc) shared.emplace_back("hostIPC=true");
   if (shared.empty()) return std::nullopt;
-  return Violation{"host namespaces", fmt::format("{}", fmt::join(shared, ", "))};
+  return Violation{"host namespaces", join_texts(shared, ", ")};
 }
 
 Found host_path_volumes(const Subject& subject) {
@@ -194,7 +195,7 @@ Found host_ports(const Subject& subject) {
   if (offenders.empty()) return std::nullopt;
   return Violation{"hostPort",
                    fmt::format("{} {} {} {}", named("container", offenders), offenders.size() == 1 ? "uses" : "use",
-                               plural("hostPort", ports.size()), fmt::join(ports, ", "))};
+                               plural("hostPort", ports.size()), join_texts(ports, ", "))};
 }
 
 Found privileged(const Subject& subject) {
@@ -238,7 +239,7 @@ Found selinux_options(const Subject& subject) {
   if (user) what.emplace_back("user may not be set");
   if (role) what.emplace_back("role may not be set");
   return Violation{"seLinuxOptions", fmt::format("{} set forbidden securityContext.seLinuxOptions: {}",
-                                                 setters(pod, containers), fmt::join(what, "; "))};
+                                                 setters(pod, containers), join_texts(what, "; "))};
 }
 
 /// Before v1.19 seccomp profiles were annotations.
@@ -260,7 +261,7 @@ Found seccomp_annotations(const Subject& subject) {
   }
   if (bad.empty()) return std::nullopt;
   return Violation{"seccompProfile",
-                   fmt::format("forbidden {} {}", plural("annotation", bad.size()), fmt::join(bad, ", "))};
+                   fmt::format("forbidden {} {}", plural("annotation", bad.size()), join_texts(bad, ", "))};
 }
 
 enum class Seccomp { kUnset, kValid, kForbidden };
@@ -327,7 +328,7 @@ Found sysctls(const Subject& subject) {
     if (!safe) bad.push_back(sysctl.name);
   }
   if (bad.empty()) return std::nullopt;
-  return Violation{"forbidden sysctls", fmt::format("{}", fmt::join(bad, ", "))};
+  return Violation{"forbidden sysctls", join_texts(bad, ", ")};
 }
 
 Found host_process(const Subject& subject) {
@@ -368,7 +369,7 @@ Found all_capabilities(const Subject& subject) {
     details.push_back(std::move(excess));
   }
   if (details.empty()) return std::nullopt;
-  return Violation{"unrestricted capabilities", fmt::format("{}", fmt::join(details, "; "))};
+  return Violation{"unrestricted capabilities", join_texts(details, "; ")};
 }
 
 /// The name of a volume's type if the restricted level forbids it; empty if not.

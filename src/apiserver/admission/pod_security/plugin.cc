@@ -8,6 +8,7 @@
 #include "apiserver/admission/plugins.h"
 #include "apiserver/admission/pod_security/checks.h"
 #include "apiserver/admission/pod_template.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::admission {
 namespace {
@@ -176,7 +177,7 @@ class PodSecurityPlugin final : public Plugin {
     add("audit", policy.audit);
     add("warn", policy.warn);
     attributes.warn(fmt::format("namespace \"{}\" is exempt from Pod Security, and the policy ({}) will be ignored",
-                                ns.metadata.name, fmt::join(ignored, ", ")));
+                                ns.metadata.name, join_texts(ignored, ", ")));
   }
 
   /// Says which pods of the namespace would be refused now; those of one owner are taken to be alike, so that every

@@ -6,6 +6,8 @@
 #include <charconv>
 #include <iterator>
 
+#include "base/text.h"
+
 namespace trireme::apiserver::admission::pod_security {
 namespace {
 
@@ -59,7 +61,7 @@ bool read_level(std::string_view text, const Path& at, Level& into, ErrorList& e
   const auto* found = std::ranges::find(kLevels, text);
   into = Level::kRestricted;
   if (found == std::end(kLevels)) {
-    errors.invalid(at, text, fmt::format("must be one of {}", fmt::join(kLevels, ", ")));
+    errors.invalid(at, text, fmt::format("must be one of {}", join_texts(kLevels, ", ")));
     return false;
   }
   into = static_cast<Level>(found - std::begin(kLevels));
