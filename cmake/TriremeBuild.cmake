@@ -1,10 +1,11 @@
 # Compiler settings and the two functions every module uses.
 #
-#   trireme_module(NAME [ALONE] [SMALL] [DEPS lib...] [PRIVATE_DEPS lib...] [SOURCES extra...])
+#   trireme_module(NAME [SMALL | FAST] [APART regex] [DEPS lib...] [PRIVATE_DEPS lib...] [SOURCES extra...])
 #     builds src/NAME/**/*.cc (tests aside) as the static library trireme_NAME,
 #     and src/NAME/**/*_test.cc as the gtest program NAME_test; *_root_test.cc, which need root, as NAME_root_test.
-#     With ALONE each file is a unit of its own, because the kernel's and the C library's headers exclude each other.
+#     With APART the files that match are one unit and the others another: for headers that exclude each other.
 #     With SMALL a release build optimizes for size: for code that mostly waits, whose pages cost more than its cycles.
+#     With FAST it always optimizes fully; see TRIREME_OPTIMIZE_ALL.
 #   trireme_test(TARGET SOURCES file... [DEPS lib...] [LABELS label...])
 #     a gtest program of its own, for the suites under test/.
 #   trireme_embed(TARGET NAME FILE)
@@ -14,6 +15,8 @@ option(TRIREME_TESTS "Build the tests" ON)
 # Reading headers takes most of a compilation: files of a module are compiled several at a time, behind one precompiled
 # header. Names that are private to a file must therefore differ within a folder. 1 compiles every file alone.
 set(TRIREME_FILES_PER_UNIT 12 CACHE STRING "How many source files are compiled as one")
+# Off, modules that are neither SMALL nor FAST are optimized lightly. docs/performance.md compares the two programs.
+option(TRIREME_OPTIMIZE_ALL "Optimize every module fully, as for a published release" OFF)
 set(TRIREME_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefined or thread")
 
 set(CMAKE_CXX_STANDARD 20)
@@ -47,6 +50,12 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")  # The C library fortifies optimized code only
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 endif()
 add_link_options(LINKER:-z,relro LINKER:-z,now LINKER:-z,noexecstack)
+
+if(CMAKE_CXX_FLAGS MATCHES "-O2" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT TRIREME_OPTIMIZE_ALL)
+  # -O1, and those parts of -O2 that take next to no time.
+  set(TRIREME_LIGHT_OPTIMIZATION -O1 -finline-small-functions -fipa-ra -foptimize-sibling-calls -foptimize-strlen -fpeephole2
+                                 -fstore-merging -fstrict-aliasing)
+endif()
 
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
   add_compile_options(-fsigned-char)  # as on amd64, where the tests run
@@ -146,7 +155,7 @@ function(trireme_test target)
 endfunction()
 
 function(trireme_module name)
-  cmake_parse_arguments(ARG "ALONE;SMALL" "" "DEPS;PRIVATE_DEPS;SOURCES" ${ARGN})
+  cmake_parse_arguments(ARG "SMALL;FAST" "APART" "DEPS;PRIVATE_DEPS;SOURCES" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cc")
   set(tests ${sources})
   list(FILTER sources EXCLUDE REGEX "_test\\.cc$")
@@ -162,9 +171,15 @@ function(trireme_module name)
   if(ARG_SMALL AND CMAKE_CXX_FLAGS MATCHES "-O2")
     target_compile_options(trireme_${name} PRIVATE -Os)
     set(headers trireme_common_headers_small)
+  elseif(NOT ARG_FAST)
+    target_compile_options(trireme_${name} PRIVATE ${TRIREME_LIGHT_OPTIMIZATION})
   endif()
-  if(NOT ARG_ALONE)
-    trireme_compile_merged(trireme_${name} ${headers})
+  trireme_compile_merged(trireme_${name} ${headers})
+  if(ARG_APART)
+    set_target_properties(trireme_${name} PROPERTIES UNITY_BUILD_MODE GROUP)
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP others)
+    list(FILTER sources INCLUDE REGEX "/(${ARG_APART})[^/]*$")
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP apart)
   endif()
   if(tests)
     trireme_test(${name}_test SOURCES ${tests} DEPS trireme_${name} ${ARG_PRIVATE_DEPS} LABELS unit)

@@ -4,15 +4,9 @@ set(static_dir "${CMAKE_BINARY_DIR}/static")
 # Debian has these only as shared libraries.
 set(built_archives "${static_dir}/libextra.a")
 add_custom_command(OUTPUT ${built_archives} VERBATIM
-  COMMAND "${CMAKE_SOURCE_DIR}/tools/static_libraries.sh" "${CMAKE_CXX_COMPILER}" "${static_dir}"
+  COMMAND "${CMAKE_SOURCE_DIR}/tools/static_libraries.sh" "${CMAKE_CXX_COMPILER}" "${PKG_CONFIG_EXECUTABLE}" "${static_dir}"
   DEPENDS "${CMAKE_SOURCE_DIR}/tools/static_libraries.sh")
 add_custom_target(trireme_static_libraries DEPENDS ${built_archives})
-
-pkg_check_modules(PORTABLE REQUIRED grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib)
-set(system_archives ${PORTABLE_STATIC_LIBRARIES})
-list(REMOVE_DUPLICATES system_archives)
-list(REMOVE_ITEM system_archives c m dl rt pthread systemd)
-list(TRANSFORM system_archives REPLACE ".+" "-l:lib\\0.a")
 
 add_executable(portable EXCLUDE_FROM_ALL $<TARGET_OBJECTS:trireme_main>)
 set_target_properties(portable PROPERTIES OUTPUT_NAME trireme RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/portable")
@@ -20,5 +14,5 @@ get_property(own_libraries GLOBAL PROPERTY TRIREME_LIBRARIES)
 list(APPEND own_libraries trireme_cmd)
 add_dependencies(portable trireme_static_libraries ${own_libraries})
 list(TRANSFORM own_libraries REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE own_archives)
-target_link_libraries(portable PRIVATE -Wl,--start-group ${own_archives} ${built_archives} ${system_archives} -Wl,--end-group)
+target_link_libraries(portable PRIVATE -Wl,--start-group ${own_archives} ${built_archives} "-Wl,@${static_dir}/archives" -Wl,--end-group)
 target_link_options(portable PRIVATE -static-libstdc++ -static-libgcc "LINKER:-Map=${CMAKE_BINARY_DIR}/portable/trireme.map")

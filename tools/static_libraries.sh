@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
 # Makes the static libraries that the portable program needs and Debian's -dev packages lack (cmake/TriremePortable.cmake).
 #
-#   static_libraries.sh COMPILER FOLDER
+#   static_libraries.sh COMPILER PKG-CONFIG FOLDER
 #
+# FOLDER/archives has the linker's arguments for the static libraries that Debian does have.
 # FOLDER/libextra.a has fmt, simdjson and date, compiled from the Debian source packages of the installed headers.
 # FOLDER/licences/PACKAGE_VERSION has each one's copyright file.
 set -euo pipefail
 compiler=$1
-rm -rf "$2"
-mkdir -p "$2/licences"
-folder=$(cd "$2" && pwd)
+rm -rf "$3"
+mkdir -p "$3/licences"
+folder=$(cd "$3" && pwd)
+"$2" --static --libs-only-l grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib | tr -s ' ' '\n' |
+  grep -vxE -- '-l(c|m|dl|rt|pthread|systemd)|' | awk '!seen[$0]++' | sed -E 's/^-l(.*)/-l:lib\1.a/' >"$folder/archives"
 work=$folder/work
 # shellcheck source=tools/apt_mirror.sh
 . "$(dirname "$0")/apt_mirror.sh"

@@ -33,6 +33,10 @@ add_custom_target(trireme_api_generate DEPENDS ${generated})
 
 # What nearly every file includes, compiled once: a target of its own, since all modules from here on share it.
 file(WRITE "${CMAKE_BINARY_DIR}/gen/common_headers.cc" "")
+set(own_headers api/level.h api/names.h api/object.h api/selectors.h api/status_convert.h api/types/corev1.h api/value.h
+                base/ip_address.h base/log.h base/metrics.h base/result.h base/task_pool.h base/text.h
+                client/event_recorder.h client/informer_factory.h)
+list(TRANSFORM own_headers REPLACE ".+" "$<BUILD_INTERFACE:\\0>")
 function(add_common_headers target)
   add_library(${target} OBJECT "${CMAKE_BINARY_DIR}/gen/common_headers.cc")
   set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "${CMAKE_SOURCE_DIR}/tools/precompile.sh")
@@ -42,7 +46,7 @@ function(add_common_headers target)
   target_precompile_headers(${target} PRIVATE
     <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <cstdint> <deque> <filesystem> <functional> <map>
     <memory> <mutex> <optional> <set> <span> <string> <string_view> <thread> <tuple> <unordered_map> <unordered_set>
-    <utility> <variant> <vector> <fmt/format.h> "$<BUILD_INTERFACE:api/types/corev1.h>" "$<BUILD_INTERFACE:base/result.h>")
+    <utility> <variant> <vector> <fmt/format.h> ${own_headers})
 endfunction()
 add_common_headers(trireme_common_headers)
 if(CMAKE_CXX_FLAGS MATCHES "-O2")
@@ -51,6 +55,9 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")
   target_compile_options(trireme_common_headers_small PRIVATE -Os)
 endif()
 
+if(TRIREME_LIGHT_OPTIMIZATION)  # Every request passes through these.
+  set_source_files_properties(json_decode.cc json_encode.cc proto_codec.cc compact.cc PROPERTIES COMPILE_OPTIONS -O2)
+endif()
 trireme_module(api SOURCES ${generated} DEPS trireme_base PRIVATE_DEPS simdjson::simdjson yaml-cpp date::date-tz PkgConfig::RE2)
 target_include_directories(trireme_api PUBLIC "${CMAKE_BINARY_DIR}/gen")
 add_dependencies(trireme_api trireme_api_generate)

@@ -1,1 +1,1 @@
-trireme_module(base DEPS fmt::fmt Threads::Threads)
+trireme_module(base FAST DEPS fmt::fmt Threads::Threads)

@@ -1,4 +1,5 @@
-trireme_module(linux ALONE DEPS trireme_base)
+# These include the kernel's network headers, and other files the C library's.
+trireme_module(linux APART "conntrack|netlink|nft|wireguard" DEPS trireme_base)
 if(TARGET linux_test)
   target_link_libraries(linux_test PRIVATE trireme_test_support)
 endif()
