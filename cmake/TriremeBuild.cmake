@@ -41,6 +41,8 @@ endif()
 # The kernel maps nearly all of a running program's file, so unused code costs resident memory.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(LINKER:--gc-sections)
+# The program is the same in whichever folder it is built.
+add_compile_options("-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.")
 # By this hash a control plane notices an upgrade (src/linux/build_id.h).
 add_link_options(LINKER:--build-id)
 
