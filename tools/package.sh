@@ -10,7 +10,7 @@
 #   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64]
 #
 # They go to build/packages (or DIR), and their paths are printed. The program is build/release/portable/trireme, which is
-# brought up to date first. It needs the glibc of the Debian release that it is built on, or a later one.
+# brought up to date first. It needs glibc 2.34 or later.
 # Packages for another release or processor are built, as root, in a clean Debian below build/roots (tools/in_debian.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -59,6 +59,12 @@ if [ -z "$program" ]; then
   tools/build.sh "$preset" portable >&2
   program=build/$preset/portable/trireme
   [ -s "build/$preset/src/console/bundle" ] || { echo "A package needs the console: see build/$preset/src/console/bundle.log" >&2; exit 1; }
+fi
+
+too_new=$(readelf --wide --version-info --dyn-syms "$program" | grep -oE '\w*@?GLIBC_(ABI\w+|2\.(3[5-9]|[4-9][0-9]))' | sort -u || true)
+if [ -f "$program.map" ] && [ -n "$too_new" ]; then
+  echo "The program needs more than glibc 2.34; add to tools/older_glibc.c:" "$too_new" >&2
+  exit 1
 fi
 
 commit_time=$(git log -1 --format=%ct 2>/dev/null || stat -c %Y CMakeLists.txt)

@@ -5,6 +5,7 @@
 #
 # FOLDER/archives has the linker's arguments for the static libraries that Debian does have.
 # FOLDER/libextra.a has fmt, simdjson and date, compiled from the Debian source packages of the installed headers.
+# FOLDER/older_glibc.o is compiled from older_glibc.c.
 # FOLDER/licences/PACKAGE_VERSION has each one's copyright file.
 set -euo pipefail
 compiler=$1
@@ -13,6 +14,7 @@ mkdir -p "$3/licences"
 folder=$(cd "$3" && pwd)
 "$2" --static --libs-only-l grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib | tr -s ' ' '\n' |
   grep -vxE -- '-l(c|m|dl|rt|pthread|systemd)|' | awk '!seen[$0]++' | sed -E 's/^-l(.*)/-l:lib\1.a/' >"$folder/archives"
+"$compiler" -x c -O2 -fPIC -ffunction-sections -Wall -Wextra -c "$(dirname "$0")/older_glibc.c" -o "$folder/older_glibc.o"
 work=$folder/work
 # shellcheck source=tools/apt_mirror.sh
 . "$(dirname "$0")/apt_mirror.sh"

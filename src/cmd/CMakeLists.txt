@@ -21,10 +21,9 @@ add_executable(trireme $<TARGET_OBJECTS:trireme_main>)
 target_link_libraries(trireme PRIVATE trireme_cmd)
 include(TriremePortable)
 if(CMAKE_CXX_FLAGS MATCHES "-O2" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-  # Packed relocations save a megabyte of resident memory. The C library refuses those of Debian 12's mold.
-  foreach(program trireme portable)
-    target_link_options(${program} PRIVATE -fuse-ld=bfd LINKER:-z,pack-relative-relocs)
-  endforeach()
+  # Packed relocations save a megabyte of resident memory. The C library refuses those of Debian 12's mold. The portable
+  # program does without, because they need glibc 2.36.
+  target_link_options(trireme PRIVATE -fuse-ld=bfd LINKER:-z,pack-relative-relocs)
 endif()
 # One link per component name, as the classic deployment installs them.
 foreach(name apiserver controller-manager scheduler kubelet overlay proxy dns ingress kubecfg
