@@ -7,11 +7,12 @@
 #   trireme_VERSION_ARCH.cdx.json         the bill of materials (CycloneDX), which the tarball and the package have too
 #   trireme-dbgsym_VERSION_ARCH.deb       the program's symbols and line tables, for reading a crash's backtrace
 #
-#   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64]
+#   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64] [--fresh]
 #
 # They go to build/packages (or DIR), and their paths are printed. The program is build/release/portable/trireme, which is
 # brought up to date first. It needs glibc 2.34 or later.
-# Packages for another release or processor are built, as root, in a clean Debian below build/roots (tools/in_debian.sh).
+# Packages for another release or processor are built, as root, in a clean Debian below build/roots (tools/in_debian.sh),
+# and are fully optimized. --fresh always builds that way, and makes that Debian again, with all its updates.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 program=""
@@ -21,6 +22,7 @@ own_arch=$(dpkg --print-architecture)
 arch=$own_arch
 output=build/packages
 version=""
+fresh=""
 while [ $# -gt 0 ]; do
   case "$1" in
     --program) program=$2 ;;
@@ -28,12 +30,14 @@ while [ $# -gt 0 ]; do
     --output) output=$2 ;;
     --release) release=$2 ;;
     --arch) arch=$2 ;;
-    *) echo "usage: $0 [--program FILE] [--version VERSION] [--output DIR] [--release NAME] [--arch arm64]" >&2; exit 2 ;;
+    --fresh) fresh=yes; shift; continue ;;
+    *) echo "usage: $0 [--program FILE] [--version VERSION] [--output DIR] [--release NAME] [--arch arm64] [--fresh]" >&2; exit 2 ;;
   esac
   shift 2
 done
 
-preset=release
+preset=${TRIREME_IN_DEBIAN:+optimized}
+preset=${preset:-release}
 cross=()
 if [ "$arch" != "$own_arch" ]; then
   [ "$arch" = arm64 ] || { echo "Only arm64 can be cross-compiled; build for $arch on such a machine" >&2; exit 2; }
@@ -43,8 +47,9 @@ fi
 mkdir -p "$output"
 output=$(cd "$output" && pwd)
 
-if [ "$release/$arch" != "$own_release/$own_arch" ] && [ -z "${TRIREME_IN_DEBIAN:-}" ]; then
+if [[ ($release/$arch != "$own_release/$own_arch" || -n $fresh) && -z ${TRIREME_IN_DEBIAN:-} ]]; then
   root=build/roots/$release-$arch
+  [ -z "$fresh" ] || rm -rf --one-file-system "$root"
   packages=$(tools/in_debian.sh "$release" "$root" tools/package.sh --arch "$arch" ${version:+--version "$version"})
   for package in $packages; do
     mv "$root$package" "$output/"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes a release: the tarballs and Debian packages for amd64 and arm64, and SHA256SUMS. Needs root.
+# Makes a release: tarballs, Debian packages and bills of materials for amd64 and arm64, the source, and SHA256SUMS. Needs root.
 #
 #   tools/release.sh [DIR]        (default: build/dist)
 #
-# They are built on Debian 12, so they run wherever glibc is 2.36 or later. A commit tagged vVERSION gets the plain version.
+# Each is built in a new Debian 13, so its libraries have all updates. A commit tagged vVERSION gets the plain version.
 # TRIREME_SIGNING_KEY names the private RSA or ECDSA key that signs the checksums for `trireme upgrade`.
 set -euo pipefail
 key=${TRIREME_SIGNING_KEY:+$(realpath -e "$TRIREME_SIGNING_KEY")}
@@ -12,8 +12,12 @@ output=${1:-build/dist}
 [ -z "$(git status --porcelain)" ] || { echo "Commit your changes first: the program names the commit that it is built from" >&2; exit 1; }
 [ -z "$(ls -A "$output" 2>/dev/null)" ] || { echo "$output is not empty" >&2; exit 1; }
 for arch in amd64 arm64; do
-  tools/package.sh --release bookworm --arch "$arch" --output "$output"
+  tools/package.sh --fresh --release trixie --arch "$arch" --output "$output"
 done
+tarball=$(basename "$output"/trireme_*_linux_amd64.tar.gz)
+name=${tarball%_linux_*}
+git archive --prefix="$name/" HEAD | gzip -9n >"$output/${name}_source.tar.gz"
+echo "$(realpath "$output")/${name}_source.tar.gz"
 cd "$output"
 sha256sum -- trireme* >SHA256SUMS
 echo "$PWD/SHA256SUMS"
