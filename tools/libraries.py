@@ -2,9 +2,10 @@
 """The libraries in the program: their versions for `trireme version -o json`, and a release's bill of materials.
 
     libraries.py header COMPILER FILE             writes the versions as C++; without dpkg the list is empty
+    libraries.py licences COMPILER FOLDER         copies their copyright files, as SOURCE_VERSION
     libraries.py sbom COMPILER BUILD VERSION TIME prints CycloneDX for the portable program, whose `version -o json` is on stdin
 
-The second fails if the program has a library that the table lacks, or a licence outside ALLOWED.
+The last fails if the program has a library that the table lacks, or a licence outside ALLOWED.
 """
 
 import datetime
@@ -58,6 +59,7 @@ class Source(NamedTuple):
 
     name: str
     version: str
+    package: str = ""  # One of its binary packages.
 
 
 def output_of(*command: str) -> str:
@@ -72,7 +74,7 @@ def sources_of(files: Iterable[str]) -> dict[str, Source]:
     if not owners:
         return {}
     listing = output_of("dpkg-query", "--show", "--showformat=${binary:Package} ${source:Package} ${source:Version}\n", *owners.values())
-    sources = {package: Source(name, version) for package, name, version in map(str.split, listing.splitlines())}
+    sources = {package: Source(name, version, package.partition(":")[0]) for package, name, version in map(str.split, listing.splitlines())}
     return {file: sources[owners[path]] for file, path in real.items() if owners.get(path) in sources}
 
 
@@ -96,6 +98,12 @@ def write_header(compiler: str, file: pathlib.Path) -> None:
     if not file.exists() or file.read_text() != text:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
+
+
+def copy_licences(compiler: str, folder: pathlib.Path) -> None:
+    system = sources_of([output_of(compiler, "-print-file-name=libc_nonshared.a").strip()])
+    for source in (*installed(compiler).values(), *system.values()):
+        shutil.copyfile(f"/usr/share/doc/{source.package}/copyright", folder / f"{source.name}_{source.version.replace(':', '%')}")
 
 
 def debian_component(name: str, source: Source, distribution: str) -> dict[str, Any]:
@@ -151,6 +159,9 @@ def main(arguments: list[str]) -> str:
     """Returns the error."""
     if len(arguments) == 3 and arguments[0] == "header":
         write_header(arguments[1], pathlib.Path(arguments[2]))
+        return ""
+    if len(arguments) == 3 and arguments[0] == "licences":
+        copy_licences(arguments[1], pathlib.Path(arguments[2]))
         return ""
     if len(arguments) == 5 and arguments[0] == "sbom":
         problems = print_sbom(arguments[1], pathlib.Path(arguments[2]), arguments[3], int(arguments[4]))

@@ -1,18 +1,12 @@
 #!/usr/bin/env bash
 # Writes the licences of everything in the portable program into FOLDER, with a list in FOLDER/README.
 #
-#   licences.sh BUILD-FOLDER FOLDER
+#   licences.sh COMPILER BUILD-FOLDER FOLDER
 set -euo pipefail
-build=$1
-folder=$2
+build=$2
+folder=$3
 mkdir -p "$folder"
-cp "$build"/static/licences/* "$folder/"
-# The linker's map names the archives that it took code from. Boost is only headers.
-mapfile -t files < <(grep -oE ' /(usr/(lib|[a-z0-9_]+-linux-gnu)|lib)/[^ (]+\.a\(' "$build/portable/trireme.map" | tr -d ' (' | sort -u | xargs realpath)
-packages=$(dpkg-query --search "${files[@]}" /usr/include/boost/version.hpp | sed 's/: .*//' | sort -u)
-for package in $packages; do
-  cp "/usr/share/doc/${package%:*}/copyright" "$folder/$(dpkg-query --show --showformat='${source:Package}_${source:Version}' "$package" | tr : %)"
-done
+"$(dirname "$0")/libraries.py" licences "$1" "$folder"
 sources=$(cd "$folder" && printf '%s\n' * | sed 's/_/ /; s/%/:/; s/^/  /')
 # The copyright files refer to these by their paths on a Debian system.
 mkdir "$folder/common-licenses"

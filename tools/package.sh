@@ -92,7 +92,7 @@ cp "$program" "$source/trireme"
 ${cross:+qemu-aarch64} "$program" manual "$source/share"
 if [ -f "$program.map" ]; then
   build=$(dirname "$program")/..
-  tools/licences.sh "$build" "$source/docs/licences"
+  tools/licences.sh "${cross:+aarch64-linux-gnu-}g++" "$build" "$source/docs/licences"
   ${cross:+qemu-aarch64} "$program" version -o json |
     tools/libraries.py sbom "${cross:+aarch64-linux-gnu-}g++" "$build" "$version" "$commit_time" >"$source/docs/licences/sbom.cdx.json"
   cp "$source/docs/licences/sbom.cdx.json" "$work/trireme_${version}_$arch.cdx.json"

@@ -6,11 +6,10 @@
 # FOLDER/archives has the linker's arguments for the static libraries that Debian does have.
 # FOLDER/libextra.a has fmt, simdjson and date, compiled from the Debian source packages of the installed headers.
 # FOLDER/older_glibc.o is compiled from older_glibc.c.
-# FOLDER/licences/PACKAGE_VERSION has each one's copyright file.
 set -euo pipefail
 compiler=$1
 rm -rf "$3"
-mkdir -p "$3/licences"
+mkdir -p "$3"
 folder=$(cd "$3" && pwd)
 "$2" --static --libs-only-l grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib | tr -s ' ' '\n' |
   grep -vxE -- '-l(c|m|dl|rt|pthread|systemd)|' | awk '!seen[$0]++' | sed -E 's/^-l(.*)/-l:lib\1.a/' >"$folder/archives"
@@ -29,7 +28,6 @@ compile() { # compile DEV-PACKAGE FILE [FLAG...]
   local source
   source=$(dpkg-query --show --showformat='${source:Package}=${source:Version}' "$1:$arch")
   private_apt source "$source" >/dev/null 2>&1 || { echo "apt cannot fetch the source package $source" >&2; exit 1; }
-  cp "${source%=*}"-*/debian/copyright "$folder/licences/${source/=/_}"
   "$compiler" -std=c++20 -O2 -g1 -DNDEBUG -fPIC -ffunction-sections -fdata-sections -fstack-protector-strong -w "${@:3}" "-ffile-prefix-map=$work=." \
     -I "${source%=*}"-*/include -I "${source%=*}"-*/src -c "${source%=*}"-*/"$2" -o "$1.o"
 }
