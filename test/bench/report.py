@@ -4,7 +4,8 @@
     report.py [--only REGEX]
 
 The page is the list of benchmarks: the output of COMMAND replaces what is between `<!-- run: COMMAND -->` and
-`<!-- end -->`. It needs root, upstream's programs, and a machine that does nothing else. etcd is taken from PATH.
+`<!-- end -->`. That of `<!-- read: COMMAND -->` is only printed: copy its figures into the table that follows.
+It needs root, upstream's programs, and a machine that does nothing else. etcd is taken from PATH.
 """
 
 import argparse
@@ -20,6 +21,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/performance.md"
 BLOCK = re.compile(r"<!-- run: (.*?) -->\n.*?<!-- end -->", re.DOTALL)
+COMMAND = re.compile(r"<!-- (run|read): (.*?) -->")
 
 
 def output_of(*command: str) -> str:
@@ -41,8 +43,8 @@ def measure(command: str, upstream: str) -> str | None:
         return describe_machine(upstream)
     # The folder is on the disk of the checkout, because /tmp may be in memory.
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:
-        environment = {**os.environ, "PATH": f"{ROOT}/build/release/bin:{ROOT}/test/bench:{ROOT}/test/scripts:{os.environ['PATH']}",
-                       "TRIREME": f"{ROOT}/build/release/bin/trireme", "IMAGES": f"{ROOT}/build/images", "DIR": folder,
+        environment = {**os.environ, "PATH": f"{ROOT}/build/optimized/bin:{ROOT}/test/bench:{ROOT}/test/scripts:{os.environ['PATH']}",
+                       "TRIREME": f"{ROOT}/build/optimized/bin/trireme", "IMAGES": f"{ROOT}/build/images", "DIR": folder,
                        "UPSTREAM": upstream, "TRIREME_UPSTREAM_DIR": upstream}
         lines = []
         with subprocess.Popen(["bash", "-c", command], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True) as running:
@@ -52,23 +54,26 @@ def measure(command: str, upstream: str) -> str | None:
     text = "".join(lines).strip("\n").replace(folder, "$DIR")
     if running.returncode != 0:
         return None
-    return f"`{command}`\n\n{text}" if text.startswith("|") else f"```text\n$ {command}\n{text}\n```"
+    return f"`{command}`\n\n{text}"
 
 
 def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--only", default="", help="run only the commands that this regular expression finds")
     only = parser.parse_args().only
-    output_of("tools/build.sh", "release", "trireme", "bench")
+    output_of("tools/build.sh", "optimized", "trireme", "bench")
+    output_of("tools/build.sh", "release", "trireme")
     upstream = os.environ.get("TRIREME_UPSTREAM_DIR") or output_of("tools/fetch_upstream_programs.sh", "build/upstream-programs")
     failed = []
-    for command in BLOCK.findall(PAGE.read_text()):
+    for kind, command in COMMAND.findall(PAGE.read_text()):
         if not re.search(only, command):
             continue
         print(f"$ {command}", flush=True)
         text = measure(command, upstream)
         if text is None:
             failed.append(command)
+            continue
+        if kind == "read":
             continue
         page = PAGE.read_text()
         old = next(each[0] for each in BLOCK.finditer(page) if each[1] == command)
