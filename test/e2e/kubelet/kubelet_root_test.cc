@@ -11,6 +11,7 @@
 #include "api/types/corev1.h"
 #include "apiserver/authn/x509.h"
 #include "apiserver/authz/rbac.h"
+#include "base/sanitizers.h"
 #include "kubelet/kubelet.h"
 #include "linux/file.h"
 #include "net/transport.h"
@@ -200,7 +201,9 @@ TEST_F(KubeletRootTest, CostsLittleMoreThanTheRuntimeAlone) {
   std::sort(raw.begin(), raw.end());
   std::sort(through.begin(), through.end());
   fmt::print("runtime alone {} ms, through the API {} ms (best of four)\n", raw[0], through[0]);
+#if !defined(TRIREME_ASAN) && !defined(TRIREME_TSAN)  // Only one of the two would be instrumented.
   EXPECT_LE(through[0], raw[0] + 100);
+#endif
 }
 
 TEST_F(KubeletRootTest, IsQuietWhenNothingHappens) {

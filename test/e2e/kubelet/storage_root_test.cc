@@ -160,7 +160,8 @@ TEST_F(StorageRootTest, AClaimOutlivesItsPodsAndItsDirectoryGoesWithIt) {
 
   remove("writer", 1);
   ASSERT_TRUE(eventually([&] { return get("writer").metadata.name.empty(); }));
-  EXPECT_TRUE(linux::mounts_under(root() + "/pods").empty());
+  // As upstream, the server removes a finished pod without waiting for its kubelet.
+  EXPECT_TRUE(eventually([&] { return linux::mounts_under(root() + "/pods").empty(); }));
   EXPECT_TRUE(linux::exists(directory + "/file"));
 
   Pod reader = make_pod("reader", "cat /data/file /deep/file; touch /data/no || echo refused; sleep 1000");
