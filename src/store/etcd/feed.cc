@@ -50,7 +50,8 @@ Feed::Mark Feed::mark() {
 Status Feed::answered(Revision revision, Mark before) {
   std::unique_lock lock(mutex_);
   const bool restored = revision < before.position;
-  if (before.epoch == epoch_) {
+  // A request that began before the first epoch belongs to it.
+  if (before.epoch == epoch_ || (before.epoch == 0 && epoch_ == 1)) {
     if (!restored) expect_locked(revision);
     restored_ = restored_ || restored;
     if (restored && stream_ != nullptr) stream_->cancel();
@@ -197,7 +198,9 @@ void Feed::start_epoch(const WatchStream& stream) {
   restored_ = false;
   last_put_ = {};
   position_ = last_event_ = recent_after_ = stream.began_at();
-  expected_ = awaited_ = compacted_ = 0;
+  awaited_ = compacted_ = 0;
+  if (epoch_ > 1) expected_ = 0;
+  if (expected_ > position_) hub_->expect(expected_);
   recent_.clear();
   recent_bytes_ = 0;
   lock.unlock();
