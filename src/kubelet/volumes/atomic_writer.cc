@@ -50,7 +50,7 @@ bool same_content(const std::string& directory, const Payload& payload, std::opt
     struct stat info {};
     if (::stat(full.c_str(), &info) != 0 || static_cast<size_t>(info.st_size) != file.data.size()) return false;
     if ((info.st_mode & 07777) != file_mode(file, group.has_value())) return false;
-    if (info.st_uid != file.owner.value_or(0)) return false;
+    if (info.st_uid != file.owner.value_or(::geteuid())) return false;
     auto data = linux::read_file(full);
     if (!data.ok() || *data != file.data) return false;
   }
