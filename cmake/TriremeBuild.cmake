@@ -75,6 +75,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
     # New in 13, and wrong about functions that return a reference into one of several arguments.
     add_compile_options(-Wno-dangling-reference)
+    if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+      # -O2 implies these, and GCC rejects a precompiled header in a unit that differs in them.
+      add_compile_options(-munroll-only-small-loops -mvzeroupper)
+    endif()
   endif()
 endif()
 # GCC spends a tenth of its time collecting garbage, which frees little. A unit needs a ninth more memory without it.
