@@ -45,11 +45,6 @@ Result<net::CertifiedKey> load_pair(const std::string& certificate, const std::s
   return pair;
 }
 
-Status save_pair(const std::string& certificate, const std::string& key, const net::CertifiedKey& pair) {
-  TRY(linux::replace_file(key, pair.key_pem, 0600));
-  return linux::replace_file(certificate, pair.certificate_pem, 0644);
-}
-
 /// During a rotation the authority's file has two certificates.
 Result<net::CertifiedKey> load_signer(const EtcdFiles& files) {
   const std::string key_file = std::filesystem::path(files.authority).replace_extension(".key");
@@ -123,7 +118,7 @@ Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
   spec.not_before = now - kBackdate;
   spec.not_after = now + kYear;
   TRY_ASSIGN(const net::CertifiedKey pair, net::issue_certificate(authority, spec));
-  return save_pair(files.certificate, files.key, pair);
+  return pki::save_pair(files.certificate, files.key, pair);
 }
 
 Result<net::TlsClientOptions> etcd_client_tls(const EtcdFiles& files) {

@@ -38,8 +38,6 @@ std::string random_word(size_t length) {
   return word;
 }
 
-std::string joined(const std::vector<std::string>& words) { return join_texts(words, ","); }
-
 /// "23h", "59m", "10s", "6d": the largest unit that counts at least 2, as kubectl shows ages.
 std::string short_duration(Duration duration) {
   const int64_t seconds = std::chrono::duration_cast<std::chrono::seconds>(duration).count();
@@ -88,7 +86,7 @@ Result<api::corev1::Secret> token_secret(const BootstrapToken& token, const Toke
       return Status::bad_request(fmt::format("\"{}\" is no group of a token: they begin with {}", group, kGroupPrefix));
     }
   }
-  if (!settings.groups.empty()) secret.data["auth-extra-groups"] = joined(settings.groups);
+  if (!settings.groups.empty()) secret.data["auth-extra-groups"] = join_texts(settings.groups, ",");
   return secret;
 }
 
@@ -120,7 +118,7 @@ std::string token_table(const std::vector<api::corev1::Secret>& secrets, WallTim
     for (const std::string_view usage : {"authentication", "signing"}) {
       if (secret.data.get(std::string(kUsagePrefix) + std::string(usage)) == "true") usages.emplace_back(usage);
     }
-    row.cells[3] = joined(usages);
+    row.cells[3] = join_texts(usages, ",");
     for (std::string& cell : row.cells) {
       if (cell.empty() && format != "json") cell = "<none>";
     }

@@ -25,11 +25,6 @@ bool contains_all(const std::vector<std::string>& have, const std::vector<std::s
                      [&](const std::string& each) { return std::find(have.begin(), have.end(), each) != have.end(); });
 }
 
-Status save_pair(const std::string& stem, const net::CertifiedKey& pair) {
-  TRY(linux::replace_file(stem + ".key", pair.key_pem));
-  return linux::replace_file(stem + ".crt", pair.certificate_pem, 0644);
-}
-
 bool has_subject(const net::CertificateInfo& info, const Pki::Identity& identity) {
   return info.common_name == identity.common_name && info.organizations == identity.organizations;
 }
@@ -74,6 +69,11 @@ Result<Pki> Pki::open(std::string folder, Clock& clock) {
   return pki;
 }
 
+Status save_pair(const std::string& certificate_file, const std::string& key_file, const net::CertifiedKey& pair) {
+  TRY(linux::replace_file(key_file, pair.key_pem, 0600));
+  return linux::replace_file(certificate_file, pair.certificate_pem, 0644);
+}
+
 Status ensure_authority(const std::string& stem, std::string_view common_name, const std::string& later_file,
                         WallTime now) {
   if (linux::exists(stem + ".crt")) return {};
@@ -84,7 +84,7 @@ Status ensure_authority(const std::string& stem, std::string_view common_name, c
   }
   TRY_ASSIGN(const net::CertifiedKey created,
              net::create_authority(common_name, now - kBackdate, now + kAuthorityLifetime));
-  return save_pair(stem, created);
+  return save_pair(stem + ".crt", stem + ".key", created);
 }
 
 Status Pki::create_account_key() const {
@@ -141,7 +141,9 @@ Result<net::CertifiedKey> Pki::load(std::string_view name) const {
   return pair;
 }
 
-Status Pki::save(std::string_view name, const net::CertifiedKey& pair) const { return save_pair(path(name), pair); }
+Status Pki::save(std::string_view name, const net::CertifiedKey& pair) const {
+  return save_pair(path(name) + ".crt", path(name) + ".key", pair);
+}
 
 /// By which an earlier authority vouches for the present one.
 std::string Pki::cross_certificates(std::string_view name, const net::CertifiedKey& authority) const {

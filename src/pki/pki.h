@@ -12,6 +12,9 @@ namespace trireme::pki {
 
 inline constexpr std::string_view kKeyFileRemedy = "Copy the file from another server, or restore a backup";
 
+/// Writes the key first, so that a certificate never exists without it.
+Status save_pair(const std::string& certificate_file, const std::string& key_file, const net::CertifiedKey& pair);
+
 /// Makes a CA in STEM.key and STEM.crt, unless STEM.crt exists. `later_file` is one that a first start writes after
 /// them: if it exists, the certificate was lost, and the key is not replaced.
 Status ensure_authority(const std::string& stem, std::string_view common_name, const std::string& later_file,

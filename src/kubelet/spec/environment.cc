@@ -19,8 +19,6 @@ namespace {
 using api::corev1::EnvVar;
 using api::corev1::Service;
 
-std::string joined(const std::vector<std::string>& parts) { return join_texts(parts, ","); }
-
 /// "metadata.labels['app']" into "metadata.labels" and "app".
 struct FieldPath {
   std::string_view path;
@@ -306,9 +304,9 @@ Result<std::string> field_value(const Pod& pod, std::string_view path, const Dow
   if (path == "spec.nodeName" || path == "spec.host") return pod.spec.node_name;
   if (path == "spec.serviceAccountName") return pod.spec.service_account_name;
   if (path == "status.hostIP") return context.host_ips.empty() ? std::string() : context.host_ips[0];
-  if (path == "status.hostIPs") return joined(context.host_ips);
+  if (path == "status.hostIPs") return join_texts(context.host_ips, ",");
   if (path == "status.podIP") return context.pod_ips.empty() ? std::string() : context.pod_ips[0];
-  if (path == "status.podIPs") return joined(context.pod_ips);
+  if (path == "status.podIPs") return join_texts(context.pod_ips, ",");
   return Status::bad_request(fmt::format("unsupported fieldPath: {}", path));
 }
 
