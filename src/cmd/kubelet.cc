@@ -36,7 +36,7 @@ struct KubeletFlags {
 
 FlagSet kubelet_flags(KubeletFlags& given) {
   FlagSet flags = process::common_flags("kubelet --kubeconfig FILE [flags]", given.common);
-  flags.add("config", &given.config_file, "a KubeletConfiguration; flags override them");
+  flags.add("config", &given.config_file, "a KubeletConfiguration; flags override it");
   flags.add("config-dir", &given.config_folder,
             "a folder of *.conf files that override fields of --config, in the order of their names");
   flags.add("lock-file", &given.lock_file, "wait until no other process has locked this file, then lock it");

@@ -48,7 +48,7 @@ FlagSet proxy_flags(ProxyFlags& given) {
   proxy::Configuration& config = given.config;
   proxy::ConntrackSettings& conntrack = config.conntrack;
   FlagSet flags("proxy --kubeconfig FILE [flags]");
-  flags.add("config", &given.config_file, "a KubeProxyConfiguration; flags override them");
+  flags.add("config", &given.config_file, "a KubeProxyConfiguration; flags override it");
   flags.add("kubeconfig", &config.kubeconfig, "kubeconfig file to use");
   flags.add("hostname-override", &config.hostname_override, "name of this node (default: the host's name)");
   flags.add("cluster-cidr", &config.cluster_cidr,

@@ -38,7 +38,7 @@ int scheduler(const std::vector<std::string>& words) {
   serving.secure_port = 10259;
   const auto make_flags = [&] {
     FlagSet flags = process::common_flags("scheduler --kubeconfig FILE [flags]", options);
-    flags.add("config", &config_file, "a KubeSchedulerConfiguration; flags override them");
+    flags.add("config", &config_file, "a KubeSchedulerConfiguration; flags override it");
     flags.add("scheduler-name", &scheduler_name, "with one profile: the schedulerName it serves");
     flags.add("pod-max-in-unschedulable-pods-duration", &unschedulable_timeout,
               "an unschedulable pod is tried again after this long, whatever happened");
