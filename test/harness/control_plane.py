@@ -24,7 +24,7 @@ class ControlPlane:
         ready.unlink(missing_ok=True)
         command = [self.program, "up", "--no-node", f"--data-dir={self.data}", "--bind-address=127.0.0.1",
                    f"--https-port={free_port()}", f"--ready-file={ready}", *flags]
-        with self.log.open("w", encoding="utf-8") as log:
+        with self.log.open("a", encoding="utf-8") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if not wait_until(lambda: ready.exists() or self.process.poll() is not None, START_TIMEOUT):
             self.kill()

@@ -28,7 +28,7 @@ def why_not(programs):
     return None if own_address() else "needs an address beside loopback"
 
 
-class ControlPlane(Upstream):
+class KubeadmCluster(Upstream):
     """Our programs by kubeadm's command lines, over an etcd of their own."""
 
     def __init__(self, folder, programs, trireme):
@@ -81,7 +81,7 @@ class ControlPlane(Upstream):
 
 def run(trireme, programs, folder):
     """Whether a Deployment gets its pods, and the scheduler looks at them."""
-    cluster = ControlPlane(folder, programs, trireme)
+    cluster = KubeadmCluster(folder, programs, trireme)
     try:
         cluster.start()
         for words in (("create", "deployment", "web", "--image=nginx", "--replicas=2"),
