@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "controlplane/open_store.h"
@@ -102,9 +103,9 @@ Result<EtcdState> start_own_etcd(const config::DataFolder& data) {
   return state;
 }
 
-Result<EtcdState> state_in_etcd(const config::DataFolder& data, store::EtcdOptions given, bool stopped) {
+Result<EtcdState> state_in_etcd(const config::DataFolder& data, const store::EtcdOptions& given, bool stopped) {
   if (!given.servers.empty()) {
-    return open_by_flags({fmt::format("--etcd-servers={}", fmt::join(given.servers, ",")),
+    return open_by_flags({fmt::format("--etcd-servers={}", join_texts(given.servers, ",")),
                           "--etcd-cafile=" + given.ca_file, "--etcd-certfile=" + given.certificate_file,
                           "--etcd-keyfile=" + given.key_file, "--etcd-prefix=" + given.prefix});
   }
@@ -119,8 +120,8 @@ Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::DataFolder
   return store::sqlite_snapshot(data.database_file());
 }
 
-Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file, store::EtcdOptions given,
-                                    const KeyOptions& keys) {
+Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file,
+                                    const store::EtcdOptions& given, const KeyOptions& keys) {
   // A backup that can't be read or decrypted must not leave an empty data folder behind.
   TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, target_prefix(data, given)));
   TRY(config::claim_data_folder(data.data_dir));
@@ -131,7 +132,7 @@ Result<RestoredState> restore_state(const config::DataFolder& data, const std::s
     TRY(backup::read_backup(file).status());
     TRY(become_sole_member(*server, ""));
   }
-  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, std::move(given), /*stopped=*/true));
+  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(data, given, /*stopped=*/true));
   const backup::Keys source = server ? backup::Keys::kOfThisMachine : backup::Keys::kOfBackup;
   const auto clock = real_clock();
   TRY_ASSIGN(backup::Restored restored,

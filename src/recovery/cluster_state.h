@@ -41,7 +41,7 @@ struct EtcdState {
 
 /// The etcd that `given` names, else the one that the control plane in `data` uses. `stopped`: the control plane does
 /// not run, and the caller holds its lock; then the cluster's own etcd is started for as long as the result lives.
-Result<EtcdState> state_in_etcd(const config::DataFolder& data, store::EtcdOptions given, bool stopped);
+Result<EtcdState> state_in_etcd(const config::DataFolder& data, const store::EtcdOptions& given, bool stopped);
 
 /// Starts the cluster's own etcd on this machine, a new one where there is none. The control plane must not run.
 Result<EtcdState> start_own_etcd(const config::DataFolder& data);
@@ -58,8 +58,8 @@ struct RestoredState {
 
 /// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run. Nothing changes
 /// unless the backup's encrypted objects can be decrypted.
-Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file, store::EtcdOptions given,
-                                    const KeyOptions& keys);
+Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file,
+                                    const store::EtcdOptions& given, const KeyOptions& keys);
 
 /// Checks what `restore_state` would check of the backup, changes nothing, and prints what a restore would do.
 Status describe_restore(const config::DataFolder& data, const std::string& file, const store::EtcdOptions& given,

@@ -91,8 +91,8 @@ Status check_target(const EtcdState& etcd, const config::DataFolder& options) {
   return empty.with_context("the state can only move to an empty etcd");
 }
 
-Result<store::Revision> move_into_other_etcd(const config::DataFolder& options, store::EtcdOptions given) {
-  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
+Result<store::Revision> move_into_other_etcd(const config::DataFolder& options, const store::EtcdOptions& given) {
+  TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, given, /*stopped=*/true));
   TRY(check_target(etcd, options));
   TRY(begin_move(options, etcd.flags));
   auto moved = copy_into(etcd, options);
@@ -137,7 +137,7 @@ Result<store::Revision> copy_out_of(store::Store& etcd, const config::DataFolder
   return revision;
 }
 
-Status describe_move_to_etcd(const config::DataFolder& options, store::EtcdOptions given) {
+Status describe_move_to_etcd(const config::DataFolder& options, const store::EtcdOptions& given) {
   TRY(check_in_file(options));
   std::string target = fmt::format("the etcd at {}", join_texts(given.servers, ","));
   if (given.servers.empty()) {
@@ -146,18 +146,19 @@ Status describe_move_to_etcd(const config::DataFolder& options, store::EtcdOptio
       return Status::not_found("etcd is not installed; on Debian: apt-get install etcd-server");
     target = "a new etcd in " + options.etcd_folder();
   } else {
-    TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/false));
+    TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, given, /*stopped=*/false));
     TRY(check_target(etcd, options));
   }
   fmt::print("Would copy the state from {} to {}, and keep the old store\n", options.store_folder(), target);
   return {};
 }
 
-Status describe_move_to_file(const config::DataFolder& options, store::EtcdOptions given, const KeyOptions& keys) {
+Status describe_move_to_file(const config::DataFolder& options, const store::EtcdOptions& given,
+                             const KeyOptions& keys) {
   TRY(check_not_in_file(options));
   // The cluster's own etcd is not read, because starting it would change its files.
   if (!given.servers.empty() || !controlplane::EtcdMember::exists(options.etcd_folder())) {
-    TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/false));
+    TRY_ASSIGN(const EtcdState etcd, state_in_etcd(options, given, /*stopped=*/false));
     TRY_ASSIGN(const CheckedKeys checked, check_source(etcd, options, keys));
     if (checked.dropped > 0) fmt::print("Would leave out {} objects that no key decrypts\n", checked.dropped);
   }
@@ -167,14 +168,14 @@ Status describe_move_to_file(const config::DataFolder& options, store::EtcdOptio
 
 }  // namespace
 
-Status migrate_to_etcd(const config::DataFolder& options, store::EtcdOptions given, bool dry_run) {
-  if (dry_run) return describe_move_to_etcd(options, std::move(given));
+Status migrate_to_etcd(const config::DataFolder& options, const store::EtcdOptions& given, bool dry_run) {
+  if (dry_run) return describe_move_to_etcd(options, given);
   if (!linux::exists(options.last_start_file())) TRY(check_control_plane(options));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
   TRY(check_in_file(options));
   const std::string servers = join_texts(given.servers, ",");
   TRY_ASSIGN(const store::Revision revision,
-             servers.empty() ? move_into_own_etcd(options) : move_into_other_etcd(options, std::move(given)));
+             servers.empty() ? move_into_own_etcd(options) : move_into_other_etcd(options, given));
   TRY_ASSIGN(const std::string kept, settle_move(options));
   fmt::print("The state is in etcd, at revision {}. The old store is in {}\n", revision, kept);
   if (servers.empty()) {
@@ -185,13 +186,13 @@ Status migrate_to_etcd(const config::DataFolder& options, store::EtcdOptions giv
   return {};
 }
 
-Status migrate_to_file(const config::DataFolder& options, store::EtcdOptions given, const KeyOptions& keys,
+Status migrate_to_file(const config::DataFolder& options, const store::EtcdOptions& given, const KeyOptions& keys,
                        bool dry_run) {
-  if (dry_run) return describe_move_to_file(options, std::move(given), keys);
+  if (dry_run) return describe_move_to_file(options, given, keys);
   if (!given.servers.empty()) TRY(config::claim_data_folder(options.data_dir));
   TRY_ASSIGN(const auto lock, lock_stopped(options));
   TRY(check_not_in_file(options));
-  TRY_ASSIGN(EtcdState etcd, state_in_etcd(options, std::move(given), /*stopped=*/true));
+  TRY_ASSIGN(EtcdState etcd, state_in_etcd(options, given, /*stopped=*/true));
   TRY_ASSIGN(CheckedKeys checked, check_source(etcd, options, keys));
   const auto revision = copy_out_of(*etcd.store, options, std::move(checked.filter));
   if (!revision.ok()) {
