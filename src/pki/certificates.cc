@@ -16,6 +16,7 @@
 #include "linux/file.h"
 #include "linux/folder_events.h"
 #include "pki/credentials.h"
+#include "pki/key_set.h"
 
 namespace trireme::pki {
 namespace {
@@ -161,8 +162,9 @@ std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> al
 
 std::string remedy_for(const KeptCertificate& certificate) {
   if (certificate.renewal == KeptCertificate::Renewal::kRotation) {
+    const KeyKind* kind = std::ranges::find(kKeyKinds, certificate.name, &KeyKind::name);
     return fmt::format("`trireme certs rotate {}` replaces it while everything runs",
-                       replace_all(certificate.name, "/", "-"));
+                       kind != std::end(kKeyKinds) ? kind->word : certificate.name);
   }
   if (certificate.info.is_ca) return fmt::format("have a new one trusted, beside it, in {}", certificate.file);
   std::filesystem::path pair(certificate.file);
