@@ -3,7 +3,7 @@
 
     ninja | build_progress.py LOG       LOG gets all of the output
 
-A terminal gets one line that changes. A file gets a line every 30 seconds.
+A terminal gets one line that changes. A file gets a line every 30 seconds. The compiler's warnings are counted at the end.
 """
 
 import math
@@ -26,9 +26,11 @@ def describe(done: int, total: int, seconds: float) -> str:
 def main(log_path: str) -> None:
     began = shown = time.monotonic()
     is_terminal = sys.stdout.isatty()
+    warnings = 0
     with open(log_path, "wb", buffering=0) as log:
         for line in sys.stdin.buffer:
             log.write(line)
+            warnings += b": warning: " in line
             status = re.match(rb"\[(\d+)/(\d+)\]", line)
             now = time.monotonic()
             if not status or not (is_terminal or now - shown >= FILE_INTERVAL):
@@ -38,6 +40,8 @@ def main(log_path: str) -> None:
             print(f"\r{text}\033[K" if is_terminal else f"{text}\n", end="", flush=True)
     if is_terminal:
         print("\r\033[K", end="")
+    if warnings:
+        print(f"  {log_path} has {warnings} warnings")
 
 
 if __name__ == "__main__":
