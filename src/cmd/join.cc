@@ -4,6 +4,7 @@
 
 #include "cmd/commands.h"
 #include "join/membership.h"
+#include "linux/first_process.h"
 #include "machine/joined_node.h"
 #include "process/command_line.h"
 #include "settings/input.h"
@@ -28,6 +29,7 @@ Status run_join(const std::vector<std::string>& words) {
   TRY(input.read(words, 1).status());
   for (std::string& word : join::lasting_flags(words, address)) flags.push_back(std::move(word));
   input.begin_log();
+  linux::continue_below_first_process();
   return machine::run_joined_node(input, address, std::move(flags));
 }
 

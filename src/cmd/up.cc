@@ -4,6 +4,7 @@
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
+#include "linux/first_process.h"
 #include "machine/members.h"
 #include "machine/server.h"
 #include "process/command_line.h"
@@ -20,6 +21,7 @@ Status run_machine(settings::Role role, std::string usage, const std::vector<std
   if (process::print_help_if_asked(input.flags(), words)) return {};
   TRY(input.read(words).status());
   input.begin_log();
+  linux::continue_below_first_process();
   return machine::run_server(input);
 }
 

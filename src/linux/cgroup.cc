@@ -171,6 +171,13 @@ std::vector<std::string> Cgroups::roots() const {
   return {unique.begin(), unique.end()};
 }
 
+std::vector<std::string> Cgroups::roots_without_controllers() const {
+  std::vector<std::string> found;
+  if (mounts_.contains("systemd")) found.push_back(mounts_.at("systemd"));
+  if (!hybrid_.empty()) found.push_back(hybrid_);
+  return found;
+}
+
 std::string Cgroups::file(std::string_view controller, std::string_view path, std::string_view name) const {
   if (v2()) return fmt::format("{}/{}", join(unified_, folder_of(path)), name);
   auto mount = mounts_.find(std::string(controller));
@@ -204,6 +211,17 @@ Status Cgroups::create(std::string_view group) const {
       for (std::string_view controller : kDelegated) {
         (void)write_existing(built + "/cgroup.subtree_control", fmt::format("+{}", controller));
       }
+    }
+  }
+  return {};
+}
+
+Status Cgroups::enter(std::string_view path, pid_t pid) const {
+  if (!v2()) TRY(create(path));  // With version 2 that would delegate controllers, and then the group takes no process.
+  for (const auto& some : {roots(), roots_without_controllers()}) {
+    for (const std::string& root : some) {
+      TRY(make_dirs(join(root, path)));
+      TRY(write_existing(join(root, path) + "/cgroup.procs", std::to_string(pid)));
     }
   }
   return {};
@@ -250,8 +268,7 @@ Status Cgroups::remove(std::string_view path) const {
   if (systemd_ && is_directory(file("memory", path, ""))) TRY(stop_slice(slice_of(path)));
   Status failure;
   std::vector<std::string> all = roots();
-  if (!v2() && mounts_.contains("systemd")) all.push_back(mounts_.at("systemd"));
-  if (!hybrid_.empty()) all.push_back(hybrid_);
+  for (std::string& root : roots_without_controllers()) all.push_back(std::move(root));
   for (const std::string& root : all) {
     std::string directory = join(root, folder_of(path));
     if (!is_directory(directory)) continue;

@@ -83,6 +83,8 @@ class Cgroups {
 
   /// Creates the group and its missing parents, in every hierarchy, and delegates the controllers to it.
   Status create(std::string_view path) const;
+  /// Moves a process into the group, which is created without delegating any controller. 0 is this process.
+  Status enter(std::string_view path, pid_t pid = 0) const;
   bool exists(std::string_view path) const;
   Status apply(std::string_view path, const CgroupLimits& limits) const;
   /// Removes the group and the groups below it. Fails while processes are in them; OK when absent.
@@ -98,6 +100,7 @@ class Cgroups {
  private:
   std::string file(std::string_view controller, std::string_view path, std::string_view name) const;
   std::vector<std::string> roots() const;
+  std::vector<std::string> roots_without_controllers() const;
 
   std::string slice_of(std::string_view path) const;
 
