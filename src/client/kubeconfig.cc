@@ -412,7 +412,8 @@ Result<std::shared_ptr<net::Transport>> connect(ClientConfig config) {
 }
 
 std::string kubeconfig_text(const std::string& cluster_name, const std::string& user_name,
-                            const KubeconfigCluster& cluster, const KubeconfigUser& user, const std::string& ns) {
+                            const KubeconfigCluster& cluster, const KubeconfigUser& user, const std::string& ns,
+                            const std::string& context_name) {
   std::string out = "apiVersion: v1\nkind: Config\n";
   out += fmt::format("clusters:\n- name: {}\n  cluster:\n    server: {}\n", yaml_string(cluster_name),
                      yaml_string(cluster.server));
@@ -430,7 +431,7 @@ std::string kubeconfig_text(const std::string& cluster_name, const std::string& 
   if (!user.key_pem.empty()) out += fmt::format("    client-key-data: {}\n", base64(user.key_pem));
   if (!user.token.empty()) out += fmt::format("    token: {}\n", yaml_string(user.token));
   if (user.certificate_pem.empty() && user.key_pem.empty() && user.token.empty()) out += "    {}\n";
-  const std::string context = yaml_string(user_name + "@" + cluster_name);
+  const std::string context = yaml_string(context_name.empty() ? user_name + "@" + cluster_name : context_name);
   out += fmt::format("contexts:\n- name: {}\n  context:\n    cluster: {}\n    user: {}\n", context,
                      yaml_string(cluster_name), yaml_string(user_name));
   if (!ns.empty()) out += fmt::format("    namespace: {}\n", yaml_string(ns));

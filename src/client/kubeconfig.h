@@ -118,7 +118,9 @@ Result<ClientConfig> default_client_config(const std::string& context = {}, cons
 Result<std::shared_ptr<net::Transport>> connect(ClientConfig config);
 
 /// A kubeconfig with one cluster, user and context, everything inline: what `trireme up` writes for its admin.
+/// The context's name is USER@CLUSTER by default.
 std::string kubeconfig_text(const std::string& cluster_name, const std::string& user_name,
-                            const KubeconfigCluster& cluster, const KubeconfigUser& user, const std::string& ns = {});
+                            const KubeconfigCluster& cluster, const KubeconfigUser& user, const std::string& ns = {},
+                            const std::string& context_name = {});
 
 }  // namespace trireme::client

@@ -26,6 +26,13 @@ std::vector<std::string> range_texts(const std::vector<IpPrefix>& ranges) {
 
 std::string joined_ranges(const std::vector<IpPrefix>& ranges) { return join_texts(range_texts(ranges), ","); }
 
+Status check_cluster_name(std::string_view name) {
+  constexpr size_t kLongest = 40;  // The names of its nodes may begin with it.
+  if (name.size() <= kLongest && name.find('.') == std::string_view::npos && check_node_name(name).ok()) return {};
+  return Status::bad_request(fmt::format(
+      "\"{}\" is not a valid name: use up to {} lower-case letters, digits and inner hyphens", name, kLongest));
+}
+
 std::string default_node_name() {
   const std::string name = lowered(host_name());
   return name.empty() ? "node" : name;

@@ -10,6 +10,8 @@
 
 namespace trireme::config {
 
+inline constexpr std::string_view kDefaultClusterName = "trireme";
+
 /// The addresses and names of a cluster, which are the same on all its machines.
 struct ClusterNetwork {
   std::vector<IpPrefix> pod_ranges;      ///< One, or one of each family.
@@ -21,8 +23,9 @@ struct ClusterNetwork {
 /// What every component knows of this machine.
 struct Machine : DataFolder {
   std::string node_name;
-  std::vector<std::string> addresses;  ///< One, or one of each family.
-  std::string advertise_address;       ///< By which other machines reach the API server and etcd.
+  std::string cluster_name = std::string(kDefaultClusterName);  ///< In kubeconfigs.
+  std::vector<std::string> addresses;                           ///< One, or one of each family.
+  std::string advertise_address;  ///< By which other machines reach the API server and etcd.
   /// The addresses were detected, not given, so they change with the machine's.
   bool follows_addresses = false;
   bool many_machines = false;            ///< Other machines may join, or this one has joined.
@@ -38,6 +41,8 @@ std::vector<std::string> range_texts(const std::vector<IpPrefix>& ranges);
 /// "10.244.0.0/16,fd00:10:244::/56"
 std::string joined_ranges(const std::vector<IpPrefix>& ranges);
 
+/// Whether the name is a DNS label.
+Status check_cluster_name(std::string_view name);
 /// The host's name in lower case.
 std::string default_node_name();
 /// Whether the API server takes a node of this name.

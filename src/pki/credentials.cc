@@ -76,6 +76,15 @@ Status ensure_server_certificate(const config::Machine& machine, Pki& pki) {
   return pki.ensure(server_identity(machine)).status();
 }
 
+std::string kubeconfig_of(const config::Machine& machine, const std::string& common_name,
+                          const client::KubeconfigCluster& cluster, const client::KubeconfigUser& user,
+                          const std::string& ns) {
+  const std::string context = common_name + "@" + machine.cluster_name;
+  // kubectl merges users by their names, so those of a named cluster must differ from all others.
+  const bool is_named = machine.cluster_name != config::kDefaultClusterName;
+  return client::kubeconfig_text(machine.cluster_name, is_named ? context : common_name, cluster, user, ns, context);
+}
+
 Status write_client_kubeconfig(Pki& pki, const config::Machine& machine, uint16_t port, const std::string& name,
                                const std::string& common_name, std::vector<std::string> organizations) {
   TRY_ASSIGN(net::CertifiedKey pair, pki.ensure({.name = name,
@@ -92,7 +101,7 @@ Status write_client_kubeconfig(Pki& pki, const config::Machine& machine, uint16_
   user.certificate_pem = pair.certificate_pem;
   user.key_pem = pair.key_pem;
   return linux::update_file(fmt::format("{}/{}.kubeconfig", machine.data_dir, name),
-                            client::kubeconfig_text("trireme", common_name, cluster, user));
+                            kubeconfig_of(machine, common_name, cluster, user));
 }
 
 Status write_component_kubeconfigs(Pki& pki, const config::Machine& machine, uint16_t port) {
@@ -117,7 +126,8 @@ Status refresh_kubeconfig(const Pki& pki, const std::string& file, const std::st
   cluster.ca_pem = pki.authority_pem();
   user.certificate_pem = pair.certificate_pem;
   user.key_pem = pair.key_pem;
-  return linux::update_file(file, client::kubeconfig_text(cluster_name, user_name, cluster, user));
+  return linux::update_file(
+      file, client::kubeconfig_text(cluster_name, user_name, cluster, user, "", config.current_context));
 }
 
 }  // namespace trireme::pki

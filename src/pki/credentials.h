@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "client/kubeconfig.h"
 #include "config/machine.h"
 #include "pki/pki.h"
 
@@ -27,6 +28,11 @@ Status check_external_certificates(const config::Machine& machine, bool has_node
 /// Renews the API server's certificate if it lacks one of the names and addresses by which clients reach it. A running
 /// server takes the new one up by itself.
 Status ensure_server_certificate(const config::Machine& machine, Pki& pki);
+
+/// The text of a kubeconfig whose context is USER@CLUSTER.
+std::string kubeconfig_of(const config::Machine& machine, const std::string& common_name,
+                          const client::KubeconfigCluster& cluster, const client::KubeconfigUser& user,
+                          const std::string& ns = {});
 
 /// Brings DATA-DIR/NAME.kubeconfig (mode 0600) up to date: the API server on `port` of this machine, reached as
 /// `common_name` with a client certificate of the cluster's authority. A file that says the same already is not

@@ -53,9 +53,9 @@ Result<std::string> user_kubeconfig(const config::Machine& machine, const Kubeco
                                   .not_before = clock.now() - std::chrono::minutes(5),
                                   .not_after = clock.now() + request.validity};
   TRY_ASSIGN(const net::CertifiedKey pair, net::issue_certificate(pki.authority(), spec));
-  return client::kubeconfig_text(
-      "trireme", spec.common_name, cluster,
-      {.certificate_pem = pair.certificate_pem + pki.cross_certificates(), .key_pem = pair.key_pem}, request.ns);
+  return kubeconfig_of(machine, spec.common_name, cluster,
+                       {.certificate_pem = pair.certificate_pem + pki.cross_certificates(), .key_pem = pair.key_pem},
+                       request.ns);
 }
 
 }  // namespace trireme::pki

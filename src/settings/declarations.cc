@@ -238,6 +238,8 @@ void declare_control_plane(Table& table, Values& values) {
       .check(unless_empty(check_address));
   table.add("apiserver-cert-extra-sans", &values.extra_names,
             "more names and addresses by which clients reach the API server");
+  table.add("cluster-name", &values.cluster_name, "name of the cluster and its contexts in kubeconfigs")
+      .check(config::check_cluster_name);
   table.add("no-node", &values.no_node, "control plane only: start no containers");
   table.add("cluster-cidr", &values.cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range")
       .check(ranges_like("10.244.0.0/16"))

@@ -89,6 +89,7 @@ std::string node_name_of(const Resolution& in, const config::DataFolder& folder)
 config::Machine machine_of(const Resolution& in, const config::DataFolder& folder) {
   config::Machine machine{folder};
   machine.node_name = node_name_of(in, folder);
+  machine.cluster_name = in.values.cluster_name;
   machine.follows_addresses = in.values.node_ip.empty();
   machine.addresses = machine.follows_addresses ? in.host.addresses : in.take(parse_node_addresses(in.values.node_ip));
   const std::string& advertised = in.values.advertise_address;

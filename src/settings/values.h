@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "config/api_server_options.h"
+#include "config/machine.h"
 #include "config/security_options.h"
 #include "config/settings_file.h"
 #include "controllers/runtime/options.h"
@@ -69,6 +70,7 @@ struct Values {
   std::string api_address;
   std::vector<std::string> extra_names;
   bool no_node = false;
+  std::string cluster_name = std::string(config::kDefaultClusterName);
   std::string cluster_cidr = "10.244.0.0/16";
   std::string service_cidr = "10.96.0.0/16";
   std::string emulated_version;
