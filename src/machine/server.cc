@@ -29,6 +29,7 @@
 #include "process/stop_signals.h"
 #include "recovery/store_move.h"
 #include "settings/resolve.h"
+#include "simulator/fake_nodes.h"
 #include "upgrade/agent.h"
 
 namespace trireme::machine {
@@ -74,6 +75,7 @@ class Server {
     keeper_.reset();
     api_address_.reset();
     addons_.reset();
+    fake_nodes_ = {};
     events_.reset();
     if (node_) node_->stop();
     node_.reset();
@@ -114,6 +116,14 @@ class Server {
                              ? ingress::take_over_classes(plane_->admin(), settings_.addons.ingress_classes)
                              : ingress::withdraw(plane_->admin());
                 }});
+    if (settings_.addons.fake_nodes > 0) {
+      parts_.add({.name = "fake-nodes", .after = {"controllers"}, .reconcile = [this](const std::stop_token&) {
+                    fake_nodes_ =
+                        simulator::run_fake_nodes(settings_.addons.fake_nodes, settings_.node.has_value(),
+                                                  plane_->transport("system:fake-nodes", {"system:masters"}), clock_);
+                    return Status();
+                  }});
+    }
     // A service of the manifests must not take the address of DNS.
     parts_.add({.name = "add-ons",
                 .after = {"dns-service", "ingress-class"},
@@ -263,6 +273,7 @@ class Server {
   std::unique_ptr<node::AddressWatcher> watcher_;
   std::unique_ptr<client::EventBroadcaster> events_;
   std::unique_ptr<Addons> addons_;
+  std::jthread fake_nodes_;
   std::optional<ApiAddress> api_address_;
   std::unique_ptr<pki::CertificateKeeper> keeper_;
 };

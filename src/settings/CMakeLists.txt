@@ -1,4 +1,4 @@
-trireme_module(settings SMALL DEPS trireme_controlplane trireme_node)
+trireme_module(settings SMALL DEPS trireme_simulator trireme_controlplane trireme_node)
 if(TARGET settings_test)
   target_link_libraries(settings_test PRIVATE trireme_test_support)
 endif()

@@ -12,6 +12,7 @@
 #include "process/component.h"
 #include "process/upstream_flags.h"
 #include "settings/parsers.h"
+#include "simulator/fake_nodes.h"
 
 namespace trireme::settings {
 namespace {
@@ -240,6 +241,8 @@ void declare_control_plane(Table& table, Values& values) {
             "more names and addresses by which clients reach the API server");
   table.add("cluster-name", &values.cluster_name, "name of the cluster and its contexts in kubeconfigs")
       .check(config::check_cluster_name);
+  table.add("fake-nodes", &values.fake_nodes, "for tests: nodes that report their pods as running, without containers")
+      .check(simulator::check_fake_nodes);
   table.add("no-node", &values.no_node, "control plane only: start no containers");
   table.add("cluster-cidr", &values.cluster_cidr, "addresses of pods; with a comma an IPv4 and an IPv6 range")
       .check(ranges_like("10.244.0.0/16"))

@@ -151,7 +151,8 @@ AddonSettings addon_settings(const Resolution& in, const config::Machine& machin
           .dns = in.runs(BuiltIn::kDns) && !machine.network.dns_addresses.empty(),
           .ingress = in.runs(BuiltIn::kIngress),
           .ingress_classes = in.values.ingress_classes,
-          .api_address = in.take(api_address_of(in, machine))};
+          .api_address = in.take(api_address_of(in, machine)),
+          .fake_nodes = in.values.fake_nodes};
 }
 
 }  // namespace

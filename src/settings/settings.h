@@ -20,6 +20,7 @@ struct AddonSettings {
   bool ingress = true;           ///< Nodes may serve Ingresses.
   std::vector<std::string> ingress_classes;
   std::string api_address;  ///< The servers' virtual address; may be empty.
+  int fake_nodes = 0;
 };
 
 struct UpgradeSettings {

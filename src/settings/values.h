@@ -70,6 +70,7 @@ struct Values {
   std::string api_address;
   std::vector<std::string> extra_names;
   bool no_node = false;
+  int fake_nodes = 0;
   std::string cluster_name = std::string(config::kDefaultClusterName);
   std::string cluster_cidr = "10.244.0.0/16";
   std::string service_cidr = "10.96.0.0/16";

@@ -44,12 +44,12 @@ HollowNodes::HollowNodes(client::Client client, client::InformerFactory& informe
     : client_(std::move(client)),
       clock_(std::move(clock)),
       random_(random),
-      options_(options),
+      options_(std::move(options)),
       pods_(informers.informer<Pod>()),
       known_nodes_(informers.informer<corev1::Node>()),
-      nodes_(static_cast<size_t>(options.count)) {
+      nodes_(static_cast<size_t>(options_.count)) {
   for (size_t i = 0; i < nodes_.size(); ++i) {
-    nodes_[i].name = fmt::format("node-{:05}", i);
+    nodes_[i].name = fmt::format("{}{:05}", options_.name_prefix, i);
     by_name_.emplace(nodes_[i].name, i);
     plan(Kind::kRegister, i, random_.between(Duration::zero(), options_.join_within));
   }
@@ -248,6 +248,12 @@ void HollowNodes::register_node(size_t index) {
   labels.insert_or_assign("topology.kubernetes.io/region", "region-1");
   labels.insert_or_assign("kubernetes.io/os", "linux");
   labels.insert_or_assign("kubernetes.io/arch", "amd64");
+  if (!options_.marker.empty()) labels.insert_or_assign(options_.marker, "true");
+  if (options_.is_tainted) {
+    corev1::Taint& taint = node.spec.taints.emplace_back();
+    taint.key = options_.marker;
+    taint.effect = "NoSchedule";
+  }
   fill_status(node, index);
   const auto made = client_.create(node);
   if (!made.ok() && !made.status().is(Reason::kAlreadyExists)) {

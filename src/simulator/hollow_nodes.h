@@ -22,6 +22,9 @@ namespace trireme::simulator {
 
 struct HollowNodesOptions {
   int count = 50;
+  std::string name_prefix = "node-";
+  std::string marker;       ///< A label that the nodes have with the value "true"; may be empty.
+  bool is_tainted = false;  ///< Only pods that tolerate `marker` are scheduled to the nodes.
   int zones = 3;
   int64_t milli_cpu = 32'000;
   int64_t memory_bytes = int64_t{128} << 30;
