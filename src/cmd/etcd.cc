@@ -9,16 +9,24 @@
 #include <memory>
 
 #include "base/host_port.h"
+#include "base/text.h"
 #include "cmd/commands.h"
+#include "cmd/data_commands.h"
+#include "controllers/all.h"
+#include "controllers/runtime/manager.h"
 #include "controlplane/open_store.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "net/server.h"
 #include "process/command_line.h"
 #include "process/component.h"
+#include "simulator/fake_nodes.h"
 
 namespace trireme::cmd {
 namespace {
+
+/// Without the last two, the finalizers of claims and volumes would keep them and their namespaces.
+constexpr std::string_view kCleaningControllers = "garbagecollector,namespace,pvc-protection,pv-protection";
 
 /// Says that all is well, and that there is nothing behind it.
 class StandIn final : public net::Handler {
@@ -77,7 +85,15 @@ int etcd(const std::vector<std::string>& words) {
 
 int envtest(const std::vector<std::string>& words) {
   FlagSet flags(
-      "trireme envtest DIR\n\nMakes a folder for KUBEBUILDER_ASSETS, by which operators' tests start an API server.");
+      "trireme envtest DIR [flags]\n\nMakes a folder for KUBEBUILDER_ASSETS, by which operators' tests start an API "
+      "server.");
+  bool collects_garbage = false;
+  std::vector<std::string> selection;
+  int fake_nodes = 0;
+  flags.add("collect-garbage", &collects_garbage, "delete the dependents of deleted owners, and deleted namespaces");
+  flags.add("controllers", &selection, "controllers to run: * for all, name, -name");
+  flags.add("fake-nodes", &fake_nodes,
+            "run the scheduler, all controllers, and nodes that report their pods as running");
   if (process::print_help_if_asked(flags, words)) return 0;
   const auto arguments = flags.parse(words);
   if (!arguments.ok()) return process::fail("trireme", arguments.status());
@@ -87,12 +103,23 @@ int envtest(const std::vector<std::string>& words) {
   const std::string& folder = arguments->front();
   std::error_code error;
   const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
-  Status status = linux::make_dirs(folder, 0755);
+  if (fake_nodes > 0 && selection.empty()) selection = {"*"};
+  if (collects_garbage) selection.emplace_back(kCleaningControllers);
+  const std::string rules = join_texts(selection, ",");
+  Status status = controllers::select_controllers(controllers::all_controllers(), rules).status();
+  if (status.ok()) status = simulator::check_fake_nodes(fake_nodes).with_context("flag --fake-nodes");
+  if (!status.ok()) return process::fail("trireme", status);
+  status = linux::make_dirs(folder, 0755);
   for (const char* name : {"etcd", "kube-apiserver"}) {
     const std::string link = folder + "/" + name;
     std::filesystem::remove(link, error);
     if (status.ok()) std::filesystem::create_symlink(self, link, error);
     if (status.ok() && error) status = Status::internal(fmt::format("cannot make {}: {}", link, error.message()));
+  }
+  if (status.ok() && !rules.empty()) {
+    const std::string command =
+        shell_command({self, "kube-apiserver", "--controllers=" + rules, fmt::format("--fake-nodes={}", fake_nodes)});
+    status = linux::replace_file(folder + "/kube-apiserver", fmt::format("#!/bin/sh\nexec {} \"$@\"\n", command), 0755);
   }
   if (!status.ok()) return process::fail("trireme", status);
   // envtest's kubectl wrapper looks for the program in the same folder. One that is there already stays.

@@ -4,8 +4,11 @@
 #include <memory>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "cmd/commands.h"
+#include "controllers/all.h"
 #include "controlplane/api_options.h"
+#include "controlplane/components.h"
 #include "controlplane/open_store.h"
 #include "controlplane/served_api.h"
 #include "linux/file.h"
@@ -16,6 +19,7 @@
 #include "process/self_signed.h"
 #include "process/stop_signals.h"
 #include "process/upstream_flags.h"
+#include "simulator/fake_nodes.h"
 
 namespace trireme::cmd {
 namespace {
@@ -30,6 +34,15 @@ struct ServerFlags {
   std::string emulated_version;
   std::vector<std::string> feature_gates;
   process::CommonOptions common;
+  std::vector<std::string> controllers;
+  int fake_nodes = 0;
+};
+
+/// What `trireme envtest` may add to the API server.
+struct TestComponents {
+  std::unique_ptr<controllers::Manager> controllers;
+  std::unique_ptr<scheduler::Scheduler> scheduler;
+  std::jthread fake_nodes;
 };
 
 FlagSet kube_apiserver_flags(ServerFlags& given) {
@@ -60,6 +73,9 @@ FlagSet kube_apiserver_flags(ServerFlags& given) {
   flags.add("emulated-version", &given.emulated_version, "serve the API of an older Kubernetes: 1.32 to 1.35");
   flags.add("feature-gates", &given.feature_gates, "features to switch on or off: ImageVolume=true; others are fixed");
   flags.add("service-cluster-ip-range", &settings.service_cidr, "addresses of services; one range a family");
+  flags.section("For tests");
+  flags.add("controllers", &given.controllers, "controllers to run in this process: * for all, name, -name");
+  flags.add("fake-nodes", &given.fake_nodes, "run the scheduler, and nodes that report their pods as running");
   process::add_upstream_flags(flags, "kube-apiserver");
   flags.set_common("etcd-servers secure-port client-ca-file service-account-signing-key-file service-cluster-ip-range");
   return flags;
@@ -105,6 +121,31 @@ Status complete(ServerFlags& given, Clock& clock) {
   return {};
 }
 
+Status start_test_components(const ServerFlags& given, controlplane::ServedApi& api,
+                             const std::shared_ptr<Clock>& clock, const std::stop_token& stop,
+                             TestComponents& started) {
+  TRY_ASSIGN(const auto selected,
+             controllers::select_controllers(controllers::all_controllers(), join_texts(given.controllers, ",")));
+  TRY(simulator::check_fake_nodes(given.fake_nodes).with_context("flag --fake-nodes"));
+  if (selected.empty() && given.fake_nodes == 0) return {};
+  TRY(api.wait_for_roles(stop));
+  const auto client_of = [&](const std::string& name) {
+    return std::make_shared<client::RawClient>(api.transport("system:" + name, {}), name);
+  };
+  controllers::ControllerOptions options;
+  options.level = given.settings.level;
+  const auto credentials = std::make_shared<controllers::Credentials>(
+      controllers::Credentials::Content{.service_account_key_pem = given.settings.credentials.token_signing_key_pem});
+  started.controllers = controlplane::make_controllers(api, client_of("kube-controller-manager"), nullptr, selected,
+                                                       std::move(options), credentials, clock);
+  TRY(started.controllers->start(stop));
+  if (given.fake_nodes == 0) return {};
+  started.fake_nodes = simulator::run_fake_nodes(given.fake_nodes, /*beside_real_nodes=*/false,
+                                                 api.transport("system:fake-nodes", {"system:masters"}), clock);
+  started.scheduler = controlplane::make_scheduler(client_of("kube-scheduler"), given.settings.level, clock);
+  return started.scheduler->start(stop);
+}
+
 }  // namespace
 
 int kube_apiserver(const std::vector<std::string>& words) {
@@ -115,7 +156,8 @@ int kube_apiserver(const std::vector<std::string>& words) {
   const process::StopDelay delay(given.settings.security.shutdown_delay + given.settings.security.watch_drain_period);
   std::unique_ptr<controlplane::ServedApi> served;
   std::unique_ptr<pki::CertificateKeeper> keeper;
-  const Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
+  auto components = std::make_unique<TestComponents>();
+  const Status status = process::run_until_signal([&](const std::stop_token& stop) -> Status {
     TRY(complete(given, *clock));
     if (given.etcd.servers.empty()) return Status::bad_request("flag --etcd-servers is needed: URLs of etcd's members");
     TRY_ASSIGN(auto event_servers, controlplane::event_servers(given.etcd_overrides));
@@ -133,8 +175,9 @@ int kube_apiserver(const std::vector<std::string>& words) {
                  return served->replace_credentials(std::move(credentials));
                }));
     log::info("Serving the API", {{"port", port}});
-    return {};
+    return start_test_components(given, *served, clock, stop, *components);
   });
+  components.reset();
   keeper.reset();
   served.reset();
   return status.ok() ? 0 : process::fail("kube-apiserver", status);

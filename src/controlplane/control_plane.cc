@@ -13,13 +13,13 @@
 
 #include "backup/prepare_start.h"
 #include "backup/snapshots.h"
-#include "base/host_name.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "config/api_level.h"
 #include "controllers/certificates/server_names.h"
 #include "controllers/runtime/manager.h"
 #include "controlplane/api_options.h"
+#include "controlplane/components.h"
 #include "controlplane/elected.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
@@ -333,35 +333,13 @@ class InProcessControlPlane final : public ControlPlane {
 
   Status work_as_controllers(const std::shared_ptr<client::RawClient>& raw,
                              const std::shared_ptr<const client::LeaderGuard>& guard, std::stop_token stop) {
-    controllers::ControllerContext context{client::Client(raw),
-                                           std::make_shared<client::InformerFactory>(raw, clock_),
-                                           std::make_shared<client::EventBroadcaster>(client::Client(raw), clock_),
-                                           clock_,
-                                           {}};
-    context.options = settings_.controller_options;
-    context.credentials = controllers_credentials_;
-    // Within the process a caller needs no token to be a service account.
-    context.connect_as = [this, guard, agent = raw->user_agent()](std::string_view account) {
-      auto own = transport(fmt::format("system:serviceaccount:kube-system:{}", account),
-                           {"system:serviceaccounts", "system:serviceaccounts:kube-system"});
-      return client::Client(
-          std::make_shared<client::RawClient>(guard ? client::guarded_transport(own, guard) : own, agent));
-    };
-    auto manager = std::make_unique<controllers::Manager>(std::move(context));
-    for (const auto* descriptor : settings_.controllers) manager->add(*descriptor);
+    auto manager = make_controllers(*api_, raw, guard, settings_.controllers, settings_.controller_options,
+                                    controllers_credentials_, clock_);
     return start(controllers_, std::move(manager), std::move(stop));
   }
 
   Status work_as_scheduler(const std::shared_ptr<client::RawClient>& raw, std::stop_token stop) {
-    scheduler::SchedulerOptions options;
-    options.host = host_name();
-    options.level = settings_.controller_options.level;
-    return start(
-        scheduler_,
-        scheduler::Scheduler::create({client::Client(raw), std::make_shared<client::InformerFactory>(raw, clock_),
-                                      std::make_shared<client::EventBroadcaster>(client::Client(raw), clock_), clock_,
-                                      std::move(options)}),
-        std::move(stop));
+    return start(scheduler_, make_scheduler(raw, settings_.controller_options.level, clock_), std::move(stop));
   }
 
   template <typename Component>

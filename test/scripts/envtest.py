@@ -2,6 +2,7 @@
 """What controller-runtime's envtest does with KUBEBUILDER_ASSETS, with a folder made by `trireme envtest`. Prints how long the
 start took."""
 
+import json
 import os
 import pathlib
 import ssl
@@ -9,9 +10,10 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
 import urllib.request
 
-from harness.processes import free_port, last_lines
+from harness.processes import free_port, last_lines, wait_until
 
 SKIPPED = 77
 TIMEOUT = 60.0
@@ -42,9 +44,39 @@ def start(programs, folder, name, *words):
         return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", programs / name, *words], cwd=folder, stdout=log, stderr=log)
 
 
-def run(trireme, folder):
+def check_garbage_collection(base, context):
+    def send(method, path, body=None):
+        request = urllib.request.Request(base + path, body and json.dumps(body).encode(), {"Content-Type": "application/json"}, method=method)
+        try:
+            return json.load(urllib.request.urlopen(request, context=context))
+        except urllib.error.HTTPError as error:
+            assert error.code == 404, error.read()
+            return None
+
+    shop = "/api/v1/namespaces/shop"
+    send("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+    uid = send("POST", f"{shop}/configmaps", {"metadata": {"name": "owner"}})["metadata"]["uid"]
+    owners = [{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]
+    assert send("POST", f"{shop}/secrets", {"metadata": {"name": "owned", "ownerReferences": owners}})
+    assert send("POST", f"{shop}/persistentvolumeclaims",
+                {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+    send("DELETE", f"{shop}/configmaps/owner")
+    assert wait_until(lambda: not send("GET", f"{shop}/secrets/owned"), TIMEOUT)
+    send("DELETE", shop)
+    assert wait_until(lambda: not send("GET", shop), TIMEOUT)
+    return send
+
+
+def check_fake_nodes(base, context):
+    send = check_garbage_collection(base, context)
+    pods = "/api/v1/namespaces/default/pods"
+    send("POST", pods, {"metadata": {"name": "web"}, "spec": {"containers": [{"name": "web", "image": "nginx"}]}})
+    assert wait_until(lambda: send("GET", f"{pods}/web")["status"]["phase"] == "Running", TIMEOUT)
+
+
+def run(trireme, folder, flags=(), check=None):
     programs = folder / "programs"
-    named = subprocess.run([trireme, "envtest", programs], capture_output=True, text=True, check=True).stdout
+    named = subprocess.run([trireme, "envtest", programs, *flags], capture_output=True, text=True, check=True).stdout
     assert named.strip() == f"export KUBEBUILDER_ASSETS={programs}", named
     subprocess.run(["sh", "-ec", KEYS], cwd=folder, check=True, capture_output=True)
     context = ssl.create_default_context(cafile=folder / "ca.crt")
@@ -64,6 +96,8 @@ def run(trireme, folder):
             assert wait_for(f"https://127.0.0.1:{port}/readyz", server, context) == "ok"
             print(f"ready after {1000 * (time.monotonic() - began):.0f} ms")
             assert '"name":"default"' in wait_for(f"https://127.0.0.1:{port}/api/v1/namespaces/default", server, context).replace(" ", "")
+            if check:
+                check(f"https://127.0.0.1:{port}", context)
         except (RuntimeError, AssertionError):
             print(last_lines(folder / "kube-apiserver.log"))
             raise
@@ -80,4 +114,6 @@ if __name__ == "__main__":
         print("skipped: needs openssl")
         sys.exit(SKIPPED)
     with tempfile.TemporaryDirectory(prefix="envtest-") as made:
+        run(sys.argv[1], pathlib.Path(made), ["--collect-garbage"], check_garbage_collection)
+        run(sys.argv[1], pathlib.Path(made), ["--fake-nodes=3"], check_fake_nodes)
         run(sys.argv[1], pathlib.Path(made))
