@@ -340,8 +340,9 @@ class KubeletImpl final : public Kubelet {
   RuntimeObserver observer_{runtime_};
   UnpackJournal unpack_journal_{options_.root_dir + "/unpacking", machine_.boot_id, runtime_,
                                 [this] { return release_containerd_leases(options_.container_runtime_endpoint); }};
-  ImageFolder image_folder_{options_.images_dir, runtime_,
-                            [this](const std::string& archive) { return import_archive(archive); }};
+  ImageFolder image_folder_{
+      options_.images_dir, runtime_, [this](const std::string& archive) { return import_archive(archive); },
+      [this](const std::string& image) { return unpin_containerd_image(options_.container_runtime_endpoint, image); }};
   ImageManager images_;
   ObjectSource objects_{client_, clock_, [this](const std::string& uid) { manager_.volumes_changed(uid); },
                         static_cast<size_t>(options_.max_pod_references)};

@@ -1,5 +1,6 @@
 #include "kubelet/images/image_folder.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,12 +9,14 @@
 #include <cerrno>
 #include <charconv>
 #include <chrono>
+#include <csignal>
 #include <set>
 #include <sstream>
 #include <thread>
 #include <utility>
 
 #include "base/cut_off.h"
+#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "linux/file.h"
@@ -23,6 +26,7 @@ namespace trireme::kubelet {
 namespace {
 
 constexpr std::string_view kRecord = "/.imported";
+constexpr std::string_view kFailures = "/.failed";  // A line for each archive: its name, a slash, the error.
 constexpr std::string_view kUnpacked = "/.unpacked.tar";
 constexpr auto kRuntimePatience = std::chrono::seconds(10);
 constexpr auto kRuntimePoll = std::chrono::milliseconds(10);
@@ -34,6 +38,13 @@ bool is_compressed(std::string_view name) {
 
 bool is_archive(std::string_view name) {
   return !name.starts_with('.') && (name.ends_with(".tar") || is_compressed(name));
+}
+
+/// The kernel refuses a read lease on a file that is open for writing.
+bool is_being_written(const std::string& path) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  ::fcntl(file.get(), F_SETSIG, SIGURG);  // A broken lease would end this process with SIGIO.
+  return ::fcntl(file.get(), F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
 }
 
 /// Waits until the runtime is as it will soon be.
@@ -58,13 +69,25 @@ Result<std::string> run_ctr(std::string_view endpoint, const char* command, std:
 
 }  // namespace
 
-ImageFolder::ImageFolder(std::string folder, std::shared_ptr<cri::Runtime> runtime, Import import)
-    : folder_(std::move(folder)), runtime_(std::move(runtime)), import_(std::move(import)) {}
+ImageFolder::ImageFolder(std::string folder, std::shared_ptr<cri::Runtime> runtime, Import import, Unpin unpin)
+    : folder_(std::move(folder)), runtime_(std::move(runtime)), import_(std::move(import)), unpin_(std::move(unpin)) {}
+
+Result<std::vector<std::string>> ImageFolder::outcome(const std::string& folder, const std::string& name) {
+  if (auto record = read_record(folder); record.contains(name)) return std::move(record[name].images);
+  const std::string failures = linux::read_file(folder + std::string(kFailures)).value_or("");
+  for (const std::string_view line : split_list(failures, '\n')) {
+    if (line.starts_with(name + "/")) return Status::bad_request(std::string(line.substr(name.size() + 1)));
+  }
+  return Status::not_found(name + " has not been imported yet");
+}
 
 void ImageFolder::start() {
   Status made = linux::make_dirs(folder_);
   if (made.ok()) {
-    read_record();
+    {
+      const std::lock_guard lock(mutex_);
+      archives_ = read_record(folder_);
+    }
     auto additions = linux::FinishedFiles::watch(folder_, [this](const std::string& name) { import_archive(name); });
     made = additions.status();
     if (made.ok()) additions_ = std::move(*additions);
@@ -72,18 +95,57 @@ void ImageFolder::start() {
   if (!made.ok()) log::error("Images that are added to the folder are not imported", {{"error", made}});
   // A runtime that has just started does not know its images yet.
   eventually([&] { return runtime_->list_images().ok(); });
+  {
+    const std::lock_guard importing(importing_);
+    unpin_dropped({});
+  }
   for (const std::string& name : linux::list_dir(folder_)) import_archive(name);
 }
 
+void ImageFolder::import_new_archives() {
+  for (const std::string& name : linux::list_dir(folder_)) {
+    const auto now = look_at(name);
+    if (!is_archive(name) || !now.ok()) continue;
+    const auto is_in = [&](const std::map<std::string, Archive>& known) {
+      const std::lock_guard lock(mutex_);
+      return known.contains(name) && known.at(name).same_file(*now);
+    };
+    if (!is_in(archives_) && !is_in(failed_) && !is_being_written(folder_ + "/" + name)) import_archive(name);
+  }
+}
+
+/// Unpins `images` and those of removed archives, unless another archive has them.
+void ImageFolder::unpin_dropped(std::vector<std::string> images) {
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(archives_, [&](const auto& each) {
+      if (linux::exists(folder_ + "/" + each.first)) return false;
+      images.insert(images.end(), each.second.images.begin(), each.second.images.end());
+      return true;
+    });
+    if (images.empty()) return;
+    for (const auto& [name, archive] : archives_) {
+      for (const std::string& image : archive.images) std::erase(images, image);
+    }
+    write_record_locked();
+  }
+  for (const std::string& image : images) {
+    if (const Status done = unpin_ && runtime_has({image}) ? unpin_(image) : Status(); !done.ok())
+      log::warning("Cannot unpin an image that no archive has", {{"image", image}, {"error", done}});
+  }
+}
+
 bool ImageFolder::provides(const std::string& image) {
+  import_new_archives();
   std::string name;
   {
     const std::lock_guard lock(mutex_);
-    const auto found = std::ranges::find_if(
-        archives_, [&](const auto& each) { return std::ranges::count(each.second.images, image) > 0; });
-    if (found == archives_.end() || !linux::exists(folder_ + "/" + found->first)) return false;
-    name = found->first;
+    for (const auto& [file, archive] : archives_) {
+      const bool is_later = name.empty() || archive.modified > archives_[name].modified;
+      if (is_later && std::ranges::count(archive.images, image) > 0 && linux::exists(folder_ + "/" + file)) name = file;
+    }
   }
+  if (name.empty()) return false;
   if (!is_imported(name)) import_archive(name);
   return true;
 }
@@ -110,15 +172,23 @@ void ImageFolder::import_archive(const std::string& name) {
   auto images = import_(path);
   if (!images.ok()) {
     log::error("The archive's images were not imported", {{"archive", path}, {"error", images.status()}});
+    archive->error = replace_all(images.status().message(), "\n", " ");
+    const std::lock_guard lock(mutex_);
+    failed_[name] = std::move(*archive);
+    write_record_locked();
     return;
   }
   archive->images = std::move(*images);
   // containerd's CRI part learns of an import by an event.
   eventually([&] { return runtime_has(archive->images); });
   log::info("Images imported", {{"archive", path}, {"images", join_texts(archive->images, ", ")}});
-  const std::lock_guard lock(mutex_);
-  archives_[name] = std::move(*archive);
-  write_record_locked();
+  {
+    const std::lock_guard lock(mutex_);
+    std::swap(archives_[name], *archive);
+    failed_.erase(name);
+    write_record_locked();
+  }
+  unpin_dropped(std::move(archive->images));
 }
 
 bool ImageFolder::runtime_has(const std::vector<std::string>& images) const {
@@ -134,9 +204,9 @@ Result<ImageFolder::Archive> ImageFolder::look_at(const std::string& name) const
 }
 
 // A line for each archive: size, time of the last change, images with commas between them, name of the file.
-void ImageFolder::read_record() {
-  const std::string text = linux::read_file(folder_ + std::string(kRecord)).value_or("");
-  const std::lock_guard lock(mutex_);
+std::map<std::string, ImageFolder::Archive> ImageFolder::read_record(const std::string& folder) {
+  const std::string text = linux::read_file(folder + std::string(kRecord)).value_or("");
+  std::map<std::string, Archive> archives;
   for (const std::string_view line : split_list(text, '\n')) {
     std::istringstream fields{std::string(line)};
     Archive archive;
@@ -144,8 +214,9 @@ void ImageFolder::read_record() {
     std::string name;
     if (!(fields >> archive.size >> archive.modified >> images) || !std::getline(fields >> std::ws, name)) continue;
     for (const std::string_view image : split_list(images)) archive.images.emplace_back(image);
-    archives_[name] = std::move(archive);
+    archives[name] = std::move(archive);
   }
+  return archives;
 }
 
 void ImageFolder::write_record_locked() const {
@@ -156,6 +227,10 @@ void ImageFolder::write_record_locked() const {
   }
   const Status written = linux::replace_file(folder_ + std::string(kRecord), text, 0644);
   if (!written.ok()) log::warning("Archives will be imported again at the next start", {{"error", written}});
+  std::string failures;
+  for (const auto& [name, archive] : failed_) failures += fmt::format("{}/{}\n", name, archive.error);
+  const std::string file = folder_ + std::string(kFailures);
+  static_cast<void>(failures.empty() ? linux::remove_tree(file) : linux::update_file(file, failures, 0644));
 }
 
 ImageFolder::Import containerd_import(const std::string& endpoint) {
@@ -168,8 +243,13 @@ ImageFolder::Import containerd_import(const std::string& endpoint) {
       const char* program = archive.ends_with("gz") ? "gzip" : "zstd";
       TRY(linux::run_program({"sh", "-c", R"(exec "$0" -dcq <"$1" >"$2")", program, archive, tar}).status());
     }
+    std::vector<std::string> command = {"import"};
+    // Without --local, containerd 2 prints a progress display that shortens names and drops their hyphens.
+    if (ctr({"import", "--help"}).value_or("").find("--local") != std::string::npos) command.emplace_back("--local");
     // In a container, the containerd that Trireme starts uses the snapshotter that copies.
-    const auto report = linux::is_on_overlay(tar) ? ctr({"import", "--snapshotter=native", tar}) : ctr({"import", tar});
+    if (linux::is_on_overlay(tar)) command.emplace_back("--snapshotter=native");
+    command.push_back(tar);
+    const auto report = ctr(std::move(command));
     if (tar != archive) ::unlink(tar.c_str());
     TRY(report.status());
     // Releases of ctr report differently, but all name the images.
@@ -185,6 +265,10 @@ ImageFolder::Import containerd_import(const std::string& endpoint) {
     if (images.empty()) return Status::bad_request("no image in it has a name; `docker save NAME` writes one");
     return images;
   };
+}
+
+Status unpin_containerd_image(const std::string& endpoint, const std::string& image) {
+  return run_ctr(endpoint, "images", {"label", image, "io.cri-containerd.pinned="}).status();
 }
 
 Status release_containerd_leases(const std::string& endpoint) {

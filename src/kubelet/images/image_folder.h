@@ -23,13 +23,20 @@ class ImageFolder {
   /// Imports one archive and returns the names of its images ("docker.io/library/redis:latest").
   using Import = std::function<Result<std::vector<std::string>>(const std::string& archive)>;
 
-  ImageFolder(std::string folder, std::shared_ptr<cri::Runtime> runtime, Import import);
+  /// Lets the garbage collection remove an image that no archive has any more.
+  using Unpin = std::function<Status(const std::string& image)>;
+  ImageFolder(std::string folder, std::shared_ptr<cri::Runtime> runtime, Import import, Unpin unpin = nullptr);
+
+  /// For another process: the images of the archive `name`, or why the kubelet could not import it. NotFound until it
+  /// has tried.
+  static Result<std::vector<std::string>> outcome(const std::string& folder, const std::string& name);
 
   /// Imports what is there, and from then on what is added. Returns after the former. Archives that cannot be imported
   /// are logged.
   void start();
 
   /// Whether an archive that is in the folder has the image; it is imported again if the runtime has lost it.
+  /// Complete archives that are new are imported first, because they may have a later build.
   bool provides(const std::string& image);
 
  private:
@@ -37,28 +44,34 @@ class ImageFolder {
     uint64_t size = 0;
     int64_t modified = 0;
     std::vector<std::string> images;
+    std::string error = {};  ///< Of an import that failed.
     bool same_file(const Archive& other) const { return size == other.size && modified == other.modified; }
   };
 
-  void read_record();
+  static std::map<std::string, Archive> read_record(const std::string& folder);
   void write_record_locked() const;
   Result<Archive> look_at(const std::string& name) const;
   void import_archive(const std::string& name);
+  void import_new_archives();
+  void unpin_dropped(std::vector<std::string> images);
   bool is_imported(const std::string& name);
   bool runtime_has(const std::vector<std::string>& images) const;
 
   const std::string folder_;
   const std::shared_ptr<cri::Runtime> runtime_;
   const Import import_;
+  const Unpin unpin_;
   std::mutex importing_;  ///< One archive at a time.
   std::mutex mutex_;
   std::map<std::string, Archive> archives_;  ///< That were imported, by file name.
+  std::map<std::string, Archive> failed_;
   std::unique_ptr<linux::FinishedFiles> additions_;
 };
 
 /// Imports into the containerd at `endpoint` ("unix:///run/containerd/containerd.sock"), by its own client `ctr`.
 ImageFolder::Import containerd_import(const std::string& endpoint);
 
+Status unpin_containerd_image(const std::string& endpoint, const std::string& image);
 /// Deletes the leases by which that containerd keeps the layers of an unfinished pull or import for a day.
 Status release_containerd_leases(const std::string& endpoint);
 
