@@ -12,9 +12,23 @@
 namespace trireme::net {
 
 std::string sha256_hex(std::string_view data) {
+  Sha256 digest;
+  digest.add(data);
+  return digest.hex();
+}
+
+Sha256::Sha256() : context_(DigestContextPtr(EVP_MD_CTX_new())) {
+  EVP_DigestInit_ex(static_cast<EVP_MD_CTX*>(context_.get()), EVP_sha256(), nullptr);
+}
+
+void Sha256::add(std::string_view data) {
+  EVP_DigestUpdate(static_cast<EVP_MD_CTX*>(context_.get()), data.data(), data.size());
+}
+
+std::string Sha256::hex() {
   unsigned char digest[EVP_MAX_MD_SIZE] = {};
   unsigned int size = 0;
-  EVP_Digest(data.data(), data.size(), digest, &size, EVP_sha256(), nullptr);
+  EVP_DigestFinal_ex(static_cast<EVP_MD_CTX*>(context_.get()), digest, &size);
   return fmt::format("{:02x}", fmt::join(std::span(digest, size), ""));
 }
 

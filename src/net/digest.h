@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -9,6 +10,18 @@ namespace trireme::net {
 
 /// The SHA-256 of `data` as 64 lower-case hexadecimal digits.
 std::string sha256_hex(std::string_view data);
+
+/// The same for data that arrives in pieces.
+class Sha256 {
+ public:
+  Sha256();
+  void add(std::string_view data);
+  /// Call it once, after the last piece.
+  std::string hex();
+
+ private:
+  std::shared_ptr<void> context_;
+};
 
 /// Checks what `openssl dgst -sha256 -sign` makes with an RSA or ECDSA key, or `openssl pkeyutl -sign -rawin` with an
 /// Ed25519 key. BadRequest if `public_key_pem` is no key, and Forbidden if the signature does not fit.
