@@ -139,6 +139,16 @@ FlagSet::Flag& FlagSet::add(std::string name, std::vector<std::string>* value, s
                  .begin_source = [is_old] { *is_old = true; }});
 }
 
+FlagSet::Flag& FlagSet::add_unsplit(std::string name, std::vector<std::string>* values, std::string help) {
+  Flag& flag = add(std::move(name), values, std::move(help));
+  flag.set = [values, begin = flag.set](std::string_view text) {
+    TRY(begin(""));  // Drops what an earlier source has set.
+    values->emplace_back(text);
+    return Status();
+  };
+  return flag;
+}
+
 FlagSet::Flag& FlagSet::add_choice(std::string name, std::string* value, std::vector<std::string> choices,
                                    std::string help) {
   Flag& flag = add(std::move(name), value, std::move(help));

@@ -68,6 +68,8 @@ class FlagSet {
   Flag& add(std::string name, Duration* value, std::string help);
   /// Comma-separated; repeating the flag appends.
   Flag& add(std::string name, std::vector<std::string>* value, std::string help);
+  /// May be repeated; its values may contain commas.
+  Flag& add_unsplit(std::string name, std::vector<std::string>* values, std::string help);
   /// A text that must be one of `choices`.
   Flag& add_choice(std::string name, std::string* value, std::vector<std::string> choices, std::string help);
   /// Accepted and ignored, for flags of older releases.

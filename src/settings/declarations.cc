@@ -85,12 +85,8 @@ struct Table {
 
   /// A flag that may be repeated, and whose values may contain commas.
   void add_unsplit(const char* name, std::vector<std::string>* values, const char* help) {
-    FlagSet::Flag& flag = add(name, values, help).flag;
-    flag.set = [values, begin = flag.set](std::string_view text) {
-      TRY(begin(""));  // Drops what an earlier source has set.
-      values->emplace_back(text);
-      return Status();
-    };
+    declarations.push_back({.name = name, .reset = [values] { values->clear(); }});
+    flags.add_unsplit(name, values, help);
   }
 };
 
