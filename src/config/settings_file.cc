@@ -30,16 +30,20 @@ std::vector<std::string> default_settings_files(const std::vector<std::string>& 
   return {file};
 }
 
-std::string default_data_dir() {
+std::string user_data_home() {
   const auto absolute_path_in = [](const char* variable) {
     const char* path = std::getenv(variable);
     return std::string(path != nullptr && path[0] == '/' ? path : "");
   };
-  std::string machines(kDefaultDataDir);
   const std::string data_home = absolute_path_in("XDG_DATA_HOME");
   const std::string home = absolute_path_in("HOME");
-  if (::geteuid() == 0 || (data_home.empty() && home.empty())) return machines;
-  std::string own = (data_home.empty() ? home + "/.local/share" : data_home) + "/trireme";
+  return !data_home.empty() || home.empty() ? data_home : home + "/.local/share";
+}
+
+std::string default_data_dir() {
+  std::string machines(kDefaultDataDir);
+  if (::geteuid() == 0 || user_data_home().empty()) return machines;
+  std::string own = user_data_home() + "/trireme";
   return linux::exists(own) || !linux::exists(machines) ? own : machines;
 }
 

@@ -14,6 +14,9 @@ inline constexpr std::string_view kDefaultDataDir = "/var/lib/trireme";
 /// --data-dir is about another installation and gets no file.
 std::vector<std::string> default_settings_files(const std::vector<std::string>& words);
 
+/// $XDG_DATA_HOME, or ~/.local/share; empty without a home folder.
+std::string user_data_home();
+
 /// `kDefaultDataDir` for root. Another user gets ~/.local/share/trireme, unless only the machine's folder exists.
 std::string default_data_dir();
 

@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -157,6 +158,7 @@ Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
   if (pid == 0) {
     // Only async-signal-safe calls between fork and exec.
     if (options.new_session) ::setsid();
+    if (options.ends_with_thread) ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, nullptr);
@@ -201,6 +203,12 @@ void ChildProcess::terminate(Duration grace) {
   if (!pidfd.valid() || !wait_for_end(pidfd.get(), grace)) ::kill(pid_, SIGKILL);
   ::waitpid(pid_, nullptr, 0);
   ended_ = true;
+}
+
+Status replace_process(std::vector<std::string> arguments) {
+  ::signal(SIGPIPE, SIG_DFL);
+  ::execvp(arguments.at(0).c_str(), pointers(arguments).data());
+  return errno_status("start", arguments[0], errno);
 }
 
 void terminate_process(pid_t pid, Duration grace) {

@@ -21,8 +21,9 @@ using Environment = std::vector<std::pair<std::string, std::string>>;
 struct SpawnOptions {
   std::vector<std::string> arguments;  ///< arguments[0] is the program, searched on PATH.
   Environment environment;
-  std::string log_file;      ///< Appended with stdout and stderr, mode 0600; empty: this process's own streams.
-  bool new_session = false;  ///< Not reached by the terminal's Ctrl-C, and outlives this process.
+  std::string log_file;           ///< Appended with stdout and stderr, mode 0600; empty: this process's own streams.
+  bool new_session = false;       ///< Not reached by the terminal's Ctrl-C, and outlives this process.
+  bool ends_with_thread = false;  ///< The kernel kills it when the calling thread ends.
 };
 
 /// A child process. Destruction does not end it.
@@ -41,6 +42,9 @@ class ChildProcess {
   pid_t pid_;
   bool ended_ = false;
 };
+
+/// Replaces this process by a program, which is searched on PATH. Returns only after a failure.
+Status replace_process(std::vector<std::string> arguments);
 
 /// Ends any process (also one that is not a child) and waits until it has gone: SIGTERM, then SIGKILL after `grace`.
 /// The cut-off of this process (base/cut_off.h) shortens the wait.
