@@ -52,6 +52,7 @@ LAYERS = {
     "machine": {"simulator", "upgrade", "health", "settings", "recovery", "controlplane", "node", "config", "pki", "process", "join", "addons", "ingress", "proxy", "policy", "client", "linux", "net", "api"},
     "diagnosis": {"health", "settings", "node", "backup", "join", "config", "pki", "process", "kubelet", "client", "linux", "net", "api"},
     "setup": {"settings", "diagnosis", "node", "kubelet", "addons", "config", "process", "linux", "api"},
+    "cluster": {"settings", "node", "join", "config", "process", "kubelet", "overlay", "dns", "client", "linux", "net", "api"},
     "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
 }
 ANYTHING = {"cmd"}

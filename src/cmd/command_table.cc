@@ -27,6 +27,11 @@ constexpr Command kCommands[] = {
      "trireme up --no-node --data-dir /tmp/cluster", "configuration.md", up},
     {"Running a cluster", "join", "run this machine as a node of another machine's cluster", "",
      "trireme join 192.0.2.1:6443 --token ID.SECRET --ca-hash sha256:HASH", "joining.md#adding-a-node", join},
+    {"Running a cluster", "cluster", "make throw-away clusters on this machine, as kind does",
+     "create list stop start delete logs kubeconfig add-node remove-node exec publish unpublish load snapshot reset "
+     "snapshots delete-snapshot clear-cache",
+     "trireme cluster create --nodes 3 --publish 8080:80\ntrireme cluster load shop:dev", "clusters.md",
+     cluster_command},
     {"Running a cluster", "import", "convert the settings and manifests of k3s", "k3s", "trireme import k3s --dry-run",
      "migrating.md", import_command},
     {"Running a cluster", "upgrade", "replace the program by a newer one, here or on all machines", "",

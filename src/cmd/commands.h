@@ -28,6 +28,9 @@ inline Result<std::vector<std::string>> parse_arguments(FlagSet& flags, const st
 int install_command(const std::vector<std::string>& words);
 int import_command(const std::vector<std::string>& words);
 
+/// `trireme cluster`: throw-away clusters on this machine.
+int cluster_command(const std::vector<std::string>& words);
+
 /// `trireme upgrade`: replaces the program of this machine, or of all machines.
 int upgrade_command(const std::vector<std::string>& words);
 

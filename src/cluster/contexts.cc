@@ -1,0 +1,157 @@
+#include "cluster/contexts.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <thread>
+
+#include "api/yaml.h"
+#include "base/host_port.h"
+#include "base/text.h"
+#include "client/kubeconfig.h"
+#include "config/folder_marker.h"
+#include "linux/file.h"
+#include "linux/mounts.h"
+
+namespace trireme::cluster {
+namespace {
+
+using api::Value;
+
+constexpr const char* kLists[] = {"clusters", "users", "contexts"};
+
+std::string folder_of_file(const std::string& file) { return std::filesystem::path(file).parent_path(); }
+
+Result<Value> read_kubeconfig(const std::string& file) {
+  auto text = linux::read_file(file);
+  if (!text.ok() && !text.status().is(Reason::kNotFound)) return text.status();
+  auto document = api::parse_yaml(std::move(text).value_or(""));
+  if (!document.ok()) return document.status().with_context(file);
+  if (document->is_null()) *document = Value::Map{{"apiVersion", "v1"}, {"kind", "Config"}};
+  const auto is_list = [&](const char* name) {
+    Value& list = (*document)[name];
+    if (list.is_null()) list = Value::array();
+    return list.is_array();
+  };
+  if (!document->is_object() || !std::ranges::all_of(kLists, is_list))
+    return Status::bad_request(file + " is not a kubeconfig");
+  return document;
+}
+
+/// Whether the document had an entry of that name.
+bool erase_entries(Value& document, const std::string& name) {
+  size_t erased = 0;
+  for (const char* list : kLists)
+    erased +=
+        std::erase_if(document[list].as_array(), [&](const Value& entry) { return entry.text_at({"name"}) == name; });
+  return erased > 0;
+}
+
+/// Holds FILE.lock meanwhile, as kubectl does.
+Status edit_kubeconfig(const Spec& spec, const std::function<void(Value&)>& edit) {
+  return Account::of(spec.kubeconfig_owner).with_file_rights([&]() -> Status {
+    TRY(linux::make_dirs(folder_of_file(spec.kubeconfig), 0700));
+    const std::string lock = spec.kubeconfig + ".lock";
+    for (int tries = 0; !Descriptor(::open(lock.c_str(), O_CREAT | O_EXCL | O_CLOEXEC, 0600)).valid(); ++tries) {
+      if (errno != EEXIST) return linux::errno_status("create", lock, errno);
+      if (tries == 100) ::unlink(lock.c_str());  // Its holder was killed: no edit takes two seconds.
+      if (tries > 200) return Status::unavailable(lock + " is in the way: remove it");
+      std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    }
+    const std::string file = linux::without_links(spec.kubeconfig);
+    Result<Value> document = read_kubeconfig(file);
+    if (document.ok()) edit(*document);
+    Status written = document.ok() ? linux::replace_file(file, api::to_yaml(*document)) : document.status();
+    ::unlink(lock.c_str());
+    return written;
+  });
+}
+
+}  // namespace
+
+Result<std::string> admin_kubeconfig(const State& state, const Spec& spec) {
+  for (const NodeSpec& node : spec.nodes) {
+    const std::string file = state.data_folder(node).kubeconfig_file();
+    if (!linux::exists(file)) continue;
+    TRY_ASSIGN(client::Kubeconfig config, client::load_kubeconfig({file}));
+    const client::KubeconfigContext& context = config.contexts[config.current_context];
+    client::KubeconfigCluster& cluster = config.clusters[context.cluster];
+    const std::string& address = spec.api.address;
+    cluster.server = "https://" + host_port(address == "0.0.0.0" ? "127.0.0.1"
+                                            : address == "::"    ? "::1"
+                                                                 : address,
+                                            spec.api.host_port);
+    return client::kubeconfig_text(spec.context, spec.context, cluster, config.users[context.user], "", spec.context);
+  }
+  return Status::not_found("the cluster has no credentials, because no server has started yet");
+}
+
+Result<client::Client> admin_client(const State& state, const Spec& spec) {
+  TRY_ASSIGN(const std::string text, admin_kubeconfig(state, spec));
+  TRY_ASSIGN(const client::Kubeconfig kubeconfig, client::parse_kubeconfig(text, ""));
+  TRY_ASSIGN(client::ClientConfig config, client::client_config(kubeconfig));
+  config.transport.timeout = std::chrono::seconds(10);
+  TRY_ASSIGN(auto transport, client::connect(std::move(config)));
+  return client::Client(std::make_shared<client::RawClient>(std::move(transport), "trireme-cluster"));
+}
+
+std::string default_kubeconfig(const Account& user) {
+  const char* list = std::getenv("KUBECONFIG");
+  std::string chosen = user.home + "/.kube/config";
+  for (const std::string_view entry : split_list(list != nullptr ? list : "", ':')) {
+    const std::string file = config::DataFolder::at(std::string(entry)).data_dir;
+    if (linux::exists(fmt::format("{}/{}", folder_of_file(file), config::kFolderMarker))) continue;
+    chosen = file;
+    if (linux::exists(file)) break;
+  }
+  return chosen;
+}
+
+Status check_context_is_free(const Spec& spec) {
+  if (spec.kubeconfig.empty()) return {};
+  return Account::of(spec.kubeconfig_owner).with_file_rights([&]() -> Status {
+    const std::string file = linux::without_links(spec.kubeconfig);
+    std::string folder = folder_of_file(file);
+    while (!linux::exists(folder) && folder != "/") folder = folder_of_file(folder);
+    if (::faccessat(AT_FDCWD, folder.c_str(), W_OK, AT_EACCESS) != 0)
+      return linux::errno_status("write a kubeconfig into", folder, errno);
+    TRY_ASSIGN(Value document, read_kubeconfig(file));
+    if (!erase_entries(document, spec.context)) return {};
+    return {
+        Reason::kAlreadyExists,
+        fmt::format("{} has an entry \"{}\" already; choose another name, or another --context", file, spec.context)};
+  });
+}
+
+Status write_context(const State& state, const Spec& spec, bool make_current) {
+  if (spec.kubeconfig.empty()) return {};
+  TRY_ASSIGN(const std::string text, admin_kubeconfig(state, spec));
+  TRY_ASSIGN(Value own, api::parse_yaml(text));
+  return edit_kubeconfig(spec, [&](Value& document) {
+    for (const char* list : kLists) {
+      Value::Array& entries = document[list].as_array();
+      const auto old =
+          std::ranges::find(entries, spec.context, [](const Value& entry) { return entry.text_at({"name"}); });
+      Value& entry = own[list].as_array().front();
+      if (old == entries.end()) {
+        entries.push_back(std::move(entry));
+      } else if (std::string_view(list) != "contexts") {  // The user may have given the context a namespace.
+        *old = std::move(entry);
+      }
+    }
+    if (make_current) document["current-context"] = spec.context;
+  });
+}
+
+Status remove_context(const Spec& spec) {
+  if (spec.kubeconfig.empty() || !linux::exists(spec.kubeconfig)) return {};
+  return edit_kubeconfig(spec, [&](Value& document) {
+    erase_entries(document, spec.context);
+    if (document.text_at({"current-context"}) == spec.context) document["current-context"] = "";
+  });
+}
+
+}  // namespace trireme::cluster

@@ -1,0 +1,171 @@
+#include "cluster/host_network.h"
+
+#include <fmt/format.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "cluster/machine.h"
+#include "linux/file.h"
+#include "linux/net_namespace.h"
+#include "linux/netlink_client.h"
+#include "linux/route.h"
+#include "overlay/forward.h"
+
+namespace trireme::cluster {
+namespace {
+
+namespace nft = linux::nft;
+
+constexpr const char* kPools[] = {"10.213.0.0/16", "172.29.0.0/16", "192.168.192.0/18"};
+constexpr std::string_view kLinkPrefix = "trc";
+constexpr const char* kForwardingSwitch = "/proc/sys/net/ipv4/ip_forward";
+
+std::string link_name(const Folder& folder) { return std::string(kLinkPrefix) + folder.id(); }
+nft::Table table_of(const Folder& folder) { return {nft::Family::kIp, "trireme-cluster-" + folder.id()}; }
+std::string forward_chain(const Folder& folder) { return "TRIREME-" + folder.id(); }
+/// Exists while forwarding is on only because of the clusters.
+std::string forwarding_mark() { return clusters_folder() + "/.forwarding-was-off"; }
+
+/// 0 without a default route.
+Result<int> default_link(linux::Netlink& netlink) {
+  TRY_ASSIGN(const auto routes, netlink.routes({.family = AF_INET}));
+  const auto found =
+      std::ranges::find_if(routes, [](const linux::Route& route) { return route.destination.length == 0; });
+  return found == routes.end() ? 0 : found->link;
+}
+
+nft::Rule& match_network(nft::Rule&& rule, nft::Field field, const IpPrefix& network) {
+  const std::string_view bytes(reinterpret_cast<const char*>(network.address.bytes.data()), network.address.size());
+  return rule.match_prefix(field, bytes, network.length);
+}
+
+Status install_rules(nft::Socket& socket, const Folder& folder, const Spec& spec) {
+  using nft::Field;
+  using nft::Rule;
+  const nft::Table table = table_of(folder);
+  const std::string link = nft::interface_bytes(link_name(folder));
+  if (!socket.chain(table, "forward").ok()) {
+    nft::Batch batch;
+    batch.destroy_table(table);
+    batch.add_table(table, "cluster " + folder.name);
+    batch.add_chain(table, {.name = "postrouting", .type = "nat", .hook = nft::Hook::kPostrouting, .priority = 100});
+    batch.add_rule(table, "postrouting",
+                   match_network(Rule(), Field::kIpSaddr, spec.network)
+                       .match(Field::kOifName, link, nft::Compare::kNotEqual)
+                       .masquerade());
+    batch.add_chain(table, {.name = "forward", .hook = nft::Hook::kForward});
+    batch.add_rule(table, "forward",
+                   Rule().match_bits(Field::kCtState, nft::kCtEstablished | nft::kCtRelated).verdict(nft::accept()));
+    batch.add_rule(table, "forward",
+                   Rule()
+                       .match(Field::kOifName, link)
+                       .match_name_prefix(Field::kIifName, kLinkPrefix, /*invert=*/true)
+                       .verdict(nft::drop()));
+    // A clone's nodes remember the addresses of the original, which would accept their certificates.
+    if (!spec.origin_network.empty()) {
+      batch.add_rule(table, "forward",
+                     match_network(Rule(), Field::kIpDaddr, spec.origin_network)
+                         .match(Field::kIifName, link)
+                         .reject(nft::RejectWith::kIcmpPortUnreachable));
+    }
+    TRY(socket.commit(batch));
+  }
+  return overlay::ensure_forward_rules(socket, forward_chain(folder), {.network = spec.network});
+}
+
+Status enable_forwarding(linux::Netlink& netlink, const std::string& own_link) {
+  TRY_ASSIGN(const Descriptor lock, lock_all_clusters());
+  TRY_ASSIGN(const auto links, netlink.links());
+  const bool is_first = std::ranges::none_of(
+      links, [&](const linux::Link& link) { return link.name.starts_with(kLinkPrefix) && link.name != own_link; });
+  if (linux::read_file(kForwardingSwitch).value_or("").starts_with('1'))
+    return is_first ? linux::remove_tree(forwarding_mark()) : Status();
+  TRY(linux::write_file(forwarding_mark(), ""));
+  return linux::write_existing(kForwardingSwitch, "1");
+}
+
+Status restore_forwarding_if_unused() {
+  TRY_ASSIGN(const Descriptor lock, lock_all_clusters());
+  if (!linux::exists(forwarding_mark())) return {};
+  TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
+  TRY_ASSIGN(const auto links, netlink.links());
+  TRY_ASSIGN(const int way_out, default_link(netlink));
+  if (std::ranges::any_of(links, [](const linux::Link& link) { return link.name.starts_with(kLinkPrefix); })) return {};
+  // Docker, a node or a VPN may have come to rely on it.
+  const bool has_other_user = std::ranges::any_of(links, [&](const linux::Link& link) {
+    return link.index != way_out &&
+           (link.kind == "bridge" || link.kind == "veth" || link.kind == "tun" || link.kind == "wireguard");
+  });
+  if (!has_other_user) TRY(linux::write_existing(kForwardingSwitch, "0"));
+  return linux::remove_tree(forwarding_mark());
+}
+
+}  // namespace
+
+Result<IpPrefix> free_network(std::span<const IpPrefix> taken) {
+  for (const char* text : kPools) {
+    const IpPrefix pool = IpPrefix::parse(text).value_or(IpPrefix());
+    for (IpPrefix network{pool.address, 24}; pool.contains(network); network = network.next()) {
+      if (std::ranges::none_of(taken, [&](const IpPrefix& each) { return each.overlaps(network); })) return network;
+    }
+  }
+  return Status::unavailable(
+      fmt::format("no network is free for the nodes: the host has routes to all of {}", join_texts(kPools, ", ")));
+}
+
+Result<std::vector<IpPrefix>> taken_networks() {
+  TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
+  TRY_ASSIGN(const auto routes, netlink.routes());
+  std::vector<IpPrefix> taken;
+  for (const linux::Route& route : routes) {
+    if (route.destination.length >= 8) taken.push_back(route.destination);  // Wider ones replace the default route.
+  }
+  for (const Folder& folder : Folder::all()) {
+    if (const auto spec = folder.state().read_spec(); spec.ok() && !spec->network.empty())
+      taken.push_back(spec->network);
+  }
+  return taken;
+}
+
+Result<std::unique_ptr<HostNetwork>> HostNetwork::create(const Folder& folder, const Spec& spec) {
+  auto network = std::make_unique<HostNetwork>();
+  TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
+  TRY_ASSIGN(const auto links, netlink.links());
+  TRY_ASSIGN(const int way_out, default_link(netlink));
+  const auto outer = std::ranges::find(links, way_out, &linux::Link::index);
+  network->mtu_ = outer == links.end() ? 0 : outer->mtu;
+  TRY_ASSIGN(network->switch_, linux::new_net_namespace());
+  TRY(linux::in_net_namespace(network->switch_.get(),
+                              [&] { return make_switch(spec.link_addresses(kSwitchNumber), network->mtu_); }));
+  TRY(connect_to_switch(network->switch_.get(), "host", link_name(folder), spec.link_addresses(kHostNumber),
+                        network->mtu_));
+
+  TRY_ASSIGN(nft::Socket opened, nft::Socket::open());
+  const auto socket = std::make_shared<nft::Socket>(std::move(opened));
+  TRY(install_rules(*socket, folder, spec));
+  TRY(overlay::ensure_legacy_forward_rules(forward_chain(folder), {.network = spec.network}));
+  TRY(enable_forwarding(netlink, link_name(folder)));
+  const auto repair = [socket, folder, spec](const auto& /*events*/, const std::stop_token&) {
+    if (const Status installed = install_rules(*socket, folder, spec); !installed.ok())
+      log::warning("Cannot restore the cluster's rules", {{"error", installed}});
+  };
+  TRY_ASSIGN(network->watcher_, nft::Watcher::start("cluster-nft", socket->port_id(), repair));
+  return network;
+}
+
+Status remove_host_network(const Folder& folder) {
+  TRY(linux::delete_link(link_name(folder)));
+  TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
+  if (socket.table(table_of(folder)).ok()) {
+    nft::Batch batch;
+    batch.destroy_table(table_of(folder));
+    TRY(socket.commit(batch));
+  }
+  TRY(overlay::remove_forward_rules(forward_chain(folder)));
+  return restore_forwarding_if_unused();
+}
+
+}  // namespace trireme::cluster

@@ -1,0 +1,26 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "net/http.h"
+
+namespace trireme::cluster {
+
+struct ImageCacheOptions {
+  std::string folder;  ///< Several processes may share it.
+  /// The only registries that it contacts, each with the URLs to ask, in order.
+  std::vector<std::pair<std::string, std::vector<std::string>>> registries;
+  uint64_t most_bytes = uint64_t{20} << 30;  ///< Beyond this the layers that were used longest ago are deleted.
+  std::stop_token stop = {};                 ///< Ends the downloads.
+};
+
+/// A mirror for containerd, which names the registry in the parameter `ns`. It downloads each layer once, and verifies
+/// it. It asks the registry what a tag means, and uses the last answer when the registry is out of reach. It has no
+/// logins: for a private image it answers 404, and containerd asks the registry itself.
+std::unique_ptr<net::Handler> image_cache(ImageCacheOptions options);
+
+}  // namespace trireme::cluster

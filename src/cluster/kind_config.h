@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "cluster/spec.h"
+
+namespace trireme::cluster {
+
+struct KindConfig {
+  std::string name;  ///< Of the cluster.
+  Spec spec;
+  std::vector<std::string> ignored;  ///< A line for each field that has no counterpart, beginning with its path.
+};
+
+/// Reads kind's configuration file (https://kind.sigs.k8s.io/docs/user/configuration/). The nodes get kind's names.
+/// `name`, unless empty, overrides the file's. BadRequest names the field that is wrong.
+Result<KindConfig> read_kind_config(std::string_view yaml, const std::string& name);
+
+}  // namespace trireme::cluster

@@ -1,0 +1,101 @@
+#include "cluster/kind_config.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cluster/node_command.h"
+
+namespace trireme::cluster {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::StartsWith;
+
+Result<KindConfig> read_body(const std::string& body) {
+  return read_kind_config("kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n" + body, "");
+}
+
+TEST(KindConfig, WithoutNodesHasOneUntaintedServer) {
+  const KindConfig config = read_body("").value_or({});
+  ASSERT_EQ(config.spec.nodes.size(), 1U);
+  EXPECT_EQ(config.spec.nodes[0].name, "kind-control-plane");
+  EXPECT_THAT(config.spec.nodes[0].settings, IsEmpty());
+  EXPECT_THAT(config.ignored, IsEmpty());
+}
+
+TEST(KindConfig, NamesAndTaintsNodesAsKindDoes) {
+  const KindConfig config =
+      read_body("name: a\nnodes: [{role: worker}, {}, {role: worker}, {role: control-plane}]").value_or({});
+  std::vector<std::string> names;
+  for (const NodeSpec& node : config.spec.nodes) names.push_back(node.name);
+  ASSERT_THAT(names, ElementsAre("a-control-plane", "a-control-plane2", "a-worker", "a-worker2"));
+  EXPECT_THAT(config.spec.nodes[1].settings,
+              ElementsAre("node-taints=node-role.kubernetes.io/control-plane=:NoSchedule"));
+  EXPECT_THAT(config.spec.settings, ElementsAre("etcd=true"));
+  EXPECT_EQ(check_settings(config.spec).status().message(), "");
+}
+
+TEST(KindConfig, ReadsBothFormsOfKubeadmsFlags) {
+  const KindConfig config = read_body(R"(
+nodes:
+- kubeadmConfigPatches:
+  - |
+    kind: InitConfiguration
+    nodeRegistration: {taints: [], kubeletExtraArgs: {node-labels: "ingress-ready=true,a=b"}}
+    ---
+    kind: ClusterConfiguration
+    apiServer: {certSANs: [docker], extraArgs: [{name: service-node-port-range, value: 80-32767}]}
+- role: worker
+  kubeadmConfigPatches: ["{kind: JoinConfiguration, nodeRegistration: {kubeletExtraArgs: [{name: max-pods, value: '7'}]}}"]
+)")
+                                .value_or({});
+  ASSERT_EQ(config.spec.nodes.size(), 2U);
+  EXPECT_THAT(config.spec.nodes[0].settings, ElementsAre("node-labels=ingress-ready=true,a=b"));
+  EXPECT_THAT(config.spec.nodes[1].settings, ElementsAre("kubelet-arg=max-pods=7"));
+  EXPECT_THAT(config.spec.settings,
+              ElementsAre("apiserver-cert-extra-sans=docker", "service-node-port-range=80-32767"));
+  EXPECT_EQ(check_settings(config.spec).status().message(), "");
+}
+
+TEST(KindConfig, NamesEachFieldWithoutACounterpart) {
+  const KindConfig config = read_body(R"(
+containerdConfigPatches: [x]
+networking: {dnsSearch: []}
+kubeadmConfigPatches:
+- "{kind: KubeProxyConfiguration, metricsBindAddress: 0.0.0.0}"
+- "{kind: ClusterConfiguration, etcd: {}, scheduler: {extraArgs: {bind-address: 0.0.0.0}}}"
+nodes:
+- image: kindest/node:v1.21.1
+  extraMount: []
+  extraMounts: [{hostPath: /a, containerPath: /b, propagation: Bidirectional}]
+  extraPortMappings: [{containerPort: 1, protocol: SCTP}]
+)")
+                                .value_or({});
+  std::vector<std::string> paths;
+  for (const std::string& line : config.ignored) paths.push_back(line.substr(0, line.find(' ')));
+  EXPECT_THAT(paths, testing::UnorderedElementsAre(
+                         "containerdConfigPatches", "networking.dnsSearch", "kubeadmConfigPatches[0]",
+                         "kubeadmConfigPatches[1].etcd", "kubeadmConfigPatches[1].scheduler.extraArgs.bind-address",
+                         "nodes[0].image", "nodes[0].extraMount", "nodes[0].extraMounts[0].propagation",
+                         "nodes[0].extraPortMappings[0]"));
+}
+
+TEST(KindConfig, RefusesAWrongFieldByItsPath) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"nodes: 3", "nodes: expected a list"},
+      {"nodes: [worker]", "nodes[0]: expected a map"},
+      {"nodes: [{role: worker}]", "nodes: one node needs"},
+      {"nodes: [{role: master}]", "nodes[0].role: "},
+      {"nodes: [{extraPortMappings: [{hostPort: 80}]}]", "nodes[0].extraPortMappings[0].containerPort: "},
+      {"nodes: [{extraMounts: [{hostPath: /a}]}]", "nodes[0].extraMounts[0]: "},
+      {"networking: {ipFamily: both}", "networking.ipFamily: "},
+      {"kubeadmConfigPatches: ['a: [']", "kubeadmConfigPatches[0]: "}};
+  for (const auto& [body, message] : cases) EXPECT_THAT(read_body(body).status().message(), StartsWith(message));
+  EXPECT_THAT(read_kind_config("kind: Simple\napiVersion: k3d.io/v1alpha5", "").status().message(),
+              HasSubstr("kind's configuration"));
+}
+
+}  // namespace
+}  // namespace trireme::cluster

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cluster/folder.h"
+#include "cluster/spec.h"
+
+/// What a node of a throw-away cluster runs, and with which settings.
+namespace trireme::cluster {
+
+// Paths within a node.
+inline constexpr const char* kReadyFile = "/ready";
+/// A settings file with the token by which the node joins, because any user can read a command line.
+inline constexpr const char* kInvitationFile = "/etc/trireme/invitation.yaml";
+inline constexpr const char* kKubeletConfigFile = "/etc/trireme/kubelet.yaml";
+
+inline constexpr uint16_t kImageCachePort = 4999;  ///< At the switch.
+
+/// Whether `trireme server` has this setting, and the cluster leaves it to the user.
+bool is_free_setting(const std::string& name);
+
+/// Refuses all that the nodes would refuse at their start. Returns the ranges of pods and of services.
+struct Ranges {
+  std::vector<IpPrefix> pods;
+  std::vector<IpPrefix> services;
+};
+Result<Ranges> check_settings(const Spec& spec);
+
+/// The registries that the image cache serves, with the URLs that it asks, in order.
+std::vector<std::pair<std::string, std::vector<std::string>>> cached_registries(const Spec& spec);
+
+/// The arguments of this program. `server` is a running server, through which a node joins or returns; it may be null.
+std::vector<std::string> node_command(const State& state, const Spec& spec, const NodeSpec& node,
+                                      const NodeSpec* server);
+
+}  // namespace trireme::cluster

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "cluster/folder.h"
+#include "cluster/snapshots.h"
+
+namespace trireme::cluster {
+
+/// A cluster that the holder of this object may change. Each change returns when it has taken effect.
+class Cluster {
+ public:
+  /// Makes a cluster and starts it. A failure leaves nothing. `origin` is the snapshot that it is a clone of.
+  static Result<Cluster> create(const Folder& folder, Spec spec, const std::optional<Snapshot>& origin);
+  static Result<Cluster> open(const std::string& name);
+  /// Also removes a cluster that is damaged or half made.
+  static Status remove(const Folder& folder);
+
+  const Folder& folder() const { return folder_; }
+  const Spec& spec() const { return spec_; }
+
+  Status start();
+  Status stop();
+
+  /// Returns its name.
+  Result<std::string> add_node(bool is_server, std::vector<std::string> settings);
+  Status set_node_stopped(const std::string& name, bool is_stopped);
+  Status remove_node(const std::string& name);
+
+  /// Returns the port, with the host's number that was chosen for 0.
+  Result<Port> publish(Port port);
+  Status unpublish(uint16_t host_port);
+
+  /// A running cluster stops for the copy, and starts again.
+  Status save(const Snapshot& snapshot);
+  /// Discards the cluster's state. Its ports, registry and context stay.
+  Status reset(const Snapshot& snapshot);
+
+ private:
+  Cluster(Folder folder, Descriptor lock, Spec spec)
+      : folder_(std::move(folder)), lock_(std::move(lock)), spec_(std::move(spec)) {}
+  Status check_running() const;
+  Status discard_node(const std::string& name);
+  Status leave_etcd(const NodeSpec& server);
+
+  Folder folder_;
+  Descriptor lock_;
+  Spec spec_;
+};
+
+/// The spec that a clone of the snapshot begins with: its nodes, settings and mounts, but none of its ports.
+Result<Spec> spec_of_clone(const Snapshot& snapshot);
+
+/// The words before a command that make it run in a node. NotFound if that does not run.
+Result<std::vector<std::string>> enter_node(const Folder& folder, const NodeSpec& node);
+
+}  // namespace trireme::cluster

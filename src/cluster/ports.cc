@@ -1,0 +1,99 @@
+#include "cluster/ports.h"
+
+#include <fmt/format.h>
+
+#include "base/resolv_conf.h"
+#include "cluster/machine.h"
+#include "cluster/node_command.h"
+#include "linux/file.h"
+#include "linux/net_namespace.h"
+
+namespace trireme::cluster {
+namespace {
+
+constexpr uint16_t kDnsPort = 53;
+
+Destination on_loopback(uint16_t port) { return {IpAddress::parse("127.0.0.1").value_or(IpAddress()), port}; }
+
+Relay::Destinations to_host_port(uint16_t port) {
+  return [port] { return std::vector{on_loopback(port)}; };
+}
+
+/// They are read for each query, because a laptop changes its network.
+std::vector<Destination> host_name_servers() {
+  std::vector<Destination> servers;
+  for (const std::string& text : ResolvConf::parse(linux::read_file("/etc/resolv.conf").value_or("")).servers) {
+    if (const auto address = IpAddress::parse(text)) servers.push_back({*address, kDnsPort});
+  }
+  return servers.empty() ? std::vector{on_loopback(kDnsPort)} : servers;
+}
+
+}  // namespace
+
+Status Ports::serve_in(int net_namespace, const std::string& key, const Destination& place, bool is_udp,
+                       Relay::Destinations to) {
+  return linux::in_net_namespace(net_namespace, [&]() -> Status {
+    TRY_ASSIGN(Descriptor socket, listen_at(place, is_udp));
+    relay_->add(key, std::move(socket), is_udp, std::move(to));
+    return {};
+  });
+}
+
+Status Ports::serve_at_switch(int switch_namespace, const Spec& spec, uint16_t cache_port) {
+  const IpAddress address = spec.address(kSwitchNumber);
+  TRY(serve_in(switch_namespace, "dns/udp", {address, kDnsPort}, /*is_udp=*/true, host_name_servers));
+  TRY(serve_in(switch_namespace, "dns/tcp", {address, kDnsPort}, /*is_udp=*/false, host_name_servers));
+  TRY(serve_in(switch_namespace, "cache", {address, kImageCachePort}, /*is_udp=*/false, to_host_port(cache_port)));
+  if (spec.registry_port == 0) return {};
+  return serve_in(switch_namespace, "registry", {address, spec.registry_port}, /*is_udp=*/false,
+                  to_host_port(spec.registry_port));
+}
+
+Status Ports::serve_in_node(int node_namespace, const Spec& spec, const NodeSpec& node) {
+  TRY(linux::in_net_namespace(node_namespace, bring_up_loopback));  // The node may not have done so yet.
+  for (const uint16_t port : spec.host_ports) {
+    const std::string key = fmt::format("{}/{}", node.name, port);
+    TRY(serve_in(node_namespace, key, on_loopback(port), /*is_udp=*/false, to_host_port(port)));
+    keys_of_nodes_.emplace(node.name, key);
+  }
+  return {};
+}
+
+void Ports::forget_node(const std::string& name) {
+  for (auto [each, end] = keys_of_nodes_.equal_range(name); each != end; ++each) relay_->remove(each->second);
+  keys_of_nodes_.erase(name);
+}
+
+std::vector<Destination> Ports::destinations_of(const Port& port, bool is_api) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<Destination> destinations;
+  for (const NodeSpec& node : spec_.nodes) {
+    if (node.is_stopped || (is_api && !node.is_server) || (!port.node.empty() && port.node != node.name)) continue;
+    destinations.push_back({spec_.node_addresses(node.number).at(0), port.node_port});
+  }
+  return destinations;
+}
+
+Status Ports::publish(const Spec& spec) {
+  {
+    const std::lock_guard lock(mutex_);
+    spec_ = spec;
+  }
+  std::map<std::string, const Port*> wanted = {{spec.api.to_string(), &spec.api}};
+  for (const Port& port : spec.ports) wanted[port.to_string()] = &port;
+  std::erase_if(published_, [&](const std::string& key) {
+    if (!wanted.contains(key)) relay_->remove(key);
+    return !wanted.contains(key);
+  });
+  for (const auto& [key, port] : wanted) {
+    if (published_.contains(key)) continue;
+    TRY_ASSIGN(Descriptor socket,
+               listen_at({IpAddress::parse(port->address).value_or(IpAddress()), port->host_port}, port->is_udp));
+    relay_->add(key, std::move(socket), port->is_udp,
+                [this, copy = *port, is_api = port == &spec.api] { return destinations_of(copy, is_api); });
+    published_.insert(key);
+  }
+  return {};
+}
+
+}  // namespace trireme::cluster

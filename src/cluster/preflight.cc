@@ -1,0 +1,131 @@
+#include "cluster/preflight.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <random>
+
+#include "base/text.h"
+#include "cluster/contexts.h"
+#include "cluster/folder.h"
+#include "cluster/host_network.h"
+#include "cluster/keeper.h"
+#include "cluster/node_command.h"
+#include "cluster/relay.h"
+#include "config/machine.h"
+#include "linux/capabilities.h"
+#include "linux/process.h"
+#include "net/url.h"
+#include "node/network.h"
+
+namespace trireme::cluster {
+namespace {
+
+std::vector<Port> listeners_of(const Spec& spec) {
+  std::vector<Port> ports = spec.ports;
+  ports.push_back(spec.api);
+  ports.push_back({.host_port = spec.registry_port});
+  return ports;
+}
+
+bool collides(const Port& one, const Port& other) {
+  const auto is_any = [](const Port& port) { return port.address == "0.0.0.0" || port.address == "::"; };
+  return one.host_port == other.host_port && one.is_udp == other.is_udp &&
+         (one.address == other.address || is_any(one) || is_any(other));
+}
+
+Status check_port_is_free(const Port& port, const Spec& spec) {
+  const auto has_port = [&](const Spec& of) {
+    return std::ranges::any_of(listeners_of(of), [&](const Port& each) { return collides(each, port); });
+  };
+  if (has_port(spec)) return {Reason::kConflict, fmt::format("the cluster uses the port {} already", port.listener())};
+  for (const Folder& folder : Folder::all()) {
+    if (const auto other = folder.state().read_spec(); other.ok() && has_port(*other))
+      return {Reason::kConflict,
+              fmt::format("the port {} belongs to the cluster \"{}\"; choose another", port.listener(), folder.name)};
+  }
+  return listen_at({IpAddress::parse(port.address).value_or(IpAddress()), port.host_port}, port.is_udp).status();
+}
+
+/// A mirror or an HTTP proxy on the host's loopback has the same URL on the nodes.
+void add_loopback_services(Spec& spec) {
+  std::vector<std::string> urls;
+  for (const std::string& list : spec.values_of("registry-mirror")) {
+    for (const std::string_view mirror : split_list(list)) urls.emplace_back(mirror.substr(mirror.find('=') + 1));
+  }
+  for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"}) {
+    if (const char* value = std::getenv(name)) urls.emplace_back(value);
+  }
+  for (const std::string& text : urls) {
+    const net::Url url = net::Url::parse(text).value_or({});
+    const auto port = parse_port_number(url.authority.substr(url.authority.rfind(':') + 1));
+    if (port.ok() && (url.host() == "localhost" || url.host() == "127.0.0.1")) spec.host_ports.push_back(*port);
+  }
+  if (spec.registry_port != 0) spec.host_ports.push_back(spec.registry_port);
+  std::ranges::sort(spec.host_ports);
+  spec.host_ports.erase(std::unique(spec.host_ports.begin(), spec.host_ports.end()), spec.host_ports.end());
+}
+
+Status claim_ports(Spec& spec) {
+  Spec claimed;
+  TRY(claim_port(spec.api, claimed));
+  claimed.api = spec.api;
+  for (Port& port : spec.ports) {
+    if (!port.node.empty()) TRY(spec.find_node(port.node).status());
+    TRY(claim_port(port, claimed));
+    claimed.ports.push_back(port);
+  }
+  return spec.registry_port == 0 ? Status() : check_port_is_free({.host_port = spec.registry_port}, claimed);
+}
+
+}  // namespace
+
+Status check_host(const Spec& spec) {
+  if (spec.no_node) return {};
+  if (const Status rights = linux::check_may_run_containers(); !rights.ok())
+    return {rights.reason(), rights.message() + ". A cluster with --no-node needs no rights"};
+  std::vector<std::pair<std::string, std::string>> programs = {
+      {"containerd", "containerd"}, {"ctr", "containerd"}, {"runc", "runc"}};
+  if (spec.is_on("etcd")) programs.emplace_back("etcd", "etcd-server");
+  if (spec.is_on("ingress")) programs.emplace_back("nginx", "nginx-light");
+  for (const auto& [program, package] : programs) {
+    if (!linux::find_program(program, {"/usr/sbin", "/sbin"}))
+      return Status::not_found(fmt::format("{} is not installed; on Debian: apt-get install {}", program, package));
+  }
+  TRY(node::cni_program_folder("").status());
+  return spec.registry_port == 0 ? Status() : find_registry_program().status();
+}
+
+Status claim_port(Port& port, const Spec& spec) {
+  if (port.host_port != 0) return check_port_is_free(port, spec);
+  // These are below the ports of outgoing connections, one of which could have the port at a later start.
+  std::random_device chance;
+  Status checked;
+  for (int tries = 0; tries < 100; ++tries) {
+    port.host_port = std::uniform_int_distribution<uint16_t>(20000, 29999)(chance);
+    if (checked = check_port_is_free(port, spec); !checked.is(Reason::kConflict)) break;
+  }
+  return checked;
+}
+
+Status complete_spec(Spec& spec, const Ranges& ranges) {
+  if (spec.no_node && (spec.nodes.size() > 1 || !spec.ports.empty() || !spec.mounts.empty() ||
+                       !spec.host_ports.empty() || spec.registry_port != 0))
+    return Status::bad_request("a cluster with --no-node has one server, and no mounts, registry or further ports");
+  TRY(claim_ports(spec));
+  TRY(check_context_is_free(spec));
+  if (spec.no_node) return {};
+  add_loopback_services(spec);
+  spec.pod_ranges = config::range_texts(ranges.pods);
+  TRY_ASSIGN(std::vector<IpPrefix> taken, taken_networks());
+  for (const auto* some : {&ranges.pods, &ranges.services}) taken.insert(taken.end(), some->begin(), some->end());
+  // A clone takes the network of its original if that has been deleted, and so keeps its addresses.
+  const bool may_keep = !spec.origin_network.empty() && std::ranges::none_of(taken, [&](const IpPrefix& each) {
+    return each.overlaps(spec.origin_network);
+  });
+  TRY_ASSIGN(spec.network, may_keep ? std::exchange(spec.origin_network, {}) : free_network(taken));
+  return {};
+}
+
+}  // namespace trireme::cluster

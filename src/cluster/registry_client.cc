@@ -1,0 +1,84 @@
+#include "cluster/registry_client.h"
+
+#include <fmt/format.h>
+
+#include "api/value.h"
+#include "net/web_client.h"
+
+namespace trireme::cluster {
+namespace {
+
+constexpr size_t kMostTokens = 256;
+
+net::HttpTransportOptions registry_options(const net::Url& url) {
+  return {
+      .base_url = url.origin(), .timeout = std::chrono::seconds(20), .max_response_bytes = 1 << 20, .use_proxy = true};
+}
+
+Result<RegistryClient::Answer> open_stream(const net::Url& url, const net::Request& request,
+                                           const std::stop_token& stop) {
+  RegistryClient::Answer answer;
+  const auto send = [&](const net::Url& to, const net::Request& each) -> Result<net::Response> {
+    answer.stream.reset();
+    TRY_ASSIGN(answer.transport, net::http_transport(registry_options(to)));
+    TRY_ASSIGN(answer.stream, answer.transport->open(each, stop));
+    return net::Response{answer.stream->status(), answer.stream->headers()};
+  };
+  TRY(net::follow_redirects(url, request, send).status());
+  return answer;
+}
+
+/// "URL" of `Bearer realm="URL",service="NAME"`.
+std::string challenge_parameter(std::string_view challenge, const std::string& name) {
+  const size_t at = challenge.find(name + "=\"");
+  if (at == std::string_view::npos) return {};
+  challenge.remove_prefix(at + name.size() + 2);
+  return std::string(challenge.substr(0, challenge.find('"')));
+}
+
+Result<std::string> fetch_token(const net::Url& registry, std::string_view challenge, const std::string& repository,
+                                const std::stop_token& stop) {
+  auto realm = net::Url::parse(challenge_parameter(challenge, "realm"));
+  if (!realm.ok() || (registry.scheme == "https" && realm->scheme != "https"))
+    return Status::not_found("the registry needs a login");
+  realm->query += fmt::format("{}service={}&scope={}", realm->query.empty() ? '?' : '&',
+                              net::percent_encode(challenge_parameter(challenge, "service")),
+                              net::percent_encode("repository:" + repository + ":pull"));
+  TRY_ASSIGN(const net::Response response, net::fetch(realm->to_string(), registry_options(*realm), stop));
+  const api::Value body = api::parse_value(response.body).value_or({});
+  for (const char* field : {"token", "access_token"}) {
+    if (!body.text_at({field}).empty()) return std::string(body.text_at({field}));
+  }
+  return Status(response.status < 429 ? Reason::kNotFound : Reason::kServiceUnavailable,
+                "the registry gives no anonymous token");
+}
+
+}  // namespace
+
+Result<RegistryClient::Answer> RegistryClient::open(const net::Url& url, const std::string& repository,
+                                                    net::Request request, const std::stop_token& stop) {
+  const std::string key = url.origin() + "/" + repository;
+  {
+    const std::lock_guard lock(mutex_);
+    if (tokens_.contains(key)) request.headers.set("Authorization", "Bearer " + tokens_[key]);
+  }
+  TRY_ASSIGN(Answer answer, open_stream(url, request, stop));
+  if (answer.stream->status() == 401) {
+    TRY_ASSIGN(const std::string token,
+               fetch_token(url, answer.stream->headers().get("WWW-Authenticate"), repository, stop));
+    {
+      const std::lock_guard lock(mutex_);
+      if (tokens_.size() >= kMostTokens) tokens_.clear();
+      tokens_[key] = token;
+    }
+    request.headers.set("Authorization", "Bearer " + token);
+    answer.stream.reset();
+    TRY_ASSIGN(answer, open_stream(url, request, stop));
+  }
+  const int status = answer.stream->status();
+  if (status == 200) return answer;
+  return Status(status < 429 ? Reason::kNotFound : Reason::kServiceUnavailable,
+                fmt::format("{} answers {}", url.origin(), status));
+}
+
+}  // namespace trireme::cluster

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace trireme::cmd {
+
+inline constexpr const char* kDefaultCluster = "dev";
+
+/// The flags of `trireme cluster`. Each verb takes some of them.
+struct ClusterFlags {
+  std::string name;
+  std::string node;
+  int nodes = 1;
+  int servers = 1;
+  bool no_node = false;
+  int fake_nodes = 0;
+  std::string config;
+  std::string from;
+  std::string emulated_version;
+  std::vector<std::string> settings;
+  std::vector<std::string> mounts;
+  std::vector<std::string> ports;
+  std::vector<std::string> host_ports;
+  std::string api_port;
+  std::string registry;
+  std::string context;
+  std::string kubeconfig;
+  bool dry_run = false;
+  bool server = false;
+  bool all = false;
+  bool follow = false;
+  std::string output;
+};
+
+Status create_cluster(const ClusterFlags& flags);
+
+/// The hidden verb `machine`, by which the keeper and the tests make a machine of namespaces.
+int cluster_machine(const std::vector<std::string>& words);
+
+}  // namespace trireme::cmd
