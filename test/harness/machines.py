@@ -1,7 +1,7 @@
 """Machines made of namespaces, joined by a switch: what a test of several nodes runs on.
 
-Each machine has its own network, mount, process, UTS and IPC namespaces, so that several containerds and nodes do not meet.
-Its interface eth0 is one end of a veth pair; the other is a port of a bridge in one more machine, the switch, which is
+They are made by the code that makes the nodes of `trireme cluster` (src/cluster/machine.h), but see the host's files.
+A machine's eth0 is connected to a bridge in one more machine, the switch, which is
 also every machine's default gateway and has no route outward: no packet leaves. Addresses are of the ranges that documents
 use (RFC 5737, RFC 3849). When the process that made them ends, however it ends, everything in them ends too.
 """
@@ -10,15 +10,22 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 
-INIT = pathlib.Path(__file__).resolve().parent / "machine_init.py"
 IPV4 = "192.0.2.{}"
 IPV4_LENGTH = 24
 IPV6 = "2001:db8::{:x}"
 IPV6_LENGTH = 64
 SWITCH_HOST = 254
-BRIDGE = "switch"
+# What a node writes below /etc, /run and /var/lib/cni stays in its machine. $1 is the machine's folder.
+OWN_FILES = r"""
+# The mounts of containers that run outside were copied here, and would keep them busy.
+findmnt -rno TARGET,FSTYPE | awk '$1 != "/" && ($2 ~ /^(overlay|nsfs)$/ || $1 ~ /\/(containerd|kubelet)\//) { print $1 }' | tac |
+  xargs -r umount --lazy 2>/dev/null || true
+for path in /run/netns /run/containerd /var/lib/cni "$1/etc"; do mkdir -p "$path" && mount -t tmpfs tmpfs "$path"; done
+mkdir "$1/etc/upper" "$1/etc/work"
+mount -t overlay overlay -o "lowerdir=/etc,upperdir=$1/etc/upper,workdir=$1/etc/work" /etc
+for name in resolv.conf hosts hostname; do mount --bind "$1/$name" "/etc/$name"; done
+"""
 
 
 def why_no_machines():
@@ -39,7 +46,7 @@ def enter(pid, spaces=("mount", "net", "uts", "ipc", "pid")):
 
 class Machine:
     def __init__(self, name, number, folder, pid=None):
-        """`pid`: of the first process of a machine that another program has made."""
+        """`pid`: of the first process of a machine that another program has made. `Switch` makes new ones."""
         self.name = name
         self.number = number
         self.folder = folder
@@ -47,25 +54,24 @@ class Machine:
         self.address6 = IPV6.format(number)
         self.pid = pid  # as seen from outside
         self._holder = None
-        if pid is None:
-            self._create(folder)
 
-    def _create(self, folder):
-        name = self.name
+    def create(self, trireme, flags=()):
+        name, folder = self.name, self.folder
         folder.mkdir(parents=True)
         folder.chmod(0o755)
         (folder / "resolv.conf").write_text(f"nameserver {IPV4.format(SWITCH_HOST)}\n")
         (folder / "hosts").write_text(f"127.0.0.1 localhost\n::1 localhost\n{self.address} {name}\n")
         (folder / "hostname").write_text(name + "\n")
-        self._holder = subprocess.Popen(
-            ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
-             "--propagation", "private", sys.executable, "-S", str(INIT), name, str(folder)],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        addresses = f"--address={self.address}/{IPV4_LENGTH},{self.address6}/{IPV6_LENGTH}"
+        self._holder = subprocess.Popen([trireme, "cluster", "machine", name, addresses, *flags], stdin=subprocess.DEVNULL,
+                                        stdout=subprocess.PIPE)
         if self._holder.stdout.readline() != b"ready\n":
             raise RuntimeError(f"machine {name} did not start")
         children = pathlib.Path(f"/proc/{self._holder.pid}/task/{self._holder.pid}/children").read_text()
         self.pid = int(children.split()[0])
         (folder / "machine.pid").write_text(str(self.pid))  # for on.sh
+        self.run("sh", "-ec", OWN_FILES, "sh", folder)
+        return self
 
     def enter(self):
         return enter(self.pid)
@@ -87,7 +93,7 @@ class Machine:
                                     start_new_session=True)
 
     def close(self):
-        self._holder.stdin.close()
+        self._holder.terminate()
         self._holder.wait()
         self._holder.stdout.close()
 
@@ -95,35 +101,28 @@ class Machine:
 class Switch:
     """The machines' network, and what can happen to it."""
 
-    def __init__(self, machine):
+    def __init__(self, machine, trireme=None):
         self.machine = machine
+        self.trireme = trireme
 
     @staticmethod
-    def create(folder):
-        switch = Switch(Machine("switch", SWITCH_HOST, folder))
-        run = switch.machine.run
-        run("ip", "link", "add", BRIDGE, "type", "bridge", "forward_delay", "0")
-        run("ip", "address", "add", f"{switch.machine.address}/{IPV4_LENGTH}", "dev", BRIDGE)
-        run("ip", "address", "add", f"{switch.machine.address6}/{IPV6_LENGTH}", "dev", BRIDGE, "nodad")
-        run("ip", "link", "set", BRIDGE, "up")
+    def create(trireme, folder):
+        switch = Switch(Machine("switch", SWITCH_HOST, folder).create(trireme), trireme)
         # Only a router answers "network unreachable"; a host drops such packets silently.
-        run("sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
+        switch.machine.run("sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
         return switch
 
     @staticmethod
     def port(machine):
         return f"port-{machine.number}"
 
-    def connect(self, machine):
-        port = self.port(machine)
-        # Not by Machine.run, in whose process namespace the other machine has no number.
-        subprocess.run([*enter(self.machine.pid, ["net"]), "ip", "link", "add", port, "type", "veth", "peer", "name", "eth0",
-                        "netns", str(machine.pid)], check=True)
-        self.machine.run("ip", "link", "set", port, "master", BRIDGE, "up")
-        self._configure(machine)
+    def add_machine(self, name, number, folder):
+        machine = Machine(name, number, folder)
+        return machine.create(self.trireme, [f"--switch=/proc/{self.machine.pid}/ns/net", f"--port={self.port(machine)}",
+                                             f"--gateway={self.machine.address},{self.machine.address6}"])
 
     def _configure(self, machine):
-        """Also what a lost link has taken away."""
+        """Restores what a lost link has taken away."""
         machine.run("ip", "link", "set", "eth0", "up")
         machine.run("ip", "address", "replace", f"{machine.address}/{IPV4_LENGTH}", "dev", "eth0")
         machine.run("ip", "address", "replace", f"{machine.address6}/{IPV6_LENGTH}", "dev", "eth0", "nodad")

@@ -136,10 +136,9 @@ class Cluster:
             raise RuntimeError(left)
 
     def _create(self):
-        self.switch = machines.Switch.create(self.folder / "switch")
+        self.switch = machines.Switch.create(self.trireme, self.folder / "switch")
         for number in range(1, self.count + 1):
-            machine = machines.Machine(f"node-{number}", number, self.folder / f"node-{number}")
-            self.switch.connect(machine)
+            machine = self.switch.add_machine(f"node-{number}", number, self.folder / f"node-{number}")
             # On the machine's own loopback: images are there also when it is cut off.
             registry = Registry(self.images, machine.folder / "images", 5000, machine.enter())
             node = Node(machine, self.trireme)

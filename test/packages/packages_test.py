@@ -78,8 +78,7 @@ class Debian:
         self.name = f"debian-{number}"
         self.root = folder / self.name
         copy(base, self.root)
-        self.machine = machines.Machine(self.name, number, folder / f"machine-{number}")
-        switch.connect(self.machine)
+        self.machine = switch.add_machine(self.name, number, folder / f"machine-{number}")
         for name in ("resolv.conf", "hosts", "hostname"):
             shutil.copy(self.machine.folder / name, self.root / "etc" / name)
         root = self.root
@@ -275,7 +274,7 @@ def main():
         except RuntimeError as error:
             print(f"skipped: no Debian can be installed here: {error}")
             return SKIPPED
-        switch = machines.Switch.create(folder / "switch")
+        switch = machines.Switch.create(options.trireme or ROOT / "build/release/bin/trireme", folder / "switch")
         cleanup.callback(switch.machine.close)
         debian, other = (Debian(switch, number, folder, base) for number in (1, 2))
         for each in (debian, other):

@@ -57,16 +57,15 @@ def stop(process, folder):
         time.sleep(0.02)
 
 
-def run_isolated():
+def run_isolated(trireme):
     """Runs this program again, with the same arguments but --isolated, on a machine of its own."""
     arguments = sys.argv[1:]
     arguments.remove("--isolated")
     with tempfile.TemporaryDirectory(prefix="trireme-machine-") as name, contextlib.ExitStack() as cleanup:
-        switch = machines.Switch.create(pathlib.Path(name, "switch"))
+        switch = machines.Switch.create(trireme, pathlib.Path(name, "switch"))
         cleanup.callback(switch.machine.close)
-        machine = machines.Machine("node-1", 1, pathlib.Path(name, "node-1"))
+        machine = switch.add_machine("node-1", 1, pathlib.Path(name, "node-1"))
         cleanup.callback(machine.close)
-        switch.connect(machine)
         return subprocess.run([*machine.enter(), "env", f"--chdir={os.getcwd()}", sys.executable, __file__, *arguments],
                               check=False).returncode
 
@@ -93,7 +92,7 @@ def main():
 
     exit_on_sigterm()
     if options.isolated:
-        return run_isolated()
+        return run_isolated(os.path.abspath(options.trireme))
     arguments = ["--no-node"]
     folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-"))
     registry = None

@@ -176,13 +176,11 @@ class Storm:
     # --- The cluster
 
     def create(self):
-        self.switch = machines.Switch.create(self.folder / "switch")
+        self.switch = machines.Switch.create(self.trireme, self.folder / "switch")
         enter_network(self.switch.machine.pid)
-        self.etcd = [machines.Machine(f"etcd-{n}", 10 + n, self.folder / f"etcd-{n}") for n in (1, 2, 3)]
-        self.servers = [machines.Machine(f"server-{n}", 20 + n, self.folder / f"server-{n}") for n in (1, 2)]
-        self.nodes = [machines.Machine(f"node-{n}", 30 + n, self.folder / f"node-{n}") for n in (1, 2, 3)]
-        for machine in self.machines():
-            self.switch.connect(machine)
+        self.etcd = [self.switch.add_machine(f"etcd-{n}", 10 + n, self.folder / f"etcd-{n}") for n in (1, 2, 3)]
+        self.servers = [self.switch.add_machine(f"server-{n}", 20 + n, self.folder / f"server-{n}") for n in (1, 2)]
+        self.nodes = [self.switch.add_machine(f"node-{n}", 30 + n, self.folder / f"node-{n}") for n in (1, 2, 3)]
         self.make_certificates()
         self.urls = [f"https://{machine.address}:6443" for machine in self.servers]
         for machine in self.etcd:
