@@ -1,5 +1,6 @@
 # Each .test file is one test with a cluster of its own: under api/ a control plane, under node/ a node with real containers,
-# under nodes/ several nodes. Nodes run on machines made of namespaces, so any of these tests can run beside any other.
+# under nodes/ several nodes, under clusters/ a host for `trireme cluster`.
+# Nodes run on machines made of namespaces, so any of these tests can run beside any other.
 # ctest starts the tests of the highest COST first.
 function(add_script_test folder program cost)
   file(GLOB scripts CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.test")
@@ -16,6 +17,7 @@ endfunction()
 add_script_test(api with_cluster.py 15)
 add_script_test(node with_cluster.py 30 --node --isolated --images "${CMAKE_SOURCE_DIR}/build/images")
 add_script_test(nodes with_nodes.py 40 --images "${CMAKE_SOURCE_DIR}/build/images")
+add_script_test(clusters with_host.py 40 --images "${CMAKE_SOURCE_DIR}/build/images")
 # These need the least processor time for how long they take, so they run beside differential.cases.
 foreach(name node.batch nodes.addresses nodes.cutoff nodes.dns nodes.eviction nodes.rotation nodes.standby)
   set_tests_properties(scripts.${name} PROPERTIES COST 50)
