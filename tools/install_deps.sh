@@ -3,7 +3,7 @@
 # a second run takes no time. Services that a package would start on installation are kept from starting.
 # Without apt it lists the missing programs and headers, and fails only if there are any.
 #
-#   tools/install_deps.sh build|run|images|test|package|roots|booted|sanitize ...     (several words: the union)
+#   tools/install_deps.sh build|run|images|test|package|roots|booted|containers|sanitize ...     (several words: the union)
 #
 # After "build", the word "arm64" takes that architecture's libraries instead of this machine's, and a cross compiler.
 set -euo pipefail
@@ -20,6 +20,7 @@ IMAGES=(gcc libc6-dev umoci skopeo)
 # Builds instrumented code in a third of g++'s time.
 SANITIZE=(clang libclang-rt-dev)
 PACKAGE=(debhelper dpkg-dev)
+CONTAINERS=(podman podman-compose netavark aardvark-dns)
 BOOTED=(qemu-system-x86 qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 TEST=(clang-format clang-tidy python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server etcd-client mmdebstrap
   systemd e2fsprogs shellcheck mypy strace zsh fish groff-base chromium libnss3-tools)
@@ -97,11 +98,12 @@ for group in "$@"; do
       ;;
     images) wanted+=("${IMAGES[@]}") ;;
     test) wanted+=("${IMAGES[@]}" "${TEST[@]}") ;;
-    roots) wanted+=(mmdebstrap rsync) ;;
+    roots) wanted+=(mmdebstrap rsync jq) ;;
+    containers) wanted+=("${CONTAINERS[@]}") ;;
     booted) wanted+=("${BOOTED[@]}") ;;
     package) wanted+=("${PACKAGE[@]}") ;;
     sanitize) wanted+=("${SANITIZE[@]}") ;;
-    *) echo "usage: $0 build|run|images|test|package|roots|booted|sanitize ..." >&2; exit 2 ;;
+    *) echo "usage: $0 build|run|images|test|package|roots|booted|containers|sanitize ..." >&2; exit 2 ;;
   esac
 done
 
@@ -156,6 +158,9 @@ if ! install "${missing[@]}" && ! { apt-get update >"$log" 2>&1 && install "${mi
   require_signs "${unknown[@]}"
 fi
 rm -f "$log"
+
+# podman's network would be taken for a node's network plugin. It uses netavark instead.
+[[ " ${missing[*]} " != *" podman "* ]] || rm -f /etc/cni/net.d/87-podman-bridge.conflist
 
 # Nor are they started with the machine: nginx would take port 80 from an Ingress, or from whoever has it.
 services=(containerd:containerd etcd-server:etcd)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes a release: tarballs, Debian packages and bills of materials for amd64 and arm64, the source, and SHA256SUMS. Needs root.
+# Makes a release: tarballs, Debian packages, container images and bills of materials for amd64 and arm64, the source, and SHA256SUMS. Needs root.
 #
 #   tools/release.sh [DIR]        (default: build/dist)
 #
@@ -13,6 +13,7 @@ output=${1:-build/dist}
 [ -z "$(ls -A "$output" 2>/dev/null)" ] || { echo "$output is not empty" >&2; exit 1; }
 for arch in amd64 arm64; do
   tools/package.sh --fresh --release trixie --arch "$arch" --output "$output"
+  tools/container_image.sh "$output"/trireme_*_linux_$arch.tar.gz
 done
 tarball=$(basename "$output"/trireme_*_linux_amd64.tar.gz)
 name=${tarball%_linux_*}

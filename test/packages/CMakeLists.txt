@@ -6,3 +6,6 @@ set_tests_properties(packages.units PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 L
 add_test(NAME packages.install
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py" --images "${CMAKE_SOURCE_DIR}/build/images")
 set_tests_properties(packages.install PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800 LABELS long-packages RESOURCE_LOCK node)
+
+add_test(NAME packages.image COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/image_test.sh" $<TARGET_FILE:trireme> "${CMAKE_SOURCE_DIR}/build/images")
+set_tests_properties(packages.image PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 3600 LABELS long-image RESOURCE_LOCK node)
