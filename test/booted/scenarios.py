@@ -1,10 +1,14 @@
 """The scenarios, in the order in which they run. The first line of each docstring is shown by --help."""
 
+import gzip
+import json
+import subprocess
+import tarfile
 import time
 
 from bench import COMPONENTS, CURL, DATA, JOURNAL, KEEPER
 from harness.processes import ROOT
-from inputs import commands_of
+from inputs import archive_of, commands_of
 from machine import ADDRESS
 from power_cuts import power_cuts
 
@@ -302,12 +306,65 @@ def self_upgrade(bench):
     machine.run("journalctl --rotate; journalctl --vacuum-size=1")  # The broken program's failures were expected.
 
 
+def throw_away(bench):
+    """`trireme cluster` with control groups v2: a pod with limits, the end of the login, a reboot, delete"""
+    machine = bench.machine
+    bench.state = None
+    machine.put(bench.packages.tarball)
+    machine.run("tar -C /usr/local/bin -xf trireme_*.tar.gz trireme; trireme cluster create --nodes 2 --publish 8080:80")
+    machine.run("trireme cluster load -", data=archive_of({"docker.io/library/nginx:latest": bench.images["nginx"]}))
+    machine.run("""kubectl create deployment web --image nginx --dry-run=client -o yaml |
+        kubectl set resources --local -f - --limits memory=64Mi -o yaml | kubectl create -f -
+        kubectl expose deployment web --port 80 --type LoadBalancer""")
+    page = f"{CURL} http://127.0.0.1:8080/"
+    bench.wait("the published port answers, after the login that made the cluster has ended", page)
+    limit = machine.run("kubectl exec deployment/web -- cat /sys/fs/cgroup/memory.max")
+    bench.check("the container has its memory limit", limit == str(64 << 20), limit)
+    machine.reboot()
+    bench.wait("it answers after a reboot", page)
+    bench.wait("the cluster is deleted", "trireme cluster delete")
+    machine.run("rmdir /var/lib/trireme-clusters; rm -r /root/.kube; ! ls -d /sys/fs/cgroup/trireme-*")
+    bench.check_blank()
+
+
+def container(bench):
+    """the container image with control groups v2, privileged by runc: a pod with limits, no zombie, a stop"""
+    machine = bench.machine
+    bench.state = None
+    image = subprocess.run([ROOT / "tools/container_image.sh", bench.packages.tarball], check=True, stdout=subprocess.PIPE, text=True)
+    with tarfile.open(image.stdout.strip()) as archive:
+        layer, = json.load(archive.extractfile("manifest.json"))[0]["Layers"]
+        machine.run("mkdir rootfs && tar -C rootfs -xf -", data=gzip.decompress(archive.extractfile(layer).read()))
+    config = json.loads(machine.run("runc spec && cat config.json"))
+    capabilities = [name.upper() for name in machine.run("setpriv --list-caps | sed s/^/cap_/").split()]
+    config["root"]["readonly"] = False
+    config["process"] = {"cwd": "/", "args": ["/entrypoint"], "env": ["PATH=/usr/sbin:/usr/bin", f"KUBECONFIG={DATA}/admin.kubeconfig"],
+                         "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), capabilities)}
+    config["linux"] = {"namespaces": [{"type": kind} for kind in ("pid", "ipc", "uts", "mount", "cgroup")],
+                       "resources": {"devices": [{"allow": True, "access": "rwm"}]}}
+    for mount in config["mounts"]:
+        mount["options"] = [option for option in mount.get("options", []) if option != "ro"]
+    machine.run(f"mkdir -p rootfs{DATA}/images; touch rootfs/etc/resolv.conf rootfs/etc/hosts; cat >config.json", data=json.dumps(config).encode())
+    machine.run(f"cat >rootfs{DATA}/images/nginx.tar.gz", data=archive_of({"docker.io/library/nginx:latest": bench.images["nginx"]}))
+    machine.run("systemd-run --unit image --same-dir --remain-after-exit runc run image")
+    kubectl = "runc exec image kubectl"
+    limited = '{"spec": {"containers": [{"name": "web", "image": "nginx", "resources": {"limits": {"memory": "64Mi"}}}]}}'
+    bench.wait("the container's API takes a pod", f"{kubectl} run web --image nginx --overrides '{limited}'")
+    bench.wait("the pod has its memory limit", f"{kubectl} exec web -- grep -x {64 << 20} /sys/fs/cgroup/memory.max")
+    machine.run(f"{kubectl} delete pod web")
+    bench.wait("process 1 has reaped the shim", "! pgrep containerd-shim")
+    machine.run("runc kill image TERM")
+    bench.wait("the container exits with 0", "test $(systemctl show --value -p SubState image) = exited")
+
+
 # What each needs: a machine that has just "booted" for the first time, a "blank" one, or the "cluster" that `install` makes.
 SCENARIOS = {
     "guide": ("booted", guide),
     "tarball": ("booted", tarball),
     "wireguard": ("booted", wireguard),
     "self-upgrade": ("booted", self_upgrade),
+    "throw-away": ("booted", throw_away),
+    "container": ("booted", container),
     "install": ("booted", install),
     "restart": ("cluster", restart),
     "watchdog": ("cluster", watchdog),
