@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the manual's commands as they are written, on machines made of namespaces (test/scripts/cluster).
+"""Runs the manual's commands as they are written, on machines made of namespaces (test/harness).
 
     manual_test.py pages                              checks links, and that each command is run or listed in pages.NOT_RUN
     manual_test.py SCENARIO --trireme PATH --images DIR      follows some sections of the manual; see scenarios.py

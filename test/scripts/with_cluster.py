@@ -8,7 +8,7 @@ A script of run_script.py may choose these options itself, in lines that begin w
 Without --node: a control plane only (no root needed). With --node: real containers, with images pulled from a loopback
 registry that serves DIR (made by tools/images/build.sh). Exits 77, which ctest counts as skipped, when the machine lacks
 what a node needs, and says what. With --isolated the node and the command run on a machine made of namespaces
-(cluster/machines.py), so that several such clusters can run at a time. A crash of the cluster fails the run.
+(harness/machines.py), so that several such clusters can run at a time. A crash of the cluster fails the run.
 """
 
 import argparse
