@@ -196,9 +196,7 @@ Status Cluster::discard_node(const std::string& name) {
   TRY(apply_spec(folder_));
   TRY(linux::remove_tree(root));
   TRY(linux::remove_tree(folder_.log_file(name)));
-  TRY_ASSIGN(client::Client admin, admin_client(folder_.state(), spec_));
-  const Status deleted = admin.remove<api::corev1::Node>("", name);
-  return deleted.is(Reason::kNotFound) ? Status() : deleted;
+  return delete_node_object(folder_, spec_, name);
 }
 
 /// A running server leaves by itself, which keeps the quorum of two. Another server removes a stopped one.

@@ -200,6 +200,17 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
   return linux::remove_tree(state.ready_pods_file());
 }
 
+Status delete_node_object(const Folder& folder, const Spec& spec, const std::string& name) {
+  TRY_ASSIGN(client::Client admin, admin_client(folder.state(), spec));
+  Status deleted;
+  const auto has_answered = [&] {
+    deleted = admin.remove<corev1::Node>("", name);
+    return !deleted.is(Reason::kServiceUnavailable) && !deleted.is(Reason::kTimeout);
+  };
+  wait_until(has_answered, seconds(30), milliseconds(200));
+  return deleted.is(Reason::kNotFound) ? Status() : deleted.with_context(name + " is removed, but its Node is not");
+}
+
 Status stop_nodes(const Folder& folder, const Spec& spec) {
   if (auto admin = admin_client(folder.state(), spec); admin.ok() && folder.keeper_pid() != 0)
     static_cast<void>(linux::write_file(folder.state().ready_pods_file(), describe_pods(spec, *admin).value_or("")));

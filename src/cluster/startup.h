@@ -13,4 +13,7 @@ Status start_nodes(const Folder& folder, const Spec& spec);
 /// Records the ready pods, and stops the cluster gracefully.
 Status stop_nodes(const Folder& folder, const Spec& spec);
 
+/// Waits for the election that follows when the node was etcd's leader.
+Status delete_node_object(const Folder& folder, const Spec& spec, const std::string& name);
+
 }  // namespace trireme::cluster
