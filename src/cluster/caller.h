@@ -17,7 +17,7 @@ struct Account {
 
   /// A user without an entry in the user database gets this process's group and home folder.
   static Account of(uid_t uid);
-  /// The user who has typed the command, also through sudo.
+  /// The user that runs the command, or that has called sudo for it.
   static Account of_caller();
 
   /// Runs `work` with this user's rights to files, so that what it creates is the user's.

@@ -233,13 +233,12 @@ constexpr Verb kVerbs[] = {
 };
 
 std::string usage_of_all_verbs() {
-  std::string text =
-      "trireme cluster VERB [flags]\n\nThrow-away clusters on this machine. Those with nodes need root.\n";
+  std::string text = "trireme cluster VERB [flags]";
   for (const Verb& verb : kVerbs) {
     if (!verb.summary.empty())
       text += fmt::format("\n  {:<29}{}", fmt::format("{} {}", verb.name, verb.arguments), verb.summary);
   }
-  return text;
+  return text + "\n\nThrow-away clusters on this machine. Those with nodes need root.";
 }
 
 /// `verb` is null for the help of all verbs.
@@ -281,6 +280,7 @@ FlagSet cluster_flags(const Verb* verb, ClusterFlags& given) {
   add("all", &given.all, "all clusters");
   if (takes("follow")) flags.add("follow", &given.follow, "keep printing new lines").also("f");
   if (takes("output")) process::add_output_flag(flags, given.output);
+  if (verb == nullptr) flags.set_common("name nodes servers no-node config from set mount publish registry");
   return flags;
 }
 
