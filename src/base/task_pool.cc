@@ -37,7 +37,7 @@ void TaskPool::shut_down() {
   Threads finished;  // joined when the lock is released
   std::unique_lock lock(mutex_);
   stopping_ = true;
-  changed_.notify_all();
+  for (const auto& sleeper : idle_) sleeper->woken.notify_one();
   ended_.wait(lock, [this] { return running_.empty(); });
   finished.swap(finished_);
 }
@@ -48,31 +48,38 @@ void TaskPool::post(std::function<void()> task) {
   if (stopping_) return;
   tasks_.push_back(std::move(task));
   finished.swap(finished_);
-  if (idle_ >= tasks_.size()) {
-    lock.unlock();
-    changed_.notify_one();
-  } else {
-    add_thread();
-  }
+  call_thread(std::move(lock));
 }
 
-void TaskPool::add_thread() {
-  if (running_.size() - std::min(waiting_, kMaxWaiting) >= max_threads_) return;
+size_t TaskPool::active() const { return running_.size() - idle_.size() - std::min(waiting_, kMaxWaiting); }
+
+void TaskPool::call_thread(std::unique_lock<std::mutex> lock) {
+  if (stopping_ || tasks_.size() <= called_ || active() >= max_threads_) return;
+  ++called_;
+  if (!idle_.empty()) {
+    const std::shared_ptr<Sleeper> sleeper = std::move(idle_.back());
+    idle_.pop_back();
+    sleeper->is_called = true;
+    lock.unlock();
+    sleeper->woken.notify_one();
+    return;
+  }
   const auto thread = running_.emplace(running_.end());
   try {
     *thread = std::jthread([this, thread] { run(thread); });
   } catch (const std::system_error& error) {
     // The task waits for a running thread, or for the next post.
     running_.erase(thread);
+    --called_;
     log::error("Cannot start a thread", {{"name", name_}, {"error", error.what()}});
   }
 }
 
 TaskPool::Waiting::Waiting() : pool_(std::exchange(own_pool, nullptr)) {
   if (pool_ == nullptr) return;
-  const std::lock_guard lock(pool_->mutex_);
+  std::unique_lock lock(pool_->mutex_);
   ++pool_->waiting_;
-  if (pool_->tasks_.size() > pool_->idle_ && !pool_->stopping_) pool_->add_thread();
+  pool_->call_thread(std::move(lock));
 }
 
 TaskPool::Waiting::~Waiting() {
@@ -85,29 +92,37 @@ TaskPool::Waiting::~Waiting() {
 void TaskPool::run(Threads::iterator self) {
   name_thread(name_);
   own_pool = this;
+  const auto sleeper = std::make_shared<Sleeper>();
   std::unique_lock lock(mutex_);
-  while (running_.size() - waiting_ <= max_threads_) {
-    if (!tasks_.empty()) {
+  --called_;
+  while (true) {
+    // Over the limit, one of the other active threads takes the task.
+    if (!tasks_.empty() && active() <= max_threads_) {
       run_first(tasks_, lock);
       continue;
     }
     if (stopping_) break;
-    ++idle_;
-    const bool woken = changed_.wait_for(lock, kIdle, [&] { return stopping_ || !tasks_.empty(); });
-    --idle_;
-    if (woken) continue;
-    if (running_.size() == 1) {
-      // The work is over: what it has freed goes back to the system.
-      lock.unlock();
-      ::malloc_trim(0);
-      lock.lock();
-      if (!tasks_.empty()) continue;
-    }
-    break;
+    if (sleep(sleeper, lock) || stopping_) continue;
+    if (running_.size() > 1) break;
+    // The work is over: what it has freed goes back to the system.
+    lock.unlock();
+    ::malloc_trim(0);
+    lock.lock();
+    if (tasks_.empty()) break;
   }
-  if (!tasks_.empty()) changed_.notify_one();  // This thread is one too many, and may have been woken for the task.
   finished_.splice(finished_.end(), running_, self);
   if (stopping_ && running_.empty()) ended_.notify_all();
+}
+
+bool TaskPool::sleep(const std::shared_ptr<Sleeper>& self, std::unique_lock<std::mutex>& lock) {
+  idle_.push_back(self);
+  self->woken.wait_for(lock, kIdle, [&] { return self->is_called || stopping_; });
+  if (!std::exchange(self->is_called, false)) {
+    std::erase(idle_, self);
+    return false;
+  }
+  --called_;
+  return true;
 }
 
 void TaskGroup::post(std::function<void()> task) {

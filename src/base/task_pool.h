@@ -8,12 +8,14 @@
 #include <memory>
 #include <mutex>
 #include <thread>
+#include <vector>
 
 namespace trireme {
 
 /// Runs blocking tasks: reconciliations, calls to the container runtime, probes. A task never waits while fewer than
 /// `max_threads` run; threads appear on demand and end after some idle seconds, so that an idle process has none.
-/// The last one gives free memory back to the system. Thread-safe.
+/// The thread that was idle the shortest gets the next task. The last one gives free memory back to the system.
+/// Thread-safe.
 class TaskPool {
  public:
   /// For a pool whose users limit what they post: no task ever waits for another one to end.
@@ -45,19 +47,28 @@ class TaskPool {
 
  private:
   using Threads = std::list<std::jthread>;
-  /// Called with `mutex_` locked.
-  void add_thread();
+  struct Sleeper {
+    std::condition_variable woken;
+    bool is_called = false;
+  };
+
+  /// Threads that are neither idle nor `Waiting`. Called with `mutex_` locked.
+  size_t active() const;
+  /// Wakes or starts a thread if a task needs one and the limit allows it. Releases the lock.
+  void call_thread(std::unique_lock<std::mutex> lock);
   void run(Threads::iterator self);
+  /// Returns false if the thread was not called in time.
+  bool sleep(const std::shared_ptr<Sleeper>& self, std::unique_lock<std::mutex>& lock);
 
   const size_t max_threads_;
   const char* const name_;
   std::mutex mutex_;
-  std::condition_variable changed_;  ///< There is a task, or the pool is stopping.
-  std::condition_variable ended_;    ///< The last thread has ended, after `shut_down`.
+  std::condition_variable ended_;  ///< The last thread has ended, after `shut_down`.
   std::deque<std::function<void()>> tasks_;
   Threads running_;
-  Threads finished_;    ///< They have left `run`; the next post joins them.
-  size_t idle_ = 0;     ///< Of the running ones.
+  Threads finished_;                            ///< They have left `run`; the next post joins them.
+  std::vector<std::shared_ptr<Sleeper>> idle_;  ///< Of the running ones, in the order in which they fell asleep.
+  size_t called_ = 0;   ///< Threads that were woken or started, and have not looked for a task yet.
   size_t waiting_ = 0;  ///< Of the running ones: see Waiting.
   bool stopping_ = false;
 };

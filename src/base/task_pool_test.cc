@@ -7,6 +7,7 @@
 #include <future>
 #include <numeric>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace trireme {
@@ -96,6 +97,51 @@ TEST(TaskPoolWaiting, ATaskThatWaitsForAnotherProgramLetsTheNextOneRun) {
   });
   pool.post([&] { answered.set_value(); });
   EXPECT_EQ(answer.wait_for(std::chrono::seconds(10)), std::future_status::ready);
+}
+
+TEST(TaskPoolWaiting, ThreadsOverTheLimitAreKeptForTheNextBurst) {
+  constexpr int kTasks = 8;
+  std::atomic<int> started = 0;
+  std::barrier all_at_once(kTasks + 1);
+  TaskPool pool(1);
+  for (int burst = 0; burst < 20; ++burst) {
+    for (int i = 0; i < kTasks; ++i) {
+      pool.post([&] {
+        thread_local bool is_counted = false;
+        if (!std::exchange(is_counted, true)) ++started;
+        const TaskPool::Waiting waiting;
+        all_at_once.arrive_and_wait();
+      });
+    }
+    all_at_once.arrive_and_wait();
+  }
+  EXPECT_LE(started, 2 * kTasks);  // The threads of the last burst may not have returned yet.
+}
+
+TEST(TaskPoolWaiting, IdleThreadsDoNotRaiseTheLimit) {
+  constexpr int kTasks = 8;
+  std::barrier all_at_once(kTasks + 1);
+  int done = 0;
+  std::atomic<int> at_once = 0;
+  {
+    TaskPool pool(1);
+    for (int i = 0; i < kTasks; ++i) {
+      pool.post([&] {
+        const TaskPool::Waiting waiting;
+        all_at_once.arrive_and_wait();
+      });
+    }
+    all_at_once.arrive_and_wait();
+    for (int i = 0; i < 1000; ++i) {
+      pool.post([&] {
+        EXPECT_EQ(++at_once, 1);
+        std::this_thread::yield();
+        ++done;
+        --at_once;
+      });
+    }
+  }
+  EXPECT_EQ(done, 1000);
 }
 
 }  // namespace
