@@ -212,9 +212,9 @@ Status DaemonSetController::Pass::carry_out(Plan plan) {
     plan.remove.resize(std::min(plan.remove.size(), kBurst));
     // The writes' own events bring the set back for the rest.
   }
-  const bool parallel = !controller_.context().single_threaded;
-  BatchResult made = slow_start(plan.create.size(), parallel, [&](size_t i) { return create_on(plan.create[i]); });
-  BatchResult gone = run_batch(plan.remove.size(), parallel, [&](size_t i) { return remove(*plan.remove[i]); });
+  TaskPool* const pool = controller_.context().batch_pool();
+  BatchResult made = slow_start(plan.create.size(), pool, [&](size_t i) { return create_on(plan.create[i]); });
+  BatchResult gone = run_batch(plan.remove.size(), pool, [&](size_t i) { return remove(*plan.remove[i]); });
   return made.failure.ok() ? std::move(gone.failure) : std::move(made.failure);
 }
 

@@ -44,7 +44,7 @@ JobController::JobController(const ControllerContext& context)
       namespaces_(context.informers->informer<api::corev1::Namespace>()),
       events_(context.events->recorder("job-controller")),
       backlog_(context),
-      parallel_(!context.single_threaded) {
+      batch_pool_(context.batch_pool()) {
   index_by_controller(pods_);
   jobs_.index_selectors(selector_of);
   jobs_.add_handler([this](const JobPointer& before, const JobPointer& after) { on_job(before, after); });
@@ -290,7 +290,7 @@ JobController::Changes JobController::delete_pods(JobSync& sync, JobMemory& memo
                                                   bool uncounted) {
   enum class Step : uint8_t { kNone, kReleased, kDeleted };
   std::vector<Step> reached(pods.size(), Step::kNone);
-  const BatchResult result = run_batch(pods.size(), parallel_, [&](size_t i) -> Status {
+  const BatchResult result = run_batch(pods.size(), batch_pool_, [&](size_t i) -> Status {
     const Pod& pod = *pods[i];
     if (uncounted && has_tracking_finalizer(pod)) TRY(remove_finalizer(pod));
     reached[i] = Step::kReleased;
@@ -340,7 +340,7 @@ PodPlan JobController::plan_within_backlog(const JobSync& sync) {
 JobController::Changes JobController::create_pods(const JobSync& sync, JobMemory& memory, const PodPlan& plan) {
   std::vector<std::optional<Pod>> made(plan.create);
   std::atomic<size_t> failed = 0;
-  const BatchResult result = slow_start(plan.create, parallel_, [&](size_t i) -> Status {
+  const BatchResult result = slow_start(plan.create, batch_pool_, [&](size_t i) -> Status {
     Result<Pod> pod = client().create(pod_of(sync, plan.indexes.empty() ? kNoIndex : plan.indexes[i]));
     if (!pod.ok()) {
       ++failed;
@@ -395,7 +395,7 @@ Status JobController::track(JobSync& sync, JobMemory& memory, const JobStatus& b
   memory.backoff = sync.backoff;
   // Nobody counts the pods a second time: they are in the status.
   std::vector<uint8_t> done(release.pods.size(), 0);
-  const BatchResult result = run_batch(release.pods.size(), parallel_, [&](size_t i) -> Status {
+  const BatchResult result = run_batch(release.pods.size(), batch_pool_, [&](size_t i) -> Status {
     TRY(remove_finalizer(*release.pods[i]));
     done[i] = 1;
     return {};

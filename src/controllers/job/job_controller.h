@@ -72,7 +72,7 @@ class JobController final : public Controller, public metrics::Source {
   client::EventRecorder events_;
   PodBacklog backlog_;
   JobMetrics metrics_;
-  const bool parallel_;
+  TaskPool* const batch_pool_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<JobMemory>> memories_;  ///< By the job's UID.
 };

@@ -154,7 +154,7 @@ ReplicaManager::Scaling ReplicaManager::scale(const ReplicaOwner& owner, const s
     log::debug("Deleting replicas", {{"owner", owner.reference.name}, {"have", active.size()}, {"want", wanted}});
     const auto chosen = choose_for_deletion(active, related(), count, clock_->now());
     note_ages(active, chosen);
-    BatchResult gone = run_batch(chosen.size(), parallel_, [&](size_t i) { return delete_one(owner, *chosen[i]); });
+    BatchResult gone = run_batch(chosen.size(), batch_pool_, [&](size_t i) { return delete_one(owner, *chosen[i]); });
     if (!gone.failure.ok()) return {"FailedDelete", std::move(gone.failure), {}};
   }
   return {};
@@ -176,7 +176,7 @@ ReplicaManager::Scaling ReplicaManager::create(const ReplicaOwner& owner, const 
     return out;
   }
   log::debug("Creating replicas", {{"owner", owner.reference.name}, {"missing", missing}, {"now", count}});
-  BatchResult made = slow_start(count, parallel_, [&](size_t) { return create_one(owner); });
+  BatchResult made = slow_start(count, batch_pool_, [&](size_t) { return create_one(owner); });
   if (made.failure.ok() || namespace_is_ending(made.failure)) return out;
   return {"FailedCreate", std::move(made.failure), {}};
 }

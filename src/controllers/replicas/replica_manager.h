@@ -62,7 +62,7 @@ class ReplicaManager {
       : client_(context.client),
         clock_(context.clock),
         events_(context.events->recorder(std::move(component))),
-        parallel_(!context.single_threaded),
+        batch_pool_(context.batch_pool()),
         backlog_(context) {}
 
   /// Of `candidates` (everything that might concern the owner) those that are its own and active, after adopting and
@@ -98,7 +98,7 @@ class ReplicaManager {
   client::Client client_;
   std::shared_ptr<Clock> clock_;
   client::EventRecorder events_;
-  const bool parallel_;
+  TaskPool* const batch_pool_;
   PodBacklog backlog_;
   RecentWrites recent_;
   Refusals refusals_;

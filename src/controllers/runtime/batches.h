@@ -4,9 +4,9 @@
 #include <functional>
 
 #include "base/status.h"
+#include "base/task_pool.h"
 
-/// Many like calls in one pass. A controller starts no threads of its own: it asks here, and the owner of the process
-/// decides (ControllerContext::single_threaded).
+/// Many like calls in one pass. A controller starts no threads of its own: it passes ControllerContext::batch_pool.
 namespace trireme::controllers {
 
 struct BatchResult {
@@ -14,12 +14,12 @@ struct BatchResult {
   Status failure;  ///< Of the failed call with the lowest number; OK when all succeeded.
 };
 
-/// Calls `call(0)` … `call(count - 1)`, all of them, also after failures; what one throws is its failure. `parallel`:
-/// several at a time, each on a thread that lives as long as the batch; otherwise one after the other on this thread.
-BatchResult run_batch(size_t count, bool parallel, const std::function<Status(size_t)>& call);
+/// Calls `call(0)` … `call(count - 1)`, all of them, also after failures; what one throws is its failure. Several
+/// run at a time on `pool`; with null they run one after the other on this thread.
+BatchResult run_batch(size_t count, TaskPool* pool, const std::function<Status(size_t)>& call);
 
 /// The same in batches of 1, 2, 4, …, that end with the first batch in which a call failed. A quota that refuses
 /// thousands of pods costs a few requests then.
-BatchResult slow_start(size_t count, bool parallel, const std::function<Status(size_t)>& call);
+BatchResult slow_start(size_t count, TaskPool* pool, const std::function<Status(size_t)>& call);
 
 }  // namespace trireme::controllers

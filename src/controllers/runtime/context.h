@@ -35,6 +35,9 @@ struct ControllerContext {
   std::function<client::Client(std::string_view account)> connect_as = {};
   /// The manager's own client, where `client` is that of a controller's service account.
   std::optional<client::Client> shared_client = {};
+
+  /// For `run_batch`.
+  TaskPool* batch_pool() const { return single_threaded ? nullptr : workers.get(); }
 };
 
 /// Those of `context`, or ones that never change, made from its options.

@@ -121,8 +121,8 @@ Status StatefulSetController::Pass::follow(const Plan& next) {
 
 Status StatefulSetController::Pass::take_all(std::span<const Step> steps) {
   if (set_.spec.pod_management_policy == api::appsv1::kParallelPodManagement) {
-    const bool parallel = !controller_.context().single_threaded;
-    return slow_start(steps.size(), parallel, [&](size_t i) { return take(steps[i]); }).failure;
+    TaskPool* const pool = controller_.context().batch_pool();
+    return slow_start(steps.size(), pool, [&](size_t i) { return take(steps[i]); }).failure;
   }
   // What follows must not happen before this has.
   for (const Step& step : steps) TRY(take(step));
