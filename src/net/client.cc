@@ -5,12 +5,15 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 #include <deque>
+#include <functional>
 #include <mutex>
+#include <optional>
 
 #include "net/client_connection.h"
 #include "net/http_client.h"
 #include "net/https_proxy.h"
 #include "net/session.h"
+#include "net/shared_connection.h"
 #include "net/splice.h"
 #include "net/transport.h"
 
@@ -242,12 +245,14 @@ class HttpStream final : public ResponseStream {
 class HttpTransport final : public HttpClient {
  public:
   HttpTransport(HttpTransportOptions options, Endpoint endpoint, std::optional<HttpsProxy> proxy,
-                std::unique_ptr<TlsClientContext> tls)
+                std::unique_ptr<TlsClientContext> tls, Streams streams)
       : options_(std::move(options)),
         endpoint_(std::move(endpoint)),
         proxy_(std::move(proxy)),
         tls_(std::move(tls)),
-        pool_(std::make_shared<Pool>(options_.max_idle_connections)) {}
+        pool_(std::make_shared<Pool>(options_.max_idle_connections)) {
+    if (streams == Streams::kShared && tls_) shared_.emplace(std::bind_front(&HttpTransport::connect_http2, this));
+  }
 
   Result<Response> round_trip(const Request& request, std::stop_token stop) override {
     bool reached = false;
@@ -280,6 +285,12 @@ class HttpTransport final : public HttpClient {
 
   Result<std::unique_ptr<ResponseStream>> open(const Request& request, const Patience& patience,
                                                bool& reached) override {
+    reached = false;
+    if (shared_ && request.method == "GET" && request.body.empty() && !request.headers.has("Connection")) {
+      TRY(check(request));
+      auto stream = shared_->open(http2_fields_of(request), patience, reached);
+      if (!stream.ok() || *stream) return stream;
+    }
     TRY_ASSIGN(std::unique_ptr<Call> call, send(request, patience, reached));
     return std::unique_ptr<ResponseStream>(
         std::make_unique<HttpStream>(pool_, std::move(call), options_.upgraded_bytes_per_second));
@@ -289,7 +300,8 @@ class HttpTransport final : public HttpClient {
   /// Sends `request` and waits for the answer's head. `reached`: see HttpClient.
   Result<std::unique_ptr<Call>> send(const Request& request, const Patience& patience, bool& reached) {
     reached = false;
-    TRY_ASSIGN(const std::string head, head_of(request));
+    TRY(check(request));
+    const std::string head = head_of(request);
     const SharedBytes body = request.body.empty() ? nullptr : share(request.body);
     // A reused connection may have been closed by the server at the moment of sending. Then, once, a request goes out
     // anew: one that changes nothing, whatever became of the first.
@@ -298,11 +310,7 @@ class HttpTransport final : public HttpClient {
       std::unique_ptr<ClientConnection> connection = fresh ? nullptr : pool_->take();
       const bool reused = connection != nullptr;
       if (!reused) {
-        Patience connecting = Patience::for_duration(options_.connect_timeout, patience.stop);
-        if (patience.deadline && (!connecting.deadline || *patience.deadline < *connecting.deadline)) {
-          connecting.deadline = patience.deadline;
-        }
-        TRY_ASSIGN(connection, ClientConnection::open(endpoint_, tls_.get(), connecting, proxy_ ? &*proxy_ : nullptr));
+        TRY_ASSIGN(connection, connect(endpoint_, patience));
       }
       OutputQueue out;
       out.append(head);
@@ -318,17 +326,54 @@ class HttpTransport final : public HttpClient {
     }
   }
 
-  Result<std::string> head_of(const Request& request) const {
+  Result<std::unique_ptr<ClientConnection>> connect(const Endpoint& endpoint, const Patience& patience) const {
+    Patience connecting = Patience::for_duration(options_.connect_timeout, patience.stop);
+    if (patience.deadline && (!connecting.deadline || *patience.deadline < *connecting.deadline)) {
+      connecting.deadline = patience.deadline;
+    }
+    return ClientConnection::open(endpoint, tls_.get(), connecting, proxy_ ? &*proxy_ : nullptr);
+  }
+
+  /// If the server chooses HTTP/1.1, the connection goes to the pool and the result is null.
+  Result<std::unique_ptr<ClientConnection>> connect_http2(const Patience& patience) const {
+    Endpoint endpoint = endpoint_;
+    endpoint.offers_http2 = true;
+    TRY_ASSIGN(std::unique_ptr<ClientConnection> connection, connect(endpoint, patience));
+    if (connection->stream().protocol() == "h2") return connection;
+    pool_->give(std::move(connection));
+    return std::unique_ptr<ClientConnection>();
+  }
+
+  static Status check(const Request& request) {
     const auto bad = [](char c) { return static_cast<unsigned char>(c) <= ' ' || c == 0x7f; };
     const std::string& target = request.target;
     if (!valid_field(request.method, "") || target.empty() || target.front() != '/' ||
         std::any_of(target.begin(), target.end(), bad)) {
       return Status::bad_request("invalid request line \"" + request.method + " " + target + "\"");
     }
-    std::string head = fmt::format("{} {}{} HTTP/1.1\r\n", request.method, endpoint_.base_path, target);
-    if (!request.headers.has("Host")) head += fmt::format("Host: {}\r\n", endpoint_.authority);
     for (const auto& [name, value] : request.headers) {
       if (!valid_field(name, value)) return Status::bad_request("invalid header field \"" + name + "\"");
+    }
+    return {};
+  }
+
+  Headers http2_fields_of(const Request& request) const {
+    Headers fields;
+    fields.add(":method", request.method);
+    fields.add(":scheme", "https");
+    fields.add(":authority",
+               request.headers.has("Host") ? std::string(request.headers.get("Host")) : endpoint_.authority);
+    fields.add(":path", endpoint_.base_path + request.target);
+    for (const auto& [name, value] : request.headers) {
+      if (!boost::beast::iequals(name, "Host")) fields.add(name, value);
+    }
+    return fields;
+  }
+
+  std::string head_of(const Request& request) const {
+    std::string head = fmt::format("{} {}{} HTTP/1.1\r\n", request.method, endpoint_.base_path, request.target);
+    if (!request.headers.has("Host")) head += fmt::format("Host: {}\r\n", endpoint_.authority);
+    for (const auto& [name, value] : request.headers) {
       if (boost::beast::iequals(name, "Content-Length") || boost::beast::iequals(name, "Transfer-Encoding")) continue;
       head.append(name).append(": ").append(value).append("\r\n");
     }
@@ -344,11 +389,12 @@ class HttpTransport final : public HttpClient {
   const std::optional<HttpsProxy> proxy_;
   const std::unique_ptr<TlsClientContext> tls_;
   const std::shared_ptr<Pool> pool_;  // streams give their connections back, perhaps after the transport is gone
+  std::optional<SharedConnection> shared_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<HttpClient>> HttpClient::create(HttpTransportOptions options) {
+Result<std::unique_ptr<HttpClient>> HttpClient::create(HttpTransportOptions options, Streams streams) {
   TRY_ASSIGN(Endpoint endpoint, parse_base_url(options.base_url));
   std::unique_ptr<TlsClientContext> tls;
   if (endpoint.tls) {
@@ -362,12 +408,13 @@ Result<std::unique_ptr<HttpClient>> HttpClient::create(HttpTransportOptions opti
   } else if (options.use_proxy) {
     TRY_ASSIGN(proxy, proxy_from_environment(endpoint));
   }
-  return std::unique_ptr<HttpClient>(
-      std::make_unique<HttpTransport>(std::move(options), std::move(endpoint), std::move(proxy), std::move(tls)));
+  return std::unique_ptr<HttpClient>(std::make_unique<HttpTransport>(std::move(options), std::move(endpoint),
+                                                                     std::move(proxy), std::move(tls), streams));
 }
 
 Result<std::unique_ptr<Transport>> http_transport(HttpTransportOptions options) {
-  TRY_ASSIGN(std::unique_ptr<HttpClient> client, HttpClient::create(std::move(options)));
+  TRY_ASSIGN(std::unique_ptr<HttpClient> client,
+             HttpClient::create(std::move(options), HttpClient::Streams::kSeparate));
   return std::unique_ptr<Transport>(std::move(client));
 }
 

@@ -121,7 +121,7 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
   }
   ssl_st* session = nullptr;
   if (tls != nullptr) {
-    TRY_ASSIGN(session, tls->connect(connection->descriptor_.get(), endpoint.host));
+    TRY_ASSIGN(session, tls->connect(connection->descriptor_.get(), endpoint.host, endpoint.offers_http2));
   }
   connection->stream_ = SocketStream(connection->descriptor_.get(), session);
   for (;;) {

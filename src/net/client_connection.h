@@ -33,8 +33,9 @@ struct Endpoint {
   std::string host;  ///< Without brackets; empty for a Unix socket.
   std::string port;
   std::string unix_path;
-  std::string authority;  ///< The Host field's value.
-  std::string base_path;  ///< Goes before each request's target, without a trailing '/'.
+  std::string authority;      ///< The Host field's value.
+  std::string base_path;      ///< Goes before each request's target, without a trailing '/'.
+  bool offers_http2 = false;  ///< In the TLS handshake, before HTTP/1.1.
 };
 
 /// "http://host:port/base", "https://[::1]:6443", "unix:///run/x.sock"; BadRequest for anything else.
@@ -62,13 +63,14 @@ class ClientConnection {
   void allow_pauses();
   /// Whether a connection that was idle still stands with nothing unexpected received.
   bool reusable();
+  /// Blocks until the socket is ready for `events`. Another thread may use `stream` meanwhile.
+  Status wait(short events, const Patience& patience);  // NOLINT: poll's type
+  /// The cause of a failed write.
+  std::string why_refused();
 
  private:
   explicit ClientConnection(Wakeup wake) : wake_(std::move(wake)) {}
   Status connect_to(const sockaddr* address, unsigned length, const Patience& patience);
-  /// Blocks until the socket is ready for `events`.
-  Status wait(short events, const Patience& patience);  // NOLINT: poll's type
-  std::string why_refused();
 
   Descriptor descriptor_;
   const Wakeup wake_;  // becomes readable at a stop request

@@ -84,7 +84,7 @@ Result<FailoverTransport::ServerPointer> FailoverTransport::connect(const std::s
   server->url = url;
   HttpTransportOptions http = options_.http;
   http.base_url = url;
-  TRY_ASSIGN(server->client, HttpClient::create(std::move(http)));
+  TRY_ASSIGN(server->client, HttpClient::create(std::move(http), HttpClient::Streams::kShared));
   return server;
 }
 

@@ -34,7 +34,7 @@ struct FailoverOptions {
 /// given up as soon as another server is found ready: what is under way there fails or is repeated elsewhere, and its
 /// streams end with ServiceUnavailable. While no other server is ready, requests stay where they are.
 ///
-/// One server is used as `http_transport` uses it, without checks.
+/// Watches share one HTTP/2 connection to their server (shared_connection.h). A single server is not checked.
 class FailoverTransport final : public Transport {
  public:
   /// BadRequest when a URL is wrong or there is none.

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "net/http2_fields.h"
 #include "net/incoming_request.h"
 #include "net/session.h"
 
@@ -19,8 +20,6 @@ constexpr size_t kMostIgnored = 16 * 1024 * 1024;  // of a refused body
 // A client may reset this many streams at once, and this many a second: more is CVE-2023-44487, not a client.
 constexpr uint64_t kResetBurst = 1000;
 constexpr uint64_t kResetRate = 33;
-
-std::string_view view(const uint8_t* data, size_t size) { return {reinterpret_cast<const char*>(data), size}; }
 
 bool is_connection_field(std::string_view name) {
   return name == "connection" || name == "transfer-encoding" || name == "keep-alive" || name == "upgrade" ||
@@ -175,8 +174,8 @@ class Http2Session final : public Session {
                        const uint8_t* value_data, size_t value_size, uint8_t, void* user) {
     Stream* stream = self(user).find(frame->hd.stream_id);
     if (stream == nullptr || stream->head_complete || !stream->incoming) return 0;  // trailers must not pose as headers
-    const std::string_view name = view(name_data, name_size);
-    const std::string_view value = view(value_data, value_size);
+    const std::string_view name = as_text(name_data, name_size);
+    const std::string_view value = as_text(value_data, value_size);
     stream->header_bytes += name_size + value_size + 32;  // counted as RFC 9113, 6.5.2 does
     if (stream->header_bytes > self(user).host_.options().max_header_bytes) stream->incoming->refuse(431);
     Request* const grown = stream->incoming->grow_head(name_size + value_size);
@@ -237,7 +236,7 @@ class Http2Session final : public Session {
     stream->withheld += size;
     if (stream->incoming->request().body.size() + size > me.host_.options().max_body_bytes)
       stream->incoming->refuse(413);
-    stream->incoming->append_body(view(data, size));
+    stream->incoming->append_body(as_text(data, size));
     return 0;
   }
 
@@ -253,7 +252,7 @@ class Http2Session final : public Session {
       stream.incoming.reset();
       host_.dispatch(stream.exchange);
     } else if (std::exchange(stream.owes_continue, false)) {
-      nghttp2_nv status = field(":status", "100");
+      nghttp2_nv status = http2_field(":status", "100");
       nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, id, nullptr, &status, 1, nullptr);
     }
   }
@@ -270,13 +269,6 @@ class Http2Session final : public Session {
 
   // --- Answers.
 
-  static nghttp2_nv field(std::string_view name, std::string_view value) {
-    const auto bytes = [](std::string_view text) {
-      return const_cast<uint8_t*>(reinterpret_cast<const uint8_t*>(text.data()));  // nghttp2 copies them
-    };
-    return {bytes(name), bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE};
-  }
-
   void submit_head(int32_t id, Stream& stream, const ServerExchange::Head& head) {
     stream.answered = true;
     const bool bodiless = head.status == 204 || head.status == 304;
@@ -286,7 +278,7 @@ class Http2Session final : public Session {
     names.reserve(head.headers.size());
     std::vector<nghttp2_nv> fields;
     fields.reserve(head.headers.size() + 3);
-    fields.push_back(field(":status", status));
+    fields.push_back(http2_field(":status", status));
     bool has_date = false;
     bool has_length = false;
     for (const auto& [name, value] : head.headers) {
@@ -295,10 +287,10 @@ class Http2Session final : public Session {
       if (!valid_field(lowered, value) || is_connection_field(lowered) || (is_length && !stream.head_request)) continue;
       has_date = has_date || lowered == "date";
       has_length = has_length || is_length;
-      fields.push_back(field(lowered, value));
+      fields.push_back(http2_field(lowered, value));
     }
-    if (!has_date) fields.push_back(field("date", http_date()));
-    if (head.length && !bodiless && !has_length) fields.push_back(field("content-length", length));
+    if (!has_date) fields.push_back(http2_field("date", http_date()));
+    if (head.length && !bodiless && !has_length) fields.push_back(http2_field("content-length", length));
     nghttp2_data_provider body{};
     body.source.ptr = stream.exchange.get();
     body.read_callback = on_read;
@@ -324,7 +316,7 @@ class Http2Session final : public Session {
     constexpr size_t kFrameHeader = 9;
     Http2Session& me = self(user);
     if (me.out_->size() >= me.target_) return NGHTTP2_ERR_WOULDBLOCK;
-    me.out_->append(view(frame_header, kFrameHeader));
+    me.out_->append(as_text(frame_header, kFrameHeader));
     static_cast<ServerExchange*>(source->ptr)->take(length, *me.out_);
     return 0;
   }
@@ -332,7 +324,7 @@ class Http2Session final : public Session {
   static ssize_t on_send(nghttp2_session*, const uint8_t* data, size_t size, int, void* user) {
     Http2Session& me = self(user);
     if (me.out_->size() >= me.target_) return NGHTTP2_ERR_WOULDBLOCK;
-    me.out_->append(view(data, size));
+    me.out_->append(as_text(data, size));
     return static_cast<ssize_t>(size);
   }
 

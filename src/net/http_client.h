@@ -12,7 +12,11 @@ namespace trireme::net {
 /// What `http_transport` makes, for a caller that may send a request to another server after a failure.
 class HttpClient : public Transport {
  public:
-  static Result<std::unique_ptr<HttpClient>> create(HttpTransportOptions options);
+  enum class Streams {
+    kSeparate,
+    kShared,  ///< The plain GETs of `open` use one connection, if the server speaks HTTP/2 over TLS.
+  };
+  static Result<std::unique_ptr<HttpClient>> create(HttpTransportOptions options, Streams streams);
 
   using Transport::open;
   using Transport::round_trip;

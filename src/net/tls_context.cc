@@ -303,7 +303,7 @@ Result<std::unique_ptr<TlsClientContext>> TlsClientContext::create(TlsClientOpti
 
 TlsClientContext::~TlsClientContext() { SSL_CTX_free(context_); }
 
-Result<ssl_st*> TlsClientContext::connect(int descriptor, const std::string& host) const {
+Result<ssl_st*> TlsClientContext::connect(int descriptor, const std::string& host, bool offers_http2) const {
   SslPtr tls = new_session(context_, descriptor);
   if (!tls) return openssl_status(Reason::kInternalError, "TLS session");
   const std::string& name = options_.server_name.empty() ? host : options_.server_name;
@@ -318,6 +318,7 @@ Result<ssl_st*> TlsClientContext::connect(int descriptor, const std::string& hos
     delete check;
     return openssl_status(Reason::kInternalError, "TLS session");
   }
+  if (offers_http2) SSL_set_alpn_protos(tls.get(), kProtocols, sizeof kProtocols - 1);
   SSL_set_connect_state(tls.get());
   return tls.release();
 }

@@ -73,7 +73,7 @@ class TlsClientContext {
   TlsClientContext& operator=(const TlsClientContext&) = delete;
 
   /// A session that accepts only a certificate for `host` (a name or an address), unless the options say otherwise.
-  Result<ssl_st*> connect(int descriptor, const std::string& host) const;
+  Result<ssl_st*> connect(int descriptor, const std::string& host, bool offers_http2) const;
 
  private:
   explicit TlsClientContext(TlsClientOptions options) : options_(std::move(options)) {}
