@@ -94,6 +94,8 @@ class Informer {
 
   /// True once the first list has been delivered to the cache.
   bool synced() const { return reflector_->synced(); }
+  /// False when `stop` was requested first.
+  bool wait_synced(std::stop_token stop) const { return reflector_->wait_synced(std::move(stop)); }
 
  private:
   static Pointer cast(const AnyPointer& object) { return std::static_pointer_cast<const T>(object); }

@@ -76,6 +76,7 @@ class KubeletImpl final : public Kubelet {
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
+    node_.services = dependencies.services;
     node_.cleanup_pool = &cleanup_pool_;
     metrics_->more = dependencies.more_metrics;
     node_.metrics = metrics_;
@@ -122,7 +123,7 @@ class KubeletImpl final : public Kubelet {
     if (options_.enable_server) {
       TRY_ASSIGN(server_, KubeletServer::start(node_, manager_));
     }
-    node_.services = &factory_.informer<api::corev1::Service>();
+    if (node_.services == nullptr) node_.services = &factory_.informer<api::corev1::Service>();
     client::Scope own_node, own_pods;
     own_node.field_selector = "metadata.name=" + options_.node_name;
     own_pods.field_selector = "spec.nodeName=" + options_.node_name;
@@ -307,7 +308,7 @@ class KubeletImpl final : public Kubelet {
             node_, manager_, [this] { node_agent_.report_now(); }, inner);
       });
     }
-    if (!factory_.wait_synced(stop)) return;
+    if (!factory_.wait_synced(stop) || !node_.services->wait_synced(stop)) return;
     manager_.take_over(pods);
     if (static_pods_) static_pods_->mirror_to(pods);
     resource_claims_.expect_drivers();

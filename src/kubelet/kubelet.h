@@ -4,10 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "api/types/corev1.h"
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "base/result.h"
 #include "client/client.h"
+#include "client/informer.h"
 #include "kubelet/cri/runtime.h"
 #include "kubelet/network_hooks.h"
 #include "kubelet/options.h"
@@ -23,6 +25,8 @@ struct KubeletDependencies {
   /// Called before a pod with a user namespace starts; may be empty.
   std::function<Status()> prepare_user_namespace = {};
   const metrics::Source* more_metrics = nullptr;  ///< For /metrics. Outlives the kubelet; may be null.
+  /// A started informer of all Services that outlives the kubelet. Null: the kubelet watches them itself.
+  client::Informer<api::corev1::Service>* services = nullptr;
 };
 
 /// The node's agent: registers the node, runs the pods that are bound to it and reports on them.

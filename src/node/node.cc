@@ -125,6 +125,7 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
   } else {
     TRY(remove_node_proxy(machine.network));
   }
+  auto& services = informers_->informer<api::corev1::Service>();
   informers_->start();
   const auto open_way = [this] {
     return settings_.runtime.endpoint.empty() ? open_way_to_containers(settings_.machine) : Status();
@@ -132,7 +133,7 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
   TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(
                            std::move(kubelet),
                            {client_, clock_, nullptr, policies_ ? policy_hooks(*policies_) : kubelet::NetworkHooks(),
-                            open_way, identity.certificate_metrics}));
+                            open_way, identity.certificate_metrics, &services}));
   if (const auto plugins = cni_programs_of(settings_); plugins.ok()) {
     TRY_ASSIGN(host_ports_, keep_host_ports(endpoint, *plugins, clock_));
   }

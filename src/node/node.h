@@ -85,7 +85,7 @@ class Node {
   const NodeSettings settings_;
   std::shared_ptr<Clock> clock_;
   std::shared_ptr<client::RawClient> client_;
-  std::unique_ptr<client::InformerFactory> informers_;  ///< Shared by all network modules of the node.
+  std::unique_ptr<client::InformerFactory> informers_;  ///< Shared by the network modules and the kubelet.
   std::unique_ptr<overlay::Overlay> overlay_;           ///< Null with --network=none.
   std::unique_ptr<proxy::Proxy> proxy_;
   std::shared_ptr<client::EventBroadcaster> events_;
