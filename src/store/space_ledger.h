@@ -20,7 +20,8 @@ class SpaceLedger {
   explicit SpaceLedger(int64_t old_limit) : old_limit_(old_limit) {}
 
   int64_t current_bytes() const { return current_.load(std::memory_order_relaxed); }
-  bool has_too_many_old() const { return superseded_ - swept_ > old_limit_; }
+  int64_t old_bytes() const { return superseded_ - swept_; }
+  bool has_too_many_old() const { return old_bytes() > old_limit_; }
 
   /// The writes up to `revision` were committed. They have `added` the bytes of their rows, and have `superseded` the
   /// bytes that a compaction will delete: earlier versions, and the rows of deletions.

@@ -111,6 +111,7 @@ Status Writer::sweep_chunk() {
       done == rows.size() && (static_cast<int64_t>(rows.size()) < kSweepRows || rows.back().revision >= sweep_target_);
   const Revision swept = last ? sweep_target_ - 1 : rows[done - 1].revision;
   TRY(set_meta_.bind(1, "swept").bind(2, swept).run());
+  TRY(save_space());
   if (past_bytes_ != past_before) TRY(set_meta_.bind(1, "past_bytes").bind(2, past_bytes_).run());
   TRY(commit_.run());
   swept_ = swept;

@@ -14,8 +14,10 @@
 #include <atomic>
 #include <csignal>
 #include <fstream>
+#include <random>
 #include <thread>
 
+#include "store/space_ledger.h"
 #include "store/store_test_support.h"
 #include "support/virtual_clock.h"
 
@@ -60,6 +62,44 @@ TEST_F(SqliteStoreTest, FilesAreForTheOwnerOnly) {
   for (const char* suffix : {"", "-wal", "-shm", ".lock"}) EXPECT_EQ(mode(path_ + suffix), 0600u) << suffix;
   EXPECT_EQ(mode(directory_.file("made")), 0700u);
   EXPECT_EQ(mode(directory_.file("made/below")), 0700u);
+}
+
+TEST_F(SqliteStoreTest, TheSpaceIsRightAfterEachStartWhoeverHasWritten) {
+  std::mt19937 random(1);
+  for (int start = 0; start < 30; ++start) {
+    const auto space = start % 3 == 2 ? nullptr : std::make_shared<SpaceLedger>(1 << 30);
+    const auto store = sqlite_store({.path = path_, .clock = clock_, .space = space}).value();
+    int64_t stored = 0;
+    const RangeResult all = store->range("/", "", {}).value();
+    for (const KeyValue& entry : all.entries)
+      stored += std::ssize(entry.key) + std::ssize(*entry.value) + SpaceLedger::kRowBytes;
+    if (space) {
+      ASSERT_EQ(space->current_bytes(), stored) << "at start " << start;
+    }
+    for (int step = 0; step < 20; ++step) {
+      const std::string key = "/" + std::to_string(random() % 8);
+      const Revision known = store->get(key).value_or({}).mod_revision;
+      const bool removes = known != 0 && random() % 3 == 0;
+      ASSERT_TRUE(
+          (removes ? store->remove(key, known) : store->put(key, share(std::string(random() % 500, 'x')), known)).ok());
+      if (random() % 20 == 0) {
+        ASSERT_TRUE(store->compact(*store->current_revision()).ok());
+      }
+    }
+  }
+}
+
+TEST_F(SqliteStoreTest, AStartDoesNotCountTheRowsThatWereCountedBefore) {
+  const auto open_counted = [&] {
+    const auto space = std::make_shared<SpaceLedger>(1 << 30);
+    return std::pair(space, sqlite_store({.path = path_, .clock = clock_, .space = space}).value());
+  };
+  auto [space, store] = open_counted();
+  fill(*store, 10, 100);
+  ASSERT_TRUE(store->compact(*store->current_revision()).ok());
+  store.reset();
+  run_sql("UPDATE history SET value = x'00'");
+  EXPECT_EQ(open_counted().first->current_bytes(), space->current_bytes());
 }
 
 TEST_F(SqliteStoreTest, OneOpenAtATime) {

@@ -15,6 +15,7 @@
 namespace trireme::store::sqlite {
 namespace {
 
+constexpr Revision kRevisionsBetweenCounts = 4096;  // of the space
 constexpr std::size_t kBatchRequests = 512;
 constexpr std::size_t kBatchBytes = 4u << 20;
 
@@ -107,17 +108,6 @@ Status Writer::load() {
   TRY_ASSIGN(swept_, db_->number("SELECT value FROM meta WHERE name = 'swept'"));
   TRY_ASSIGN(past_bytes_, db_->number("SELECT value FROM meta WHERE name = 'past_bytes'"));
   sweep_target_ = compacted_;  // goes on where a compaction was interrupted
-  return {};
-}
-
-/// Counted at each start, because a release that keeps no ledger may have written to the file since the last one.
-Status Writer::load_space() {
-  const std::string sum =
-      fmt::format("SELECT sum(length(key) + ifnull(length(value), 0) + {}) FROM history", SpaceLedger::kRowBytes);
-  TRY_ASSIGN(const int64_t all, db_->number(sum));
-  TRY_ASSIGN(const int64_t live,
-             db_->number(sum + " WHERE create_rev <> 0 AND rev IN (SELECT max(rev) FROM history GROUP BY key)"));
-  space_->committed(current(), all, all - live);
   return {};
 }
 
@@ -248,10 +238,12 @@ void Writer::commit_batch(const std::vector<RequestPtr>& batch) {
   Effects effects;
   now_ = unix_seconds(*clock_);
   bool committing = false;
+  const bool is_saving_space = current() - space_saved_at_ >= kRevisionsBetweenCounts;
   auto transact = [&]() -> Status {
     effects = {.current = current()};
     committing = false;
     TRY(begin_.run());
+    if (is_saving_space) TRY(save_space());
     for (const RequestPtr& request : batch) TRY(apply(*request, effects));
     committing = true;
     return commit_.run();
@@ -274,6 +266,7 @@ void Writer::commit_batch(const std::vector<RequestPtr>& batch) {
     return;
   }
 
+  if (is_saving_space) space_saved_at_ = current();
   if (space_) space_->committed(effects.current, effects.added_bytes, effects.superseded_bytes);
   for (const Effects::Move& move : effects.moves) leases_->move_key(move.key, move.from, move.to);
   if (!effects.events.empty()) hub_->publish(std::move(effects.events));

@@ -90,6 +90,8 @@ class Writer {
   Status load();
   Status load_leases();
   Status load_space();
+  /// Saves the ledger's counts of the last commit, inside a transaction.
+  Status save_space();
   Result<int64_t> submit(RequestPtr request);
   static void answer(Request& request, Result<int64_t> outcome);
 
@@ -139,6 +141,7 @@ class Writer {
   std::unique_ptr<Connection> db_;  // before its statements
   const PastOptions past_;
   const std::shared_ptr<SpaceLedger> space_;  // may be null
+  Revision space_saved_at_ = 0;
   const linux::ReserveFile& reserve_;
   const std::shared_ptr<Clock> clock_;
   LeaseBook* leases_ = nullptr;
