@@ -204,10 +204,7 @@ class Writer {
     out_ += text;
   }
 
-  void string(std::string_view text) {
-    if (plain_json_length(text) == text.size()) return plain(text);
-    out_.with_string([&](std::string& out) { append_escaped_string(text, out); });
-  }
+  void string(std::string_view text) { append_quoted(text, out_, append_escaped_string); }
 
   void integer(int64_t number) {
     std::array<char, 24> digits;

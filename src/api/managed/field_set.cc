@@ -46,13 +46,7 @@ void write_set(const FieldSet& set, bool self, Appender& out) {
   out += self && !set.empty() ? R"({".":{},)" : "{";
   for (const FieldNode& node : set.nodes()) {
     if (&node != set.nodes().data()) out.push_back(',');
-    if (plain_json_length(node.branch) == node.branch.size()) {
-      out.push_back('"');
-      out += node.branch;
-      out.push_back('"');
-    } else {
-      out.with_string([&](std::string& text) { append_json_string(node.branch, text); });
-    }
+    append_quoted(node.branch, out, append_json_string);
     out.push_back(':');
     write_set(node.below, node.member, out);
   }
