@@ -178,8 +178,9 @@ Result<Writer::Updated> Registry::apply(RequestContext& context, WriteRequest re
   return writer_->update(request, [&](const CachedObject* stored) -> Result<api::Object> {
     if (stored == nullptr) TRY(may_create(*options_.authorizer, context));
     if (const auto parts = stored != nullptr ? applied_parts(request, *stored, *configuration) : std::nullopt) {
-      // A refusal shows the whole object: it is made below.
-      if (auto object = applied_to(stored, &*parts); object.ok()) return object;
+      // Other refusals than a conflict show the whole object: it is made below.
+      if (auto object = applied_to(stored, &*parts); object.ok() || object.status().is(Reason::kConflict))
+        return object;
     }
     return applied_to(stored, nullptr);
   });
