@@ -133,17 +133,13 @@ Reader::Reader(std::shared_ptr<Caches> caches, std::shared_ptr<Clock> clock, std
 
 void Reader::get(RequestContext& context, const api::ResourceInfo& resource) {
   auto found = [&]() -> Result<CachedPointer> {
-    TRY_ASSIGN(auto cache, caches_->of(resource));
     const std::string& version = context.query.get("resourceVersion");
+    if (version.empty()) return caches_->get_current(resource, context.info.ns, context.info.name);
     TRY_ASSIGN(store::Revision revision, parse_revision(version));
-    const std::string key = object_key(cache->prefix(), resource, context.info.ns, context.info.name);
-    CachedPointer object;
-    if (version.empty()) {
-      TRY_ASSIGN(object, cache->get(key));
-    } else {
-      TRY_ASSIGN(const auto snapshot, revision == 0 ? Result(cache->latest()) : cache->not_older_than(revision));
-      object = snapshot.tree.find(key);
-    }
+    TRY_ASSIGN(auto cache, caches_->of(resource));
+    TRY_ASSIGN(const auto snapshot, revision == 0 ? Result(cache->latest()) : cache->not_older_than(revision));
+    CachedPointer object =
+        snapshot.tree.find(object_key(cache->prefix(), resource, context.info.ns, context.info.name));
     if (!object) return api::not_found(resource, context.info.name);
     return object;
   }();

@@ -1,5 +1,7 @@
 #include "apiserver/watch/caches.h"
 
+#include <malloc.h>
+
 #include <array>
 
 #include "api/custom_resource.h"
@@ -9,6 +11,8 @@
 namespace trireme::apiserver {
 
 namespace {
+
+constexpr Duration kUnreadInterval = std::chrono::minutes(5);
 
 /// Resources that upstream keeps under another name than their own.
 struct OddPrefix {
@@ -67,35 +71,71 @@ Result<std::shared_ptr<ResourceCache>> Caches::of(const api::ResourceInfo& resou
   std::shared_ptr<Slot> slot = slot_of(resource);
   if (!slot) return Status::unavailable("the server is shutting down");
   std::scoped_lock lock(slot->mutex);
-  if (slot->cache && slot->cache->broken()) {
-    // Here, and not where the last reference goes: that may be the store's thread, in the middle of a call.
-    slot->cache->stop();
-    slot->cache.reset();
-    const std::scoped_lock forgotten_lock(mutex_);
-    forgotten_.insert(key_prefix(options_.prefix, resource));
-  }
-  if (!slot->cache) {
-    const api::ResourceInfo* stored =
-        api::find_resource(resource.storage.group, resource.storage.version, resource.resource);
-    CachesOptions options;
-    {
-      std::scoped_lock options_lock(mutex_);
-      options = options_;
-      if (forgotten_.contains(key_prefix(options_.prefix, resource))) options.started_at = -1;
-    }
-    const bool has_own_store = options.event_store && api::is_event(resource);
-    if (has_own_store) {
-      options.store = options.event_store;
-      options.started_at = 0;
-    }
-    TRY_ASSIGN(slot->cache, ResourceCache::start(options, stored != nullptr ? *stored : resource,
-                                                 key_prefix(options_.prefix, resource)));
-    if (options.started_at == 0 && !has_own_store) {
-      const std::scoped_lock options_lock(mutex_);
-      options_.started_at = slot->cache->loaded_at();
-    }
-  }
+  TRY(fill(*slot, resource));
+  slot->was_read = true;
+  if (!slot->release_timer && api::is_event(resource)) release_when_unread(slot, *options_.clock);
   return slot->cache;
+}
+
+Result<std::shared_ptr<ResourceCache>> Caches::for_one_object(const api::ResourceInfo& resource) {
+  std::shared_ptr<Slot> slot = slot_of(resource);
+  if (!slot) return Status::unavailable("the server is shutting down");
+  std::scoped_lock lock(slot->mutex);
+  if (slot->cache || !api::is_event(resource)) TRY(fill(*slot, resource));
+  return slot->cache;
+}
+
+store::Store& Caches::store_of(const api::ResourceInfo& resource) const {
+  return options_.event_store && api::is_event(resource) ? *options_.event_store : *options_.store;
+}
+
+Status Caches::fill(Slot& slot, const api::ResourceInfo& resource) {
+  if (slot.cache && !slot.cache->broken()) return {};
+  const std::string prefix = key_prefix(options_.prefix, resource);
+  // Here, and not where the last reference goes: that may be the store's thread, in the middle of a call.
+  if (slot.cache) slot.cache->stop();
+  std::unique_lock lock(mutex_);
+  if (slot.cache) forgotten_.insert(prefix);
+  CachesOptions options = options_;
+  lock.unlock();
+  slot.cache.reset();
+  const bool is_event = api::is_event(resource);
+  if (is_event && options.event_store) options.store = options.event_store;
+  const api::ResourceInfo* stored =
+      api::find_resource(resource.storage.group, resource.storage.version, resource.resource);
+  TRY_ASSIGN(slot.cache, ResourceCache::start(options, stored != nullptr ? *stored : resource, prefix));
+  lock.lock();
+  if (!is_event && first_loaded_at_ == 0) first_loaded_at_ = slot.cache->loaded_at();
+  // Clients know revisions of events from times without a cache.
+  if (!forgotten_.contains(prefix))
+    slot.cache->allow_recall_up_to(is_event ? slot.cache->loaded_at() : first_loaded_at_);
+  return {};
+}
+
+void Caches::release_when_unread(const std::shared_ptr<Slot>& slot, Clock& clock) {
+  slot->was_read = false;
+  slot->release_timer = clock.call_after(kUnreadInterval, [weak = std::weak_ptr(slot), &clock] {
+    const std::shared_ptr<Slot> own = weak.lock();
+    if (!own) return;
+    std::unique_lock lock(own->mutex);
+    const std::unique_ptr<Clock::Timer> ended = std::move(own->release_timer);
+    if (!own->cache) return;
+    if (own->was_read || !own->cache->watchers().empty()) return release_when_unread(own, clock);
+    std::shared_ptr<ResourceCache> unread = std::move(own->cache);
+    unread->stop();
+    lock.unlock();
+    unread.reset();
+    ::malloc_trim(0);
+  });
+}
+
+Result<CachedPointer> Caches::read_from_store(const api::ResourceInfo& resource, const std::string& key) const {
+  Result<store::KeyValue> entry = store_of(resource).get(key);
+  if (entry.status().is(Reason::kNotFound)) return CachedPointer();
+  TRY(entry.status());
+  TRY_ASSIGN(api::Object object, decode_stored(resource, *entry->value));
+  object.metadata().resource_version = std::to_string(entry->mod_revision);
+  return std::make_shared<const CachedObject>(key, entry->mod_revision, object);
 }
 
 Result<CachedPointer> Caches::get(const api::ResourceInfo& resource, std::string_view ns, std::string_view name) {
@@ -109,8 +149,10 @@ Result<CachedPointer> Caches::get(const api::ResourceInfo& resource, std::string
 
 Result<CachedPointer> Caches::get_current(const api::ResourceInfo& resource, std::string_view ns,
                                           std::string_view name) {
-  TRY_ASSIGN(auto cache, of(resource));
-  TRY_ASSIGN(CachedPointer found, cache->get(object_key(cache->prefix(), resource, ns, name)));
+  TRY_ASSIGN(auto cache, for_one_object(resource));
+  const std::string key =
+      object_key(cache ? cache->prefix() : key_prefix(options_.prefix, resource), resource, ns, name);
+  TRY_ASSIGN(CachedPointer found, cache ? cache->get(key) : read_from_store(resource, key));
   if (!found) return api::not_found(resource, name);
   return found;
 }

@@ -36,13 +36,11 @@ struct CachesOptions {
   std::function<void(const api::ResourceInfo& resource, api::Object& object)> refine = nullptr;
   /// Where events are kept, with revisions of its own. Null: in `store`.
   std::shared_ptr<store::Store> event_store = nullptr;
-  /// Set by Caches: the revision at which the first cache read the store. See ResourceCache::add_watcher.
-  /// 0: this is the first cache. Negative: no watch resumes from before the cache's start.
-  store::Revision started_at = 0;
 };
 
 /// The watch caches of all resources: the server's shared, decoded view of the store. A resource's cache starts with
-/// its first use and then stays. Versions of one resource share one cache. Thread-safe.
+/// its first use and then stays. Events are many and rarely read: theirs starts with a list or a watch, and ends after
+/// some minutes without one. Versions of one resource share one cache. Thread-safe.
 class Caches {
  public:
   explicit Caches(CachesOptions options);
@@ -52,6 +50,9 @@ class Caches {
 
   /// The running cache of `resource` (any of its versions). Fails when the store cannot be read.
   Result<std::shared_ptr<ResourceCache>> of(const api::ResourceInfo& resource);
+  /// The same for reading or writing one object. Null while events have no cache.
+  Result<std::shared_ptr<ResourceCache>> for_one_object(const api::ResourceInfo& resource);
+  store::Store& store_of(const api::ResourceInfo& resource) const;
 
   // For what the server itself needs to know: who may do what, which policies hold. Where other servers write, too,
   // their last writes may be missing, as in upstream's informers; requests of clients read `ResourceCache::current`.
@@ -114,7 +115,14 @@ class Caches {
   struct Slot {
     std::mutex mutex;
     std::shared_ptr<ResourceCache> cache;
+    bool was_read = false;  ///< Since `release_timer` was armed.
+    std::unique_ptr<Clock::Timer> release_timer;
   };
+  /// Starts the cache, or replaces a broken one. Called with the slot locked.
+  Status fill(Slot& slot, const api::ResourceInfo& resource);
+  /// Ends the slot's cache after an interval without readers. Called with the slot locked.
+  static void release_when_unread(const std::shared_ptr<Slot>& slot, Clock& clock);
+  Result<CachedPointer> read_from_store(const api::ResourceInfo& resource, const std::string& key) const;
   std::shared_ptr<Slot> slot_of(const api::ResourceInfo& resource);
 
   CachesOptions options_;
@@ -124,6 +132,7 @@ class Caches {
   /// Key prefixes whose clients must list again, because the definition has changed or the store may have been
   /// restored.
   std::set<std::string> forgotten_;
+  store::Revision first_loaded_at_ = 0;  ///< The revision at which the first cache read `options_.store`.
   bool stopped_ = false;
   std::atomic<store::Revision> compacted_ = 0;
 };

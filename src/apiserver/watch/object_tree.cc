@@ -1,7 +1,9 @@
 #include "apiserver/watch/object_tree.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <span>
 
 namespace trireme::apiserver {
 
@@ -75,7 +77,21 @@ Link erase(const Link& node, std::string_view key) {
   return make(node->object, node->priority, node->left, erase(node->right, key));
 }
 
+Link build(std::span<CachedPointer> objects, std::span<const uint32_t> priorities) {
+  if (objects.empty()) return nullptr;
+  const auto top = static_cast<size_t>(std::ranges::max_element(priorities) - priorities.begin());
+  return make(std::move(objects[top]), priorities[top], build(objects.first(top), priorities.first(top)),
+              build(objects.subspan(top + 1), priorities.subspan(top + 1)));
+}
+
 }  // namespace
+
+ObjectTree ObjectTree::of_sorted(std::vector<CachedPointer> objects) {
+  std::vector<uint32_t> priorities;
+  priorities.reserve(objects.size());
+  for (const CachedPointer& object : objects) priorities.push_back(priority_of(object->key()));
+  return ObjectTree(build(objects, priorities));
+}
 
 ObjectTree ObjectTree::with(CachedPointer object) const {
   const uint32_t priority = priority_of(object->key());

@@ -14,6 +14,8 @@ namespace trireme::apiserver {
 class ObjectTree {
  public:
   ObjectTree() = default;
+  /// `objects` are ordered by key, without repeated keys.
+  static ObjectTree of_sorted(std::vector<CachedPointer> objects);
 
   ObjectTree with(CachedPointer object) const;
   ObjectTree without(std::string_view key) const;

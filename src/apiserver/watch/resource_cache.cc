@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <thread>
 #include <utility>
 
 #include "api/status_convert.h"
 #include "api/types/corev1.h"
 #include "apiserver/watch/watcher.h"
 #include "base/log.h"
+#include "base/task_pool.h"
 #include "store/encrypted_marker.h"
 #include "store/read_events.h"
 
@@ -147,18 +149,38 @@ Result<std::shared_ptr<ResourceCache>> ResourceCache::start(const CachesOptions&
 Status ResourceCache::load() {
   std::string end = store::prefix_end(prefix_);
   TRY_ASSIGN(store::RangeResult range, options_.store->range(prefix_, end, {}));
-  for (store::KeyValue& entry : range.entries) {
+  for (const store::KeyValue& entry : range.entries) {
     // A list without it would make controllers act as if the object had been deleted.
     if (entry.value->starts_with(store::kEncryptedMarker)) {
       return Status::internal(entry.key +
                               " is encrypted, and --encryption-provider-config has no key that decrypts it");
     }
-    if (CachedPointer object = decode(entry)) tree_ = tree_.with(std::move(object));
-    entry.value.reset();  // The next objects use its memory.
   }
+  tree_ = ObjectTree::of_sorted(decode_all(std::move(range.entries)));
   revision_ = changed_ = forgotten_ = loaded_at_ = range.revision;
   TRY_ASSIGN(watch_, options_.store->watch(prefix_, end, range.revision, sink_));
   return {};
+}
+
+std::vector<CachedPointer> ResourceCache::decode_all(std::vector<store::KeyValue> entries) {
+  constexpr size_t kEntriesPerTask = 4096;
+  std::vector<CachedPointer> objects(entries.size());
+  const auto decode_from = [&](size_t first) {
+    for (size_t i = first; i < std::min(first + kEntriesPerTask, entries.size()); ++i) {
+      objects[i] = decode(entries[i]);
+      entries[i] = {};  // The next objects use its memory.
+    }
+  };
+  {
+    TaskPool pool(std::clamp(std::thread::hardware_concurrency(), 2U, 8U) - 1, "cache-load");
+    TaskGroup tasks(pool);
+    for (size_t first = kEntriesPerTask; first < entries.size(); first += kEntriesPerTask) {
+      tasks.post([&, first] { decode_from(first); });
+    }
+    decode_from(0);
+  }
+  std::erase(objects, nullptr);
+  return objects;
 }
 
 CachedPointer ResourceCache::decode(const store::KeyValue& entry) {
@@ -275,7 +297,7 @@ void ResourceCache::remember(ChangePointer change) {
 
 void ResourceCache::recall(store::Revision after) {
   // A later revision may be from before a loss of the store's newest writes, and so mean another state.
-  if (after > (options_.started_at != 0 ? options_.started_at : loaded_at_)) return;
+  if (after > newest_recallable_) return;
   const std::scoped_lock recalling(recall_mutex_);
   std::unique_lock lock(mutex_);
   if (after >= forgotten_ || after < recallable_) return;
@@ -626,9 +648,9 @@ void ResourceCache::abandon_write(const std::shared_ptr<PendingWrite>& write) {
   pending_.erase(write->value.get());
 }
 
-void ResourceCache::finish_removal(const std::string& key, store::Revision revision) {
+void ResourceCache::note_write(const std::string& key, store::Revision revision, CachedPointer object) {
   std::scoped_lock lock(mutex_);
-  acknowledge(key, revision, nullptr);
+  acknowledge(key, revision, std::move(object));
 }
 
 void ResourceCache::acknowledge(const std::string& key, store::Revision revision, CachedPointer object) {

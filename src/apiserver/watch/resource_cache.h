@@ -69,6 +69,8 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   const api::ResourceInfo& resource() const { return resource_; }
 
   store::Revision loaded_at() const { return loaded_at_; }
+  /// Lets watches resume from before the cache's start, up to that revision. Called before the cache is shared.
+  void allow_recall_up_to(store::Revision revision) { newest_recallable_ = revision; }
   /// Whatever the cache holds now.
   Snapshot latest() const;
   /// At least as new as every write that was acknowledged before the call, by this server or another.
@@ -116,8 +118,8 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   /// The write succeeded at `revision`: reads from now on wait for it. Returns the object as cached.
   CachedPointer finish_write(const std::shared_ptr<PendingWrite>& write, store::Revision revision);
   void abandon_write(const std::shared_ptr<PendingWrite>& write);
-  /// A deletion succeeded at `revision`.
-  void finish_removal(const std::string& key, store::Revision revision);
+  /// A write without `begin_write` succeeded at `revision`. `object` is null for a deletion.
+  void note_write(const std::string& key, store::Revision revision, CachedPointer object);
 
   /// Adds `watcher`, which then pulls what it missed. Expired when `after` is too old to resume from, or newer than
   /// anything in the store. For a watch that resumes from before the server's start, the first changes come from the
@@ -156,6 +158,8 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   void progress(store::Revision revision);
   void ended(const Status& status);
   CachedPointer decode(const store::KeyValue& entry);
+  /// On several threads if they are many.
+  std::vector<CachedPointer> decode_all(std::vector<store::KeyValue> entries);
   std::shared_ptr<Change> make_change(store::Event& event, const ObjectTree& tree);
   void remember(ChangePointer change);
   /// Remembers the changes between `after` and the oldest remembered one, as far as they fit and the store has them.
@@ -196,6 +200,7 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   store::Revision written_ = 0;    ///< The last write of this process.
   store::Revision forgotten_ = 0;  ///< Changes up to here are not remembered.
   store::Revision loaded_at_ = 0;
+  store::Revision newest_recallable_ = 0;
   store::Revision recallable_ = 0;    ///< Changes up to here cannot be recalled.
   std::deque<ChangePointer> recent_;  ///< In order.
   size_t recent_bytes_ = 0;

@@ -299,6 +299,56 @@ TEST(ResourceCacheTest, NoWatchResumesFromBeforeItsResourceWasForgotten) {
   EXPECT_EQ(server.watch(target).next().type, "ERROR");
 }
 
+TEST(ResourceCacheTest, EventsAreCachedOnlyWhileTheyAreListedOrWatched) {
+  TestApiServer server;
+  const std::string events = "/api/v1/namespaces/default/events";
+  const auto post = [&](const std::string& name, const std::string& query = "") {
+    return server.post(events + query,
+                       R"({"involvedObject":{"namespace":"default"},"metadata":{"name":")" + name + "\"}}");
+  };
+  const auto is_cached = [&] { return server.server().caches().at_hand(api::resource_of<api::corev1::Event>()); };
+  const std::string version = post("a").at({"metadata", "resourceVersion"});
+  EXPECT_EQ(post("a").status, 409);
+  EXPECT_EQ(post("a", "?dryRun=All").status, 409);
+  EXPECT_EQ(post("b").status, 201);
+  EXPECT_EQ(server.patch(events + "/a", R"({"message":"again"})").status, 200);
+  EXPECT_EQ(server.get(events + "/a").at({"message"}), "again");
+  EXPECT_EQ(server.remove(events + "/b").status, 200);
+  EXPECT_EQ(server.get(events + "/b").status, 404);
+  EXPECT_FALSE(is_cached());
+  {
+    TestWatch resumed = server.watch(events + "?watch=1&timeoutSeconds=3600&resourceVersion=" + version);
+    EXPECT_EQ(resumed.next_names(3), (std::vector<std::string>{"ADDED b", "MODIFIED a", "DELETED b"}));
+    server.clock().advance(11min);
+    post("c");
+    EXPECT_EQ(resumed.next().name(), "c");
+  }
+  server.clock().advance(11min);
+  EXPECT_FALSE(is_cached());
+  post("d");
+  EXPECT_EQ(server.get(events).names(), (std::vector<std::string>{"a", "c", "d"}));
+  EXPECT_TRUE(is_cached());
+}
+
+TEST(ResourceCacheTest, ALargeKindIsLoadedWholeAndInOrder) {
+  constexpr size_t kCount = 10'000;
+  auto clock = std::make_shared<VirtualClock>();
+  const std::shared_ptr<store::Store> store = store::memory_store(clock);
+  const auto key_of = [](size_t number) { return "/registry/configmaps/default/" + std::to_string(kCount + number); };
+  api::Object map = api::Object::of(ConfigMap());
+  const SharedBytes value = share(encode_stored(map));
+  for (size_t i = 0; i < kCount; ++i) ASSERT_TRUE(store->put(key_of(i), value, 0).ok());
+  Caches caches({.store = store, .clock = clock});
+  ObjectTree tree = (*caches.of(api::resource_of<ConfigMap>()))->latest().tree;
+  ASSERT_EQ(tree.size(), kCount);
+  ObjectTree::Cursor cursor(tree, "", "");
+  for (size_t i = 0; i < kCount; ++i) {
+    ASSERT_EQ((*cursor.next())->key(), key_of(i));
+    tree = tree.without(key_of(i));
+    ASSERT_EQ(tree.size(), kCount - i - 1);
+  }
+}
+
 TEST(ResourceCacheTest, TheEndOfOneWatchIsNoNewsToOthers) {
   TestApiServer server;
   TestWatch ending = server.watch(kWatchMaps + "&allowWatchBookmarks=true&timeoutSeconds=10");

@@ -35,45 +35,66 @@ Result<CachedPointer> Storage::get(const api::ResourceInfo& resource, std::strin
 Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Object object, store::Revision expected,
                                    bool dry_run) {
   std::string key = this->key(resource, object.metadata().namespace_, object.metadata().name);
-  TRY_ASSIGN(auto cache, caches_->of(resource));
+  TRY_ASSIGN(auto cache, caches_->for_one_object(resource));
   if (dry_run) {
     if (expected == 0) {
-      TRY_ASSIGN(const CachedPointer existing, cache->get(key));
-      if (existing) return Status(Reason::kConflict, "the key exists already");
+      const Status existing =
+          caches_->get_current(resource, object.metadata().namespace_, object.metadata().name).status();
+      if (existing.ok()) return Status(Reason::kConflict, "the key exists already");
+      if (!existing.is(Reason::kNotFound)) return existing;
       object.metadata().resource_version.clear();
     }
-    cache->refine(object);
+    if (cache) cache->refine(object);
     return std::make_shared<const CachedObject>(std::move(key), expected, std::move(object));
   }
-  store::LeaseId lease = 0;
-  if (api::is_event(resource)) {
-    TRY_ASSIGN(lease, event_lease(cache->store()));
+  const SharedBytes value = share(encode_stored(object));
+  if (!cache) {
+    TRY_ASSIGN(const store::Revision revision, write(resource, key, value, expected));
+    object.metadata().resource_version = std::to_string(revision);
+    auto written = std::make_shared<const CachedObject>(key, revision, object);
+    note_write(resource, key, revision, written);
+    return written;
   }
-  SharedBytes value = share(encode_stored(object));
-  auto write = cache->begin_write(key, value, std::move(object));
-  auto revision = cache->store().put(key, value, expected, lease);
+  auto pending = cache->begin_write(key, value, std::move(object));
+  const auto revision = write(resource, key, value, expected);
   if (!revision.ok()) {
-    cache->abandon_write(write);
-    if (lease != 0 && revision.status().is(Reason::kNotFound)) {
-      // An etcd that was restored from a snapshot has lost the lease. The next event gets a new one.
-      const std::scoped_lock lock(lease_mutex_);
-      if (lease_ == lease) lease_ = 0;
-    }
+    cache->abandon_write(pending);
     catch_up(*cache, revision.status());
     return revision.status();
   }
-  return cache->finish_write(write, *revision);
+  return cache->finish_write(pending, *revision);
+}
+
+Result<store::Revision> Storage::write(const api::ResourceInfo& resource, const std::string& key,
+                                       const SharedBytes& value, store::Revision expected) {
+  store::Store& store = caches_->store_of(resource);
+  if (!api::is_event(resource)) return store.put(key, value, expected, 0);
+  TRY_ASSIGN(const store::LeaseId lease, event_lease(store));
+  auto revision = store.put(key, value, expected, lease);
+  if (revision.status().is(Reason::kNotFound)) {
+    // An etcd that was restored from a snapshot has lost the lease. The next event gets a new one.
+    const std::scoped_lock lock(lease_mutex_);
+    if (lease_ == lease) lease_ = 0;
+  }
+  return revision;
+}
+
+void Storage::note_write(const api::ResourceInfo& resource, const std::string& key, store::Revision revision,
+                         CachedPointer object) {
+  // A cache that starts later reads the write from the store.
+  const auto cache = caches_->for_one_object(resource);
+  if (cache.ok() && *cache) (*cache)->note_write(key, revision, std::move(object));
 }
 
 Status Storage::remove(const api::ResourceInfo& resource, const CachedObject& object, bool dry_run) {
   if (dry_run) return {};
-  TRY_ASSIGN(auto cache, caches_->of(resource));
-  auto revision = cache->store().remove(object.key(), object.revision());
+  TRY_ASSIGN(auto cache, caches_->for_one_object(resource));
+  auto revision = caches_->store_of(resource).remove(object.key(), object.revision());
   if (!revision.ok()) {
-    catch_up(*cache, revision.status());
+    if (cache) catch_up(*cache, revision.status());
     return revision.status();
   }
-  cache->finish_removal(object.key(), *revision);
+  note_write(resource, object.key(), *revision, nullptr);
   return {};
 }
 

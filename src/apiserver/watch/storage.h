@@ -35,6 +35,11 @@ class Storage {
   std::string key(const api::ResourceInfo& resource, std::string_view ns, std::string_view name) const;
 
  private:
+  Result<store::Revision> write(const api::ResourceInfo& resource, const std::string& key, const SharedBytes& value,
+                                store::Revision expected);
+  /// Tells the resource's cache, which may have started during the write. `object` is null for a deletion.
+  void note_write(const api::ResourceInfo& resource, const std::string& key, store::Revision revision,
+                  CachedPointer object);
   /// A lease that events written within a minute share, so that there are few of them.
   Result<store::LeaseId> event_lease(store::Store& store);
 
