@@ -61,10 +61,7 @@ Status invite(const State& state, const Spec& spec, const NodeSpec& node, client
   } else if (spec.is_on("ingress") || std::ranges::count(node.settings, "ingress=true") > 0) {
     TRY(allow_ingress(node, admin));
   }
-  const join::BootstrapToken token = join::BootstrapToken::generate();
-  TRY_ASSIGN(const corev1::Secret secret, join::token_secret(token, settings, real_clock()->now()));
-  TRY(admin.create(secret).status());
-  TRY(join::await_signature(admin, token));
+  TRY_ASSIGN(const join::BootstrapToken token, join::create_signed_token(admin, settings));
   const NodeSpec& server = *std::ranges::find_if(spec.nodes, &NodeSpec::is_server);
   TRY_ASSIGN(const std::string authority, linux::read_file(state.data_folder(server).pki_folder() + "/ca.crt"));
   TRY_ASSIGN(const std::string hash, net::public_key_fingerprint(authority));

@@ -152,6 +152,14 @@ bool has_signature(const ConfigMap& map, const BootstrapToken& token) {
   return !map.data.get(std::string(kSignaturePrefix) + token.id).empty();
 }
 
+Result<BootstrapToken> create_signed_token(client::Client& client, const TokenSettings& settings) {
+  BootstrapToken token = BootstrapToken::generate();
+  TRY_ASSIGN(const auto secret, token_secret(token, settings, real_clock()->now()));
+  TRY(client.create(secret).status());
+  TRY(await_signature(client, token));
+  return token;
+}
+
 Status await_signature(client::Client& client, const BootstrapToken& token, Duration limit) {
   const auto is_signed = [&] {
     const auto map = client.get<ConfigMap>(kPublicNamespace, kClusterInfo);

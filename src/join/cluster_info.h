@@ -38,6 +38,8 @@ bool has_signature(const api::corev1::ConfigMap& map, const BootstrapToken& toke
 /// Waits until the controller manager has signed the map with a new token. A machine that joins earlier is refused.
 /// The default `limit` outlasts the election of another controller manager.
 Status await_signature(client::Client& client, const BootstrapToken& token, Duration limit = std::chrono::seconds(30));
+/// Stores a new random token, and waits for its signature.
+Result<BootstrapToken> create_signed_token(client::Client& client, const TokenSettings& settings);
 
 /// "sha256:<64 hexadecimal digits>", in lower case; a missing "sha256:" is added. BadRequest for anything else.
 Result<std::string> normal_ca_hash(std::string_view text);

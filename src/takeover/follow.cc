@@ -55,19 +55,15 @@ Status join_as_server(const Former& former, client::Client& cluster, const std::
   if (linux::exists(settings.machine.control_plane_file())) return {};
   TRY(linux::remove_tree(settings.machine.pki_folder()));  // An interrupted attempt may have left a part of the keys.
   TRY(join::let_servers_join(cluster));
-  const join::BootstrapToken token = join::BootstrapToken::generate();
-  TRY_ASSIGN(const auto secret, join::token_secret(token,
-                                                   {.ttl = std::chrono::minutes(10),
-                                                    .description = "for " + former.node_name,
-                                                    .groups = {std::string(join::kServerTokenGroup)}},
-                                                   real_clock()->now()));
-  TRY(cluster.create(secret).status());
-  TRY(join::await_signature(cluster, token));
+  TRY_ASSIGN(const join::BootstrapToken token,
+             join::create_signed_token(cluster, {.ttl = std::chrono::minutes(10),
+                                                 .description = "for " + former.node_name,
+                                                 .groups = {std::string(join::kServerTokenGroup)}}));
   TRY_ASSIGN(const std::string hash, net::public_key_fingerprint(former.keys.at("ca.crt")));
   // The node's name is this machine's own, so it is not checked for being free.
   TRY(controlplane::join_control_plane({url, token.text(), {hash}}, *settings.server, /*has_node=*/false,
                                        *real_clock()));
-  return cluster.remove<api::corev1::Secret>(secret.metadata.namespace_, secret.metadata.name);
+  return cluster.remove<api::corev1::Secret>(join::kSystemNamespace, std::string(join::kTokenSecretPrefix) + token.id);
 }
 
 Status mark_as_taken_over(client::Client& cluster, const std::string& node_name) {
