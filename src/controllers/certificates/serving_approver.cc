@@ -17,6 +17,7 @@ using api::corev1::Node;
 
 namespace {
 
+constexpr const char* kByAddress = "address";
 constexpr std::string_view kNodeUser = "system:node:";
 constexpr std::string_view kNodeGroup = "system:nodes";
 // The map and the key in which servers that have left the cluster are listed (join/cluster_info.h).
@@ -73,6 +74,31 @@ bool is_reserved_address(const IpAddress& address, const ReservedNames& reserved
            const auto range = IpPrefix::parse(each);
            return range ? range->contains(address) : address_in(each) == address;
          });
+}
+
+/// The same for all spellings of one name or address.
+std::string index_term(std::string_view text) {
+  std::string name = normal_name(text);
+  const auto address = address_in(name);
+  return address ? address->to_string() : name;
+}
+
+std::vector<std::string> address_terms(const Node& node) {
+  std::vector<std::string> terms;
+  terms.reserve(node.status.addresses.size());
+  for (const auto& each : node.status.addresses) terms.push_back(index_term(each.address));
+  return terms;
+}
+
+/// The nodes that have one of the certificate's names or addresses.
+NodePointers holders_of(const net::CertificateInfo& info, const client::Informer<Node>& nodes) {
+  NodePointers holders;
+  for (const auto* texts : {&info.dns_names, &info.ip_addresses}) {
+    for (const std::string& text : *texts) {
+      std::ranges::move(nodes.by_index(kByAddress, index_term(text)), std::back_inserter(holders));
+    }
+  }
+  return holders;
 }
 
 /// A node besides `node` that has the name or address in its status; null when there is none.
@@ -141,6 +167,7 @@ ServingApprovingController::ServingApprovingController(const ControllerContext& 
       waiting_(requests_, "waiting-for-serving", is_waiting),
       nodes_(context.informers->informer<Node>()),
       services_(context.informers->informer<api::corev1::Service>()) {
+  nodes_.add_index(kByAddress, address_terms);
   requests_.add_handler([this](const auto&, const auto& after) {
     if (after && is_waiting(*after)) enqueue(after->metadata.name);
   });
@@ -215,7 +242,8 @@ Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   if (!node) return Outcome::done();
   const auto reserved = reserved_names();
   if (!reserved.ok() && !reserved.status().is(Reason::kNotFound)) return reserved.status();
-  const Status fits = reserved.ok() ? check_serving_names(*info, *node, nodes_.list(), *reserved) : reserved.status();
+  const Status fits =
+      reserved.ok() ? check_serving_names(*info, *node, holders_of(*info, nodes_), *reserved) : reserved.status();
   if (!fits.ok()) {
     log::info("A node's serving certificate request needs manual approval",
               {{"request", key}, {"node", node->metadata.name}, {"reason", fits}});
