@@ -19,6 +19,7 @@ using api::discoveryv1::EndpointSlice;
 namespace {
 
 constexpr std::string_view kServiceIndex = "servicelb-service";
+constexpr std::string_view kPortIndex = "servicelb-port";
 
 /// How long a service without addresses is left to the controller that has removed them.
 constexpr Duration kYieldTime = std::chrono::minutes(10);
@@ -117,12 +118,16 @@ ServiceLbController::ServiceLbController(const ControllerContext& context)
     if (name == slice.metadata.labels.end()) return std::vector<std::string>();
     return std::vector<std::string>{slice.metadata.namespace_ + "/" + name->second};
   });
+  services_.add_index(std::string(kPortIndex), [](const Service& service) {
+    return wants_balancer(service) ? listeners(service, {""}) : std::vector<std::string>();
+  });
   services_.add_handler([this](const auto& before, const auto& after) {
     const bool was = before && before->spec.type == "LoadBalancer";
     const bool is = after && after->spec.type == "LoadBalancer";
     if (!was && !is) return;
     enqueue(client::key_of(after ? after->metadata : before->metadata));
-    if (was && (!is || gives_up(*before, *after))) enqueue_all();
+    if (was && !is) enqueue_waiting();
+    if (was && is && gives_up(*before, *after)) enqueue_all();
   });
   nodes_.add_handler([this](const auto& before, const auto& after) {
     const bool same = before && after && serves_balancers(*before) == serves_balancers(*after) &&
@@ -144,6 +149,12 @@ void ServiceLbController::enqueue_all() {
   for (const auto& service : balancers_.list()) enqueue(client::key_of(service->metadata));
 }
 
+void ServiceLbController::enqueue_waiting() {
+  for (const auto& service : balancers_.list()) {
+    if (service->status.load_balancer.ingress.empty()) enqueue(client::key_of(service->metadata));
+  }
+}
+
 Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const Service& service,
                                                                          const std::string& key) {
   NodePointers nodes = nodes_.list();
@@ -156,15 +167,15 @@ Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const S
     }
   }
   // Of two services with the same port, the one that has it keeps it.
-  for (const auto& other : balancers_.list()) {
-    std::string other_key = client::key_of(other->metadata);
-    if (other_key == key) continue;
-    auto given = given_.find(other_key);
-    std::vector<std::string> theirs =
-        listeners(*other, given == given_.end() ? status_addresses(*other) : given->second);
-    for (const std::string& listener : wanted) {
-      if (std::find(theirs.begin(), theirs.end(), listener) != theirs.end()) {
-        return Status(Reason::kConflict, fmt::format("{} is in use by service {}", listener, other_key));
+  const std::set<std::string_view> own_addresses(addresses.begin(), addresses.end());
+  for (const std::string& port : listeners(service, {""})) {
+    for (const auto& other : services_.by_index(kPortIndex, port)) {
+      const std::string other_key = client::key_of(other->metadata);
+      if (other_key == key) continue;
+      const auto given = given_.find(other_key);
+      for (const std::string& address : given == given_.end() ? status_addresses(*other) : given->second) {
+        if (!own_addresses.contains(address)) continue;
+        return Status(Reason::kConflict, fmt::format("{}{} is in use by service {}", address, port, other_key));
       }
     }
   }

@@ -26,6 +26,8 @@ class ServiceLbController final : public Controller {
   Result<std::vector<std::string>> addresses_for(const Service& service, const std::string& key);
   Result<std::vector<std::string>> addresses_of_nodes(const Service& service, const std::string& key);
   void enqueue_all();
+  /// The services without addresses.
+  void enqueue_waiting();
   /// Asks the server whether another controller maintains the service's addresses; nothing when it does not. Else the
   /// time after which to look again, or zero for the next change.
   Result<std::optional<Duration>> must_yield(const Service& service);
