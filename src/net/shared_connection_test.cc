@@ -14,7 +14,7 @@ class SharedConnectionTest : public testing::Test {
   SharedConnectionTest() { serve({}); }
 
   void serve(ServerOptions options) {
-    options.tls = certificates_.server_options(directory_);
+    if (!options.tls) options.tls = certificates_.server_options(directory_);
     server_ = start_server(handler_, std::move(options));
     FailoverOptions client{.servers = {url(*server_, "https")}};
     client.http.tls.ca_pem = certificates_.authority.certificate_pem;
@@ -140,6 +140,18 @@ TEST_F(SharedConnectionTest, AFullConnectionIsFollowedByAnother) {
   streams.reserve(10);
   for (int i = 0; i < 10; ++i) streams.push_back(watch("/" + std::to_string(i)));
   EXPECT_EQ(connections(), 3U);
+}
+
+TEST_F(SharedConnectionTest, AServerWithoutHttp2GetsAConnectionForEachStream) {
+  ServerOptions options;
+  options.tls = certificates_.server_options(directory_);
+  options.tls->policy.disable_http2 = true;
+  serve(std::move(options));
+  const auto first = watch("/first");
+  const auto second = watch("/second");
+  exchange_of("/first")->write(share("event"));
+  EXPECT_EQ(first->read({}, kPatience).value(), "event");
+  EXPECT_EQ(connections(), 2U);
 }
 
 }  // namespace
