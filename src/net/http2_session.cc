@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/log.h"
-#include "net/http2_fields.h"
+#include "net/http2_bytes.h"
 #include "net/incoming_request.h"
 #include "net/session.h"
 
@@ -252,7 +252,7 @@ class Http2Session final : public Session {
       stream.incoming.reset();
       host_.dispatch(stream.exchange);
     } else if (std::exchange(stream.owes_continue, false)) {
-      nghttp2_nv status = http2_field(":status", "100");
+      nghttp2_nv status = field(":status", "100");
       nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, id, nullptr, &status, 1, nullptr);
     }
   }
@@ -269,6 +269,10 @@ class Http2Session final : public Session {
 
   // --- Answers.
 
+  static nghttp2_nv field(std::string_view name, std::string_view value) {
+    return {as_field_bytes(name), as_field_bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE};
+  }
+
   void submit_head(int32_t id, Stream& stream, const ServerExchange::Head& head) {
     stream.answered = true;
     const bool bodiless = head.status == 204 || head.status == 304;
@@ -278,7 +282,7 @@ class Http2Session final : public Session {
     names.reserve(head.headers.size());
     std::vector<nghttp2_nv> fields;
     fields.reserve(head.headers.size() + 3);
-    fields.push_back(http2_field(":status", status));
+    fields.push_back(field(":status", status));
     bool has_date = false;
     bool has_length = false;
     for (const auto& [name, value] : head.headers) {
@@ -287,10 +291,10 @@ class Http2Session final : public Session {
       if (!valid_field(lowered, value) || is_connection_field(lowered) || (is_length && !stream.head_request)) continue;
       has_date = has_date || lowered == "date";
       has_length = has_length || is_length;
-      fields.push_back(http2_field(lowered, value));
+      fields.push_back(field(lowered, value));
     }
-    if (!has_date) fields.push_back(http2_field("date", http_date()));
-    if (head.length && !bodiless && !has_length) fields.push_back(http2_field("content-length", length));
+    if (!has_date) fields.push_back(field("date", http_date()));
+    if (head.length && !bodiless && !has_length) fields.push_back(field("content-length", length));
     nghttp2_data_provider body{};
     body.source.ptr = stream.exchange.get();
     body.read_callback = on_read;

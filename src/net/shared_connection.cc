@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "net/either_stop.h"
-#include "net/http2_fields.h"
+#include "net/http2_bytes.h"
 
 namespace trireme::net {
 namespace {
@@ -90,7 +90,9 @@ class SharedConnection::Multiplexer {
     if (is_broken_ || nghttp2_session_check_request_allowed(session_) == 0 || arrivals_.size() >= most) return false;
     std::vector<nghttp2_nv> list;
     list.reserve(fields.size());
-    for (const auto& [name, value] : fields) list.push_back(http2_field(name, value));
+    for (const auto& [name, value] : fields) {
+      list.push_back({as_field_bytes(name), as_field_bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE});
+    }
     arrival.id = nghttp2_submit_request(session_, nullptr, list.data(), list.size(), nullptr, nullptr);
     if (arrival.id < 0) return false;
     arrivals_[arrival.id] = &arrival;
