@@ -217,9 +217,13 @@ class InProcessControlPlane final : public ControlPlane {
   /// A server that has run must not begin an empty cluster, because its nodes would accept the keys and end all pods.
   Status check_state_is_present(const ApiSettings& settings) const {
     if (!linux::exists(machine_.kubeconfig_file()) || linux::exists(machine_.restore_mark())) return {};
-    const bool is_empty =
-        settings.store ? store::check_empty(*settings.store).ok() : has_no_bytes(machine_.database_file());
-    if (!is_empty) return {};
+    if (settings.store) {
+      const Status emptiness = store::check_empty(*settings.store);
+      if (emptiness.is(Reason::kAlreadyExists)) return {};
+      TRY(emptiness);
+    } else if (!has_no_bytes(machine_.database_file())) {
+      return {};
+    }
     return {Reason::kConflict,
             fmt::format("a cluster has run in {}, but {}. Name the store that has its objects, restore a backup with "
                         "`trireme restore`, or begin a new cluster after `trireme reset`",
