@@ -6,8 +6,16 @@
 
 #include <span>
 
+#include "base/sanitizers.h"
+
 namespace trireme::linux {
 namespace {
+
+#ifdef TRIREME_TSAN
+constexpr bool kHasThreadSanitizer = true;
+#else
+constexpr bool kHasThreadSanitizer = false;
+#endif
 
 /// The tables are in the first segment. Only one that is read-only is the same as its file, and may be dropped.
 int release_tables(dl_phdr_info* object, size_t, void*) {
@@ -22,6 +30,9 @@ int release_tables(dl_phdr_info* object, size_t, void*) {
 
 }  // namespace
 
-void release_loader_pages() { ::dl_iterate_phdr(release_tables, nullptr); }
+void release_loader_pages() {
+  // The callback runs under the loader's lock, which the thread sanitizer takes while it holds up all threads.
+  if (!kHasThreadSanitizer) ::dl_iterate_phdr(release_tables, nullptr);
+}
 
 }  // namespace trireme::linux
