@@ -92,6 +92,9 @@ if(TRIREME_SANITIZE)
   # Without -fno-sanitize-recover, undefined behaviour is printed and the test still passes.
   add_compile_options(-fsanitize=${TRIREME_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
   add_link_options(-fsanitize=${TRIREME_SANITIZE})
+  add_library(trireme_suppressions STATIC "${PROJECT_SOURCE_DIR}/test/support/suppressions.cc")
+  target_compile_options(trireme_suppressions PRIVATE -fno-sanitize=all)
+  link_libraries("$<LINK_LIBRARY:WHOLE_ARCHIVE,trireme_suppressions>")
 endif()
 
 find_package(Threads REQUIRED)
