@@ -32,8 +32,8 @@ using std::chrono::seconds;
 
 enum class Role {
   kKubelet,
-  /// For each pod also a token, four events and a status while it is created. Watches of all Services a second time,
-  /// and of all EndpointSlices, nodes and network policies.
+  /// For each pod also a token, four events and a status while it is created. Watches of all EndpointSlices, nodes and
+  /// network policies. Single requests use a second connection.
   kWholeNode,
   /// Once there is a network policy, a node also watches all namespaces and all pods.
   kWholeNodeWithPolicies,
@@ -100,12 +100,8 @@ class Kubelet {
         key_(read_pem(identity.key_pem, PEM_read_bio_PrivateKey, EVP_PKEY_free)) {}
 
   void connect() {
-    SSL* tls = SSL_new(loop_.tls.get());
-    SSL_use_certificate(tls, certificate_.get());
-    SSL_use_PrivateKey(tls, key_.get());
-    connection_.emplace(tls, port_);
-    epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data = {.ptr = this}};
-    ::epoll_ctl(loop_.epoll.get(), EPOLL_CTL_ADD, connection_->descriptor(), &event);
+    connect(connection_);
+    if (loop_.role != Role::kKubelet) connect(for_requests_);
     if (is_registered_) return begin();
     send("POST", "/api/v1/nodes", node_json(number_, now()), [this](int, const std::string&) {
       is_registered_ = true;
@@ -114,8 +110,9 @@ class Kubelet {
   }
 
   void exchange() {
-    if (!connection_ || connection_->exchange()) return;
+    if (!connection_ || is_exchanged()) return;
     connection_.reset();
+    for_requests_.reset();
     if (has_lease_ && has_pods_) --loop_.tally.connected;
     has_lease_ = has_pods_ = false;
     busy_.clear();
@@ -136,6 +133,20 @@ class Kubelet {
 
   static std::string now() { return api::Time(real_clock()->now()).to_string(); }
 
+  void connect(std::optional<Http2Connection>& connection) {
+    SSL* tls = SSL_new(loop_.tls.get());
+    SSL_use_certificate(tls, certificate_.get());
+    SSL_use_PrivateKey(tls, key_.get());
+    connection.emplace(tls, port_);
+    epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data = {.ptr = this}};
+    ::epoll_ctl(loop_.epoll.get(), EPOLL_CTL_ADD, connection->descriptor(), &event);
+  }
+
+  /// False when a connection is broken. What arrives on one may start a call on the other.
+  bool is_exchanged() {
+    return connection_->exchange() && (!for_requests_ || (for_requests_->exchange() && connection_->flush()));
+  }
+
   /// Unless the connection breaks before.
   void after(Steady::duration delay, std::function<void()> action) {
     loop_.timers.emplace(Steady::now() + delay, [this, connections = connections_, action = std::move(action)] {
@@ -154,8 +165,7 @@ class Kubelet {
     }
     watch("/api/v1/pods?fieldSelector=spec.nodeName%3D" + name_ + "&", [this](const auto& event) { on_pod(event); });
     watch("/api/v1/nodes?fieldSelector=metadata.name%3D" + name_ + "&", [this](const auto& event) { on_node(event); });
-    watch("/api/v1/services?fieldSelector=spec.clusterIP!%3DNone&", nullptr);
-    if (loop_.role == Role::kKubelet) return;
+    if (loop_.role == Role::kKubelet) return watch("/api/v1/services?fieldSelector=spec.clusterIP!%3DNone&", nullptr);
     for (const char* path : {"/api/v1/services?", "/apis/discovery.k8s.io/v1/endpointslices?",
                              "/api/v1/nodes?ignoreHeartbeats=true&", "/apis/networking.k8s.io/v1/networkpolicies?"}) {
       watch(path, nullptr);
@@ -190,7 +200,7 @@ class Kubelet {
       if (status == 400 || status == 422) fail(fmt::format("{} {}: {}", method, path, pending->body));
       answer(status, pending->body);
     };
-    connection_->start(std::move(call));
+    (for_requests_ ? for_requests_ : connection_)->start(std::move(call));
   }
 
   void watch(std::string path, std::function<void(const client::RawWatchEvent&)> on_event) {
@@ -361,6 +371,7 @@ class Kubelet {
   const std::shared_ptr<X509> certificate_;
   const std::shared_ptr<EVP_PKEY> key_;
   std::optional<Http2Connection> connection_;
+  std::optional<Http2Connection> for_requests_;
   int connections_ = 0;
   int addresses_ = 0;
   api::coordinationv1::Lease lease_;

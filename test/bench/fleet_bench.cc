@@ -2,6 +2,7 @@
 // the API servers are killed and started again. Exits with 1 if a node was marked as lost.
 //
 //   fleet_bench TRIREME DIR [--system=trireme|etcd|upstream] [--nodes=5000] [--role=kubelet|node|policies]
+#include <fmt/ranges.h>
 #include <sys/resource.h>
 
 #include <csignal>
@@ -88,13 +89,21 @@ class Run {
 
   void phase(const std::string& name, const std::function<void()>& work) {
     const auto begun = Steady::now();
-    const double before = usage_of(cluster_.processes()).cpu_seconds;
+    std::map<pid_t, double> before;  // A server that is started in this phase has none.
+    for (const pid_t id : cluster_.processes()) before[id] = usage_of({&id, 1}).cpu_seconds;
     work();
-    const Usage after = usage_of(cluster_.processes());
+    std::vector<double> cpu;
+    std::vector<double> resident;
+    for (const auto& ids : cluster_.accounts()) {
+      const Usage after = usage_of(ids);
+      cpu.push_back(after.cpu_seconds);
+      for (const pid_t id : ids) cpu.back() -= before[id];
+      resident.push_back(after.resident_mb);
+    }
     const std::vector<double> all = tally().take_latencies();
     const auto percentile = [&](size_t percent) { return all.empty() ? 0 : all[all.size() * percent / 100]; };
     fmt::print("| {} | {:.0f} | {:.1f} | {:.0f} | {} | {:.1f} | {:.0f} | {} | {} |\n", name,
-               milliseconds_since(begun) / 1000, after.cpu_seconds - before, after.resident_mb, all.size(),
+               milliseconds_since(begun) / 1000, fmt::join(cpu, ", "), fmt::join(resident, ", "), all.size(),
                percentile(50), percentile(99), tally().failed.exchange(0), tally().watched_bytes.exchange(0) >> 20);
     std::fflush(stdout);
   }
@@ -135,7 +144,7 @@ int run(int argc, char** argv) {
   std::string role = "kubelet";
   bool restart = true;
   FlagSet flags("fleet_bench TRIREME DIR [flags]");
-  flags.add("system", &system, "trireme; etcd, for two of Trireme's API servers on etcd; or upstream");
+  flags.add("system", &system, "trireme; etcd, for three Trireme servers on etcd; or upstream");
   flags.add("nodes", &nodes, "how many kubelets connect; each gets 30 pods");
   flags.add("role", &role, "kubelet; node, with proxy, DNS and overlay; or policies, for a node that enforces some");
   flags.add("restart", &restart, "kill the API servers at the end, and start them again");

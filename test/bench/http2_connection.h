@@ -93,14 +93,18 @@ class Http2Connection {
     while ((size = SSL_read(tls_, buffer.data(), buffer.size())) > 0) {
       if (nghttp2_session_mem_recv(session_, buffer.data(), static_cast<size_t>(size)) < 0) return false;
     }
-    if (!must_wait(size)) return false;
+    return must_wait(size) && flush();
+  }
+
+  /// Only sends.
+  bool flush() {
     if (SSL_is_init_finished(tls_) == 0) return true;
     const uint8_t* data = nullptr;
     for (ssize_t made = 0; (made = nghttp2_session_mem_send(session_, &data)) > 0;) {
       unsent_.append(reinterpret_cast<const char*>(data), static_cast<size_t>(made));
     }
     while (!unsent_.empty()) {
-      size = SSL_write(tls_, unsent_.data(), static_cast<int>(unsent_.size()));
+      const int size = SSL_write(tls_, unsent_.data(), static_cast<int>(unsent_.size()));
       if (size <= 0) return must_wait(size);
       unsent_.erase(0, static_cast<size_t>(size));
     }
