@@ -6,8 +6,10 @@
 
 #include "api/codec.h"
 #include "api/types/metav1.h"
+#include "base/base64.h"
 #include "bench/objects.h"
 #include "bench/server_process.h"
+#include "net/x509.h"
 
 /// The loads of growth_bench.
 namespace trireme::bench::growth {
@@ -227,6 +229,65 @@ inline bool are_bound(net::Transport& api, int units) {
   return units == 0 || must(api.round_trip(request("GET", path))).body.find(R"("phase":"Bound")") != std::string::npos;
 }
 
+inline void add_quota(net::Transport& api) {
+  with_nodes(50)(api);
+  const std::string path = path_of("/api/v1", "resourcequotas");
+  create(api, path, R"({"metadata":{"name":"team"},"spec":{"hard":{"pods":"100k","requests.cpu":"10k"}}})");
+  await([&] { return must(api.round_trip(request("GET", path))).body.find(R"("used":)") != std::string::npos; }, path);
+}
+
+inline void add_job(net::Transport& api, int number) {
+  create(api, path_of("/apis/batch/v1", "jobs"),
+         fmt::format(R"({{"metadata":{{"name":"job-{}"}},"spec":{{"template":{{"spec":{{"restartPolicy":"Never",
+      "containers":[{{"name":"main","image":"app","resources":{{"requests":{{"cpu":"10m"}}}}}}]}}}}}}}})",
+                     number));
+}
+
+inline void add_stateful_set(net::Transport& api, int number) {
+  const std::string app = fmt::format("app-{}", number);
+  create(
+      api, "/api/v1/persistentvolumes",
+      fmt::format(R"({{"metadata":{{"name":"v{0}"}},"spec":{{"storageClassName":"static","capacity":{{"storage":"1Gi"}},
+      "accessModes":["ReadWriteOnce"],"nfs":{{"server":"nfs.example","path":"/v{0}"}}}}}})",
+                  number));
+  create(api, path_of("/apis/apps/v1", "statefulsets"),
+         fmt::format(R"({{"metadata":{{"name":"{}"}},"spec":{{{},"volumeClaimTemplates":[{{"metadata":{{"name":"data"}},
+      "spec":{{"storageClassName":"static","accessModes":["ReadWriteOnce"],"resources":{{"requests":{{"storage":"1Gi"}}}}}}}}]}}}})",
+                     app, pod_template(app)));
+}
+
+inline void add_operator(net::Transport& api, int number) {
+  add_definition(api, number);
+  create(
+      api, "/apis/rbac.authorization.k8s.io/v1/clusterroles",
+      fmt::format(R"({{"metadata":{{"name":"w{0}s","labels":{{"rbac.authorization.k8s.io/aggregate-to-view":"true"}}}},
+      "rules":[{{"apiGroups":["g{1}.example.com"],"resources":["w{0}s"],"verbs":["get","list","watch"]}}]}})",
+                  number, number / 10));
+}
+
+inline void add_joining_node(net::Transport& api, int number) {
+  static const std::string key = must(net::generate_key());
+  const std::string user = "system:node:" + node_name(number);
+  create(api, "/api/v1/nodes", node_json(number, kTime));
+  const std::string pem = must(net::create_request(
+      key, {.common_name = user, .organizations = {"system:nodes"}, .ip_addresses = {node_address(number)}}));
+  net::Request post = request("POST", "/apis/certificates.k8s.io/v1/certificatesigningrequests",
+                              fmt::format(R"({{"metadata":{{"generateName":"csr-"}},"spec":{{"request":"{}",
+      "signerName":"kubernetes.io/kubelet-serving","usages":["digital signature","server auth"]}}}})",
+                                          base64_encode(pem)));
+  post.headers.set("Impersonate-User", user);
+  post.headers.set("Impersonate-Group", "system:nodes");
+  expect(api, post, 201);
+}
+
+inline void add_balancer(net::Transport& api, int number) {
+  const std::string app = fmt::format("app-{}", number);
+  create(api, path_of("/api/v1", "services"),
+         fmt::format(
+             R"({{"metadata":{{"name":"{}"}},"spec":{{"type":"LoadBalancer","selector":{},"ports":[{{"port":{}}}]}}}})",
+             app, app_labels(app), 11'000 + number));
+}
+
 inline std::vector<Shape> shapes() {
   const std::string pods = path_of("/api/v1", "pods");
   return {
@@ -260,6 +321,12 @@ inline std::vector<Shape> shapes() {
        with_nodes(200)},
       {"volumes", "a static volume and its claim; one more claim in ten fits no volume", 2000, add_volume_and_claim,
        are_bound},
+      {"jobs", "a Job in a namespace with a quota", 2000, add_job, has_each(pods, 1), add_quota},
+      {"databases", "a StatefulSet of one, with a static volume", 1000, add_stateful_set, has_each(pods, 1),
+       with_nodes(50)},
+      {"operators", "a custom resource definition, and an aggregated role for it", 500, add_operator},
+      {"joins", "a node that asks for its serving certificate", 2000, add_joining_node},
+      {"balancers", "a LoadBalancer Service on the addresses of 50 nodes", 1000, add_balancer, nullptr, with_nodes(50)},
       {"events", "an event that is repeated once", 10'000, add_event},
       {"namespaces", "a namespace that is deleted, among 500 definitions", 30, add_and_delete_namespace,
        [](net::Transport& api, int) { return count_objects(api, "/api/v1/namespaces") == 4; },
