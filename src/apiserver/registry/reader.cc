@@ -152,15 +152,13 @@ Result<ResourceCache::Snapshot> Reader::read_store(const api::ResourceInfo& reso
   TRY_ASSIGN(const auto cache, caches_->of(resource));
   TRY_ASSIGN(store::RangeResult range,
              cache->store().range(selection.start(), selection.end(), {.revision = revision}));
-  ResourceCache::Snapshot snapshot;
-  snapshot.revision = revision;
+  std::vector<CachedPointer> objects;
+  objects.reserve(range.entries.size());
   for (store::KeyValue& entry : range.entries) {
-    TRY_ASSIGN(api::Object object, decode_stored(resource, *entry.value));
-    object.metadata().resource_version = std::to_string(entry.mod_revision);
-    snapshot.tree = snapshot.tree.with(
-        std::make_shared<const CachedObject>(std::move(entry.key), entry.mod_revision, std::move(object)));
+    TRY_ASSIGN(const api::Object object, decode_stored(resource, entry));
+    objects.push_back(std::make_shared<const CachedObject>(std::move(entry.key), entry.mod_revision, object));
   }
-  return snapshot;
+  return ResourceCache::Snapshot{ObjectTree::of_sorted(std::move(objects)), revision};
 }
 
 Result<ResourceCache::Snapshot> Reader::snapshot_for(const api::ResourceInfo& resource, ResourceCache& cache,

@@ -234,4 +234,10 @@ Result<api::Object> decode_stored(const api::ResourceInfo& resource, std::string
   return api::convert(object, wanted);
 }
 
+Result<api::Object> decode_stored(const api::ResourceInfo& resource, const store::KeyValue& entry) {
+  TRY_ASSIGN(api::Object object, decode_stored(resource, *entry.value));
+  object.metadata().resource_version = std::to_string(entry.mod_revision);
+  return object;
+}
+
 }  // namespace trireme::apiserver

@@ -106,6 +106,8 @@ std::string encode_stored(api::Object& object);
 /// too, and what upstream's servers have written; defaults are filled in as by these. A custom object stays in the
 /// version that it was written in.
 Result<api::Object> decode_stored(const api::ResourceInfo& resource, std::string_view bytes);
+/// The same, with the entry's revision as the resourceVersion.
+Result<api::Object> decode_stored(const api::ResourceInfo& resource, const store::KeyValue& entry);
 
 /// The type of `resource`'s storage version.
 const api::TypeInfo& storage_type(const api::ResourceInfo& resource);

@@ -133,8 +133,7 @@ Result<CachedPointer> Caches::read_from_store(const api::ResourceInfo& resource,
   Result<store::KeyValue> entry = store_of(resource).get(key);
   if (entry.status().is(Reason::kNotFound)) return CachedPointer();
   TRY(entry.status());
-  TRY_ASSIGN(api::Object object, decode_stored(resource, *entry->value));
-  object.metadata().resource_version = std::to_string(entry->mod_revision);
+  TRY_ASSIGN(api::Object object, decode_stored(resource, *entry));
   return std::make_shared<const CachedObject>(key, entry->mod_revision, object);
 }
 

@@ -201,9 +201,8 @@ CachedPointer ResourceCache::decode(const store::KeyValue& entry) {
 }
 
 Result<CachedPointer> ResourceCache::decode_entry(const store::KeyValue& entry) {
-  TRY_ASSIGN(api::Object object, decode_stored(resource_, *entry.value));
+  TRY_ASSIGN(api::Object object, decode_stored(resource_, entry));
   refine(object);
-  object.metadata().resource_version = std::to_string(entry.mod_revision);
   return families_.make(entry.key, entry.mod_revision, std::move(object), /*fresh=*/false);
 }
 
