@@ -25,14 +25,13 @@ using boost::beast::error_code;
 using boost::beast::string_view;
 
 constexpr size_t kReadSize = 64 * 1024;
-constexpr std::uint32_t kMaxHead = 256 * 1024;
 
 /// Beast's parser, collecting a head and the bytes of the body that were read since they were last taken.
 class ResponseParser final : public http::basic_parser<false> {
  public:
   explicit ResponseParser(bool no_body) {
     eager(true);
-    header_limit(kMaxHead);
+    header_limit(kMaxResponseHead);
     body_limit(boost::none);  // counted by the caller
     if (no_body) skip(true);
   }

@@ -38,6 +38,11 @@ Patience Patience::for_duration(Duration duration, std::stop_token stop) {
   return patience;
 }
 
+Status Patience::check() const {
+  if (stop.stop_requested()) return Status::timeout("request was cancelled");
+  return deadline && Steady::now() >= *deadline ? Status::timeout("deadline exceeded") : Status();
+}
+
 Result<Endpoint> parse_base_url(const std::string& url) {
   Endpoint endpoint;
   const std::string_view all(url);
@@ -176,7 +181,7 @@ void ClientConnection::allow_pauses() {
 }
 
 Status ClientConnection::wait(short events, const Patience& patience) {  // NOLINT: poll's type
-  if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
+  TRY(patience.check());
   wake_.clear();
   const auto wake = [this] { wake_.notify(); };
   const std::stop_callback on_stop(patience.stop, wake);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -25,7 +26,12 @@ struct Patience {
   std::stop_token stop;
 
   static Patience for_duration(Duration duration, std::stop_token stop);
+  /// A Timeout after a stop request or the deadline.
+  Status check() const;
 };
+
+/// The largest head of a response that a client reads.
+inline constexpr uint32_t kMaxResponseHead = 256 * 1024;
 
 /// Where a transport connects to.
 struct Endpoint {

@@ -19,14 +19,6 @@ namespace {
 /// Unread bytes of one stream. The server holds back the rest, and the other streams continue.
 constexpr int32_t kUnreadBytes = 1 << 20;
 constexpr int32_t kBytesInFlight = 16 << 20;
-constexpr size_t kMostHeadBytes = 256 * 1024;
-
-/// OK while `patience` lasts.
-Status check_patience(const Patience& patience) {
-  if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
-  const bool is_late = patience.deadline && std::chrono::steady_clock::now() >= *patience.deadline;
-  return is_late ? Status::timeout("deadline exceeded") : Status();
-}
 
 void wait_patiently(std::condition_variable_any& changed, std::unique_lock<std::mutex>& lock, const Patience& patience,
                     const std::function<bool()>& holds) {
@@ -108,7 +100,7 @@ class SharedConnection::Multiplexer {
 
   /// The next bytes of the body, empty at its end.
   Result<std::string> read(Arrival& arrival, const Patience& patience) {
-    TRY(check_patience(patience));
+    TRY(patience.check());
     std::unique_lock lock(mutex_);
     TRY(await(lock, arrival, patience, [&] { return !arrival.body.empty() || arrival.end; }));
     if (arrival.body.empty()) TRY(*arrival.end);
@@ -132,7 +124,7 @@ class SharedConnection::Multiplexer {
                const std::function<bool()>& holds) {
     Status outcome;
     arrival.is_awaited = true;
-    while (outcome.ok() && !holds() && (outcome = check_patience(patience)).ok()) {
+    while (outcome.ok() && !holds() && (outcome = patience.check()).ok()) {
       if (reader_) {
         wait_patiently(arrival.changed, lock, patience, [&] { return holds() || !reader_; });
       } else {
@@ -222,7 +214,7 @@ class SharedConnection::Multiplexer {
     Arrival* const arrival = arrival_of(self, frame->hd.stream_id);
     if (arrival == nullptr || arrival->has_head) return 0;
     arrival->head_bytes += name_size + value_size + 32;  // as RFC 9113, 6.5.2 counts
-    if (arrival->head_bytes > kMostHeadBytes) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;  // resets the stream
+    if (arrival->head_bytes > kMaxResponseHead) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;  // resets the stream
     const std::string_view text = as_text(value, value_size);
     if (as_text(name, name_size) == ":status") {
       std::from_chars(text.data(), text.data() + text.size(), arrival->status);
@@ -307,7 +299,7 @@ Result<std::unique_ptr<SharedConnection::Stream>> SharedConnection::start(const 
   std::unique_lock lock(mutex_);
   while (is_connecting_) {
     wait_patiently(connected_, lock, patience, [this] { return !is_connecting_; });
-    TRY(check_patience(patience));
+    TRY(patience.check());
     TRY(last_attempt_);
   }
   if (lacks_http2_) return std::unique_ptr<Stream>();
@@ -327,7 +319,7 @@ Result<std::unique_ptr<SharedConnection::Stream>> SharedConnection::connect_and_
   auto connection = connect_(patience);
   lock.lock();
   is_connecting_ = false;
-  last_attempt_ = check_patience(patience).ok() ? connection.status() : Status();
+  last_attempt_ = patience.check().ok() ? connection.status() : Status();
   connected_.notify_all();
   TRY(connection.status());
   lacks_http2_ = *connection == nullptr;
