@@ -9,10 +9,7 @@ namespace trireme::store::sqlite {
 
 Status Writer::save_space() {
   if (!space_) return {};
-  return db_->exec(
-      fmt::format("INSERT OR REPLACE INTO meta VALUES ('counted', {}), ('current_bytes', {}), ('old_bytes', {})",
-                  current(), space_->current_bytes(), space_->old_bytes())
-          .c_str());
+  return save_space_.bind(1, current()).bind(2, space_->current_bytes()).bind(3, space_->old_bytes()).run();
 }
 
 Status Writer::load_space() {

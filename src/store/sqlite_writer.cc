@@ -80,6 +80,8 @@ Status Writer::prepare() {
   TRY_ASSIGN(insert_lease_, db_->prepare("INSERT INTO lease (ttl_seconds) VALUES (?1)"));
   TRY_ASSIGN(delete_lease_, db_->prepare("DELETE FROM lease WHERE id = ?1"));
   TRY_ASSIGN(set_meta_, db_->prepare("UPDATE meta SET value = ?2 WHERE name = CAST(?1 AS TEXT)"));
+  TRY_ASSIGN(save_space_, db_->prepare("INSERT OR REPLACE INTO meta VALUES ('counted', ?1), ('current_bytes', ?2), "
+                                       "('old_bytes', ?3)"));
   TRY_ASSIGN(sweep_rows_, db_->prepare("SELECT rev, create_rev, prev_rev, key, written, author, is_status FROM history "
                                        "WHERE rev > ?1 AND rev <= ?2 ORDER BY rev LIMIT ?3"));
   TRY_ASSIGN(delete_row_, db_->prepare("DELETE FROM history WHERE rev = ?1"));

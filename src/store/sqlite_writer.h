@@ -147,7 +147,7 @@ class Writer {
   LeaseBook* leases_ = nullptr;
   WatchHub* hub_ = nullptr;
   Statement begin_, commit_, latest_, insert_, insert_lease_, delete_lease_;
-  Statement set_meta_, sweep_rows_, delete_row_, value_size_, value_head_;
+  Statement set_meta_, save_space_, sweep_rows_, delete_row_, value_size_, value_head_;
   Statement keep_past_, thin_past_, oldest_past_, delete_past_;
 
   std::atomic<Revision> current_ = 1;
