@@ -214,13 +214,17 @@ inline void add_claim(net::Transport& api, const std::string& name, std::string_
                      name, size));
 }
 
-inline void add_volume_and_claim(net::Transport& api, int number) {
-  if (number % 10 == 0) add_claim(api, fmt::format("large-{}", number), "1Ti");
+inline void add_volume(net::Transport& api, int number) {
   create(
       api, "/api/v1/persistentvolumes",
       fmt::format(R"({{"metadata":{{"name":"v{0}"}},"spec":{{"storageClassName":"static","capacity":{{"storage":"1Gi"}},
       "accessModes":["ReadWriteOnce"],"nfs":{{"server":"nfs.example","path":"/v{0}"}}}}}})",
                   number));
+}
+
+inline void add_volume_and_claim(net::Transport& api, int number) {
+  if (number % 10 == 0) add_claim(api, fmt::format("large-{}", number), "1Ti");
+  add_volume(api, number);
   add_claim(api, fmt::format("c{}", number), "1Gi");
 }
 
@@ -245,11 +249,7 @@ inline void add_job(net::Transport& api, int number) {
 
 inline void add_stateful_set(net::Transport& api, int number) {
   const std::string app = fmt::format("app-{}", number);
-  create(
-      api, "/api/v1/persistentvolumes",
-      fmt::format(R"({{"metadata":{{"name":"v{0}"}},"spec":{{"storageClassName":"static","capacity":{{"storage":"1Gi"}},
-      "accessModes":["ReadWriteOnce"],"nfs":{{"server":"nfs.example","path":"/v{0}"}}}}}})",
-                  number));
+  add_volume(api, number);
   create(api, path_of("/apis/apps/v1", "statefulsets"),
          fmt::format(R"({{"metadata":{{"name":"{}"}},"spec":{{{},"volumeClaimTemplates":[{{"metadata":{{"name":"data"}},
       "spec":{{"storageClassName":"static","accessModes":["ReadWriteOnce"],"resources":{{"requests":{{"storage":"1Gi"}}}}}}}}]}}}})",
