@@ -43,6 +43,17 @@ constexpr auto kWaitForStore = 3s;
 /// For what is yet to be written: anybody can ask for that, and it holds up a worker.
 constexpr auto kWaitForFuture = 50ms;
 
+size_t hash_of_node(const std::string& node) { return std::hash<std::string>()(node); }
+
+/// Sets what follows from `before` and `after`.
+void complete(Change& change) {
+  const auto node_hash = [](const CachedPointer& object) {
+    return object ? hash_of_node(node_of(object->outline())) : 0;
+  };
+  change.node_hashes = {node_hash(change.before), node_hash(change.after)};
+  change.bytes = kChangeBytes + (change.before ? change.before->size() : 0);
+}
+
 }  // namespace
 
 const std::string& node_of(const api::Object& object) {
@@ -214,11 +225,10 @@ std::shared_ptr<Change> ResourceCache::make_change(store::Event& event, const Ob
   auto change = std::make_shared<Change>();
   change->revision = event.entry.mod_revision;
   change->before = tree.find(event.entry.key);
-  change->bytes = kChangeBytes;
   if (event.type == store::Event::Type::kPut) {
     change->after = decode(event.entry);
   }
-  if (change->before) change->bytes += change->before->size();
+  complete(*change);
   change->at = options_.clock->monotonic();
   return change;
 }
@@ -294,6 +304,10 @@ void ResourceCache::remember(ChangePointer change) {
   recent_.push_back(std::move(change));
 }
 
+size_t ResourceCache::most_changes() const { return std::max(kRecentMost, tree_.size() / 8); }
+
+size_t ResourceCache::most_bytes(size_t least) const { return std::max(least, tree_.size() * kFreshBytesPerObject); }
+
 void ResourceCache::recall(store::Revision after) {
   // A later revision may be from before a loss of the store's newest writes, and so mean another state.
   if (after > newest_recallable_) return;
@@ -301,11 +315,12 @@ void ResourceCache::recall(store::Revision after) {
   std::unique_lock lock(mutex_);
   if (after >= forgotten_ || after < recallable_) return;
   const store::Revision through = forgotten_;
-  const size_t room = kRecentMost - std::min(kRecentMost, recent_.size());
-  const size_t byte_room = kRecentBytes - std::min(kRecentBytes, recent_bytes_);
+  const size_t room = most_changes() - std::min(most_changes(), recent_.size());
+  const size_t byte_room = most_bytes(kRecentBytes) - std::min(most_bytes(kRecentBytes), recent_bytes_);
+  const size_t byte_limit = 2 * most_bytes(kFreshBytes);
   lock.unlock();
   const auto span = store::read_events(store(), prefix_, after, through, room, byte_room);
-  const auto changes = span.ok() ? changes_of(span->events) : span.status();
+  const auto changes = span.ok() ? changes_of(span->events, byte_limit) : span.status();
   lock.lock();
   if (!changes.ok()) {
     recallable_ = std::max(recallable_, changes.status().is(Reason::kExpired) ? after + 1 : through);
@@ -319,7 +334,7 @@ void ResourceCache::recall(store::Revision after) {
   if (recent_bytes_ > kRecentBytes && !trim_timer_ && !broken_) arm_trim();
 }
 
-Result<std::deque<ChangePointer>> ResourceCache::changes_of(const std::deque<store::Event>& events) {
+Result<std::deque<ChangePointer>> ResourceCache::changes_of(const std::deque<store::Event>& events, size_t byte_limit) {
   const ObjectTree newest = latest().tree;
   std::deque<ChangePointer> changes;
   std::unordered_map<std::string_view, CachedPointer> previous;
@@ -342,9 +357,9 @@ Result<std::deque<ChangePointer>> ResourceCache::changes_of(const std::deque<sto
       }
     }
     previous[entry.key] = change->after;
-    change->bytes = kChangeBytes + (change->before ? change->before->size() : 0);
+    complete(*change);
     bytes += change->bytes;
-    if (bytes > 2 * kFreshBytes) return Status::unavailable("the replaced objects are too large to be remembered");
+    if (bytes > byte_limit) return Status::unavailable("the replaced objects are too large to be remembered");
     changes.push_back(std::move(change));
   }
   return changes;
@@ -353,8 +368,7 @@ Result<std::deque<ChangePointer>> ResourceCache::changes_of(const std::deque<sto
 std::vector<ChangePointer> ResourceCache::forget_old(Duration now) {
   const auto too_much = [&] {
     if (recent_.empty()) return false;
-    if (recent_bytes_ > std::max(kFreshBytes, tree_.size() * kFreshBytesPerObject)) return true;
-    if (recent_.size() > std::max(kRecentMost, tree_.size() / 8)) return true;
+    if (recent_bytes_ > most_bytes(kFreshBytes) || recent_.size() > most_changes()) return true;
     const Duration age = now - recent_.front()->at;
     return (age > kRecentAge && recent_.size() > kRecentLeast) || (age >= kFreshAge && recent_bytes_ > kRecentBytes);
   };
@@ -699,12 +713,20 @@ void ResourceCache::remove_watcher(const Watcher* watcher) {
 
 Result<std::vector<ChangePointer>> ResourceCache::changes_after(store::Revision revision, size_t limit,
                                                                 Watcher& watcher) {
+  const WatchScope& scope = watcher.scope();
+  const size_t node_hash = scope.node ? hash_of_node(*scope.node) : 0;
+  const auto may_be_in_scope = [&](const Change& change) {
+    if (scope.node) return change.node_hashes[0] == node_hash || change.node_hashes[1] == node_hash;
+    return scope.key.empty() || change.key() == scope.key;
+  };
   std::scoped_lock lock(mutex_);
   if (revision < forgotten_) return api::too_old_resource_version(revision, forgotten_);
-  auto next = first_after(revision);
   std::vector<ChangePointer> changes;
-  // Whole revisions: the watcher goes on behind the last.
-  for (; next != recent_.end() && (changes.size() < limit || !changes.back()->last); ++next) changes.push_back(*next);
+  for (auto next = first_after(revision); next != recent_.end(); ++next) {
+    if (may_be_in_scope(**next)) changes.push_back(*next);
+    // Whole revisions: the watcher continues after the last.
+    if (changes.size() >= limit && (*next)->last) break;
+  }
   if (changes.empty()) watcher.live = true;
   return changes;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -33,6 +34,8 @@ struct Change {
   Duration at{};         ///< Monotonic.
   size_t bytes = 0;      ///< Estimate of what keeping it costs.
   bool last = true;      ///< Of its revision: etcd deletes all objects of an expired lease with one.
+  /// Of `node_of` before and after. Each node's watch passes over the other nodes' changes without reading their pods.
+  std::array<size_t, 2> node_hashes{};
 
   const std::string& key() const { return after ? after->key() : before->key(); }
   /// The object as it was, at the revision of the change: what a DELETED event shows. A copy, made at each call.
@@ -126,8 +129,8 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   /// store's history.
   Status add_watcher(const std::shared_ptr<Watcher>& watcher, store::Revision after);
   void remove_watcher(const Watcher* watcher);
-  /// Up to `limit` changes after `revision`. None left: the watcher is live from here on, atomically. Expired when
-  /// some were forgotten.
+  /// Up to `limit` changes after `revision` that may be in the watcher's scope. None left: the watcher is live from
+  /// here on, atomically. Expired when some were forgotten.
   Result<std::vector<ChangePointer>> changes_after(store::Revision revision, size_t limit, Watcher& watcher);
   /// Called by a live watcher that cannot take more for now.
   void pause_watcher(Watcher& watcher);
@@ -162,9 +165,13 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   std::vector<CachedPointer> decode_all(std::vector<store::KeyValue> entries);
   std::shared_ptr<Change> make_change(store::Event& event, const ObjectTree& tree);
   void remember(ChangePointer change);
+  /// How many changes are remembered at most. Called with `mutex_` locked, as is `most_bytes`.
+  size_t most_changes() const;
+  /// What they may cost: `least`, or more for a resource with many objects.
+  size_t most_bytes(size_t least) const;
   /// Remembers the changes between `after` and the oldest remembered one, as far as they fit and the store has them.
   void recall(store::Revision after);
-  Result<std::deque<ChangePointer>> changes_of(const std::deque<store::Event>& events);
+  Result<std::deque<ChangePointer>> changes_of(const std::deque<store::Event>& events, size_t byte_limit);
   Result<CachedPointer> decode_entry(const store::KeyValue& entry);
   /// Called with `mutex_` locked. Returns the changes that are no longer remembered.
   std::vector<ChangePointer> forget_old(Duration now);

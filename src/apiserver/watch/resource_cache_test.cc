@@ -349,6 +349,35 @@ TEST(ResourceCacheTest, ALargeKindIsLoadedWholeAndInOrder) {
   }
 }
 
+TEST(ResourceCacheTest, ANodeResumesOverManyChangesOfALargeKindAfterARestart) {
+  constexpr int kPods = 40'000;
+  constexpr int kChanges = 4500;  // more than a small kind remembers
+  TestApiServer server;
+  const auto put = [&](int number, const std::string& node) {
+    api::corev1::Pod pod;
+    pod.metadata.namespace_ = "default";
+    pod.metadata.name = "p" + std::to_string(number);
+    pod.spec.node_name = node;
+    const std::string key = "/registry/pods/default/" + pod.metadata.name;
+    api::Object object = api::Object::of(std::move(pod));
+    return *server.store().put(key, share(encode_stored(object)), 0);
+  };
+  store::Revision after = 0;
+  for (int i = 0; i < kPods - kChanges; ++i) after = put(i, "other");
+  std::vector<std::string> expected;
+  for (int i = kPods - kChanges; i < kPods; ++i) {
+    const bool is_own = i % 50 == 0;
+    put(i, is_own ? "own" : "other");
+    if (is_own) expected.push_back("ADDED p" + std::to_string(i));
+  }
+  server.restart();
+  TestWatch watch =
+      server.watch("/api/v1/pods?watch=1&fieldSelector=spec.nodeName%3Down&resourceVersion=" + std::to_string(after));
+  EXPECT_EQ(watch.next_names(expected.size()), expected);
+  put(kPods, "own");
+  EXPECT_EQ(watch.next().name(), "p" + std::to_string(kPods));
+}
+
 TEST(ResourceCacheTest, TheEndOfOneWatchIsNoNewsToOthers) {
   TestApiServer server;
   TestWatch ending = server.watch(kWatchMaps + "&allowWatchBookmarks=true&timeoutSeconds=10");
