@@ -62,6 +62,7 @@ std::optional<std::span<const uint32_t>> Cache::changed_since(uint64_t version) 
 
 void Cache::set_node(NodePointer node) {
   NodeInfo& info = slot(node->metadata.name);
+  if (!info.node) ++node_count_;
   if (!info.node || zone_of(*info.node) != zone_of(*node)) ordered_valid_ = false;
   const bool differs = !info.node || placing_differs(*info.node, *node);
   count_images(info, -1);
@@ -88,6 +89,7 @@ void Cache::remove_node(const std::string& name) {
   count_images(info, -1);
   info.image_bytes.clear();
   info.node.reset();
+  --node_count_;
   ordered_valid_ = false;
   changed(info);
   drop_if_empty(info);

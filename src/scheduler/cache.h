@@ -49,6 +49,7 @@ class Cache {
   /// Null for a namespace that is not known.
   const Labels* namespace_labels(const std::string& name) const;
 
+  size_t node_count() const { return node_count_; }
   /// All nodes, those of different zones in turn.
   std::span<const NodeInfo* const> nodes() const;
   /// Their ordinals, in the same order.
@@ -124,6 +125,7 @@ class Cache {
   mutable std::vector<const NodeInfo*> ordered_;
   mutable std::vector<uint32_t> ordered_ordinals_;
   mutable bool ordered_valid_ = true;
+  size_t node_count_ = 0;
   Siblings siblings_;
 };
 

@@ -335,7 +335,7 @@ void Cycle::check(PodFilters& filters, const NodeInfo& node, Decision& decision,
 
 Cycle::Decision Cycle::decide(PodFilters& filters) {
   Decision decision;
-  decision.refusal.all_nodes = cache_.nodes().size();
+  decision.refusal.all_nodes = cache_.node_count();
   if (decision.refusal.all_nodes == 0) return decision;
   decision.error = filters.error();
   if (!decision.error.ok()) return decision;

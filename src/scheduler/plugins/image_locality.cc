@@ -52,7 +52,7 @@ class ImageLocality final : public Plugin {
   std::unique_ptr<NodeScorer> plan_score(const PodInfo& pod, const Cache& cache,
                                          std::span<const NodeInfo* const>) const override {
     std::vector<Image> images;
-    const auto all = static_cast<double>(cache.nodes().size());
+    const auto all = static_cast<double>(cache.node_count());
     const auto add = [&](const std::string& image) {
       std::string name = normalized(image);
       const int64_t holders = cache.nodes_with_image(name);

@@ -41,16 +41,16 @@ std::optional<std::vector<std::string>> named_nodes(const api::corev1::NodeAffin
 
 class NodeAffinityFilter final : public NodeFilter {
  public:
-  /// Null sets refuse nothing.
-  NodeAffinityFilter(std::shared_ptr<const NodeSet> added, std::shared_ptr<const NodeSet> own)
-      : added_(std::move(added)), own_(std::move(own)) {}
+  /// Null sets refuse nothing. `pod` is matched against each node instead of `own`; it may be null, too.
+  NodeAffinityFilter(std::shared_ptr<const NodeSet> added, std::shared_ptr<const NodeSet> own, PodPointer pod)
+      : added_(std::move(added)), own_(std::move(own)), pod_(std::move(pod)) {}
   bool local() const override { return true; }
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
     if (added_ && !added_->contains(node.ordinal)) {
       reasons.emplace_back("node(s) didn't match scheduler-enforced node affinity");
       return Fit::kUnresolvable;
     }
-    if (own_ && !own_->contains(node.ordinal)) {
+    if (own_ ? !own_->contains(node.ordinal) : pod_ && !matches_required_node_affinity(*pod_, *node.node)) {
       reasons.emplace_back("node(s) didn't match Pod's node affinity/selector");
       return Fit::kUnresolvable;
     }
@@ -60,6 +60,7 @@ class NodeAffinityFilter final : public NodeFilter {
  private:
   std::shared_ptr<const NodeSet> added_;
   std::shared_ptr<const NodeSet> own_;
+  PodPointer pod_;
 };
 
 using PreferredTerms = std::vector<PreferredSchedulingTerm>;
@@ -110,17 +111,16 @@ class NodeAffinity final : public Plugin {
       });
       plan.nodes = added;
     }
-    if (!pod.placement.empty()) {
+    if (const auto* affinity = affinity_of(pod)) plan.names = named_nodes(*affinity);
+    // Each pod of a DaemonSet names another node, so no other pod could use its set.
+    if (!plan.names && !pod.placement.empty()) {
       own = cache.node_set(pod.placement, [&]() -> NodeSet::Condition {
         return [pod = pod.pod](const NodeInfo& node) { return matches_required_node_affinity(*pod, *node.node); };
       });
       plan.nodes = own;
-      const auto* affinity = affinity_of(pod);
-      if (affinity && affinity->required_during_scheduling_ignored_during_execution) {
-        plan.names = named_nodes(*affinity);
-      }
     }
-    plan.filter = std::make_unique<NodeAffinityFilter>(std::move(added), std::move(own));
+    plan.filter =
+        std::make_unique<NodeAffinityFilter>(std::move(added), std::move(own), plan.names ? pod.pod : nullptr);
     return plan;
   }
 

@@ -108,6 +108,10 @@ TEST(NodeAffinity, ChecksSelectorsAndTerms) {
           ""},
          {"an empty term matches nothing", required_terms("[{}]"), refusal},
          {"field", required_terms("[{matchFields: [{key: metadata.name, operator: In, values: ['n']}]}]"), ""},
+         {"field, but not the term's label",
+          required_terms("[{matchFields: [{key: metadata.name, operator: In, values: ['n']}], "
+                         "matchExpressions: [{key: gpu, operator: Exists}]}]"),
+          refusal},
          {"other field value", required_terms("[{matchFields: [{key: metadata.name, operator: In, values: [m]}]}]"),
           refusal}});
 }
@@ -120,6 +124,8 @@ TEST(NodeAffinity, NamesTheNodesOfDaemonSetPods) {
   };
   const std::string on_n = "{matchFields: [{key: metadata.name, operator: In, values: ['n']}]}";
   EXPECT_EQ(names("[" + on_n + "]"), std::vector<std::string>{"n"});
+  EXPECT_EQ(plugin->plan_filter(*make_info("p", required_terms("[" + on_n + "]")), cluster.cache).nodes, nullptr)
+      << "a set of nodes is made by reading all of them";
   EXPECT_EQ(names("[" + on_n + ", {matchExpressions: [{key: a, operator: Exists}]}]"), std::nullopt);
 }
 
