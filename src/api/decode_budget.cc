@@ -27,10 +27,12 @@ size_t count_json_values(std::string_view json) {
 
 size_t count_yaml_values(std::string_view yaml) {
   size_t values = 1;
-  for (size_t i = 0; i < yaml.size(); ++i) {
-    const char c = yaml[i];
-    const bool blank_follows = i + 1 == yaml.size() || static_cast<unsigned char>(yaml[i + 1]) <= ' ';
-    if (c == ',' || c == '[' || c == '{' || (blank_follows && (c == '-' || c == ':' || c == '?'))) ++values;
+  // One search for each sign, because memchr passes over a large value many times faster than a loop.
+  for (const char sign : {',', '[', '{', '-', ':', '?'}) {
+    const bool needs_blank = sign == '-' || sign == ':' || sign == '?';
+    for (size_t at = yaml.find(sign); at != std::string_view::npos; at = yaml.find(sign, at + 1)) {
+      if (!needs_blank || at + 1 == yaml.size() || static_cast<unsigned char>(yaml[at + 1]) <= ' ') ++values;
+    }
   }
   return values;
 }

@@ -21,21 +21,24 @@ Status illegal(size_t at) { return Status::bad_request("illegal base64 data at i
 }  // namespace
 
 void append_base64(std::string_view bytes, std::string& out) {
-  out.reserve(out.size() + (bytes.size() + 2) / 3 * 4);
-  size_t i = 0;
+  const size_t begin = out.size();
+  out.resize(begin + (bytes.size() + 2) / 3 * 4, '=');
+  char* quad = out.data() + begin;
   const auto byte = [&](size_t at) { return static_cast<uint32_t>(static_cast<unsigned char>(bytes[at])); };
-  for (; i + 2 < bytes.size(); i += 3) {
+  size_t i = 0;
+  for (; i + 2 < bytes.size(); i += 3, quad += 4) {
     const uint32_t group = byte(i) << 16 | byte(i + 1) << 8 | byte(i + 2);
-    const char quad[] = {kAlphabet[group >> 18], kAlphabet[group >> 12 & 63], kAlphabet[group >> 6 & 63],
-                         kAlphabet[group & 63]};
-    out.append(quad, sizeof quad);
+    quad[0] = kAlphabet[group >> 18];
+    quad[1] = kAlphabet[group >> 12 & 63];
+    quad[2] = kAlphabet[group >> 6 & 63];
+    quad[3] = kAlphabet[group & 63];
   }
   if (i == bytes.size()) return;
   const bool two = i + 1 < bytes.size();
   const uint32_t group = byte(i) << 16 | (two ? byte(i + 1) << 8 : 0);
-  const char quad[] = {kAlphabet[group >> 18], kAlphabet[group >> 12 & 63], two ? kAlphabet[group >> 6 & 63] : '=',
-                       '='};
-  out.append(quad, sizeof quad);
+  quad[0] = kAlphabet[group >> 18];
+  quad[1] = kAlphabet[group >> 12 & 63];
+  if (two) quad[2] = kAlphabet[group >> 6 & 63];
 }
 
 std::string base64_encode(std::string_view bytes) {

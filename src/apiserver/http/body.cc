@@ -50,15 +50,15 @@ class Scanner {
   /// The raw text of a string, without its quotes.
   bool string(std::string_view& out) {
     if (!take('"')) return false;
-    size_t start = at_;
-    for (; at_ < text_.size(); ++at_) {
-      if (text_[at_] == '\\') {
-        ++at_;
-      } else if (text_[at_] == '"') {
-        out = text_.substr(start, at_++ - start);
-        return true;
-      }
+    const size_t start = at_;
+    for (size_t end = text_.find('"', start); end != std::string_view::npos; end = text_.find('"', end + 1)) {
+      const size_t backslashes = end - 1 - text_.find_last_not_of('\\', end - 1);
+      if (backslashes % 2 == 1) continue;
+      out = text_.substr(start, end - start);
+      at_ = end + 1;
+      return true;
     }
+    at_ = text_.size();
     return false;
   }
   bool skip_value() {
