@@ -220,7 +220,7 @@ class InProcessControlPlane final : public ControlPlane {
     if (settings.store) {
       const Status emptiness = store::check_empty(*settings.store);
       if (emptiness.is(Reason::kAlreadyExists)) return {};
-      TRY(emptiness);
+      TRY(emptiness.with_context("cannot tell whether etcd has the objects of this cluster"));
     } else if (!has_no_bytes(machine_.database_file())) {
       return {};
     }
