@@ -31,6 +31,9 @@ constexpr size_t kFreshBytes = 24 << 20;
 constexpr size_t kFreshBytesPerObject = 512;  ///< Counts instead where that is more.
 /// What a remembered change costs besides the object that it replaced.
 constexpr size_t kChangeBytes = 200;
+/// How far back watches resume from etcd's history. etcd replays the revisions of all kinds, a thousand in a tenth of a
+/// second, and meanwhile no cache of this server gets a change.
+constexpr store::Revision kReplayedRevisions = 5000;
 constexpr size_t kKeptSnapshots = 4;
 /// From this many objects on, lists with a selector use an index.
 constexpr size_t kIndexedObjects = 64;
@@ -319,6 +322,14 @@ void ResourceCache::recall(store::Revision after) {
   const size_t byte_room = most_bytes(kRecentBytes) - std::min(most_bytes(kRecentBytes), recent_bytes_);
   const size_t byte_limit = 2 * most_bytes(kFreshBytes);
   lock.unlock();
+  if (!options_.sole_writer) {
+    const store::Revision oldest = store().current_revision().value_or(through) - kReplayedRevisions;
+    if (after < oldest) {
+      lock.lock();
+      recallable_ = std::max(recallable_, oldest);
+      return;
+    }
+  }
   const auto span = store::read_events(store(), prefix_, after, through, room, byte_room);
   const auto changes = span.ok() ? changes_of(span->events, byte_limit) : span.status();
   lock.lock();

@@ -299,6 +299,22 @@ TEST(ResourceCacheTest, NoWatchResumesFromBeforeItsResourceWasForgotten) {
   EXPECT_EQ(server.watch(target).next().type, "ERROR");
 }
 
+TEST(ResourceCacheTest, OnlyAShortHistoryOfASharedStoreIsReplayed) {
+  TestApiServer server;
+  const auto post = [&](const char* name) -> std::string {
+    return server.post(kMaps, config_map(name)).at({"metadata", "resourceVersion"});
+  };
+  const std::string distant = post("a");
+  for (int i = 0; i < 5000; ++i)
+    ASSERT_TRUE(server.store().put("/registry/other/" + std::to_string(i), share("x"), 0).ok());
+  const std::string near = post("b");
+  post("c");
+  server.restart({.caches = std::make_shared<Caches>(CachesOptions{
+                      .store = server.store_pointer(), .clock = server.clock_pointer(), .sole_writer = false})});
+  EXPECT_EQ(server.watch(kWatchMaps + "&resourceVersion=" + distant).next().type, "ERROR");
+  EXPECT_EQ(server.watch(kWatchMaps + "&resourceVersion=" + near).next().name(), "c");
+}
+
 TEST(ResourceCacheTest, EventsAreCachedOnlyWhileTheyAreListedOrWatched) {
   TestApiServer server;
   const std::string events = "/api/v1/namespaces/default/events";
