@@ -73,7 +73,10 @@ MemberHealth EtcdSurvey::ask(const std::string& url, const std::stop_token& stop
     connections_.emplace(url, *std::move(connected));
   }
   EtcdMembers& member = connections_.at(url);
-  if (member.ping(stop).ok()) return {.answers = true, .is_healthy = member.check(stop).ok()};
+  if (member.ping(stop).ok()) {
+    return {
+        .peer = {.id = member.space(stop).value_or({}).member}, .answers = true, .is_healthy = member.check(stop).ok()};
+  }
   connections_.erase(url);  // The next connection takes a renewed certificate.
   return {};
 }
@@ -100,6 +103,7 @@ EtcdSurvey::Findings EtcdSurvey::run(const EtcdRoster& roster, const std::vector
   std::ranges::sort(peers, {}, &EtcdPeer::name);
   for (EtcdPeer& peer : peers) {
     MemberHealth health = peer.client_urls.empty() ? MemberHealth() : health_at(peer.client_urls.front());
+    if (!health.peer.id.empty() && health.peer.id != peer.id) health = {};  // Another member has its address now.
     health.peer = std::move(peer);
     findings.members.push_back(std::move(health));
   }

@@ -52,6 +52,7 @@ class EtcdSurvey {
                                          const std::stop_token& stop = {});
 
  private:
+  /// Of `peer`, only the id is set, and only if the member has a leader.
   MemberHealth ask(const std::string& url, const std::stop_token& stop);
 
   const EtcdFiles files_;
