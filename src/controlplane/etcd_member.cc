@@ -9,6 +9,7 @@
 
 #include "base/host_port.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "base/thread_name.h"
 #include "controlplane/etcd_members.h"
 #include "controlplane/etcd_upkeep.h"
@@ -75,12 +76,32 @@ bool has_good_certificate(const EtcdFiles& files, const std::vector<std::string>
 /// Has the authorities with which the member last worked. etcd reads its own certificate again, but not those.
 std::string trusted_file(const std::string& folder) { return folder + "/trusted.crt"; }
 
+/// Has the id and the peer URL with which the member last worked.
+std::string identity_file(const std::string& folder) { return folder + "/identity"; }
+
 linux::ReserveFile reserve_of(const std::string& folder) { return {folder + "/reserve", 2 * kRoomToStart}; }
 
 const EtcdPeer* find_peer(const std::vector<EtcdPeer>& peers, const std::string& url) {
   const auto found = std::ranges::find_if(
       peers, [&](const EtcdPeer& peer) { return std::ranges::find(peer.peer_urls, url) != peer.peer_urls.end(); });
   return found == peers.end() ? nullptr : &*found;
+}
+
+/// Makes `url` the peer URL of `self`. Conflict while another member has it.
+Status claim_peer_url(EtcdMembers& members, const std::vector<EtcdPeer>& peers, const EtcdPeer& self,
+                      const std::string& url) {
+  if (self.peer_urls == std::vector{url}) return {};
+  if (const EtcdPeer* holder = find_peer(peers, url); holder != nullptr && holder->id != self.id) {
+    // Two machines may have swapped their addresses, so this member frees its earlier one, for a port that is closed.
+    const std::string nowhere = url.substr(0, url.rfind(':')) + ":1";
+    if (self.peer_urls != std::vector{nowhere}) TRY(members.set_peer_url(self.id, nowhere));
+    return {
+        Reason::kConflict,
+        fmt::format("the member {0} has this machine's address. Start its server, or run `trireme server remove {0}`",
+                    holder->label())};
+  }
+  log::info("This machine's address has changed; telling etcd", {{"url", url}});
+  return members.set_peer_url(self.id, url);
 }
 
 /// The process id of the etcd that runs on `folder`, 0 when none does.
@@ -316,6 +337,8 @@ Status EtcdMember::settle(const std::stop_token& stop) {
   if (!own_) {
     TRY_ASSIGN(own_, connect({options_.client_url()}));
   }
+  // The other members may be down as well. The checks below name what is wrong.
+  static_cast<void>(announce_new_address(stop));
   if (!own_->ping(stop).ok()) return Status::unavailable("this machine's member of etcd does not answer");
   const auto space = own_->space(stop);
   if (!space.ok()) return Status::unavailable("this machine's member of etcd is not part of a quorum");
@@ -330,20 +353,21 @@ Status EtcdMember::settle(const std::stop_token& stop) {
   const auto self = std::ranges::find(*peers, space->member, &EtcdPeer::id);
   if (self == peers->end()) return Status::not_found("this machine's member was removed from etcd");
   if (self->is_learner) TRY(asked.promote(self->id));
-  if (self->peer_urls != std::vector{options_.peer_url()}) {
-    if (const EtcdPeer* holder = find_peer(*peers, options_.peer_url()); holder != nullptr && holder->id != self->id) {
-      // Two machines may have swapped their addresses, so this member frees its earlier one, for a port that is closed.
-      const std::string nowhere = options_.peer_url().substr(0, options_.peer_url().rfind(':')) + ":1";
-      if (self->peer_urls != std::vector{nowhere}) TRY(asked.set_peer_url(self->id, nowhere));
-      return {
-          Reason::kConflict,
-          fmt::format("the member {0} has this machine's address. Start its server, or run `trireme server remove {0}`",
-                      holder->label())};
-    }
-    log::info("This machine's address has changed; telling etcd", {{"url", options_.peer_url()}});
-    TRY(asked.set_peer_url(self->id, options_.peer_url()));
-  }
+  TRY(claim_peer_url(asked, *peers, *self, options_.peer_url()));
+  // Without the file, a change of address waits until the member is part of a quorum.
+  static_cast<void>(linux::update_file(identity_file(options_.folder), self->id + " " + options_.peer_url(), 0644));
   return own_->check(stop);
+}
+
+/// If the leader's address has changed, too, the two cannot reach each other until the cluster knows this member's.
+Status EtcdMember::announce_new_address(const std::stop_token& stop) const {
+  const std::string identity = linux::read_file(identity_file(options_.folder)).value_or("");
+  const std::vector<std::string_view> words = split(identity, ' ');
+  if (words.size() != 2 || words[1] == options_.peer_url() || options_.join.empty()) return {};
+  TRY_ASSIGN(EtcdMembers others, connect(options_.join));
+  TRY_ASSIGN(const std::vector<EtcdPeer> peers, others.list(stop));
+  const auto self = std::ranges::find(peers, words[0], &EtcdPeer::id);
+  return self == peers.end() ? Status() : claim_peer_url(others, peers, *self, options_.peer_url());
 }
 
 Status EtcdMember::settle_within(Duration patience, const std::stop_token& stop) {

@@ -88,6 +88,7 @@ class EtcdMember {
   Status launch();
   Status begin(const std::stop_token& stop);
   Status settle(const std::stop_token& stop);
+  Status announce_new_address(const std::stop_token& stop) const;
   Status settle_within(Duration patience, const std::stop_token& stop);
   Result<EtcdMembers> connect(const std::vector<std::string>& urls) const;
   Status start_upkeep(const std::stop_token& stop);
