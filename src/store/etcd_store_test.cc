@@ -309,6 +309,20 @@ TEST_F(EtcdStoreTest, ProgressReachesWhatAnotherServerWrote) {
   }
 }
 
+TEST_F(EtcdStoreTest, ALongHistoryIsReplayedInSlices) {
+  const EtcdServer server;
+  const auto writer = open(server);
+  const Revision first = must_put(*writer, "/registry/pods/a", "v");
+  must_put(*writer, "/registry/pods/b", "v");
+  for (int i = 0; i < 1200; ++i) must_put(*writer, "/registry/other/" + std::to_string(i), "v");
+  must_put(*writer, "/registry/pods/c", "v");
+  const auto reader = open(server);
+  const auto sink = std::make_shared<Recorder>();
+  const auto running = reader->watch("/registry/pods/", prefix_end("/registry/pods/"), first, sink);
+  EXPECT_THAT(keys(sink->wait_for_events(2)), ElementsAre("/registry/pods/b", "/registry/pods/c"));
+  EXPECT_THAT(sink->batches(), ElementsAre(1, 1));
+}
+
 TEST_F(EtcdStoreTest, ServersAgreeOnWhoCompacts) {
   const EtcdServer server;
   const auto clock = std::make_shared<test::VirtualClock>();

@@ -16,6 +16,8 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kRecentEvents = 1000;
 constexpr std::size_t kRecentEventBytes = 2u << 20;
+/// About what etcd sends in one round of a replay. The hub delivers new changes only between two slices.
+constexpr Revision kRevisionsPerSlice = 1000;
 constexpr Duration kFirstPause = 50ms;
 constexpr Duration kLongestPause = 2s;
 /// A feed that is behind for so long is connected to a member that is cut off.
@@ -291,7 +293,7 @@ Result<HistorySlice> Feed::replay(std::string_view start, std::string_view end, 
   slice.through = after;
   if (const Status kept = check_history(after); kept.is(Reason::kExpired)) return kept;
   TRY_ASSIGN(const std::unique_ptr<WatchStream> stream, watch_all(after));
-  while (slice.through < newest && slice.events.size() < limit) {
+  while (slice.through < std::min(newest, after + kRevisionsPerSlice) && slice.events.size() < limit) {
     auto batch = stream->next();
     if (!batch.ok()) {
       if (slice.through > after) break;  // the rest comes with the next call
