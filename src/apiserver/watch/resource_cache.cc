@@ -32,7 +32,7 @@ constexpr size_t kFreshBytesPerObject = 512;  ///< Counts instead where that is 
 /// What a remembered change costs besides the object that it replaced.
 constexpr size_t kChangeBytes = 200;
 /// How far back watches resume from etcd's history. etcd replays the revisions of all kinds, a thousand in a tenth of a
-/// second, and meanwhile no cache of this server gets a change.
+/// second, so a new list costs less than a longer replay.
 constexpr store::Revision kReplayedRevisions = 5000;
 constexpr size_t kKeptSnapshots = 4;
 /// From this many objects on, lists with a selector use an index.
@@ -46,7 +46,7 @@ constexpr auto kWaitForStore = 3s;
 /// For what is yet to be written: anybody can ask for that, and it holds up a worker.
 constexpr auto kWaitForFuture = 50ms;
 
-size_t hash_of_node(const std::string& node) { return std::hash<std::string>()(node); }
+size_t hash_of_node(const std::string& node) { return node.empty() ? 0 : std::hash<std::string>()(node); }
 
 /// Sets what follows from `before` and `after`.
 void complete(Change& change) {
@@ -728,7 +728,7 @@ Result<std::vector<ChangePointer>> ResourceCache::changes_after(store::Revision 
   const size_t node_hash = scope.node ? hash_of_node(*scope.node) : 0;
   const auto may_be_in_scope = [&](const Change& change) {
     if (scope.node) return change.node_hashes[0] == node_hash || change.node_hashes[1] == node_hash;
-    return scope.key.empty() || change.key() == scope.key;
+    return scope.has_key(change.key());
   };
   std::scoped_lock lock(mutex_);
   if (revision < forgotten_) return api::too_old_resource_version(revision, forgotten_);

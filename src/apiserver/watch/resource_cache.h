@@ -48,6 +48,10 @@ struct WatchScope {
   std::string key_prefix;           ///< Of the whole resource or of one namespace.
   std::string key;                  ///< Exactly one object.
   std::optional<std::string> node;  ///< Pods with this spec.nodeName.
+
+  bool has_key(const std::string& other) const {
+    return other.starts_with(key_prefix) && (key.empty() || other == key);
+  }
 };
 
 /// Everything of one resource, decoded, following the store. Reads take an immutable tree and never hold the lock while

@@ -53,9 +53,7 @@ Status Watcher::start(const std::shared_ptr<ResourceCache>& cache) {
 bool Watcher::in_scope(const CachedPointer& object) const {
   if (!object) return false;
   const WatchScope& scope = options_.scope;
-  if (!object->key().starts_with(scope.key_prefix)) return false;
-  if (!scope.key.empty() && object->key() != scope.key) return false;
-  return !scope.node || node_of(object->outline()) == *scope.node;
+  return scope.has_key(object->key()) && (!scope.node || node_of(object->outline()) == *scope.node);
 }
 
 Result<const CachedPointer*> Watcher::selected(const CachedPointer& stored, CachedPointer& converted) const {
