@@ -41,16 +41,16 @@ std::optional<std::vector<std::string>> named_nodes(const api::corev1::NodeAffin
 
 class NodeAffinityFilter final : public NodeFilter {
  public:
-  /// Null sets refuse nothing. `pod` is matched against each node instead of `own`; it may be null, too.
-  NodeAffinityFilter(std::shared_ptr<const NodeSet> added, std::shared_ptr<const NodeSet> own, PodPointer pod)
-      : added_(std::move(added)), own_(std::move(own)), pod_(std::move(pod)) {}
+  /// A null set and an empty condition refuse nothing.
+  NodeAffinityFilter(std::shared_ptr<const NodeSet> added, NodeSet::Condition own)
+      : added_(std::move(added)), own_(std::move(own)) {}
   bool local() const override { return true; }
   Fit check(const NodeInfo& node, Reasons& reasons) const override {
     if (added_ && !added_->contains(node.ordinal)) {
       reasons.emplace_back("node(s) didn't match scheduler-enforced node affinity");
       return Fit::kUnresolvable;
     }
-    if (own_ ? !own_->contains(node.ordinal) : pod_ && !matches_required_node_affinity(*pod_, *node.node)) {
+    if (own_ && !own_(node)) {
       reasons.emplace_back("node(s) didn't match Pod's node affinity/selector");
       return Fit::kUnresolvable;
     }
@@ -59,8 +59,7 @@ class NodeAffinityFilter final : public NodeFilter {
 
  private:
   std::shared_ptr<const NodeSet> added_;
-  std::shared_ptr<const NodeSet> own_;
-  PodPointer pod_;
+  NodeSet::Condition own_;
 };
 
 using PreferredTerms = std::vector<PreferredSchedulingTerm>;
@@ -104,7 +103,6 @@ class NodeAffinity final : public Plugin {
     if (added_key_.empty() && pod.placement.empty()) return {};
     FilterPlan plan;
     std::shared_ptr<const NodeSet> added;
-    std::shared_ptr<const NodeSet> own;
     if (!added_key_.empty()) {
       added = cache.node_set(added_key_, [this]() -> NodeSet::Condition {
         return [terms = added_terms_](const NodeInfo& node) { return matches_any(terms, *node.node); };
@@ -112,15 +110,17 @@ class NodeAffinity final : public Plugin {
       plan.nodes = added;
     }
     if (const auto* affinity = affinity_of(pod)) plan.names = named_nodes(*affinity);
-    // Each pod of a DaemonSet names another node, so no other pod could use its set.
-    if (!plan.names && !pod.placement.empty()) {
-      own = cache.node_set(pod.placement, [&]() -> NodeSet::Condition {
-        return [pod = pod.pod](const NodeInfo& node) { return matches_required_node_affinity(*pod, *node.node); };
-      });
-      plan.nodes = own;
+    const auto condition = [&]() -> NodeSet::Condition {
+      return [pod = pod.pod](const NodeInfo& node) { return matches_required_node_affinity(*pod, *node.node); };
+    };
+    NodeSet::Condition own;
+    if (plan.names) {
+      own = condition();  // Each pod of a DaemonSet names another node, so no other pod could use its set.
+    } else if (!pod.placement.empty()) {
+      plan.nodes = cache.node_set(pod.placement, condition);
+      own = [set = plan.nodes](const NodeInfo& node) { return set->contains(node.ordinal); };
     }
-    plan.filter =
-        std::make_unique<NodeAffinityFilter>(std::move(added), std::move(own), plan.names ? pod.pod : nullptr);
+    plan.filter = std::make_unique<NodeAffinityFilter>(std::move(added), std::move(own));
     return plan;
   }
 
