@@ -181,20 +181,18 @@ void ClientConnection::allow_pauses() {
 }
 
 Status ClientConnection::wait(short events, const Patience& patience) {  // NOLINT: poll's type
-  TRY(patience.check());
   wake_.clear();
   const auto wake = [this] { wake_.notify(); };
   const std::stop_callback on_stop(patience.stop, wake);
   const std::stop_callback on_cut_off(cut_off(), wake);
   for (;;) {
+    TRY(patience.check());
     const int timeout = patience.deadline ? poll_timeout(*patience.deadline - Steady::now()) : -1;
-    if (timeout == 0) return Status::timeout("deadline exceeded");
     pollfd descriptors[] = {{descriptor_.get(), events, 0}, {wake_.fd(), POLLIN, 0}};
     const int ready = ::poll(descriptors, 2, timeout);
     if (is_cut_off()) return Status::timeout(kCutOffMessage);
-    if (patience.stop.stop_requested()) return Status::timeout("request was cancelled");
     if (ready < 0 && errno != EINTR) return Status::unavailable("poll: " + system_error(errno));
-    if (ready > 0 && descriptors[0].revents != 0) return {};
+    if (ready > 0 && descriptors[0].revents != 0 && !patience.stop.stop_requested()) return {};
   }
 }
 
