@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/json_string_end.h"
+
 namespace trireme::api {
 
 Status DecodeBudget::add_raw(std::string_view json) {
@@ -11,13 +13,10 @@ Status DecodeBudget::add_raw(std::string_view json) {
 
 size_t count_json_values(std::string_view json) {
   size_t values = 1;
-  bool quoted = false;
   for (size_t i = 0; i < json.size(); ++i) {
     const char c = json[i];
     if (c == '"') {
-      quoted = !quoted;
-    } else if (quoted) {
-      if (c == '\\') ++i;
+      i = std::min(json_string_end(json, i), json.size());
     } else if (c == ',' || c == '[' || c == '{') {
       ++values;
     }

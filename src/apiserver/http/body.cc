@@ -15,6 +15,7 @@
 #include "api/yaml.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/http/body_gate.h"
+#include "base/json_string_end.h"
 #include "base/text.h"
 
 namespace trireme::apiserver {
@@ -51,15 +52,14 @@ class Scanner {
   bool string(std::string_view& out) {
     if (!take('"')) return false;
     const size_t start = at_;
-    for (size_t end = text_.find('"', start); end != std::string_view::npos; end = text_.find('"', end + 1)) {
-      const size_t backslashes = end - 1 - text_.find_last_not_of('\\', end - 1);
-      if (backslashes % 2 == 1) continue;
-      out = text_.substr(start, end - start);
-      at_ = end + 1;
-      return true;
+    const size_t end = json_string_end(text_, start - 1);
+    if (end == std::string_view::npos) {
+      at_ = text_.size();
+      return false;
     }
-    at_ = text_.size();
-    return false;
+    out = text_.substr(start, end - start);
+    at_ = end + 1;
+    return true;
   }
   bool skip_value() {
     skip_space();
