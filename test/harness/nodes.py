@@ -209,9 +209,7 @@ class Cluster:
                 if done.returncode != 0:
                     left.append(f"{node.name}: trireme reset: {done.stderr}{done.stdout}")
 
-        if failed:
-            for node in self.nodes.values():
-                print(f"--- {node.name}'s log\n{last_lines(node.log)}", flush=True)
+        logs = [f"--- {node.name}'s log\n{last_lines(node.log)}" for node in self.nodes.values() if failed]
         with concurrent.futures.ThreadPoolExecutor() as pool:
             for ended in [pool.submit(end, node) for node in self.nodes.values()]:
                 ended.result()
@@ -226,6 +224,8 @@ class Cluster:
             for group in groups:
                 remove_group(group)
         shutil.rmtree(self.folder, ignore_errors=True)
+        for log in logs:  # Last, because Ctrl-C may have ended the reader of the output.
+            print(log, flush=True)
         return "\n".join(left)
 
 
