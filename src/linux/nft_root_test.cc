@@ -83,7 +83,8 @@ TEST_F(NftRootTest, SetsAndMapsPrintAsTheToolWritesThem) {
            "elements = { udp . 53 : goto c,\n\t\t\t     udp . 54 : drop }",
            "typeof meta mark . numgen random mod 65536 : ip daddr . th dport",
            "elements = { 0x0000002a . 3 : 10.1.2.3 . 8080 }",
-           "elements = { 10.0.0.0/8 comment \"ten\", 255.0.0.0/8 }",
+           "elements = { 10.0.0.0/8 comment \"ten\",",  // nft 1.1 breaks the line here.
+           " 255.0.0.0/8 }",
            "elements = { 80 . 192.168.0.0/16 }",
            "size 1000\n\t\tflags dynamic,timeout\n\t\ttimeout 3h",
            "1.2.3.4 timeout 1h expires",
