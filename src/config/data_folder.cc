@@ -23,10 +23,14 @@ std::string DataFolder::bridge_name() const {
 }
 
 std::string DataFolder::stamped_folder(std::string_view name, WallTime time) const {
-  const std::string stamped = fmt::format("{}/{}-{}", data_dir, name, name_stamp(time));
-  std::string folder = stamped;
-  for (int i = 2; linux::exists(folder); ++i) folder = fmt::format("{}-{}", stamped, i);
-  return folder;
+  return stamped_path(fmt::format("{}/{}", data_dir, name), time);
+}
+
+std::string stamped_path(std::string_view prefix, WallTime time) {
+  const std::string stamped = fmt::format("{}-{}", prefix, name_stamp(time));
+  std::string path = stamped;
+  for (int i = 2; linux::exists(path); ++i) path = fmt::format("{}-{}", stamped, i);
+  return path;
 }
 
 std::string name_stamp(WallTime time) {

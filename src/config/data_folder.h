@@ -95,5 +95,7 @@ struct DataFolder {
 
 /// "20261225T181500Z", for names of files and folders.
 std::string name_stamp(WallTime time);
+/// "PREFIX-20261225T181500Z", with a number at its end if that path exists.
+std::string stamped_path(std::string_view prefix, WallTime time);
 
 }  // namespace trireme::config

@@ -1,7 +1,5 @@
 #include "controlplane/key_route.h"
 
-#include <fmt/format.h>
-
 #include <mutex>
 #include <utility>
 
@@ -85,7 +83,7 @@ class KeyService {
     const std::string& present = own.files.at(pki::kEncryptionFile);
     // Backups and snapshots need the keys of their time.
     if (drops_encryption_keys(present, next->second))
-      TRY(linux::replace_file(fmt::format("{}.until-{}", file, config::name_stamp(clock_->now())), present));
+      TRY(linux::replace_file(config::stamped_path(file + ".until", clock_->now()), present));
     TRY(linux::replace_file(file + ".next", next->second));
     const Status replaced = api_()->replace_encryption(file + ".next");
     if (!replaced.ok()) TRY(linux::remove_tree(file + ".next"));
