@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "kubelet/cri/runtime.h"
+#include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "linux/route.h"
@@ -34,7 +35,7 @@ std::string static_busybox() {
 }  // namespace
 
 std::optional<std::string> ContainerdInstance::why_not() {
-  if (::geteuid() != 0) return "needs root";
+  if (const Status may = linux::check_may_run_containers(); !may.ok()) return may.message();
   for (const char* program : {"containerd", "ctr", "runc", "python3"}) {
     if (!linux::find_program(program, {"/usr/sbin"})) return fmt::format("needs {}", program);
   }

@@ -13,18 +13,15 @@
 
 namespace trireme::test {
 
-void NodeSuite::SetUpTestSuite() {
-  if (ContainerdInstance::why_not()) return;
-  auto started = ContainerdInstance::start();
-  ASSERT_TRUE(started.ok()) << started.status().to_string();
-  containerd_ = std::move(*started);
-}
-
 void NodeSuite::TearDownTestSuite() { containerd_.reset(); }
 
 void NodeSuite::need_containerd() {
   if (auto reason = ContainerdInstance::why_not()) GTEST_SKIP() << *reason;
-  ASSERT_NE(containerd_, nullptr);
+  if (containerd_) return;
+  // Not in SetUpTestSuite: ctest counts the tests as skipped if that fails.
+  auto started = ContainerdInstance::start();
+  ASSERT_TRUE(started.ok()) << started.status().to_string();
+  containerd_ = std::move(*started);
 }
 
 void NodeSuite::start_server(apiserver::Options options) {

@@ -25,7 +25,6 @@ class NodeSuite : public testing::Test {
  protected:
   using Pod = api::corev1::Pod;
 
-  static void SetUpTestSuite();
   static void TearDownTestSuite();
   /// Ends all pods, then `stop_components`, then the kubelet and the server.
   void TearDown() override;
