@@ -1,15 +1,9 @@
-#!/usr/bin/env python3
-"""make_release.py PROGRAM FOLDER KEY [--broken]: makes a signed release of another build of PROGRAM, and prints the tarball's path.
-
-The private KEY and KEY.pub are made if they are missing. The program of a broken release prints its version and does nothing else.
-"""
+"""A signed release of another build of the program, for tests of upgrades."""
 
 import io
 import json
 import os
-import pathlib
 import subprocess
-import sys
 import tarfile
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
@@ -45,7 +39,3 @@ def make_release(program, folder, key, broken=False):
     (folder / "SHA256SUMS").write_bytes(run("sha256sum", tarball.name, cwd=folder))
     run("openssl", "dgst", "-sha256", "-sign", key, "-out", folder / "SHA256SUMS.sig", folder / "SHA256SUMS")
     return tarball
-
-
-if __name__ == "__main__":
-    print(make_release(*(pathlib.Path(each).resolve() for each in sys.argv[1:4]), broken="--broken" in sys.argv))

@@ -18,7 +18,7 @@ import time
 
 from harness import nodes
 from harness.processes import ROOT, SKIPPED, SLOWDOWN, exit_on_sigterm, storm_seed, wait_until
-from make_release import make_key, make_release
+from harness.release import make_key, make_release
 
 ENCRYPTION = """{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration,
   resources: [{resources: [secrets], providers: [{aesgcm: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]}
