@@ -12,19 +12,15 @@ import contextlib
 import http.client
 import itertools
 import json
-import pathlib
 import socket
 import subprocess
-import sys
 import time
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "takeover"))
-
-import kubeadm_cluster
 from harness.differential.clusters import upstream_programs
 from harness.processes import START_TIMEOUT, wait_until
-from testbed import Testbed, check
-from workloads import deployment, named
+from harness.takeover import kubeadm_cluster
+from harness.takeover.testbed import Testbed, check
+from harness.takeover.workloads import deployment, named
 
 
 def ask(proxy, method, path, body=None):

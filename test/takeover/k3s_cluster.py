@@ -5,8 +5,9 @@ import json
 import shutil
 import subprocess
 
-from testbed import HERE, containerd_config, expect, tag_busybox, unit
-from workloads import ENCRYPTION, KUBELET, LOCAL_IMAGE, deployment, make_chart, named
+from harness.processes import ROOT
+from harness.takeover.testbed import containerd_config, expect, tag_busybox, unit
+from harness.takeover.workloads import ENCRYPTION, KUBELET, LOCAL_IMAGE, deployment, make_chart, named
 
 DATA = "/var/lib/rancher/k3s"
 # What k3s's script does to volumes.
@@ -71,7 +72,7 @@ def install_agent_files(host, tls):
 def install(host, tls, words, server=None):
     """`words`: those of k3s's command line. `server`: the host that an agent joins."""
     name = "k3s-agent" if server else "k3s"
-    host.write("/usr/local/bin/k3s", (HERE / "k3s.py").read_text(), 0o755)
+    host.write("/usr/local/bin/k3s", (ROOT / "test/takeover/k3s.py").read_text(), 0o755)
     host.write(f"/usr/local/bin/{name}-uninstall.sh", UNINSTALL, 0o755)
     host.write(f"/etc/systemd/system/{name}.service",
                unit(f"/usr/local/bin/k3s \\\n    {words} \\\n", f"EnvironmentFile=-/etc/systemd/system/{name}.service.env\n"))

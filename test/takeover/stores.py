@@ -9,8 +9,8 @@ import subprocess
 
 import k3s_cluster
 from k3s_cluster import DATA
-from testbed import check, expect
-from workloads import ENCRYPTION, all_objects, compare, named
+from harness.takeover.testbed import check, expect
+from harness.takeover.workloads import ENCRYPTION, all_objects, compare, named
 
 ETCDCTL = f"ETCDCTL_API=3 etcdctl --cacert={DATA}/server/tls/etcd/server-ca.crt --cert={DATA}/server/tls/etcd/client.crt --key={DATA}/server/tls/etcd/client.key"
 PASSWORD = "0123456789abcdef"

@@ -13,13 +13,13 @@ import shutil
 import time
 
 import k3s_cluster
-import kubeadm_cluster
 import stores
 from harness import nodes
 from harness.differential.clusters import upstream_programs
 from harness.processes import SKIPPED, conclude, exit_on_sigterm
-from testbed import IMAGES, UPSTREAM, Testbed, check, expect
-from workloads import Shop, all_objects, compare, named, webhook
+from harness.takeover import kubeadm_cluster
+from harness.takeover.testbed import IMAGES, UPSTREAM, Testbed, check, expect
+from harness.takeover.workloads import Shop, all_objects, compare, named, webhook
 
 RECORD = "/var/lib/trireme/takeover/record.json"
 

@@ -3,8 +3,8 @@
 import json
 import re
 
-from testbed import containerd_config, expect, tag_busybox, unit
-from workloads import ENCRYPTION, KUBELET, LOCAL_IMAGE
+from .testbed import containerd_config, expect, tag_busybox, unit
+from .workloads import ENCRYPTION, KUBELET, LOCAL_IMAGE
 
 KUBELET_UNIT = """[Service]
 Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"

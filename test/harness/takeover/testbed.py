@@ -8,10 +8,9 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import machines, nodes
-from harness.processes import ROOT, SLOWDOWN, START_TIMEOUT, Registry, last_lines, wait_until
+from .. import machines, nodes
+from ..processes import ROOT, SLOWDOWN, START_TIMEOUT, Registry, last_lines, wait_until
 
-HERE = pathlib.Path(__file__).resolve().parent
 IMAGES = ROOT / "build/images"
 UPSTREAM = ("kubeadm", "kubelet", "kube-proxy", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm", "coredns")
 PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -6,8 +6,8 @@ import json
 import subprocess
 import sys
 
-from harness import machines
-from testbed import check, expect
+from .. import machines
+from .testbed import check, expect
 
 LOCAL_IMAGE = "example.test/only-here:1"
 ENCRYPTION = {"kind": "EncryptionConfiguration", "apiVersion": "apiserver.config.k8s.io/v1", "resources": [{"resources": ["secrets"], "providers": [
