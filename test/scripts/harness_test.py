@@ -4,6 +4,7 @@
     harness_test.py TRIREME
 """
 
+import ast
 import os
 import pathlib
 import subprocess
@@ -130,6 +131,17 @@ class Repeats(InFolder):
 
 
 class Parts(unittest.TestCase):
+    def test_every_program_finds_the_modules_of_the_tests(self):
+        """Many run only in the long parts."""
+        sources = [path for path in (ROOT / "test").rglob("*.py") if "node_modules" not in path.parts]
+        own = {path.stem for path in sources} | {"harness"}
+        for program in (path for path in sources if os.access(path, os.X_OK)):
+            imports = [ast.unparse(line) for line in ast.parse(program.read_text(encoding="utf-8")).body
+                       if isinstance(line, (ast.Import, ast.ImportFrom)) and ast.unparse(line).split()[1].split(".")[0] in own]
+            with self.subTest(program=program):
+                done = run(sys.executable, "-B", "-c", "\n".join(imports), cwd=program.parent)
+                self.assertEqual(done.returncode, 0, done.stdout)
+
     def test_unknown_part_lists_the_parts(self):
         done = run(ROOT / "check", "long", "storms", "nothing")
         self.assertEqual(done.returncode, 2)
