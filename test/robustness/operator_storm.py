@@ -133,7 +133,8 @@ class Life:
     @staticmethod
     def cut_power(server):
         server.machine.run("pkill", "-KILL", "-x", "trireme|etcd", check=False)
-        require(wait_until(lambda: server.machine.run("pgrep", "-x", "trireme|etcd", check=False).returncode != 0, PATIENCE), "no end")
+        # The machine's own first process is a trireme, too.
+        require(wait_until(lambda: server.machine.run("pgrep", "-x", "trireme|etcd").stdout.split() == ["1"], PATIENCE), "no end")
 
     def wipe(self, server):
         server.machine.shell(f"umount {server.data_dir}/etcd; rm -r {server.data_dir}")
