@@ -102,20 +102,25 @@ TEST(TaskPoolWaiting, ATaskThatWaitsForAnotherProgramLetsTheNextOneRun) {
 TEST(TaskPoolWaiting, ThreadsOverTheLimitAreKeptForTheNextBurst) {
   constexpr int kTasks = 8;
   std::atomic<int> started = 0;
+  std::atomic<int> ended = 0;
   std::barrier all_at_once(kTasks + 1);
   TaskPool pool(1);
-  for (int burst = 0; burst < 20; ++burst) {
+  for (int burst = 1; burst <= 20; ++burst) {
     for (int i = 0; i < kTasks; ++i) {
       pool.post([&] {
         thread_local bool is_counted = false;
         if (!std::exchange(is_counted, true)) ++started;
-        const TaskPool::Waiting waiting;
-        all_at_once.arrive_and_wait();
+        {
+          const TaskPool::Waiting waiting;
+          all_at_once.arrive_and_wait();
+        }
+        ++ended;
       });
     }
     all_at_once.arrive_and_wait();
+    while (ended < burst * kTasks) std::this_thread::yield();  // The pool replaces a thread that still waits.
   }
-  EXPECT_LE(started, 2 * kTasks);  // The threads of the last burst may not have returned yet.
+  EXPECT_EQ(started, kTasks);
 }
 
 TEST(TaskPoolWaiting, IdleThreadsDoNotRaiseTheLimit) {
