@@ -1,6 +1,7 @@
 // The controller on the real API server with a real nginx, each test in a network namespace of its own.
 
 #include <fmt/format.h>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -39,6 +40,7 @@ using api::networkingv1::IngressClass;
 
 constexpr const char* kBackendAddress = "10.99.0.1";  // the API refuses endpoints on loopback
 constexpr auto kPatience = std::chrono::seconds(20);
+constexpr size_t kWorkers = 2;
 
 /// Answers with its name, the request's path and what the proxy told it.
 class Backend final : public net::Handler {
@@ -180,11 +182,17 @@ class IngressRootTest : public testing::Test {
     const size_t at = text.find("subject: ");
     return at == std::string::npos ? text : text.substr(at + 9, text.find('\n', at) - at - 9);
   }
-  /// Until `holds` gives what is expected; the last that it gave.
-  static std::string eventually(const std::string& expected, const std::function<std::string()>& holds) {
+  size_t count_workers() const {
+    const std::string master(trimmed(linux::read_file(folder_ + "/ingress/nginx.pid").value_or("")));
+    return split_list(linux::run_program({"pgrep", "-P", master}).value_or(""), '\n').size();
+  }
+  /// Until `holds` gives what is expected; the last that it gave. It also waits for the end of replaced workers, which
+  /// accept connections beside the new ones for a moment and answer by the earlier configuration.
+  std::string eventually(const std::string& expected, const std::function<std::string()>& holds) const {
     constexpr test::Eventually polling{.limit = kPatience, .pause = std::chrono::milliseconds(50)};
     std::string got;
     polling([&] { return (got = holds()).find(expected) != std::string::npos; });
+    EXPECT_TRUE(polling([&] { return count_workers() <= kWorkers; }));
     return got;
   }
 
@@ -298,13 +306,8 @@ TEST_F(IngressRootTest, AReplacedWorkerAsksItsClientsToReconnect) {
     ingress("www", "www.example.com", path("/", "Prefix", "a"));
     const std::string markers = Nginx::workers_folder(folder_ + "/ingress") + "/.replaced-";
     for (const std::string host : {"one.example.com", "two.example.com"}) {
-      const std::string master = linux::read_file(folder_ + "/ingress/nginx.pid").value_or("");
-      const std::string old = linux::run_program({"pgrep", "-P", std::string(trimmed(master))}).value_or("");
       ingress(host, host, path("/", "Prefix", "a"));
       EXPECT_EVENTUALLY("web-a", get(host, "/"));
-      // Old and new workers accept connections side by side for a moment.
-      for (const std::string_view pid : split_list(old, '\n'))
-        EXPECT_EVENTUALLY("ended", std::string(linux::exists(fmt::format("/proc/{}", pid)) ? "runs" : "ended"));
       EXPECT_NE(linux::exists(markers + "0"), linux::exists(markers + "1")) << "nginx has marked its old workers";
     }
     const auto head = [] { return curl({"-i", "-H", "Host: two.example.com", "http://127.0.0.1:8080/"}); };
@@ -329,8 +332,9 @@ TEST_F(IngressRootTest, CertificatesByServerName) {
     ingress("two", "two.example.com", path("/", "Prefix", "a"),
             R"(,"tls":[{"hosts":["two.example.com"],"secretName":"mixed"}])");
     EXPECT_EVENTUALLY("CN=one.example.com", subject("one.example.com"));
-    EXPECT_EVENTUALLY("Fake Certificate", subject("two.example.com"));
-    EXPECT_NE(tls_get("two.example.com").find("X-Forwarded-Proto=https"), std::string::npos) << "served all the same";
+    // A host without an Ingress gets the default certificate, too.
+    EXPECT_EVENTUALLY("X-Forwarded-Proto=https", tls_get("two.example.com"));
+    EXPECT_THAT(subject("two.example.com"), testing::HasSubstr("Fake Certificate"));
     // Of another type.
     secret("copied", certificate("copied.example.com"), false, "Opaque");
     ingress("copied", "copied.example.com", path("/", "Prefix", "a"), R"(,"tls":[{"secretName":"copied"}])");
@@ -368,7 +372,7 @@ TEST_F(IngressRootTest, OneBadIngressDoesNotStopTheOthers) {
     ingress("odd", "odd.example.com", path("/", "Prefix", "a"), R"(,"tls":[{"secretName":"odd"}])");
     ingress("www", "www.example.com", path("/", "Prefix", "a"));
     EXPECT_EVENTUALLY("web-a / ", get("www.example.com", "/"));
-    EXPECT_EVENTUALLY("Fake Certificate", subject("short.example.com"));
+    EXPECT_THAT(subject("short.example.com"), testing::HasSubstr("Fake Certificate"));
     EXPECT_EQ(get("odd.example.com", "/"), "default backend - 404\n404");
     EXPECT_EVENTUALLY("Refused: this Ingress is not served: nginx refuses the configuration: ", events_of("odd"));
     // A start from nothing comes to the same.
