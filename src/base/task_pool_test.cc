@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "support/eventually.h"
+
 namespace trireme {
 namespace {
 
@@ -118,7 +120,8 @@ TEST(TaskPoolWaiting, ThreadsOverTheLimitAreKeptForTheNextBurst) {
       });
     }
     all_at_once.arrive_and_wait();
-    while (ended < burst * kTasks) std::this_thread::yield();  // The pool replaces a thread that still waits.
+    // The pool replaces a thread that still waits.
+    ASSERT_TRUE(test::Eventually{}([&] { return ended == burst * kTasks; }));
   }
   EXPECT_EQ(started, kTasks);
 }
