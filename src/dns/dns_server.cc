@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "dns/forwarder.h"
@@ -19,6 +20,9 @@
 
 namespace trireme::dns {
 namespace {
+
+constexpr auto kStopGrace = std::chrono::seconds(1);
+constexpr auto kStopPoll = std::chrono::milliseconds(5);
 
 Result<Zones> zones_of(const DnsOptions& options) {
   TRY_ASSIGN(Zones zones, make_zones(options.domain, options.reverse_ranges, options.addresses));
@@ -46,6 +50,7 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   ~DnsServerImpl() override {
     http_.reset();
     for (const auto& worker : workers_) worker->stop();
+    if (thread_.joinable()) wait_for_forwarded_queries();
     if (loop_) loop_->stop();
     if (thread_.joinable()) thread_.join();
     // Replies that wait in the loop name the workers' sockets; the loop's thread is gone now.
@@ -116,6 +121,13 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   }
 
  private:
+  /// A client whose query is dropped waits for its own time-out, which is five seconds with glibc.
+  void wait_for_forwarded_queries() const {
+    const auto deadline = std::chrono::steady_clock::now() + kStopGrace;
+    while (!forwarder_->is_idle() && !is_cut_off() && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::sleep_for(kStopPoll);
+  }
+
   /// Metrics are worth having, not worth failing for: another program may have the port.
   void serve_metrics() {
     net::ServerOptions server;

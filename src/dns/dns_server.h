@@ -49,7 +49,8 @@ struct DnsDeps {
 /// The cluster's DNS server: UDP and TCP on its own threads, following Services, EndpointSlices, Namespaces and Nodes.
 /// Without the first lists or a saved state, names of the cluster are answered SERVFAIL, so that no client takes them
 /// for absent. Two servers can listen on the same port, so that one can take over from the other. Thread-safe.
-/// Destruction stops the threads and closes the sockets; the informers' handlers stay behind, without effect.
+/// Destruction answers the UDP queries that have arrived, forwarded ones within a second, and closes the sockets; the
+/// informers' handlers stay behind, without effect.
 class DnsServer {
  public:
   /// BadRequest for options that cannot be read; InternalError when an address cannot be listened on.

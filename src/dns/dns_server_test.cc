@@ -205,15 +205,23 @@ class Server : public ::testing::Test {
     ASSERT_TRUE(factory_->wait_synced());
   }
 
-  std::vector<uint8_t> ask_udp(const std::vector<uint8_t>& packet) {
-    Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-    const sockaddr_in address = loopback(dns_->port());
-    EXPECT_EQ(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+  std::vector<uint8_t> ask_udp(const std::vector<uint8_t>& packet) { return ask_udp(packet, dns_->port()); }
+  static std::vector<uint8_t> ask_udp(const std::vector<uint8_t>& packet, uint16_t port) {
+    const Descriptor socket = connect_udp(port);
     EXPECT_GT(::send(socket.get(), packet.data(), packet.size(), 0), 0);
-    pollfd polled{socket.get(), POLLIN, 0};
+    return read_udp(socket.get());
+  }
+  static Descriptor connect_udp(uint16_t port) {
+    Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    const sockaddr_in address = loopback(port);
+    EXPECT_EQ(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+    return socket;
+  }
+  static std::vector<uint8_t> read_udp(int fd) {
+    pollfd polled{fd, POLLIN, 0};
     if (::poll(&polled, 1, kTimeout) != 1) return {};
     std::vector<uint8_t> response(kMaxMessage);
-    const ssize_t got = ::recv(socket.get(), response.data(), response.size(), 0);
+    const ssize_t got = ::recv(fd, response.data(), response.size(), 0);
     response.resize(got > 0 ? static_cast<size_t>(got) : 0);
     return response;
   }
@@ -369,6 +377,63 @@ TEST_F(Server, SavedNamesAreServedUntilTheFirstListsReplaceThem) {
   EXPECT_EQ(udp("other.default.svc.cluster.local"), "3");
   factory_->start();
   EXPECT_TRUE(test::Eventually{}([&] { return udp("old.default.svc.cluster.local") == "3"; }));
+}
+
+/// Makes a UDP worker slow, which reads the clock for each batch of queries.
+class SlowClock final : public Clock {
+ public:
+  WallTime now() const override { return real_clock()->now(); }
+  Duration monotonic() const override {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    return real_clock()->monotonic();
+  }
+  bool sleep_for(Duration duration, std::stop_token stop) override { return real_clock()->sleep_for(duration, stop); }
+  std::unique_ptr<Timer> call_after(Duration delay, std::function<void()> callback) override {
+    return real_clock()->call_after(delay, std::move(callback));
+  }
+};
+
+TEST_F(Server, QueuedQueriesAreAnsweredBeforeTheEnd) {
+  ASSERT_TRUE(with_free_port([&]() -> Status {
+    TRY_ASSIGN(dns_, DnsServer::start({.addresses = {"127.0.0.1"}, .port = 0, .resolv_conf = "", .metrics_port = -1},
+                                      {nullptr, std::make_shared<SlowClock>()}));
+    return {};
+  }));
+  constexpr int kQueries = 100;
+  const Descriptor socket = connect_udp(dns_->port());
+  const auto packet = make_packet("web.default.svc.cluster.local", type::kA);
+  for (int i = 0; i < kQueries; ++i) ASSERT_GT(::send(socket.get(), packet.data(), packet.size(), 0), 0);
+  dns_.reset();
+  for (int i = 0; i < kQueries; ++i) ASSERT_FALSE(read_udp(socket.get()).empty()) << "query " << i;
+}
+
+TEST_F(Server, AForwardedQueryIsAnsweredBeforeTheEnd) {
+  FakeUpstream upstream([](const std::string&, uint16_t type) {
+    if (type == type::kA) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    return FakeUpstream::Answer{.addresses = {"192.0.2.7"}};
+  });
+  start({.upstreams = {upstream.text()}});
+  auto answer = std::async(std::launch::async,
+                           [port = dns_->port()] { return ask_udp(make_packet("slow.example.com", type::kA), port); });
+  ASSERT_TRUE(test::Eventually{}([&] { return upstream.queries() > 0; }));
+  dns_.reset();
+  EXPECT_EQ(summary(answer.get()), "0 192.0.2.7");
+}
+
+TEST_F(Server, AServerThatEndsLeavesNewQueriesToItsSuccessor) {
+  FakeUpstream upstream([](const std::string&, uint16_t) { return FakeUpstream::Answer{.silent = true}; });
+  start({.upstreams = {upstream.text()}});
+  const uint16_t port = dns_->port();
+  // The server keeps its sockets for a second, while it waits for the answer to this query.
+  const auto packet = make_packet("silent.example.com", type::kA);
+  ASSERT_GT(::send(connect_udp(port).get(), packet.data(), packet.size(), 0), 0);
+  ASSERT_TRUE(test::Eventually{}([&] { return upstream.queries() > 0; }));
+  const auto successor = DnsServer::start(
+      {.addresses = {"127.0.0.1"}, .port = port, .resolv_conf = "", .metrics_port = -1}, {nullptr, real_clock()});
+  ASSERT_TRUE(successor.ok()) << successor.status().to_string();
+  const auto ended = std::async(std::launch::async, [&] { dns_.reset(); });
+  while (ended.wait_for(std::chrono::milliseconds(10)) != std::future_status::ready)
+    ASSERT_NE(summary(ask_udp(make_packet("web.default.svc.cluster.local", type::kA), port)), "-");
 }
 
 TEST_F(Server, ForwardsAndCaches) {
@@ -599,9 +664,7 @@ TEST_F(Server, TooManyForwardsAreRefused) {
   options.upstreams = {upstream.text()};
   options.max_concurrent = 4;
   start(options);
-  Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  const sockaddr_in address = loopback(dns_->port());
-  ASSERT_EQ(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+  const Descriptor socket = connect_udp(dns_->port());
   for (int i = 0; i < 10; ++i) {
     const auto packet = make_packet(fmt::format("n{}.example.com", i), type::kA, static_cast<uint16_t>(i));
     ::send(socket.get(), packet.data(), packet.size(), 0);

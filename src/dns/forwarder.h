@@ -51,6 +51,8 @@ class Forwarder {
   /// Takes the request; false when there are too many (it is not answered then). Any thread.
   bool submit(ForwardRequest request);
 
+  /// Whether every request has its reply. Any thread.
+  bool is_idle() const { return in_flight_ == 0; }
   const Cache& cache() const { return cache_; }
   const Metrics& metrics() const { return metrics_; }
 

@@ -18,6 +18,16 @@ namespace {
 
 constexpr size_t kBatch = 32;
 constexpr size_t kMaxDatagram = 2048;  // of a query
+constexpr size_t kMostQueued = 4096;   // datagrams in a socket's receive buffer
+
+/// The kernel gives a connected socket only its peer's datagrams, so new queries go to the port's other sockets. The
+/// socket keeps those that it has queued, and can still reply to any address.
+void refuse_new_queries(int fd) {
+  sockaddr_storage own;
+  socklen_t size = sizeof own;
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) == 0)
+    static_cast<void>(::connect(fd, reinterpret_cast<sockaddr*>(&own), size));
+}
 
 }  // namespace
 
@@ -92,10 +102,14 @@ void UdpWorker::run() {
   polled.push_back({wake_.fd(), POLLIN, 0});
   while (true) {
     if (::poll(polled.data(), polled.size(), -1) < 0 && errno != EINTR) return;
-    if (polled.back().revents != 0) return;
+    if (polled.back().revents != 0) break;
     for (size_t i = 0; i < sockets_.size(); ++i) {
       if (polled[i].revents != 0) serve(polled[i].fd, v6_[i], *batch);
     }
+  }
+  for (size_t i = 0; i < sockets_.size(); ++i) {
+    refuse_new_queries(polled[i].fd);
+    for (size_t served = 0; served < kMostQueued && serve(polled[i].fd, v6_[i], *batch);) served += kBatch;
   }
 }
 

@@ -24,7 +24,8 @@ class UdpWorker {
   ~UdpWorker();
 
   void start();
-  /// Stops the thread; the sockets stay open until destruction, for replies that are on their way.
+  /// Leaves new queries to the port's other sockets, serves the queued ones, and stops the thread. The sockets stay
+  /// open until destruction, for replies that are on their way.
   void stop();
   const Metrics& metrics() const { return metrics_; }
 
