@@ -65,9 +65,10 @@ Status Feed::answered(Revision revision, Mark before) {
 }
 
 void Feed::expect_locked(Revision revision) {
+  // Also at or below `position_`, which moves before the hub gets the events.
+  if (hub_) hub_->expect(revision);
   if (revision <= position_) return;
   expected_ = std::max(expected_, revision);
-  if (hub_) hub_->expect(revision);
   if (only_prefix_ && stream_ != nullptr) stream_->request_progress();
   const auto now = std::chrono::steady_clock::now();
   if (position_ >= awaited_ || held_up_) {
