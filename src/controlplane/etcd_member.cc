@@ -252,6 +252,7 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--logger=zap",
             "--log-level=warn"};
   if (own.drops_others) words_.emplace_back("--force-new-cluster");
+  identity_ = linux::read_file(identity_file(own.folder)).value_or("");
   pid_ = running_member(own.folder);
   const std::string listens = "--listen-peer-urls=" + options_.peer_url();
   // One that an earlier run has left at another address is of no use.
@@ -337,37 +338,35 @@ Status EtcdMember::settle(const std::stop_token& stop) {
   if (!own_) {
     TRY_ASSIGN(own_, connect({options_.client_url()}));
   }
-  // The other members may be down as well. The checks below name what is wrong.
-  static_cast<void>(announce_new_address(stop));
+  // If the leader's address has changed, too, the two cannot reach each other until the cluster knows this member's.
+  // The other members may be down as well; the checks below name what is wrong.
+  if (const auto words = split(identity_, ' '); words.size() == 2 && words[1] != options_.peer_url())
+    static_cast<void>(update_membership(words[0], std::nullopt, stop));
   if (!own_->ping(stop).ok()) return Status::unavailable("this machine's member of etcd does not answer");
   const auto space = own_->space(stop);
   if (!space.ok()) return Status::unavailable("this machine's member of etcd is not part of a quorum");
-  // A learner answers no call about membership.
-  EtcdMembers asked = *own_;
-  auto peers = asked.list(stop);
-  if (!peers.ok() && !options_.join.empty()) {
-    TRY_ASSIGN(asked, connect(options_.join));
-    peers = asked.list(stop);
-  }
-  TRY(peers.status());
-  const auto self = std::ranges::find(*peers, space->member, &EtcdPeer::id);
-  if (self == peers->end()) return Status::not_found("this machine's member was removed from etcd");
-  if (self->is_learner) TRY(asked.promote(self->id));
-  TRY(claim_peer_url(asked, *peers, *self, options_.peer_url()));
+  TRY(update_membership(space->member, own_, stop));
   // Without the file, a change of address waits until the member is part of a quorum.
-  static_cast<void>(linux::update_file(identity_file(options_.folder), self->id + " " + options_.peer_url(), 0644));
+  const std::string identity = space->member + " " + options_.peer_url();
+  if (identity != identity_ && linux::replace_file(identity_file(options_.folder), identity, 0644).ok())
+    identity_ = identity;
   return own_->check(stop);
 }
 
-/// If the leader's address has changed, too, the two cannot reach each other until the cluster knows this member's.
-Status EtcdMember::announce_new_address(const std::stop_token& stop) const {
-  const std::string identity = linux::read_file(identity_file(options_.folder)).value_or("");
-  const std::vector<std::string_view> words = split(identity, ' ');
-  if (words.size() != 2 || words[1] == options_.peer_url() || options_.join.empty()) return {};
-  TRY_ASSIGN(EtcdMembers others, connect(options_.join));
-  TRY_ASSIGN(const std::vector<EtcdPeer> peers, others.list(stop));
-  const auto self = std::ranges::find(peers, words[0], &EtcdPeer::id);
-  return self == peers.end() ? Status() : claim_peer_url(others, peers, *self, options_.peer_url());
+/// Gives the member `id` its vote and this machine's address. The other members are asked if `asked` is empty or gives
+/// no list: a learner answers no call about membership.
+Status EtcdMember::update_membership(std::string_view id, std::optional<EtcdMembers> asked,
+                                     const std::stop_token& stop) const {
+  auto peers = asked ? asked->list(stop) : Status::unavailable("no other member of etcd is known");
+  if (!peers.ok() && !options_.join.empty()) {
+    TRY_ASSIGN(asked, connect(options_.join));
+    peers = asked->list(stop);
+  }
+  TRY(peers.status());
+  const auto self = std::ranges::find(*peers, id, &EtcdPeer::id);
+  if (self == peers->end()) return Status::not_found("this machine's member was removed from etcd");
+  if (self->is_learner) TRY(asked->promote(self->id));
+  return claim_peer_url(*asked, *peers, *self, options_.peer_url());
 }
 
 Status EtcdMember::settle_within(Duration patience, const std::stop_token& stop) {

@@ -88,7 +88,7 @@ class EtcdMember {
   Status launch();
   Status begin(const std::stop_token& stop);
   Status settle(const std::stop_token& stop);
-  Status announce_new_address(const std::stop_token& stop) const;
+  Status update_membership(std::string_view id, std::optional<EtcdMembers> asked, const std::stop_token& stop) const;
   Status settle_within(Duration patience, const std::stop_token& stop);
   Result<EtcdMembers> connect(const std::vector<std::string>& urls) const;
   Status start_upkeep(const std::stop_token& stop);
@@ -97,6 +97,7 @@ class EtcdMember {
   const std::shared_ptr<Clock> clock_;
   std::vector<std::string> words_;
   std::string trusted_;             ///< The authorities that it was started with.
+  std::string identity_;            ///< The content of the file `identity`.
   std::optional<EtcdMembers> own_;  ///< The connection to it, while it works.
   pid_t pid_ = 0;                   ///< The keeper's, once there is one.
   std::unique_ptr<linux::ProcessKeeper> keeper_;
