@@ -65,7 +65,7 @@ Status write_roster(const config::DataFolder& folder, const EtcdRoster& roster) 
   return linux::update_file(folder.etcd_roster_file(), api::to_json(value) + "\n");
 }
 
-MemberHealth EtcdSurvey::ask(const std::string& url, const std::stop_token& stop) {
+std::optional<EtcdSurvey::Answer> EtcdSurvey::ask(const std::string& url, const std::stop_token& stop) {
   if (!connections_.contains(url)) {
     const auto tls = etcd_client_tls(files_);
     auto connected = tls.ok() ? EtcdMembers::connect({url}, *tls, kSurveyTimeout) : tls.status();
@@ -73,18 +73,16 @@ MemberHealth EtcdSurvey::ask(const std::string& url, const std::stop_token& stop
     connections_.emplace(url, *std::move(connected));
   }
   EtcdMembers& member = connections_.at(url);
-  if (member.ping(stop).ok()) {
-    return {
-        .peer = {.id = member.space(stop).value_or({}).member}, .answers = true, .is_healthy = member.check(stop).ok()};
-  }
+  // The ping is first, so that a lost machine costs one time-out and not two.
+  if (member.ping(stop).ok()) return Answer{member.space(stop).value_or({}).member, member.check(stop).ok()};
   connections_.erase(url);  // The next connection takes a renewed certificate.
   return {};
 }
 
 EtcdSurvey::Findings EtcdSurvey::run(const EtcdRoster& roster, const std::vector<std::string>& urls,
                                      const std::stop_token& stop) {
-  std::map<std::string, MemberHealth> asked;
-  const auto health_at = [&](const std::string& url) {
+  std::map<std::string, std::optional<Answer>> asked;
+  const auto answer_at = [&](const std::string& url) {
     if (!asked.contains(url)) asked[url] = ask(url, stop);
     return asked[url];
   };
@@ -93,7 +91,7 @@ EtcdSurvey::Findings EtcdSurvey::run(const EtcdRoster& roster, const std::vector
   std::vector<std::string> candidates = urls;
   std::ranges::copy(roster.voter_urls(), std::back_inserter(candidates));
   for (const std::string& url : candidates) {
-    if (!health_at(url).is_healthy) continue;
+    if (!answer_at(url).value_or(Answer()).is_healthy) continue;
     auto listed = connections_.at(url).list(stop);
     if (!listed.ok()) continue;  // A learner does not tell.
     peers = std::move(*listed);
@@ -102,10 +100,10 @@ EtcdSurvey::Findings EtcdSurvey::run(const EtcdRoster& roster, const std::vector
   }
   std::ranges::sort(peers, {}, &EtcdPeer::name);
   for (EtcdPeer& peer : peers) {
-    MemberHealth health = peer.client_urls.empty() ? MemberHealth() : health_at(peer.client_urls.front());
-    if (!health.peer.id.empty() && health.peer.id != peer.id) health = {};  // Another member has its address now.
-    health.peer = std::move(peer);
-    findings.members.push_back(std::move(health));
+    const auto answer = peer.client_urls.empty() ? std::nullopt : answer_at(peer.client_urls.front());
+    // Another member may have its address now.
+    const bool answers = answer && (answer->id.empty() || answer->id == peer.id);
+    findings.members.push_back({std::move(peer), answers, answers && answer->is_healthy});
   }
   return findings;
 }
@@ -118,7 +116,8 @@ std::optional<EtcdPeer> EtcdSurvey::find_successor(const EtcdRoster& roster, con
   const auto self = std::ranges::find_if(roster.members, is_own);
   if (self == roster.members.end()) return std::nullopt;
   for (const EtcdPeer& peer : roster.members) {
-    if (is_own(peer) || peer.client_urls.empty() || !ask(peer.client_urls.front(), stop).is_healthy) continue;
+    if (is_own(peer) || peer.client_urls.empty()) continue;
+    if (!ask(peer.client_urls.front(), stop).value_or(Answer()).is_healthy) continue;
     EtcdMembers& other = connections_.at(peer.client_urls.front());
     if (std::ranges::count(other.superseded_members(stop).value_or({}), self->id) == 0) continue;
     // This machine may have joined again since it wrote its roster.

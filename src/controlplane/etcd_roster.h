@@ -52,8 +52,12 @@ class EtcdSurvey {
                                          const std::stop_token& stop = {});
 
  private:
-  /// Of `peer`, only the id is set, and only if the member has a leader.
-  MemberHealth ask(const std::string& url, const std::stop_token& stop);
+  struct Answer {
+    std::string id;  ///< Of the member that answered. Empty if it has no leader.
+    bool is_healthy = false;
+  };
+  /// Empty if no member answers at `url`.
+  std::optional<Answer> ask(const std::string& url, const std::stop_token& stop);
 
   const EtcdFiles files_;
   std::map<std::string, EtcdMembers> connections_;
