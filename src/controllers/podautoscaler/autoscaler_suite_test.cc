@@ -280,7 +280,7 @@ TEST_F(AutoscalerSuite, CustomAndExternalMetrics) {
       "behavior":{"scaleUp":{"policies":[{"type":"Pods","value":1,"periodSeconds":60}]}})"));
   // The object asks for 6, the queue for 4; one a minute is allowed.
   std::shared_ptr<const HorizontalPodAutoscaler> hpa;  // of that moment: the next look divides by more replicas
-  ASSERT_TRUE(advance_until(hpas, seconds(15), [&] {
+  ASSERT_TRUE(hpas.until([&] {
     hpa = hpas.get("default", "hpa");
     return hpa && hpa->status.desired_replicas == 3;
   }));
