@@ -30,7 +30,9 @@ class RealClock final : public Clock {
     std::mutex mutex;
     std::condition_variable_any stopped;
     std::unique_lock lock(mutex);
-    return !stopped.wait_until(lock, stop, deadline_in(duration), [&] { return stop.stop_requested(); });
+    // The wait's own result does not tell: libstdc++ returns false for a stop that comes just before it blocks.
+    stopped.wait_until(lock, stop, deadline_in(duration), [] { return false; });
+    return !stop.stop_requested();
   }
 
   std::unique_ptr<Timer> call_after(Duration delay, std::function<void()> callback) override {

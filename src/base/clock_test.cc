@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <future>
 #include <thread>
 
@@ -56,6 +57,17 @@ TEST(RealClock, AStopEndsASleep) {
   sleeper.request_stop();
   sleeper.join();
   EXPECT_TRUE(clock->sleep_for(milliseconds(1), {}));
+}
+
+TEST(RealClock, AStopAtTheStartOfASleepIsReported) {
+  for (int i = 0; i < 1000; ++i) {
+    std::atomic<bool> begins = false;
+    std::jthread sleeper([&](const std::stop_token& stop) {
+      begins = true;
+      EXPECT_FALSE(real_clock()->sleep_for(hours(1), stop));
+    });
+    while (!begins) std::this_thread::yield();
+  }
 }
 
 TEST(RealClock, TheLongestDelayNeitherFiresNorStopsOtherTimers) {
