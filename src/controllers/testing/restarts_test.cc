@@ -128,8 +128,15 @@ class World {
         return state();
       }
     }
-    if (end) (void)until([&] { return state() == *end; });
-    settle(end ? 1 : 3);
+    if (!end) {
+      settle(3, milliseconds(200));
+      return state();
+    }
+    // A controller whose cache lags may leave the end for a moment, to write a status that is already past.
+    while (until([&] { return state() == *end; })) {
+      settle(1, milliseconds(50));
+      if (state() == *end) return *end;
+    }
     return state();
   }
 
@@ -166,12 +173,12 @@ class World {
     }
     return false;
   }
-  /// Until nothing has been written for so many periods of 50 ms, in each of which the controllers' time moves on.
-  void settle(int periods) {
+  /// Until nothing has been written for so many periods, in each of which the controllers' time moves on.
+  void settle(int periods, milliseconds period) {
     uint64_t seen = bell_.rung();
     for (int quiet = 0; quiet < periods && std::chrono::steady_clock::now() < deadline_; ++quiet) {
       if (transport_->cut()) start();
-      if (!bell_.wait(seen, milliseconds(50))) {
+      if (!bell_.wait(seen, period)) {
         clock_->advance(seconds(1));
         continue;
       }
