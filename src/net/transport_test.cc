@@ -212,21 +212,18 @@ TEST(HttpTransport, FinishedStreamsAndTheirEnds) {
 }
 
 TEST(HttpTransport, TimeoutsAndStopsInterruptARoundTrip) {
-  Slot<std::shared_ptr<Exchange>> held;
-  FunctionHandler handler([&](std::shared_ptr<Exchange> exchange) { held.put(std::move(exchange)); });
+  std::stop_source stop;
+  Slot<std::shared_ptr<Exchange>> held;  // An exchange that is dropped is answered.
+  FunctionHandler handler([&](std::shared_ptr<Exchange> exchange) {
+    if (exchange->request().target == "/stop") stop.request_stop();
+    held.put(std::move(exchange));
+  });
   const auto server = start_server(handler);
   const auto impatient = connect({.base_url = url(*server), .timeout = std::chrono::milliseconds(20)});
   EXPECT_TRUE(impatient->round_trip({}).status().is(Reason::kTimeout));
   EXPECT_TRUE(impatient->open({}).status().is(Reason::kTimeout));
   const auto patient = connect({.base_url = url(*server)});
-  std::stop_source stop;
-  std::jthread stopper([&] {
-    held.take();
-    held.take();
-    const auto third = held.take();  // kept: one that is dropped is answered
-    stop.request_stop();
-  });
-  EXPECT_TRUE(patient->round_trip({}, stop.get_token()).status().is(Reason::kTimeout));
+  EXPECT_TRUE(patient->round_trip({.target = "/stop"}, stop.get_token()).status().is(Reason::kTimeout));
   EXPECT_TRUE(patient->round_trip({}, stop.get_token()).status().is(Reason::kTimeout));
 }
 
