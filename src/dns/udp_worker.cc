@@ -1,5 +1,6 @@
 #include "dns/udp_worker.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -25,8 +26,10 @@ constexpr size_t kMostQueued = 4096;   // datagrams in a socket's receive buffer
 void refuse_new_queries(int fd) {
   sockaddr_storage own;
   socklen_t size = sizeof own;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) == 0)
-    static_cast<void>(::connect(fd, reinterpret_cast<sockaddr*>(&own), size));
+  // The thread sanitizer takes connect for the creation of a descriptor, and another thread may be replying on `fd`.
+  const Descriptor copy(::fcntl(fd, F_DUPFD_CLOEXEC, 0));
+  if (::getsockname(copy.get(), reinterpret_cast<sockaddr*>(&own), &size) == 0)
+    static_cast<void>(::connect(copy.get(), reinterpret_cast<sockaddr*>(&own), size));
 }
 
 }  // namespace
