@@ -130,10 +130,9 @@ void Watcher::deliver(const ChangePointer& change, FrameCache& frames, ResourceC
 
 void Watcher::deliver_progress(store::Revision revision, bool bookmark) {
   if (closed_) return;
-  if (live) {
-    if (options_.bookmarks && (bookmark || expiring_)) send(options_.format->bookmark(revision, false));
-  }
-  if (expiring_) close();
+  const bool is_last = expiring_;  // Read once: the timer's thread may set it at any time.
+  if (live && options_.bookmarks && (bookmark || is_last)) send(options_.format->bookmark(revision, false));
+  if (is_last) close();
 }
 
 void Watcher::expire_after(Clock& clock, Duration delay) {
