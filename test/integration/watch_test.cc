@@ -247,6 +247,7 @@ TEST(Watch, ClientsThatFallTooFarBehindAreTold) {
     body[body.size() - 10] = static_cast<char>('a' + i % 26);
     ASSERT_EQ(server.put(map_path("m"), body).status, 200);
   }
+  ASSERT_EQ(server.get(kMaps).status, 200);  // A list waits until the cache has all writes.
   std::string seen = watch.rest();
   EXPECT_NE(seen.find(R"("type":"ERROR")"), std::string::npos);
   EXPECT_NE(seen.find(R"("reason":"Expired")"), std::string::npos);
