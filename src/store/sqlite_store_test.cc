@@ -327,22 +327,16 @@ TEST_F(SqliteStoreTest, WritersGoOnDuringACompaction) {
   threads.clear();
   const Revision last = *store->current_revision();
   std::atomic<bool> compacted = false;
-  std::atomic<int> during = 0;
   std::jthread compactor([&] {
     EXPECT_TRUE(store->compact(last).ok());
     compacted = true;
   });
-  // Several writers, because one may get no processor for the whole time. Each adds one write if it is blocked.
-  for (int thread = 0; thread < 4; ++thread) {
-    threads.emplace_back([&, thread] {
-      for (Revision revision = 0; !compacted; ++during) {
-        auto next = store->put("/during" + std::to_string(thread), share("x"), revision);
-        ASSERT_TRUE(next.ok()) << next.status().to_string();
-        revision = *next;
-      }
-    });
+  int during = 0;
+  for (Revision revision = 0; !compacted; ++during) {
+    auto next = store->put("/during", share("x"), revision);
+    ASSERT_TRUE(next.ok()) << next.status().to_string();
+    revision = *next;
   }
-  threads.clear();
   EXPECT_GE(during, 10);
   EXPECT_EQ(store->range("/k", "/l", {})->count, 8);
   EXPECT_TRUE(store->range("", "", {.revision = last - 1}).status().is(Reason::kExpired));
