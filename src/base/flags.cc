@@ -189,13 +189,6 @@ const FlagSet::Flag* FlagSet::find(std::string_view name) const {
   return nullptr;
 }
 
-void FlagSet::hide_all_but(std::string_view names) {
-  for (Flag& flag : flags_) {
-    flag.hidden = std::ranges::count(split(names, ' '), flag.name) == 0;
-    flag.section.clear();
-  }
-}
-
 bool FlagSet::has(std::string_view name) const { return find(name) != nullptr; }
 
 std::string FlagSet::hint(std::string_view name) const {

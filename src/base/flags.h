@@ -95,8 +95,6 @@ class FlagSet {
 
   /// The short help shows only these flags, whose names are separated by blanks.
   void set_common(std::string names) { common_ = std::move(names); }
-  /// For a command that reads a server's settings file: the other flags are accepted, and not shown.
-  void hide_all_but(std::string_view names);
   /// Wrapped at 80 columns. Without `all` it has only the common flags, if some were named.
   std::string help(bool all = false) const;
   const std::string& usage() const { return usage_; }
