@@ -17,7 +17,6 @@
 namespace trireme::controlplane {
 namespace {
 
-constexpr size_t kLargestCopy = size_t{1} << 30;
 constexpr size_t kLongestUrl = 300;
 
 }  // namespace
@@ -56,7 +55,7 @@ Result<net::Response> StandbySource::answer(const apiserver::Call& call) {
   const std::string file = folder_.data_dir + "/for-standby.backup";
   TRY_ASSIGN(const auto state, open_());
   TRY(backup::write_backup(file, *state, folder_, *clock_).status());
-  auto copy = linux::read_file(file, kLargestCopy);
+  auto copy = linux::read_file(file, join::kMaxStandbyCopyBytes);
   TRY(linux::remove_tree(file));
   TRY_ASSIGN(response.body, std::move(copy));
   response.status = 200;

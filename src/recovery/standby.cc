@@ -43,7 +43,6 @@ Status refusal_of(const net::Response& response) {
 /// The body may take any time, as long as it does not pause for `idle_timeout`.
 Result<net::Response> download(net::Transport& transport, const net::Request& request, Duration idle_timeout,
                                const std::stop_token& stop) {
-  constexpr size_t kMaxCopyBytes = size_t{1} << 30;
   TRY_ASSIGN(const auto stream, transport.open(request, stop));
   net::Response response;
   response.status = stream->status();
@@ -51,7 +50,8 @@ Result<net::Response> download(net::Transport& transport, const net::Request& re
   for (;;) {
     TRY_ASSIGN(const std::string part, stream->read(stop, idle_timeout));
     if (part.empty()) return response;
-    if (response.body.size() + part.size() > kMaxCopyBytes) return Status::unavailable("the copy exceeds 1 GiB");
+    if (response.body.size() + part.size() > join::kMaxStandbyCopyBytes)
+      return Status::unavailable("the copy exceeds 1 GiB");
     response.body += part;
   }
 }
