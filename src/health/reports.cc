@@ -21,6 +21,8 @@ constexpr const char* kLeaseNamespace = "kube-system";
 constexpr std::chrono::seconds kRenewal{60};
 constexpr std::chrono::seconds kLeaseDuration = 3 * kRenewal;
 
+std::string reports_selector() { return fmt::format("{}=true", kProblemsKey); }
+
 void add_reported(const api::metav1::ObjectMeta& object, const std::string& machine, std::vector<Problem>& all) {
   auto problems = decode_problems(object.annotations.get(kProblemsKey), machine);
   if (problems.ok()) {
@@ -39,7 +41,7 @@ bool has_part(const std::vector<Problem>& problems, const std::string& part) {
 
 std::vector<Problem> published_problems(client::Client client, WallTime now) {
   // From the cache, which also answers while the store does not.
-  const client::ListOptions labelled{.label_selector = fmt::format("{}=true", kProblemsKey), .resource_version = "0"};
+  const client::ListOptions labelled{.label_selector = reports_selector(), .resource_version = "0"};
   std::vector<Problem> all;
   const auto leases = client.list<Lease, api::coordinationv1::LeaseList>(kLeaseNamespace, labelled).value_or({});
   for (const Lease& lease : leases.items) {
@@ -52,8 +54,8 @@ std::vector<Problem> published_problems(client::Client client, WallTime now) {
 }
 
 Status withdraw_other_reports(client::Client client, const std::vector<std::string>& remaining) {
-  const auto leases = client.list<Lease, api::coordinationv1::LeaseList>(
-      kLeaseNamespace, {.label_selector = fmt::format("{}=true", kProblemsKey)});
+  const auto leases =
+      client.list<Lease, api::coordinationv1::LeaseList>(kLeaseNamespace, {.label_selector = reports_selector()});
   TRY(leases.status());
   for (const Lease& lease : leases->items) {
     if (std::ranges::count(remaining, lease.spec.holder_identity.value_or("")) > 0) continue;
