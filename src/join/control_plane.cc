@@ -14,8 +14,6 @@ namespace {
 
 constexpr std::string_view kRole = "system:trireme-control-plane";
 
-std::string text(const api::Value* value) { return value ? std::string(value->string_or_empty()) : std::string(); }
-
 }  // namespace
 
 const std::vector<std::string>& shared_files() {
@@ -43,14 +41,12 @@ Result<Handover> read_settings(std::string_view json) {
   TRY_ASSIGN(const api::Value value, api::parse_value(json));
   const api::Value* facts = value.find("cluster");
   const api::Value* servers = value.find("etcdServers");
-  if (facts == nullptr || servers == nullptr || !servers->is_array()) {
+  if (facts == nullptr || !facts->is_object() || servers == nullptr || !servers->is_array()) {
     return Status::bad_request("the settings of a cluster's servers are missing");
   }
   Handover handover;
   api::corev1::ConfigMap map;
-  for (const char* name : {"clusterCIDR", "serviceCIDR", "clusterDomain", "clusterDNS", "network", "kubernetesAPI"}) {
-    map.data[name] = text(facts->find(name));
-  }
+  for (const auto& [name, fact] : facts->as_object()) map.data[std::string(name)] = fact.string_or_empty();
   handover.facts = read_facts(map);
   for (const api::Value& server : servers->as_array()) handover.etcd_servers.emplace_back(server.string_or_empty());
   if (const api::Value* security = value.find("security"); security != nullptr && security->is_object()) {

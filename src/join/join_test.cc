@@ -149,12 +149,16 @@ TEST(HandoverTest, IsReadBackAndNamesNoOtherFiles) {
   Handover given;
   given.files = {{"ca.crt", "A"}, {"ca.key", "B"}, {"sa.key", "C"}, {"front-proxy-ca.crt", "D"}, {"etcd/ca.key", "E"}};
   given.facts = {"10.244.0.0/16", "10.96.0.0/16", "home.arpa", "10.96.0.53", "none"};
+  given.facts.disabled = "proxy";
+  given.facts.dns_stub_domains = "corp.example=192.0.2.53";
+  given.facts.dns_hosts = "nas.example=192.0.2.9";
   given.etcd_servers = {"https://192.0.2.1:2379"};
   const auto read = read_handover(handover_json(given));
   ASSERT_TRUE(read.ok()) << read.status().to_string();
   EXPECT_EQ(read->files, given.files);
   EXPECT_EQ(read->facts.cluster_domain, "home.arpa");
   EXPECT_EQ(read->facts.cluster_dns, "10.96.0.53");
+  EXPECT_EQ(facts_map(read->facts).data, facts_map(given.facts).data);
   EXPECT_EQ(read->etcd_servers, given.etcd_servers);
 
   // The names become paths on the machine that joins.
