@@ -116,6 +116,13 @@ Status check_dns_addresses(const std::vector<std::string>& addresses) {
 /// A link-local address names its interface after a '%'.
 Status check_bind_address(const std::string& text) { return check_address(text.substr(0, text.find('%'))); }
 
+/// A certificate's name may be a wildcard, or end with the dot of the root.
+Status check_certificate_name(std::string name) {
+  if (name.starts_with("*.")) name.erase(0, 2);
+  if (name.ends_with('.')) name.pop_back();
+  return check_host(name);
+}
+
 void declare_node(Table& table, Values& values) {
   process::add_config_flag(table.flags, values.config_files);
   table.add("data-dir", &values.data_dir, "folder of all state: certificates, store, containers, admin.kubeconfig")
@@ -233,14 +240,17 @@ void declare_control_plane(Table& table, Values& values) {
       .also("secure-port")
       .check(check_port);
   table.add("bind-address", &values.bind_address, "address the API server listens on").check(check_bind_address);
-  table.add("advertise-address", &values.advertise_address, "address by which others reach the API server");
+  table.add("advertise-address", &values.advertise_address, "address by which others reach the API server")
+      .check(unless_empty(check_host));
   table
       .add("api-address", &values.api_address,
            "a free address of the servers' network, at which one of the running servers answers; the same on all "
            "servers")
       .check(unless_empty(check_address));
-  table.add("apiserver-cert-extra-sans", &values.extra_names,
-            "more names and addresses by which clients reach the API server");
+  table
+      .add("apiserver-cert-extra-sans", &values.extra_names,
+           "more names and addresses by which clients reach the API server")
+      .check_each(check_certificate_name);
   table.add("cluster-name", &values.cluster_name, "name of the cluster and its contexts in kubeconfigs")
       .check(config::check_cluster_name);
   table.add("fake-nodes", &values.fake_nodes, "for tests: nodes that report their pods as running, without containers")

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/names.h"
 #include "base/quantity.h"
 #include "base/text.h"
 #include "config/data_folder.h"
@@ -56,6 +57,12 @@ Status check_at_least_one(int number) { return number >= 1 ? Status() : Status::
 
 Status check_address(const std::string& text) {
   return IpAddress::parse(text) ? Status() : Status::bad_request(fmt::format("\"{}\" is not an IP address", text));
+}
+
+Status check_host(const std::string& text) {
+  // Names with underscores are not valid for hosts, but resolvers accept them.
+  if (IpAddress::parse(text) || api::is_dns1123_subdomain(replace_all(lowered(text), "_", "a"))) return {};
+  return Status::bad_request(fmt::format("\"{}\" is neither an IP address nor a host name", text));
 }
 
 Status check_network(const std::string& text) {

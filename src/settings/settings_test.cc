@@ -65,6 +65,16 @@ TEST_F(ResolveTest, AllErrorsComeAtOnceAndNameTheirFlags) {
                   StartsWith("flag --dns-host: ")));
 }
 
+TEST_F(ResolveTest, HostsAreAddressesOrNames) {
+  for (const std::string flag : {"--advertise-address", "--apiserver-cert-extra-sans"}) {
+    for (const char* good : {"192.0.2.1", "fd00::1", "Pi_4.example.test"})
+      EXPECT_THAT(errors({flag + "=" + good}), IsEmpty()) << flag << " " << good;
+    for (const char* bad : {"127.0.0.1/8", "https://pi", "pi:6443", "two words"})
+      EXPECT_THAT(errors({flag + "=" + bad}), ElementsAre(StartsWith("flag " + flag))) << bad;
+  }
+  EXPECT_THAT(errors({"--apiserver-cert-extra-sans=*.example.test,pi.example.test."}), IsEmpty());
+}
+
 TEST_F(ResolveTest, TheRootIsNoDataFolder) {
   EXPECT_EQ(Input(Role::kInspect, "").read({"--data-dir=//"}).status().message(),
             "flag --data-dir: / cannot be the data folder");
