@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <linux/capability.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -9,9 +10,20 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "linux/file.h"
 
 namespace trireme::linux {
+namespace {
+
+/// The kernel checks SO_MARK against the user namespace that owns the network, which may be an outer one.
+bool may_configure_network() {
+  const Descriptor socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const int mark = 0;
+  return ::setsockopt(socket.get(), SOL_SOCKET, SO_MARK, &mark, sizeof mark) == 0 || errno != EPERM;
+}
+
+}  // namespace
 
 bool has_capability(int capability) {
   __user_cap_header_struct header{.version = _LINUX_CAPABILITY_VERSION_3};
@@ -26,6 +38,10 @@ Status check_may_run_containers() {
     if (!has_capability(capability))
       return {Reason::kForbidden,
               fmt::format("a node needs {}, which root lacks here; run in a privileged container", name)};
+  }
+  if (!may_configure_network()) {
+    return {Reason::kForbidden,
+            "a node must configure the network, which this user namespace does not own; run as the machine's root"};
   }
   // With version 1 only the controllers' folders are writable.
   const char* groups = exists("/sys/fs/cgroup/memory") ? "/sys/fs/cgroup/memory" : "/sys/fs/cgroup";
