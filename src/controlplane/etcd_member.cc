@@ -104,6 +104,19 @@ Status claim_peer_url(EtcdMembers& members, const std::vector<EtcdPeer>& peers, 
   return members.set_peer_url(self.id, url);
 }
 
+/// etcd takes one learner at a time, so a join that was abandoned holds up all later ones. False if there is none.
+bool log_other_learner(EtcdMembers& members, const std::stop_token& stop) {
+  const std::vector<EtcdPeer> peers = members.list(stop).value_or({});
+  const auto learner = std::ranges::find_if(peers, &EtcdPeer::is_learner);
+  if (learner == peers.end()) return false;
+  log::warning(
+      fmt::format("Waiting for another server to finish joining etcd. If that join was abandoned, run `trireme "
+                  "server remove {}` on a running server",
+                  learner->label()),
+      {{"learner", join_texts(learner->peer_urls, ",")}});
+  return true;
+}
+
 /// The process id of the etcd that runs on `folder`, 0 when none does.
 pid_t running_member(const std::string& folder) {
   return linux::find_daemon(folder + "/etcd.pid", "etcd", "--data-dir=" + folder + "/data");
@@ -321,13 +334,14 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
     before = nullptr;
   }
   const Duration deadline = clock_->monotonic() + kJoinTimeout;
-  while (before == nullptr) {
+  for (bool is_logged = false; before == nullptr;) {
     auto added = members.add_learner(options_.peer_url());
     if (added.ok()) {
       peers = std::move(*added);
       break;
     }
     if (!added.status().is(Reason::kConflict) || clock_->monotonic() > deadline) return added.status();
+    is_logged = is_logged || log_other_learner(members, stop);
     if (!clock_->sleep_for(kPause * 5, stop)) return Status::timeout("stopped while another member was joining etcd");
   }
   initial = initial_cluster(peers, options_.name, options_.peer_url());
