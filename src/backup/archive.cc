@@ -113,7 +113,7 @@ struct ArchiveWriter::Stream {
 };
 
 ArchiveWriter::ArchiveWriter(std::string path)
-    : path_(std::move(path)), unfinished_(path_ + ".unfinished"), stream_(std::make_unique<Stream>()) {}
+    : path_(std::move(path)), unfinished_(path_ + kUnfinishedEnding), stream_(std::make_unique<Stream>()) {}
 
 ArchiveWriter::~ArchiveWriter() {
   if (!stream_) return;

@@ -17,6 +17,9 @@
 ///   TRY(archive->finish());
 namespace trireme::backup {
 
+/// An archive has this ending behind its name until it is complete.
+inline constexpr const char* kUnfinishedEnding = ".unfinished";
+
 /// Writes beside the file's final name and renames at the end: nobody ever finds an unfinished archive there. Used by
 /// one thread.
 class ArchiveWriter {

@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <filesystem>
 #include <map>
 #include <utility>
 
 #include "api/time_zone.h"
+#include "backup/archive.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -34,6 +37,22 @@ void prune(const std::string& folder, std::string_view prefix, std::size_t kept)
   for (std::size_t i = kept; i < files.size(); ++i) delete_snapshot(files[i]);
 }
 
+/// Creates the folder, and deletes what interrupted snapshots have left in it. A recent file stays, because another
+/// server may be writing it to a shared folder.
+Status prepare_folder(const std::string& folder) {
+  const auto abandoned_before = std::filesystem::file_time_type::clock::now() - std::chrono::hours(1);
+  for (const std::string& name : linux::list_dir(folder)) {
+    const auto has_prefix = [&](std::string_view prefix) { return name.starts_with(prefix); };
+    if (!name.ends_with(fmt::format("{}{}", kEnding, kUnfinishedEnding)) ||
+        std::ranges::none_of(std::array{kScheduled, kBeforeUpgrade, kBeforeDowngrade}, has_prefix))
+      continue;
+    const std::string path = fmt::format("{}/{}", folder, name);
+    if (std::error_code error; std::filesystem::last_write_time(path, error) < abandoned_before && !error)
+      delete_snapshot({path});
+  }
+  return linux::make_dirs(folder, 0700);
+}
+
 /// Keeps one snapshot for each of the last versions. The newest version keeps two, because a trial that is under way
 /// refers to the one that `trireme upgrade` took.
 void prune_upgrades(const std::string& folder) {
@@ -59,7 +78,7 @@ bool is_downgrade_from(const std::string& last, const std::string& folder) {
 
 Result<std::string> save_snapshot(std::string_view prefix, const config::DataFolder& folder, store::Snapshot& state,
                                   const Clock& clock) {
-  TRY(linux::make_dirs(folder.snapshot_folder(), 0700));
+  TRY(prepare_folder(folder.snapshot_folder()));
   std::string path = folder.snapshot_folder() + "/" + file_name(prefix, clock.now());
   TRY(write_backup(path, state, folder, clock).status());
   return path;
@@ -143,7 +162,7 @@ Status SnapshotSchedule::take() {
     if (linux::exists(fmt::format("{}/{}", options_.folder, kCommandFailure))) run_command(files.front().path);
     return {};
   }
-  TRY(linux::make_dirs(options_.folder, 0700));
+  TRY(prepare_folder(options_.folder));
   TRY_ASSIGN(const auto state, open_());
   const std::string path = options_.folder + "/" + file_name(kScheduled, clock_->now());
   TRY_ASSIGN(const BackupSummary summary, write_backup(path, *state, folder_, *clock_));

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <filesystem>
+
 #include "backup/prepare_start.h"
 #include "backup/restore.h"
 #include "config/last_start.h"
@@ -131,6 +133,25 @@ TEST_F(SnapshotsTest, UnfinishedOnesDoNotCount) {
     ASSERT_TRUE(linux::write_file(folder_.snapshot_folder() + "/" + name, "half").ok());
   }
   EXPECT_THAT(files(), IsEmpty());
+}
+
+TEST_F(SnapshotsTest, TheNextOneDeletesAbandonedHalvesOfSnapshots) {
+  ASSERT_TRUE(linux::make_dirs(folder_.snapshot_folder()).ok());
+  const auto half = [&](const std::string& name, std::chrono::hours age) {
+    std::string path = folder_.snapshot_folder() + "/" + name + ".backup.unfinished";
+    EXPECT_TRUE(linux::write_file(path, "half").ok());
+    std::filesystem::last_write_time(path, std::filesystem::file_time_type::clock::now() - age);
+    return path;
+  };
+  const std::string abandoned = half("scheduled-1", std::chrono::hours(2));
+  const std::string recent = half("scheduled-2", std::chrono::hours(0));
+  const std::string of_a_user = half("monday", std::chrono::hours(2));
+  const auto hourly = schedule();
+  clock_->advance(std::chrono::hours(1));
+  ASSERT_TRUE(hourly->tick().ok());
+  EXPECT_FALSE(linux::exists(abandoned));
+  EXPECT_TRUE(linux::exists(recent));
+  EXPECT_TRUE(linux::exists(of_a_user));
 }
 
 TEST_F(SnapshotsTest, RefusesSchedulesThatAreNone) {
