@@ -75,12 +75,15 @@ void Supervisor::start_due_parts() {
 // Timers are made and destroyed without the lock, because destroying one waits for its callback, which takes the lock.
 void Supervisor::attempt(Entry& entry) {
   const Part& part = entry.part;
+  const bool is_check = part.check && has_succeeded(part.name);
   entry.timer.reset();
   std::optional<TaskGroup> overrun(pool_);
   auto patience = clock_->call_after(part.patience, [&] {
     overrun->post([&] { record(entry, Status::timeout("it has not finished in " + format_duration(part.patience))); });
   });
-  const Outcome outcome = part.reconcile(stopping_.get_token());
+  Outcome outcome = (is_check ? part.check : part.reconcile)(stopping_.get_token());
+  if (outcome.status.ok() && part.check)
+    outcome.again = std::min(outcome.again.value_or(kCheckInterval), kCheckInterval);
   patience.reset();
   overrun.reset();
   if (stopping_.stop_requested()) return;
@@ -161,7 +164,9 @@ void Supervisor::stop() {
   pool_.shut_down();
   for (Entry& entry : entries_) {
     entry.timer.reset();
-    entry.part.reconcile = nullptr;  // What the function owns may refer to objects that end next.
+    // What the functions own may refer to objects that end next.
+    entry.part.reconcile = nullptr;
+    entry.part.check = nullptr;
   }
 }
 

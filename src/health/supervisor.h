@@ -16,6 +16,9 @@
 
 namespace trireme::health {
 
+/// How long the success of a part with a `check` is valid.
+inline constexpr Duration kCheckInterval = std::chrono::seconds(30);
+
 /// How one attempt of a part has ended.
 struct Outcome {
   Outcome(Status ended = {}) : status(std::move(ended)) {}  // NOLINT: implicit, so that TRY works in a part
@@ -23,7 +26,8 @@ struct Outcome {
       : status(std::move(ended)), again(pause), remedy(std::move(advice)) {}
 
   Status status;
-  /// When the part runs next. Without it, a failure is retried with a back-off, and a success waits for `wake`.
+  /// When the part runs next. Without it, a failure is retried with a back-off, and a success waits for `wake` or the
+  /// part's next check.
   std::optional<Duration> again;
   std::string remedy;  ///< Overrides that of the part.
 };
@@ -38,6 +42,9 @@ struct Part {
   Duration patience = std::chrono::seconds(90);
   /// Must be repeatable. It may block, and should return soon after a request of `stop`.
   std::function<Outcome(const std::stop_token& stop)> reconcile;
+  /// Examines the evidence that the part still works. Once `reconcile` has succeeded, all later attempts call this
+  /// instead, at least every kCheckInterval. May be null.
+  std::function<Outcome(const std::stop_token& stop)> check;
 };
 
 /// Runs the parts of a machine, each independently of the others' failures, and knows the condition of each

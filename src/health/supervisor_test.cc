@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <semaphore>
+#include <utility>
 
 #include "support/eventually.h"
 #include "support/temp_folder.h"
@@ -51,6 +52,25 @@ TEST_F(SupervisorTest, AFailureIsAProblemUntilARetrySucceeds) {
   EXPECT_THAT(parts_.metrics(), HasSubstr("trireme_part_healthy{part=\"runtime\"} 1\n"));
   EXPECT_EQ(changes_, 2);
   EXPECT_EQ(attempts_, 2);
+}
+
+TEST_F(SupervisorTest, ASuccessIsCheckedAgainAndThePartIsNotStartedTwice) {
+  std::atomic<int> starts = 0;
+  Part part = fragile("node");
+  part.check = std::exchange(part.reconcile, [&](const std::stop_token&) -> Outcome {
+    ++starts;
+    return {};
+  });
+  parts_.add(std::move(part));
+  ASSERT_TRUE(parts_.first_attempt("node").ok());
+  EXPECT_EQ(attempts_, 0);
+  clock_->advance(kCheckInterval);
+  EXPECT_TRUE(soon([&] { return parts_.problems() == std::vector{Problem{"pi", "node", "broken", "Mend it"}}; }));
+  is_broken_ = false;
+  clock_->advance(seconds(1));
+  EXPECT_TRUE(soon([&] { return parts_.problems().empty(); }));
+  parts_.stop();
+  EXPECT_EQ(starts, 1);
 }
 
 TEST_F(SupervisorTest, AFailureHoldsUpOnlyThePartsThatNeedIt) {

@@ -14,9 +14,6 @@
 namespace trireme::machine {
 namespace {
 
-/// The kernel sends no event when another program switches forwarding off.
-constexpr Duration kKernelCheck = std::chrono::minutes(1);
-
 /// A pod must not start while its twin of the former installation may still write to the same volume.
 Status wait_for_takeover(const config::DataFolder& folder, Clock& clock, const std::stop_token& stop) {
   if (linux::exists(folder.node_hold_file()))
@@ -40,17 +37,17 @@ void NodeParts::add_host_parts(health::Supervisor& parts) {
                TRY(wait_for_takeover(settings_.machine, *clock_, stop));
                return node::claim_usual_places(settings_);
              }});
-  parts.add({.name = "kernel",
-             .needs = {"folders"},
-             .remedy = "`trireme doctor` checks the kernel",
-             .reconcile = [this](const std::stop_token&) -> health::Outcome {
-               if (route_keeper_) {
-                 TRY(node::restore_forwarding(node::node_network_options(settings_)));
-               } else {
-                 TRY_ASSIGN(route_keeper_, node::prepare_network(settings_));
-               }
-               return {{}, kKernelCheck};
-             }});
+  parts.add(
+      {.name = "kernel",
+       .needs = {"folders"},
+       .remedy = "`trireme doctor` checks the kernel",
+       .reconcile = [this](const std::stop_token&) -> Status {
+         TRY_ASSIGN(route_keeper_, node::prepare_network(settings_));
+         return {};
+       },
+       // The kernel sends no event when another program switches forwarding off.
+       .check =
+           [this](const std::stop_token&) { return node::restore_forwarding(node::node_network_options(settings_)); }});
   parts.add({.name = "runtime",
              .needs = {"folders"},
              .remedy = "Mend what this names; the node starts by itself then",
