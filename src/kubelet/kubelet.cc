@@ -35,6 +35,7 @@ namespace {
 constexpr size_t kBoundedPoolThreads = 256;
 constexpr std::chrono::seconds kStartRetry{1};
 constexpr std::chrono::milliseconds kQuickStartRetry{100};
+constexpr std::chrono::seconds kMaxRuntimeSilence{15};
 constexpr int kQuickStartAttempts = 20;  // A runtime that is started together with the kubelet needs a moment.
 
 PullSettings pull_settings(const KubeletOptions& options, CredentialProviders providers, UnpackJournal* journal,
@@ -147,6 +148,18 @@ class KubeletImpl final : public Kubelet {
   void set_addresses(std::vector<std::string> addresses) override {
     node_.host_ips.set(addresses);
     node_agent_.set_addresses(std::move(addresses));
+  }
+
+  Status check_runtime_answers() const override {
+    if (node_agent_.runtime_silence() < kMaxRuntimeSilence) return {};
+    return Status::unavailable("the container runtime does not answer at " + options_.container_runtime_endpoint);
+  }
+
+  Status check_pressure() const override {
+    const Pressure pressure = manager_.pressure();
+    if (pressure == Pressure()) return {};
+    const char* resource = pressure.disk ? "disk space" : pressure.memory ? "memory" : "process ids";
+    return Status::unavailable(fmt::format("the node evicts and rejects pods, because it is low on {}", resource));
   }
 
  private:

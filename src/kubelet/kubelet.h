@@ -50,6 +50,10 @@ class Kubelet {
   virtual void stop_containers() = 0;
   /// Pods known to the node that are not gone yet.
   virtual size_t pod_count() const = 0;
+  /// Fails while the runtime has not answered the kubelet for longer than a restart takes. Makes no call. Thread-safe.
+  virtual Status check_runtime_answers() const = 0;
+  /// Fails while the node evicts and rejects pods for lack of memory, disk space or process ids. Thread-safe.
+  virtual Status check_pressure() const = 0;
 };
 
 /// Lets this process outlive its pods when the machine runs out of memory.

@@ -1,5 +1,7 @@
 #include "machine/node_parts.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/log.h"
@@ -63,7 +65,8 @@ void NodeParts::add_cluster_parts(health::Supervisor& parts, Cluster cluster) {
              .needs = {"kernel", "runtime"},
              .after = cluster_.after,
              .remedy = "`trireme doctor` checks ports, runtime and kernel",
-             .reconcile = [this](const std::stop_token&) { return start_node(); }});
+             .reconcile = [this](const std::stop_token&) { return start_node(); },
+             .check = [this](const std::stop_token&) { return check_node(); }});
   parts.add({.name = "node-ready",
              .needs = {"node"},
              .remedy = "`trireme doctor` checks the runtime and the way to the API server",
@@ -97,6 +100,19 @@ Status NodeParts::start_node() {
   if (addresses_ != addresses) node->set_addresses(addresses_);
   node_ = std::move(node);
   return {};
+}
+
+health::Outcome NodeParts::check_node() const {
+  if (Status answers = node_->check_runtime_answers(); !answers.ok()) {
+    return {std::move(answers), std::nullopt,
+            settings_.runtime.endpoint.empty()
+                ? fmt::format("Restart Trireme, which replaces a containerd that hangs. Its log is {}/containerd.log",
+                              settings_.machine.containerd_folder())
+                : "Restart the runtime"};
+  }
+  return {node_->check_pressure(), std::nullopt,
+          "Free some: `kubectl describe node` shows the eviction thresholds that were met. The node accepts pods again "
+          "five minutes later (evictionPressureTransitionPeriod)"};
 }
 
 Status NodeParts::start_ingress() {

@@ -45,6 +45,7 @@ class NodeParts {
 
  private:
   Status start_node();
+  health::Outcome check_node() const;
   Status start_ingress();
 
   const node::NodeSettings settings_;

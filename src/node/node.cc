@@ -204,6 +204,10 @@ Status Node::wait_ready(Duration timeout, const std::stop_token& stop) {
   return Status::timeout(fmt::format("node {} did not become Ready: {}", settings_.machine.node_name, cause));
 }
 
+Status Node::check_runtime_answers() const { return kubelet_->check_runtime_answers(); }
+
+Status Node::check_pressure() const { return kubelet_->check_pressure(); }
+
 std::string node_step_name(const NodeSettings& node) {
   return fmt::format("node {} {}", node.machine.node_name, node.overlay ? "Ready" : "started");
 }

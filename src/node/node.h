@@ -75,6 +75,9 @@ class Node {
   /// Until the Node object says Ready. With --network=none also when nothing else is missing for it than a network
   /// plugin, which is then printed: it may be installed by means of this cluster.
   Status wait_ready(Duration timeout, const std::stop_token& stop = {});
+  /// As those of kubelet::Kubelet. After `start`.
+  Status check_runtime_answers() const;
+  Status check_pressure() const;
   /// If the machine shuts down, stops the containers in order and keeps their pods. The process calls this before it
   /// stops anything else, because the runtime cannot be reached after the cut-off.
   void begin_stop();

@@ -121,6 +121,11 @@ Status NodeAgent::network() const {
   return network_;
 }
 
+Duration NodeAgent::runtime_silence() const {
+  const std::lock_guard lock(mutex_);
+  return unanswered_since_ ? clock_->monotonic() - *unanswered_since_ : Duration::zero();
+}
+
 NodeFacts NodeAgent::gather() {
   NodeFacts facts{options_, machine_, name_, {}, port_, {}, false, {}, {}, {}, {}, clock_->now(), {}};
   {
@@ -128,6 +133,7 @@ NodeFacts NodeAgent::gather() {
     facts.addresses = addresses_;
     facts.extended = extended_;
     nap_ = std::stop_source();
+    if (!unanswered_since_) unanswered_since_ = clock_->monotonic();
   }
   if (version_.runtime_name.empty()) {
     if (auto version = runtime_->version(); version.ok()) version_ = *version;
@@ -139,6 +145,7 @@ NodeFacts NodeAgent::gather() {
     {
       const std::lock_guard lock(mutex_);
       network_ = network_state(facts.runtime_conditions);
+      unanswered_since_.reset();
     }
     Duration now = clock_->monotonic();
     if (images_stale_.exchange(false) || now - images_at_ > kImageListAge) {

@@ -43,6 +43,8 @@ class NodeAgent {
   /// Whether the runtime can make pods' networks; the failure's message is upstream's. Well before it is known.
   /// Thread-safe.
   Status network() const;
+  /// How long the runtime has left the agent's calls without an answer. Thread-safe.
+  Duration runtime_silence() const;
   /// The status tells the new addresses at once.
   void set_addresses(std::vector<std::string> addresses);
 
@@ -77,10 +79,11 @@ class NodeAgent {
   mutable std::mutex mutex_;
   std::vector<std::string> addresses_;
   Status network_;
-  std::stop_source nap_;             ///< Ends the wait before the next look.
-  bool overdue_ = false;             ///< Report although nothing has changed here: the API has something else.
-  api::Map<Quantity> extended_;      ///< Capacities that are not this node's own.
-  std::set<std::string> unfounded_;  ///< Allocatable, and no capacity any more.
+  std::optional<Duration> unanswered_since_;  ///< The first call to the runtime after its last answer.
+  std::stop_source nap_;                      ///< Ends the wait before the next look.
+  bool overdue_ = false;                      ///< Report although nothing has changed here: the API has something else.
+  api::Map<Quantity> extended_;               ///< Capacities that are not this node's own.
+  std::set<std::string> unfounded_;           ///< Allocatable, and no capacity any more.
   std::optional<api::corev1::NodeStatus> accepted_;  ///< What the API answered to the last report.
   std::optional<Duration> corrected_at_;             ///< When it last had something else of the machine.
   std::optional<api::Time> last_outage_;             ///< When a controller last set Ready to Unknown.
