@@ -31,6 +31,7 @@
 #include "controlplane/server_facts.h"
 #include "controlplane/snapshot_part.h"
 #include "controlplane/standby_source.h"
+#include "health/disk.h"
 #include "health/reports.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
@@ -100,6 +101,14 @@ class InProcessControlPlane final : public ControlPlane {
     TRY(publish_names(pki));
     if (parts == nullptr) return {};
     add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
+    if (!shares_store()) {
+      parts->add({.name = "store",
+                  .remedy = health::kFailingDiskRemedy,
+                  .patience = health::kCheckInterval,
+                  .reconcile = [this](const std::stop_token&) {
+                    return health::Outcome(api_->check_writes(), health::kCheckInterval);
+                  }});
+    }
     const bool may_change = shares_store() || !settings_.api.security.encryption_config.empty();
     const Duration pause = may_change ? kKeysCheck : kRareKeysCheck;
     parts->add(

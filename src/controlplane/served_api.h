@@ -100,6 +100,7 @@ class ServedApi {
   /// How the rewrite of the last `replace_encryption` has ended; nothing while it runs.
   std::optional<Status> rewrite_outcome();
   Status check_keys() const { return layers_->check_keys(); }
+  Status check_writes() const { return layers_->check_writes(); }
   /// Calls of a component in this process that proves itself as a client certificate's subject would.
   std::shared_ptr<net::Transport> transport(std::string common_name, std::vector<std::string> organizations);
   /// Components without their roles would only be refused. Timeout when `stop` was requested first.

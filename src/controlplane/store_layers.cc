@@ -10,6 +10,7 @@
 #include "apiserver/encryption/encrypted_store.h"
 #include "base/log.h"
 #include "controlplane/store_quota.h"
+#include "controlplane/write_evidence.h"
 #include "store/sqlite_past.h"
 #include "store/sqlite_store.h"
 
@@ -84,6 +85,7 @@ Result<std::unique_ptr<StoreLayers>> StoreLayers::create(std::shared_ptr<store::
   layers->encrypts_ = !traits.keys->get().scopes().empty();
   if (traits.embedded) {
     TRY_ASSIGN(layers->first_revision_, store->current_revision());
+    store = layers->writes_ = std::make_shared<WriteEvidence>(std::move(store));
   }
   layers->top_ = layers->encrypted_ = std::make_shared<encryption::EncryptedStore>(std::move(store), traits.keys);
   if (traits.space) layers->top_ = with_quota(layers->encrypted_, traits.space, traits.quota);
@@ -114,6 +116,8 @@ Status StoreLayers::check_keys() const {
   TRY(encrypted_->check());
   return encrypted_->check_readable();
 }
+
+Status StoreLayers::check_writes() const { return writes_ ? writes_->check() : Status(); }
 
 Status StoreLayers::check_next_keys(const std::string& file) const {
   TRY_ASSIGN(const auto next, encryption::read_scopes(file, clock_));

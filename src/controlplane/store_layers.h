@@ -21,6 +21,8 @@ class Keyring;
 
 namespace trireme::controlplane {
 
+class WriteEvidence;
+
 /// What an API server must know of its store beyond the store's interface.
 struct StoreTraits {
   std::string etcd_prefix;  ///< --etcd-prefix; empty for the embedded store.
@@ -56,6 +58,8 @@ class StoreLayers {
   void add_to(apiserver::ApiServer& api) const;
   /// Fails while a KMS plugin does, or while the store has an object that no key decrypts.
   Status check_keys() const;
+  /// Fails while the embedded store cannot commit (write_evidence.h). Called by one thread at a time.
+  Status check_writes() const;
   /// Rewrites the objects that are not under the first key, drops their old versions, and logs the outcome.
   Status rewrite_encrypted(const std::stop_token& stop) const;
   /// Conflict unless the encryption configuration in `file` has the same resources, and the keys that write now.
@@ -69,7 +73,8 @@ class StoreLayers {
   StoreTraits traits_;
   std::shared_ptr<Clock> clock_;
   bool encrypts_ = false;
-  store::Revision first_revision_ = 0;  ///< Of the embedded store, before this server wrote to it.
+  store::Revision first_revision_ = 0;     ///< Of the embedded store, before this server wrote to it.
+  std::shared_ptr<WriteEvidence> writes_;  ///< Null with etcd.
   std::shared_ptr<apiserver::encryption::EncryptedStore> encrypted_;
   std::shared_ptr<store::Store> top_;
 };

@@ -9,8 +9,12 @@
 namespace trireme::health {
 
 inline constexpr const char* kDiskPart = "disk";
+inline constexpr const char* kFailingDiskRemedy =
+    "`dmesg` shows the disk's errors. Copy a backup to another machine, then reboot to check the file system, or "
+    "replace the disk";
 
-/// An attempt of the part "disk". It fails while the file system of one of the folders has fewer free MiB than given.
-Outcome check_disks(const std::vector<std::pair<std::string, int64_t>>& folders);
+/// An attempt of the part "disk". It fails while the file system of one of the folders has fewer free MiB than given,
+/// or while that of the existing `file` refuses all writes. It writes nothing.
+Outcome check_disks(const std::vector<std::pair<std::string, int64_t>>& folders, const std::string& file);
 
 }  // namespace trireme::health

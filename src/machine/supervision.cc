@@ -28,9 +28,10 @@ Supervision::Supervision(const config::Machine& machine, bool is_new, std::share
       parts_(node_name_, clock_, stop, [this] { note_change(); }) {
   ::unlink(started_file_.c_str());
   note_change();  // The file may have the problems of an earlier process.
-  parts_.add({.name = health::kDiskPart, .reconcile = [folders = machine.state_folders()](const std::stop_token&) {
-                return health::check_disks(folders);
-              }});
+  parts_.add(
+      {.name = health::kDiskPart, .reconcile = [this, folders = machine.state_folders()](const std::stop_token&) {
+         return health::check_disks(folders, file_);
+       }});
 }
 
 void Supervision::report_through(health::Reporter::Carrier carrier, client::Client client) {
