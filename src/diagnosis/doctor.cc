@@ -172,7 +172,10 @@ class Doctor {
     const auto is_from_the_future = [&](const pki::KeptCertificate& each) { return each.info.not_before > now_; };
     timex state{};
     if (std::ranges::any_of(certificates_, is_from_the_future)) {
-      add("clock", Level::kProblem, "it is behind the time at which this machine's certificates were made: set it");
+      add("clock", Level::kProblem,
+          "it is behind the time at which this machine's certificates were made: set it. If it is right, stop the "
+          "server, "
+          "and run `trireme certs rotate ca`");
     } else if (::adjtimex(&state) == TIME_ERROR) {
       add("clock", Level::kWarning,
           "it is not synchronized, and certificates and tokens depend on it: run systemd-timesyncd or chrony");

@@ -83,7 +83,7 @@ Status ensure_authority(const std::string& stem, std::string_view common_name, c
                                            stem, kKeyFileRemedy)};
   }
   TRY_ASSIGN(const net::CertifiedKey created,
-             net::create_authority(common_name, now - kBackdate, now + kAuthorityLifetime));
+             net::create_authority(common_name, now - kAuthorityBackdate, now + kAuthorityLifetime));
   return save_pair(stem + ".crt", stem + ".key", created);
 }
 

@@ -10,6 +10,10 @@
 
 namespace trireme::pki {
 
+/// A new CA is valid from this long ago, because a clock that is set back later would lock every client out. The other
+/// certificates are replaced then.
+inline constexpr auto kAuthorityBackdate = std::chrono::hours(24 * 30);
+
 inline constexpr std::string_view kKeyFileRemedy = "Copy the file from another server, or restore a backup";
 
 /// Writes the key first, so that a certificate never exists without it.

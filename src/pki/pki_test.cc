@@ -105,6 +105,16 @@ TEST_F(PkiTest, AClockBehindTheAuthorityReplacesNoCertificate) {
   EXPECT_EQ(Pki::open(folder_ + "/pki", behind)->ensure(server({}))->certificate_pem, first);
 }
 
+TEST_F(PkiTest, AClockThatWasHoursAheadAtTheFirstStartGetsValidCertificates) {
+  clock_.advance(hours(10));
+  ASSERT_TRUE(open().ensure(server({})).ok());
+  test::VirtualClock corrected;
+  Pki pki = *Pki::open(folder_ + "/pki", corrected);
+  const std::string renewed = pki.ensure(server({}))->certificate_pem;
+  EXPECT_TRUE(
+      net::verify_certificate(renewed, pki.authority_pem(), net::CertificateUse::kServer, corrected.now()).ok());
+}
+
 TEST_F(PkiTest, ANewNameOrAddressMakesANewCertificate) {
   Pki pki = open();
   std::string first = pki.ensure(server({"10.0.0.1", "127.0.0.1"}))->certificate_pem;

@@ -18,7 +18,6 @@ namespace trireme::pki {
 namespace {
 
 constexpr auto kNextAuthorityLifetime = std::chrono::hours(24 * 3650);
-constexpr auto kNextBackdate = std::chrono::hours(1);
 
 std::string text_of(const std::string& file) { return linux::read_file(file).value_or(""); }
 
@@ -157,7 +156,7 @@ Status trust_next_authority(Pki& pki, const std::string& name) {
   if (!next.ok()) {
     TRY_ASSIGN(const net::CertificateInfo info, net::parse_certificate(authority.certificate_pem));
     const WallTime now = pki.clock().now();
-    next = net::create_authority(next_name(info.common_name), now - kNextBackdate, now + kNextAuthorityLifetime);
+    next = net::create_authority(next_name(info.common_name), now - kAuthorityBackdate, now + kNextAuthorityLifetime);
     TRY(next.status());
     TRY(pki.save(name + "-next", *next));
   }
