@@ -207,8 +207,9 @@ class Doctor {
 
   void check_certificates() {
     if (!readable_.ok()) return;
-    for (const pki::KeptCertificate& each : pki::ending_certificates(certificates_, now_)) {
+    for (const pki::KeptCertificate& each : certificates_) {
       const bool expired = each.info.not_after < now_;
+      if (!expired && pki::ending_certificates({each}, now_).empty()) continue;
       add("certificates", expired ? Level::kProblem : Level::kWarning,
           fmt::format("{} {} on {}: {}", each.name, expired ? "has expired" : "expires",
                       api::Time(each.info.not_after).to_string(), pki::remedy_for(each)));

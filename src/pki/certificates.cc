@@ -24,6 +24,9 @@ namespace {
 constexpr std::string_view kKubeconfigEnd = ".kubeconfig";
 constexpr auto kWarnBefore = std::chrono::hours(24 * 30);
 constexpr Duration kLookInterval = std::chrono::hours(12);
+/// A timer does not follow a step of the wall clock or a suspension, so the keeper compares the two clocks this often.
+constexpr Duration kClockCheck = std::chrono::seconds(30);
+constexpr Duration kMaxClockDrift = std::chrono::minutes(1);
 constexpr Duration kFirstLookAfterFailure = std::chrono::seconds(1);
 constexpr Duration kLookAfterFailure = std::chrono::minutes(10);
 
@@ -57,12 +60,30 @@ std::string purpose_of(const std::string& name, const net::CertificateInfo& info
   return info.use == net::CertificateUse::kServer ? "a server" : "a client";
 }
 
+/// A joined node asks the cluster for its certificates.
+bool is_of_joined_node(const std::string& file) { return file.ends_with(".pem"); }
+
 /// The client certificate of a kubeconfig; empty when it has none.
 std::string certificate_in(const std::string& kubeconfig) {
   const auto config = client::load_kubeconfig({kubeconfig});
   if (!config.ok()) return {};
   const auto chosen = client::client_config(*config);
   return chosen.ok() ? chosen->transport.tls.certificate_pem : std::string();
+}
+
+/// The wall time at which the monotonic clock was zero. It changes when the wall clock steps.
+WallTime monotonic_epoch() { return real_clock()->now() - real_clock()->monotonic(); }
+
+/// Waits for a change of the files, a step of the wall clock, or the end of `pause`. False after a request of `stop`.
+/// `epoch` is the `monotonic_epoch` before the last work.
+bool await_work(linux::FolderEvents& events, Duration pause, WallTime epoch, const std::stop_token& stop) {
+  const auto clock = real_clock();
+  for (const Duration end = clock->monotonic() + pause; clock->monotonic() < end;) {
+    const auto outcome = events.wait(std::clamp(end - clock->monotonic(), Duration::zero(), kClockCheck), stop);
+    if (outcome != linux::FolderEvents::Outcome::kTimeout) break;
+    if (std::chrono::abs(monotonic_epoch() - epoch) > kMaxClockDrift) break;
+  }
+  return !stop.stop_requested();
 }
 
 class Collector {
@@ -131,10 +152,8 @@ class Collector {
     const auto signer = std::ranges::find_if(
         authorities_, [&](const Authority& each) { return net::is_signed_by(pem, each.certificate); });
     if (signer != authorities_.end()) kept.authority = signer->name;
-    // A joined node asks the cluster for its own.
-    const bool asked_for = file.ends_with(".pem");
     const bool issued_here = signer != authorities_.end() && linux::exists(pki_ + "/" + signer->name + ".key");
-    if (!asked_for && !issued_here) kept.renewal = KeptCertificate::Renewal::kElsewhere;
+    if (!is_of_joined_node(file) && !issued_here) kept.renewal = KeptCertificate::Renewal::kElsewhere;
     found_.push_back(std::move(kept));
   }
 
@@ -165,6 +184,11 @@ std::string remedy_for(const KeptCertificate& certificate) {
     const KeyKind* kind = std::ranges::find(kKeyKinds, certificate.name, &KeyKind::name);
     return fmt::format("`trireme certs rotate {}` replaces it while everything runs",
                        kind != std::end(kKeyKinds) ? kind->word : certificate.name);
+  }
+  if (certificate.renewal == KeptCertificate::Renewal::kAutomatic) {
+    return is_of_joined_node(certificate.file)
+               ? "run the command here that `trireme token create --print-join-command` prints on a server"
+               : "run `trireme certs renew`";
   }
   if (certificate.info.is_ca) return fmt::format("have a new one trusted, beside it, in {}", certificate.file);
   std::filesystem::path pair(certificate.file);
@@ -227,7 +251,8 @@ Result<std::unique_ptr<CertificateKeeper>> CertificateKeeper::start(const std::v
     const auto pause = [&] {
       return failures == 0 ? kLookInterval : doubled_times(kFirstLookAfterFailure, failures, kLookAfterFailure);
     };
-    while (events->wait(pause(), stop) != linux::FolderEvents::Outcome::kStopped) {
+    for (WallTime epoch = monotonic_epoch(); await_work(*events, pause(), epoch, stop);) {
+      epoch = monotonic_epoch();
       const Status done = work();
       failures = done.ok() ? 0 : failures + 1;
       if (!done.ok()) log::error("Certificates cannot be renewed or published; trying again later", {{"error", done}});

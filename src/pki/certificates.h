@@ -35,7 +35,7 @@ std::vector<KeptCertificate> kept_certificates(const std::string& data_dir);
 const KeptCertificate* first_to_expire(const std::vector<KeptCertificate>& all);
 /// Those that end within 30 days and that nothing renews unless a person sees to it.
 std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> all, WallTime now);
-/// What to do about one of `ending_certificates`.
+/// What to do about one of `ending_certificates`, or about one that has expired.
 std::string remedy_for(const KeptCertificate& certificate);
 /// Logs each of `ending_certificates`, and records a Warning event in kube-system.
 void warn_of_ending(const std::string& data_dir, WallTime now, client::EventRecorder events);
@@ -46,8 +46,9 @@ std::string certificate_metrics(const std::string& data_dir);
 /// the new one up by itself. BadRequest for an authority, NotFound for a name that there is not.
 Status renew_certificate(Pki& pki, const std::string& data_dir, const std::string& name);
 
-/// Keeps a process's certificates: calls `work` every twelve hours, soon after a file of the folder has changed, and
-/// after a failure, which is logged, with a back-off of up to ten minutes. One thread, which the destructor ends.
+/// Keeps a process's certificates: calls `work` every twelve hours, soon after a file of the folder has changed or
+/// the clock has stepped, and after a failure, which is logged, with a back-off of up to ten minutes. One thread, which
+/// the destructor ends.
 class CertificateKeeper {
  public:
   static Result<std::unique_ptr<CertificateKeeper>> start(const std::vector<std::string>& folders,

@@ -115,6 +115,17 @@ TEST_F(PkiTest, AClockThatWasHoursAheadAtTheFirstStartGetsValidCertificates) {
       net::verify_certificate(renewed, pki.authority_pem(), net::CertificateUse::kServer, corrected.now()).ok());
 }
 
+TEST_F(PkiTest, TheRemedyForAnExpiredCertificateRenewsIt) {
+  Pki pki = open();
+  ASSERT_TRUE(pki.ensure(server({})).ok());
+  clock_.advance(kDay * 366);
+  const KeptCertificate expired = kept_certificates(folder_).front();
+  ASSERT_LT(expired.info.not_after, clock_.now());
+  EXPECT_EQ(remedy_for(expired), "run `trireme certs renew`");
+  ASSERT_TRUE(renew_certificate(pki, folder_, expired.name).ok());
+  EXPECT_GT(kept_certificates(folder_).front().info.not_after, clock_.now());
+}
+
 TEST_F(PkiTest, ANewNameOrAddressMakesANewCertificate) {
   Pki pki = open();
   std::string first = pki.ensure(server({"10.0.0.1", "127.0.0.1"}))->certificate_pem;
