@@ -23,6 +23,7 @@
 #include "machine/node_parts.h"
 #include "machine/server_identity.h"
 #include "machine/supervision.h"
+#include "machine/wait_for_address.h"
 #include "node/address_watcher.h"
 #include "node/dns.h"
 #include "pki/certificates.h"
@@ -301,12 +302,13 @@ class Server {
 
 Status run_server(const settings::Input& input) {
   const std::stop_token stop = process::listen_for_stop();
-  const settings::Host host = settings::probe_host();
+  settings::Host host = settings::probe_host();
   const config::DataFolder folder = input.folder();
   const auto resolve = [&] { return settings::resolve(input, host, settings::read_records(folder)).checked(); };
   TRY_ASSIGN(settings::Settings settings, resolve());
   TRY_ASSIGN(const auto claim, claim_machine(settings));
   log::print(fmt::format("Starting Trireme {} in {}\n", release_text(), folder.data_dir));
+  if (!wait_for_address(settings, host, stop)) return {};
   TRY_ASSIGN(const std::string rehearsal, recovery::settle_rehearsal(folder));
   if (!settings.invitation.address.empty() && rehearsal.empty()) {
     TRY(process::step("keys of the cluster", [&] {
@@ -315,7 +317,7 @@ Status run_server(const settings::Input& input) {
     }));
   }
   TRY(recovery::settle_move(folder).status());
-  TRY_ASSIGN(settings, resolve());  // Both steps may have changed the folder's records.
+  TRY_ASSIGN(settings, resolve());  // These steps may have changed the addresses and the folder's records.
   if (!rehearsal.empty()) {
     settings.node.reset();
     settings.server.value().snapshots.schedule.clear();

@@ -53,12 +53,6 @@ class KernelWatcher final : public AddressWatcher {
     return files[0].revents == 0;
   }
 
-  bool usable(const std::vector<std::string>& addresses) const {
-    if (addresses.empty() || addresses.front() == "127.0.0.1") return false;
-    const IpAddress first = IpAddress::parse(addresses.front()).value_or(IpAddress());
-    return std::ranges::none_of(options_.pod_ranges, [&](const IpPrefix& range) { return range.contains(first); });
-  }
-
   void run() {
     int patience = -1;
     while (wait(patience)) {
@@ -68,7 +62,7 @@ class KernelWatcher final : public AddressWatcher {
       if (::poll(&stop, 1, kSettleMilliseconds) > 0) return;
       socket_.drain([](const linux::NetlinkFrame&) {});  // The addresses are read below, so the notices are not needed.
       const std::vector<std::string> now = linux::own_addresses();
-      if (now == present_ || !usable(now)) continue;
+      if (now == present_ || !is_machine_address(now.front(), options_.pod_ranges)) continue;
       log::info("This machine's addresses have changed",
                 {{"before", present_.front()}, {"now", now.front()}, {"count", now.size()}});
       if (Status status = changed_(now); !status.ok()) {
@@ -89,6 +83,12 @@ class KernelWatcher final : public AddressWatcher {
 };
 
 }  // namespace
+
+bool is_machine_address(const std::string& address, const std::vector<IpPrefix>& pod_ranges) {
+  const IpAddress parsed = IpAddress::parse(address).value_or(IpAddress());
+  return address != "127.0.0.1" &&
+         std::ranges::none_of(pod_ranges, [&](const IpPrefix& range) { return range.contains(parsed); });
+}
 
 Result<std::unique_ptr<AddressWatcher>> AddressWatcher::start(AddressWatcherOptions options, Changed changed) {
   auto watcher = std::make_unique<KernelWatcher>(std::move(options), std::move(changed));

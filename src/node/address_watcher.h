@@ -10,6 +10,9 @@
 
 namespace trireme::node {
 
+/// False for what linux::own_addresses returns before the machine has an address: loopback, or that of a pods' bridge.
+bool is_machine_address(const std::string& address, const std::vector<IpPrefix>& pod_ranges);
+
 struct AddressWatcherOptions {
   std::vector<std::string> present;  ///< What the caller knows.
   std::vector<IpPrefix> pod_ranges;  ///< Addresses of pods and of their bridges are no machine's.

@@ -1,0 +1,57 @@
+#include "machine/wait_for_address.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "controlplane/etcd_roster.h"
+#include "health/problem.h"
+#include "linux/own_addresses.h"
+#include "net/client_connection.h"
+#include "node/address_watcher.h"
+
+namespace trireme::machine {
+namespace {
+
+constexpr Duration kAddressPoll = std::chrono::milliseconds(250);
+
+/// The addresses of the members of etcd on other machines.
+std::vector<IpAddress> peer_addresses(const config::Machine& machine) {
+  std::vector<IpAddress> addresses;
+  const controlplane::EtcdRoster roster = controlplane::read_roster(machine).value_or({});
+  for (const controlplane::EtcdPeer& peer : roster.members) {
+    if (peer.name == machine.node_name || peer.peer_urls.empty()) continue;
+    const std::string host = net::parse_base_url(peer.peer_urls.front()).value_or({}).host;
+    if (const auto address = IpAddress::parse(host); address && !host.starts_with("127."))
+      addresses.push_back(*address);
+  }
+  return addresses;
+}
+
+}  // namespace
+
+bool wait_for_address(const settings::Settings& settings, settings::Host& host, const std::stop_token& stop) {
+  const config::Machine& machine = settings.machine;
+  if (!machine.follows_addresses || machine.advertise_address != host.addresses.front()) return true;
+  const std::vector<IpAddress> peers = peer_addresses(machine);
+  const auto is_reachable = [&](const std::string& own) {
+    // An IPv6 address often arrives before DHCP has answered.
+    const bool is_ipv6 = IpAddress::parse(own).value_or(IpAddress()).is_ipv6();
+    return node::is_machine_address(own, machine.network.pod_ranges) &&
+           std::ranges::count(peers, is_ipv6, &IpAddress::is_ipv6) > 0;
+  };
+  for (bool is_reported = false; !peers.empty() && !is_reachable(host.addresses.front());) {
+    if (!std::exchange(is_reported, true)) {
+      const health::Problem problem{machine.node_name, "addresses",
+                                    "this server has no address yet at which the others can reach it",
+                                    "Connect its network, or set node-ip"};
+      log::warning("The start waits for the network", {{"problem", problem.text()}});
+      static_cast<void>(health::write_problems_file(machine.problems_file(), {problem}));  // The log has it, too.
+    }
+    if (!real_clock()->sleep_for(kAddressPoll, stop)) return false;
+    host.addresses = linux::own_addresses();
+  }
+  return true;
+}
+
+}  // namespace trireme::machine
