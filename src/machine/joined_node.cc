@@ -10,11 +10,13 @@
 #include "base/log.h"
 #include "base/stop_delay.h"
 #include "base/version.h"
+#include "client/time_limit.h"
 #include "health/watches.h"
 #include "join/discovery.h"
 #include "join/membership.h"
 #include "join/node_certificates.h"
 #include "join/server_follower.h"
+#include "join/twin.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "machine/claim.h"
@@ -37,6 +39,7 @@ namespace {
 constexpr auto kFirstReadyTimeout = std::chrono::seconds(60);
 constexpr auto kAgainReadyTimeout = std::chrono::seconds(20);
 constexpr auto kServingTimeout = std::chrono::seconds(10);
+constexpr auto kTwinRequestTimeout = std::chrono::seconds(5);
 constexpr auto kStandbyCheck = std::chrono::seconds(4);
 
 /// A node of a cluster whose control plane runs elsewhere.
@@ -62,7 +65,7 @@ class JoinedNode {
     Supervision& supervision = supervision_.emplace(machine_, is_new, clock_, stop_);
     node_.emplace(settings_, std::move(runtime), clock_);
     add_parts(supervision.parts(), is_new);
-    const client::Client cluster(std::make_shared<client::RawClient>(certificates_->transport(), "trireme-join"));
+    const client::Client cluster = as_node();
     health::add_watches_part(supervision.parts(), cluster, clock_);
     supervision.report_through(health::Reporter::Carrier::kNode, cluster);
     TRY(supervision.await("containerd", {"kernel", "runtime"}));
@@ -127,6 +130,10 @@ class JoinedNode {
                            how_to_stop(!settings_.stop_pods)));
   }
 
+  client::Client as_node() const {
+    return client::Client(std::make_shared<client::RawClient>(certificates_->transport(), "trireme-join"));
+  }
+
   std::string pki(std::string_view file) const { return machine_.pki_folder() + "/" + std::string(file); }
 
   /// What an earlier join has left: then no token is needed.
@@ -171,6 +178,8 @@ class JoinedNode {
     if (!facts.ok()) TRY(invited);
     if (!hashes.empty()) membership_.invitation_hashes = hashes;
     if (facts.ok()) {
+      TRY(join::check_no_twin(client::with_time_limit(as_node(), clock_, kTwinRequestTimeout), machine_, *clock_,
+                              stop_));
       membership_.facts = std::move(*facts);
     } else if (facts.status().is(Reason::kForbidden) || facts.status().is(Reason::kUnauthorized)) {
       log::error(
