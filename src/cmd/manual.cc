@@ -35,9 +35,12 @@ std::pair<std::string, std::string> forms_and_description(const FlagSet& flags) 
 /// The verbs that have a flag which the command alone lacks, such as `server list`.
 std::vector<std::string_view> verbs_with_other_flags(const Command& command, const FlagSet& flags) {
   std::vector<std::string_view> verbs = split_list(command.verbs, ' ');
+  const std::vector<const FlagSet::Flag*> listed = flags.visible();
   std::erase_if(verbs, [&](std::string_view verb) {
     const FlagSet of_verb = process::flags_of_command(command.run, verb);
-    return std::ranges::all_of(of_verb.visible(), [&](const FlagSet::Flag* flag) { return flags.has(flag->name); });
+    return std::ranges::all_of(of_verb.visible(), [&](const FlagSet::Flag* flag) {
+      return std::ranges::count(listed, flag->name, &FlagSet::Flag::name) > 0;
+    });
   });
   return verbs;
 }

@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "cmd/help.h"
+#include "cmd/settings_check.h"
 #include "config/folder_access.h"
 #include "linux/first_process.h"
 #include "machine/members.h"
@@ -20,8 +21,11 @@ Status run_machine(settings::Role role, std::string usage, const std::vector<std
   settings::Input input(role, std::move(usage));
   input.flags().set_common(
       "config data-dir node-name node-ip network ingress disable https-port apiserver-cert-extra-sans no-node etcd");
+  bool dry_run = false;
+  add_settings_check_flag(input.flags(), dry_run);
   if (process::print_help_if_asked(input.flags(), words)) return {};
   TRY(input.read(words).status());
+  if (dry_run) return check_settings(input);
   input.begin_log();
   linux::continue_below_first_process();
   return machine::run_server(input);
@@ -78,7 +82,8 @@ int server(const std::vector<std::string>& words) {
       settings::Role::kServer,
       "trireme server [flags]\n       trireme server list|leave|remove NAME|recover [--dry-run]\n\nRuns a control "
       "plane and a node, which other machines can join. Each flag is also a "
-      "setting of /etc/trireme/config.yaml; --help=yaml prints such a file. Of several servers, `list` shows all, "
+      "setting of /etc/trireme/config.yaml; --help=yaml prints such a file, and --dry-run only checks the settings. Of "
+      "several servers, `list` shows all, "
       "`leave` "
       "takes this one out, `remove` takes a lost one out, and `recover` continues with this one after most were lost.",
       words));

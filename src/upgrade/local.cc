@@ -78,6 +78,10 @@ Status prepare(const settings::Settings& settings, const Request& request, Recor
     return {};
   }
   if (record.restart_command.empty()) TRY(check_runs_under_systemd(folder, pid));
+  // The running program is the way back, so it must be able to start again, too.
+  TRY(check_accepts_settings(running, folder, pid).with_context("Trireme would not start again"));
+  TRY(check_accepts_settings(next_program(record.program), folder, pid)
+          .with_context("the new program would not start"));
   if (settings.server) TRY(check_other_members(*settings.server));
   if (request.dry_run) {
     log::print(

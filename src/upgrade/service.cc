@@ -45,6 +45,21 @@ Status check_runs_under_systemd(const config::DataFolder& folder, pid_t pid) {
                   unit_of(folder)));
 }
 
+Status check_accepts_settings(const std::string& program, const config::DataFolder& folder, pid_t pid) {
+  std::vector<std::string> command = linux::command_line_of(pid);
+  if (command.empty()) return Status::unavailable("Trireme has just stopped");
+  command.front() = program;
+  command.insert(command.end(), {"--data-dir=" + folder.data_dir, "--dry-run"});
+  const Status checked = linux::run_program(command, {.timeout = std::chrono::minutes(1),
+                                                      .folder = fmt::format("/proc/{}/cwd", pid),
+                                                      .quote_arguments = false})
+                             .status();
+  constexpr std::string_view kErrorPrefix = "trireme: ";
+  const size_t error = checked.message().find(kErrorPrefix);
+  if (error == std::string::npos || checked.message().find("unknown flag --dry-run") != std::string::npos) return {};
+  return Status::bad_request(checked.message().substr(error + kErrorPrefix.size()));
+}
+
 Status restart(const config::DataFolder& folder, const Record& record) {
   if (record.restart_command.empty())
     return linux::run_program({"systemctl", "restart", "--no-block", unit_of(folder)}).status();

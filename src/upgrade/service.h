@@ -17,6 +17,10 @@ Status check_not_packaged(const std::string& program);
 /// Fails unless `pid` is the main process of Trireme's systemd unit.
 Status check_runs_under_systemd(const config::DataFolder& folder, pid_t pid);
 
+/// Fails if `program` refuses the flags of the running process `pid`, or what its settings files say now. A program
+/// that cannot check settings passes, so the trial decides.
+Status check_accepts_settings(const std::string& program, const config::DataFolder& folder, pid_t pid);
+
 /// Begins a restart, and does not wait for it.
 Status restart(const config::DataFolder& folder, const Record& record);
 
