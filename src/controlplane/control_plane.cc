@@ -134,6 +134,7 @@ class InProcessControlPlane final : public ControlPlane {
     return api_->advertise(address);
   }
   uint16_t port() const override { return api_->port(); }
+  Status try_commit() override { return api_->try_commit(); }
 
   std::shared_ptr<net::Transport> transport(std::string common_name, std::vector<std::string> organizations) override {
     return api_->transport(std::move(common_name), std::move(organizations));

@@ -101,6 +101,7 @@ class ServedApi {
   std::optional<Status> rewrite_outcome();
   Status check_keys() const { return layers_->check_keys(); }
   Status check_writes() const { return layers_->check_writes(); }
+  Status try_commit() const { return layers_->try_commit(); }
   /// Calls of a component in this process that proves itself as a client certificate's subject would.
   std::shared_ptr<net::Transport> transport(std::string common_name, std::vector<std::string> organizations);
   /// Components without their roles would only be refused. Timeout when `stop` was requested first.

@@ -119,6 +119,8 @@ Status StoreLayers::check_keys() const {
 
 Status StoreLayers::check_writes() const { return writes_ ? writes_->check() : Status(); }
 
+Status StoreLayers::try_commit() const { return controlplane::try_commit(*encrypted_); }
+
 Status StoreLayers::check_next_keys(const std::string& file) const {
   TRY_ASSIGN(const auto next, encryption::read_scopes(file, clock_));
   const auto keeps_writer = [](const encryption::Scope& now, const encryption::Scope& then) {

@@ -60,6 +60,8 @@ class StoreLayers {
   Status check_keys() const;
   /// Fails while the embedded store cannot commit (write_evidence.h). Called by one thread at a time.
   Status check_writes() const;
+  /// Commits a write that changes no object.
+  Status try_commit() const;
   /// Rewrites the objects that are not under the first key, drops their old versions, and logs the outcome.
   Status rewrite_encrypted(const std::stop_token& stop) const;
   /// Conflict unless the encryption configuration in `file` has the same resources, and the keys that write now.

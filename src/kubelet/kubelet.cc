@@ -1,5 +1,6 @@
 #include "kubelet/kubelet.h"
 
+#include <atomic>
 #include <cstdlib>
 #include <mutex>
 #include <thread>
@@ -26,6 +27,7 @@
 #include "kubelet/server/pod_resources_server.h"
 #include "kubelet/spec/resources.h"
 #include "kubelet/static/static_pods.h"
+#include "kubelet/static/trial_pod.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 
@@ -160,6 +162,15 @@ class KubeletImpl final : public Kubelet {
     if (pressure == Pressure()) return {};
     const char* resource = pressure.disk ? "disk space" : pressure.memory ? "memory" : "process ids";
     return Status::unavailable(fmt::format("the node evicts and rejects pods, because it is low on {}", resource));
+  }
+
+  Status try_pod(const std::string& image, bool host_network, Duration timeout, const std::stop_token& stop) override {
+    const Duration deadline = clock_->monotonic() + timeout;
+    while (!has_taken_over_ || !node_agent_.has_renewed_lease()) {
+      if (clock_->monotonic() >= deadline || !clock_->sleep_for(kQuickStartRetry, stop))
+        return Status::timeout("the kubelet has not listed its pods and renewed its lease");
+    }
+    return run_trial_pod(node_, manager_, image, host_network, deadline, stop);
   }
 
  private:
@@ -325,6 +336,7 @@ class KubeletImpl final : public Kubelet {
     manager_.take_over(pods);
     if (static_pods_) static_pods_->mirror_to(pods);
     resource_claims_.expect_drivers();
+    has_taken_over_ = true;
   }
 
   /// Pods may have waited for a driver or a device.
@@ -394,6 +406,7 @@ class KubeletImpl final : public Kubelet {
   PodManager manager_{node_};
   mutable std::mutex mutex_;
   std::string start_problem_ = "container runtime status check may not have completed yet";
+  std::atomic<bool> has_taken_over_ = false;
   std::unique_ptr<KubeletServer> server_;
   // Made by the starter:
   std::optional<Housekeeper> housekeeper_;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -54,6 +55,10 @@ class Kubelet {
   virtual Status check_runtime_answers() const = 0;
   /// Fails while the node evicts and rejects pods for lack of memory, disk space or process ids. Thread-safe.
   virtual Status check_pressure() const = 0;
+  /// Waits until this kubelet has itself renewed the node's lease, started a pod of `image` and reached it. The pod is
+  /// not in the API, and is removed again. Must have returned before the kubelet is destroyed.
+  virtual Status try_pod(const std::string& image, bool host_network, Duration timeout,
+                         const std::stop_token& stop) = 0;
 };
 
 /// Lets this process outlive its pods when the machine runs out of memory.

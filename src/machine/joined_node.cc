@@ -21,6 +21,7 @@
 #include "linux/service_manager.h"
 #include "machine/claim.h"
 #include "machine/node_parts.h"
+#include "machine/upgrade_proof.h"
 #include "node/address_watcher.h"
 #include "node/ingress.h"
 #include "node/kubelet_setup.h"
@@ -73,6 +74,7 @@ class JoinedNode {
     TRY(node_->await(supervision));
     static_cast<void>(supervision.await("serving certificate", {"serving-certificate"}));  // An approval may take long.
     TRY(supervision.await("", {"addresses"}));
+    TRY(prove_upgrade(machine_, supervision, nullptr, &*node_));
     print_how_to_use(supervision.end_start("node", began));
     return {};
   }

@@ -36,6 +36,9 @@ class NodeParts {
   /// Prints a line each for the node and the ingress. See Supervision::await.
   Status await(Supervision& supervision) const;
 
+  /// See kubelet::Kubelet::try_pod. For a part that needs "node".
+  Status try_pod(Duration timeout, const std::stop_token& stop) { return node_->try_pod(timeout, stop); }
+
   /// The machine's addresses have changed. Thread-safe.
   void set_addresses(const std::vector<std::string>& addresses);
   /// See node::Node::begin_stop. Thread-safe.

@@ -23,6 +23,7 @@
 #include "machine/node_parts.h"
 #include "machine/server_identity.h"
 #include "machine/supervision.h"
+#include "machine/upgrade_proof.h"
 #include "machine/wait_for_address.h"
 #include "node/address_watcher.h"
 #include "node/dns.h"
@@ -67,6 +68,7 @@ class Server {
     add_identity_parts();
     supervision_.report_through(health::Reporter::Carrier::kLease, plane_->admin());
     TRY(await_parts());
+    TRY(prove_upgrade(machine_, supervision_, plane_.get(), node_ ? &*node_ : nullptr));
     print_how_to_use(supervision_.end_start("node-ready", began));
     return {};
   }

@@ -208,6 +208,11 @@ Status Node::check_runtime_answers() const { return kubelet_->check_runtime_answ
 
 Status Node::check_pressure() const { return kubelet_->check_pressure(); }
 
+Status Node::try_pod(Duration timeout, const std::stop_token& stop) {
+  // Network plugins such as Calico give an address only to a pod that they find in the API.
+  return kubelet_->try_pod(settings_.runtime.sandbox_image, /*host_network=*/!settings_.overlay, timeout, stop);
+}
+
 std::string node_step_name(const NodeSettings& node) {
   return fmt::format("node {} {}", node.machine.node_name, node.overlay ? "Ready" : "started");
 }

@@ -326,7 +326,10 @@ void NodeAgent::run(std::stop_token stop) {
     const bool may_renew = status.ok() || (registered_ && status.is(Reason::kTimeout));
     if (may_renew && (!lease_at || now - *lease_at >= lease_every)) {
       const Status renewed = renew_lease();
-      if (renewed.ok()) lease_at = now;
+      if (renewed.ok()) {
+        lease_at = now;
+        has_renewed_lease_ = true;
+      }
       if (status.ok()) status = renewed;
     }
     if (!status.ok() && !std::exchange(failing, true)) {

@@ -45,6 +45,8 @@ class NodeAgent {
   Status network() const;
   /// How long the runtime has left the agent's calls without an answer. Thread-safe.
   Duration runtime_silence() const;
+  /// Whether this agent has reported the node and renewed its lease at least once. Thread-safe.
+  bool has_renewed_lease() const { return has_renewed_lease_; }
   /// The status tells the new addresses at once.
   void set_addresses(std::vector<std::string> addresses);
 
@@ -92,6 +94,8 @@ class NodeAgent {
   /// The last version of the node that the agent has seen. A report names it, because a report that the network has
   /// delayed would otherwise end an outage with the transition times from before that outage.
   std::string resource_version_;
+
+  std::atomic<bool> has_renewed_lease_ = false;
 
   // The thread's own:
   bool registered_ = false;
