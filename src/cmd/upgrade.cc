@@ -14,7 +14,8 @@ namespace {
 
 constexpr const char* kUpgradeUsage =
     "trireme upgrade FILE [flags]\n"
-    "       trireme upgrade --cluster FILE... [flags]\n\n"
+    "       trireme upgrade --cluster FILE... [flags]\n"
+    "       trireme upgrade --back [flags]\n\n"
     "Checks the release's tarball, takes a snapshot, replaces the running program, and goes back if the new one does "
     "not become healthy. Containers keep running. With --cluster, on a server, it does so on all machines that allow "
     "it.";
@@ -25,11 +26,13 @@ Status run_upgrade(const std::vector<std::string>& words) {
   upgrade::Request request;
   bool whole_cluster = false;
   bool resume = false;
+  bool back = false;
   int batch_size = 5;
   flags.add("cluster", &whole_cluster, "upgrade the servers one by one, and then the nodes");
   flags.add("batch-size", &batch_size, "with --cluster: nodes that are upgraded at the same time");
   flags.add("timeout", &request.timeout, "time in which a new program must become healthy");
   flags.add("resume", &resume, "only finish this machine's upgrade, if it was interrupted");
+  flags.add("back", &back, "return this machine to the program from before its last upgrade, and keep the state");
   add_dry_run_flag(flags, request.dry_run);
   const FlagSet shown = with_only_settings(flags, "config data-dir upgrade-key-file upgrade-restart-command");
   if (process::print_help_if_asked(shown, words)) return {};
@@ -39,17 +42,20 @@ Status run_upgrade(const std::vector<std::string>& words) {
   TRY(config::check_folder_readable(input.folder().data_dir));
   std::signal(SIGHUP, SIG_IGN);  // A lost terminal must not end the watch over the new program.
   if (resume) {
-    if (!files.empty() || whole_cluster || request.dry_run)
-      return Status::bad_request("flag --resume goes with no file, --cluster or --dry-run");
+    if (!files.empty() || whole_cluster || back || request.dry_run)
+      return Status::bad_request("flag --resume goes with no file, --cluster, --back or --dry-run");
     return upgrade::resume_upgrade(input.folder());
   }
-  if (files.empty() || (files.size() > 1 && !whole_cluster))
+  if (back && (!files.empty() || whole_cluster))
+    return Status::bad_request(
+        "flag --back goes with no file or --cluster: run it on each node, and then on each server");
+  if (!back && (files.empty() || files.front().empty() || (files.size() > 1 && !whole_cluster)))
     return Status::bad_request("name the tarball of the release: trireme upgrade FILE");
   const settings::Settings settings = settings::resolve_here(input).settings;
   if (whole_cluster)
     return upgrade::upgrade_cluster(settings,
                                     {files, request.timeout, static_cast<size_t>(batch_size), request.dry_run});
-  request.file = files.front();
+  if (!back) request.file = files.front();
   return upgrade::upgrade_machine(settings, request);
 }
 

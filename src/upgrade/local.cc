@@ -48,6 +48,23 @@ Result<std::string> take_snapshot(const config::DataFolder& folder) {
   return backup::save_upgrade_snapshot(folder, *state, *real_clock());
 }
 
+/// Puts the release's program beside the running one. Returns the line that tells what was checked of its origin.
+Result<std::string> stage_release(const settings::Settings& settings, const std::string& file, Record& record) {
+  TRY_ASSIGN(const std::string key_file, required_key(settings.machine, settings.upgrade.key_file));
+  TRY_ASSIGN(const Release release, read_release(file, key_file));
+  TRY(unpack_program(release, next_program(record.program)));
+  record.sha256 = release.sha256;
+  return std::string(release.proof);
+}
+
+Result<std::string> stage_previous(const Record& record) {
+  const std::string previous = previous_program(record.program);
+  if (!linux::exists(previous))
+    return Status::not_found(fmt::format("there is no {}, which a successful upgrade leaves", previous));
+  TRY(copy_program(previous, next_program(record.program)));
+  return std::string("it ran here before the last upgrade");
+}
+
 /// Checks the release and the machine, and puts the files of a trial beside the program. Leaves `record` in kTrial if a
 /// trial is to follow.
 Status prepare(const settings::Settings& settings, const Request& request, Record& record) {
@@ -60,17 +77,17 @@ Status prepare(const settings::Settings& settings, const Request& request, Recor
     record.phase = Phase::kLeftAlone;
     return free;
   }
-  TRY_ASSIGN(const std::string key_file, required_key(folder, settings.upgrade.key_file));
-  TRY_ASSIGN(const Release release, read_release(request.file, key_file));
-  TRY(unpack_program(release, next_program(record.program)));
+  record.is_back = request.file.empty();
+  TRY_ASSIGN(const std::string origin,
+             record.is_back ? stage_previous(record) : stage_release(settings, request.file, record));
   const auto next = version_of(next_program(record.program));
   TRY(next.status().with_context("the new program does not run on this machine"));
-  log::print(fmt::format("{} is Trireme {}; {}\n", request.file, next->text(), release.proof));
+  log::print(fmt::format("{} is Trireme {}; {}\n", record.is_back ? previous_program(record.program) : request.file,
+                         next->text(), origin));
   const Version present = version_of(running).value_or({});
-  if (is_older(next->release, present.release))
-    return Status::bad_request(
-        fmt::format("this machine runs the newer {}: docs/backup.md describes a rollback", present.text()));
-  record.sha256 = release.sha256;
+  if (!record.is_back && is_older(next->release, present.release))
+    return Status::bad_request(fmt::format(
+        "this machine runs the newer {}: `trireme upgrade --back` returns to the program before it", present.text()));
   record.build = next->build;
   if (next->build == present.build) {
     log::print("This machine runs that program already\n");
@@ -83,17 +100,19 @@ Status prepare(const settings::Settings& settings, const Request& request, Recor
   TRY(check_accepts_settings(next_program(record.program), folder, pid)
           .with_context("the new program would not start"));
   if (settings.server) TRY(check_other_members(*settings.server));
+  // An earlier program saves the state at its start, under a name that `trireme rollback` does not return to.
+  const bool takes_snapshot = settings.server && !record.is_back;
   if (request.dry_run) {
     log::print(
-        fmt::format("Would {}replace {}, and restart\n", settings.server ? "take a snapshot, " : "", record.program));
+        fmt::format("Would {}replace {}, and restart\n", takes_snapshot ? "take a snapshot, " : "", record.program));
     return {};
   }
-  if (settings.server) {
+  if (takes_snapshot) {
     TRY_ASSIGN(record.snapshot, take_snapshot(folder));
     log::print(fmt::format("The cluster's state is saved in {}\n", record.snapshot));
   }
   record.unhealthy_before = unhealthy_parts(folder);
-  TRY(copy_program(running, previous_program(record.program)));
+  TRY(copy_program(running, fallback_program(record)));
   if (record.restart_command.empty()) {
     TRY(copy_program("/proc/self/exe", upgrader_program(record.program)));
     TRY(add_resuming_unit(folder, upgrader_program(record.program)));

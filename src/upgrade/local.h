@@ -10,7 +10,7 @@
 namespace trireme::upgrade {
 
 struct Request {
-  std::string file;
+  std::string file;                            ///< Empty: the program from before the last upgrade.
   Duration timeout = std::chrono::minutes(5);  ///< For a program to become healthy.
   bool dry_run = false;
 };

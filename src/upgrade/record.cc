@@ -47,6 +47,8 @@ Record read_record(const config::DataFolder& folder) {
   if (const Value* parts = value.find("unhealthyBefore"); parts != nullptr && parts->is_array()) {
     for (const Value& part : parts->as_array()) record.unhealthy_before.emplace_back(part.string_or_empty());
   }
+  const Value* back = value.find("back");
+  record.is_back = back != nullptr && *back == true;
   return record;
 }
 
@@ -58,6 +60,7 @@ Status write_record(const config::DataFolder& folder, const Record& record) {
   value["snapshot"] = record.snapshot;
   value["timeout"] = format_duration(record.timeout);
   value["unhealthyBefore"] = Value::Array(record.unhealthy_before.begin(), record.unhealthy_before.end());
+  value["back"] = record.is_back;
   return linux::replace_file(record_file(folder), api::to_json(value) + "\n");
 }
 

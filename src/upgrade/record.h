@@ -41,6 +41,7 @@ struct Record : Progress {
   std::string snapshot;
   Duration timeout{};
   std::vector<std::string> unhealthy_before;  ///< Parts that the new program is not blamed for.
+  bool is_back = false;                       ///< Of `upgrade --back`, so the "new" program is the earlier one.
 };
 /// An empty record if the machine has none.
 Record read_record(const config::DataFolder& folder);

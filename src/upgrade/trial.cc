@@ -73,7 +73,10 @@ Status run_from(const std::string& source, const config::DataFolder& folder, con
 Status end_trial(const config::DataFolder& folder, const Record& record) {
   if (record.restart_command.empty()) TRY(remove_resuming_unit());
   TRY(linux::remove_tree(upgrader_program(record.program)));
-  return write_record(folder, record);
+  TRY(write_record(folder, record));
+  if (!record.is_back || record.phase != Phase::kDone) return {};
+  TRY(linux::remove_tree(fallback_program(record)));
+  return linux::remove_tree(previous_program(record.program));
 }
 
 }  // namespace
@@ -86,8 +89,7 @@ std::vector<std::string> unhealthy_parts(const config::DataFolder& folder) {
 
 Status finish_trial(const config::DataFolder& folder, Record record) {
   if (record.phase == Phase::kTrial) {
-    log::print(
-        fmt::format("Restarting with the new program; the earlier one is {}\n", previous_program(record.program)));
+    log::print(fmt::format("Restarting with the new program; the earlier one is {}\n", fallback_program(record)));
     const Status tried = run_from(next_program(record.program), folder, record);
     if (tried.ok()) {
       const Status refreshed = record.restart_command.empty() ? refresh_installation(folder, record.program) : Status();
@@ -104,7 +106,7 @@ Status finish_trial(const config::DataFolder& folder, Record record) {
   }
   log::print("Going back to the earlier program\n");
   TRY(linux::remove_tree(next_program(record.program)));
-  const Status returned = run_from(previous_program(record.program), folder, record);
+  const Status returned = run_from(fallback_program(record), folder, record);
   record.message += returned.ok() ? ". The earlier program runs again"
                                   : ". The earlier program is back, and not healthy either: " + returned.message();
   if (!returned.ok() && !record.snapshot.empty())

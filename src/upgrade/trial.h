@@ -14,6 +14,10 @@ namespace trireme::upgrade {
 /// Files beside the program.
 inline std::string next_program(const std::string& program) { return program + ".next"; }
 inline std::string previous_program(const std::string& program) { return program + ".previous"; }
+/// What a failed trial returns to. A trial of the previous program must not overwrite that one's file.
+inline std::string fallback_program(const Record& record) {
+  return record.is_back ? record.program + ".newer" : previous_program(record.program);
+}
 /// A copy of the program that carries the upgrade out.
 inline std::string upgrader_program(const std::string& program) { return program + ".upgrader"; }
 
