@@ -8,6 +8,7 @@
 
 #include "api/codec.h"
 #include "api/types/coordinationv1.h"
+#include "api/value.h"
 #include "base/hash.h"
 #include "base/metrics.h"
 
