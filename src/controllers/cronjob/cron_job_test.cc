@@ -175,8 +175,10 @@ class CronJobSuite : public ControllersSuite {
   /// Moves on to the next full minute and a little further.
   void next_minute() {
     ASSERT_TRUE(clock_->wait_for_waiters(1));
-    const auto now = clock_->now().time_since_epoch();
-    clock_->advance(std::chrono::ceil<minutes>(now + std::chrono::nanoseconds(1)) - now +
+    // The server stamps the CronJob by the real clock, which may have reached the next minute since the test began.
+    const WallTime now = clock_->now();
+    const WallTime from = std::max(now, tick()->metadata.creation_timestamp.wall());
+    clock_->advance(std::chrono::ceil<minutes>(from + std::chrono::nanoseconds(1)) - now +
                     std::chrono::milliseconds(200));
   }
   /// One more minute, and the job that it brings.
