@@ -119,7 +119,10 @@ Status StoreLayers::check_keys() const {
 
 Status StoreLayers::check_writes() const { return writes_ ? writes_->check() : Status(); }
 
-Status StoreLayers::try_commit() const { return controlplane::try_commit(*encrypted_); }
+Status StoreLayers::try_commit() const {
+  // In etcd, the cluster owns only the keys below its prefix.
+  return controlplane::try_commit(*encrypted_, traits_.embedded ? kProbeKey : "/registry/trireme-write-probe");
+}
 
 Status StoreLayers::check_next_keys(const std::string& file) const {
   TRY_ASSIGN(const auto next, encryption::read_scopes(file, clock_));

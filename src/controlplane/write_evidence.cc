@@ -6,12 +6,11 @@
 
 namespace trireme::controlplane {
 
-Status try_commit(store::Store& store) {
-  constexpr std::string_view kKey = "/trireme/write-probe";
-  const auto leftover = store.get(kKey);
+Status try_commit(store::Store& store, std::string_view key) {
+  const auto leftover = store.get(key);
   if (!leftover.ok() && !leftover.status().is(Reason::kNotFound)) return leftover.status();
-  TRY_ASSIGN(const store::Revision written, store.put(kKey, share("{}"), leftover.ok() ? leftover->mod_revision : 0));
-  return store.remove(kKey, written).status();
+  TRY_ASSIGN(const store::Revision written, store.put(key, share("{}"), leftover.ok() ? leftover->mod_revision : 0));
+  return store.remove(key, written).status();
 }
 
 Result<store::Revision> WriteEvidence::put(std::string_view key, SharedBytes value, store::Revision expected,
@@ -40,7 +39,7 @@ Result<store::Revision> WriteEvidence::note_end(Result<store::Revision> outcome)
 Status WriteEvidence::check() {
   const bool is_stalled = ended_ < std::exchange(begun_at_check_, begun_);
   if (!has_failed_ && !is_stalled) return {};
-  const Status committed = try_commit(*this);
+  const Status committed = try_commit(*this, kProbeKey);
   return committed.ok() || store::sqlite::is_disk_full(committed) ? Status()
                                                                   : committed.with_context("writes to the store fail");
 }

@@ -9,8 +9,11 @@
 
 namespace trireme::controlplane {
 
-/// Writes and deletes a key that no API serves, so no admission rule can refuse it.
-Status try_commit(store::Store& store);
+/// A key that no API serves and no configuration encrypts.
+inline constexpr std::string_view kProbeKey = "/trireme/write-probe";
+
+/// Writes and deletes `key`. No admission rule can refuse that.
+Status try_commit(store::Store& store, std::string_view key);
 
 /// A store that notes how its writes end, so that a failing disk shows without any write of its own. Thread-safe, but
 /// `check` is called by one thread at a time.
