@@ -1,6 +1,7 @@
 #include "kubelet/resources/driver_health.h"
 
 #include <grpcpp/grpcpp.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/support/sync_stream.h>
 
 #include <algorithm>
