@@ -71,8 +71,8 @@ auto policy_object(int number) {
       "front}}}}}}, "
       "{{namespaceSelector: {{matchLabels: {{team: t{0}}}}}}}], ports: [{{port: 80}}, {{port: 8000, endPort: "
       "8080}}]}}]}}",
-      "{{podSelector: {{matchLabels: {{app: app-{0}}}}}, ingress: [{{from: [{{ipBlock: {{cidr: 192.0.2.0/24, except: "
-      "[192.0.2.128/25]}}}}], ports: [{{port: 443}}]}}]}}",
+      ("{{podSelector: {{matchLabels: {{app: app-{0}}}}}, ingress: [{{from: [{{ipBlock: {{cidr: 192.0.2.0/24, except: "
+       "[192.0.2.128/25]}}}}], ports: [{{port: 443}}]}}]}}"),
   };
   const int in_ns = number / kNamespaces;
   return make_policy(fmt::format("{}/policy-{}", ns_of(number), in_ns),
