@@ -37,6 +37,7 @@ LAYERS = {
     "kubecfg": {"client", "api", "net"},
     "process": {"client", "linux", "net", "api"},
     "config": {"process", "linux", "net", "api"},
+    "host": {"config", "linux", "api"},
     "pki": {"config", "process", "client", "linux", "net", "api"},
     "join": {"config", "process", "client", "linux", "net", "api"},
     "backup": {"config", "store", "linux", "api"},
@@ -114,7 +115,7 @@ def check_includes(path, lines, complain):
         # A test may build on the real API server and its store: never on a fake of them.
         if is_test and target in {"store", "apiserver", "controlplane", "net"}:
             continue
-        if known and target not in {module, "base"} and target not in LAYERS.get(module, set()):
+        if known and target not in {module, "base", "host"} and target not in LAYERS.get(module, set()):
             complain(path, number, f"{module} may not include {target}")
 
 

@@ -1,5 +1,5 @@
 find_package(ZLIB REQUIRED)
-trireme_module(backup SMALL DEPS trireme_base trireme_api trireme_config trireme_store trireme_linux PRIVATE_DEPS OpenSSL::Crypto ZLIB::ZLIB)
+trireme_module(backup SMALL DEPS trireme_base trireme_api trireme_host trireme_store trireme_linux PRIVATE_DEPS OpenSSL::Crypto ZLIB::ZLIB)
 if(TARGET backup_test)
   target_link_libraries(backup_test PRIVATE trireme_test_support)
 endif()

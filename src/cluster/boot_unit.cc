@@ -7,9 +7,9 @@
 #include <cstdlib>
 
 #include "base/environment.h"
-#include "base/json_string.h"
 #include "base/text.h"
 #include "cluster/program.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "linux/user_file.h"
 
@@ -18,21 +18,15 @@ namespace {
 
 constexpr std::string_view kUnits = "/etc/systemd/system";
 
-/// systemd knows JSON's escapes, and expands percent signs.
-std::string quoted_for_unit(const std::string& text) {
-  std::string quoted;
-  append_json_string(text, quoted);
-  return replace_all(quoted, "%", "%%");
-}
-
 std::string unit_text(const Folder& folder, const std::string& program) {
-  std::string environment = quoted_for_unit("TRIREME_CLUSTERS_DIR=" + clusters_folder());
+  std::string environment = host::quoted_for_unit("TRIREME_CLUSTERS_DIR=" + clusters_folder());
   // Root would run a containerd or runc that a user puts into a folder of the PATH.
   std::vector<std::string_view> path = split_list(environment_value("PATH"), ':');
   std::erase_if(path, [](std::string_view entry) { return !linux::is_controlled_by_root(std::string(entry)); });
-  if (!path.empty()) environment += " " + quoted_for_unit("PATH=" + join_texts(path, ":"));
+  if (!path.empty()) environment += " " + host::quoted_for_unit("PATH=" + join_texts(path, ":"));
   for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"}) {
-    if (const char* value = std::getenv(name)) environment += " " + quoted_for_unit(fmt::format("{}={}", name, value));
+    if (const char* value = std::getenv(name))
+      environment += " " + host::quoted_for_unit(fmt::format("{}={}", name, value));
   }
   return fmt::format(R"(# Written by `trireme cluster`; its `stop` and `delete` remove this file.
 [Unit]
@@ -48,8 +42,8 @@ KillMode=process
 Environment={environment}
 ExecStart={program} cluster start {name}
 )",
-                     fmt::arg("name", folder.name), fmt::arg("folder", quoted_for_unit(folder.path)),
-                     fmt::arg("environment", environment), fmt::arg("program", quoted_for_unit(program)));
+                     fmt::arg("name", folder.name), fmt::arg("folder", host::quoted_for_unit(folder.path)),
+                     fmt::arg("environment", environment), fmt::arg("program", host::quoted_for_unit(program)));
 }
 
 }  // namespace

@@ -63,7 +63,7 @@ Status rewrite_kubeconfig(const std::string& file, const std::function<void(Valu
 
 /// Holds FILE.lock meanwhile, as kubectl does.
 Status edit_kubeconfig(const Spec& spec, const std::function<void(Value&)>& edit) {
-  return Account::of(spec.kubeconfig_owner).with_file_rights([&]() -> Status {
+  return host::Account::of(spec.kubeconfig_owner).with_file_rights([&]() -> Status {
     TRY(linux::make_dirs(folder_of_file(spec.kubeconfig), 0700));
     const std::string lock = spec.kubeconfig + ".lock";
     for (int tries = 0; !Descriptor(::open(lock.c_str(), O_CREAT | O_EXCL | O_CLOEXEC, 0600)).valid(); ++tries) {
@@ -107,7 +107,7 @@ Result<client::Client> admin_client(const State& state, const Spec& spec) {
   return client::Client(std::make_shared<client::RawClient>(std::move(transport), "trireme-cluster"));
 }
 
-std::string default_kubeconfig(const Account& user) {
+std::string default_kubeconfig(const host::Account& user) {
   std::string chosen = user.home + "/.kube/config";
   for (const std::string_view entry : split_list(environment_value("KUBECONFIG"), ':')) {
     const std::string file = config::DataFolder::at(std::string(entry)).data_dir;
@@ -120,7 +120,7 @@ std::string default_kubeconfig(const Account& user) {
 
 Status check_context_is_free(const Spec& spec) {
   if (spec.kubeconfig.empty()) return {};
-  return Account::of(spec.kubeconfig_owner).with_file_rights([&]() -> Status {
+  return host::Account::of(spec.kubeconfig_owner).with_file_rights([&]() -> Status {
     const std::string file = linux::without_links(spec.kubeconfig);
     std::string folder = folder_of_file(spec.kubeconfig);  // The lock is created there.
     while (!linux::exists(folder) && folder != "/") folder = folder_of_file(folder);

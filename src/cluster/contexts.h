@@ -4,8 +4,8 @@
 
 #include "base/result.h"
 #include "client/client.h"
-#include "cluster/caller.h"
 #include "cluster/folder.h"
+#include "host/account.h"
 
 /// A cluster's credentials, and its context in the user's kubeconfig.
 namespace trireme::cluster {
@@ -15,7 +15,7 @@ Result<std::string> admin_kubeconfig(const State& state, const Spec& spec);
 Result<client::Client> admin_client(const State& state, const Spec& spec);
 
 /// The file that kubectl would write for this user. It is never one of an installed cluster's data folder.
-std::string default_kubeconfig(const Account& user);
+std::string default_kubeconfig(const host::Account& user);
 
 /// Fails if the spec's kubeconfig cannot be changed, or has an entry of the context's name.
 Status check_context_is_free(const Spec& spec);

@@ -8,8 +8,8 @@
 
 #include "base/text.h"
 #include "base/wait_until.h"
-#include "cluster/caller.h"
 #include "config/folder_marker.h"
+#include "host/account.h"
 #include "kubelet/images/image_folder.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -31,7 +31,7 @@ Status run_into_file(Names command, const std::string& file, bool has_input = fa
 }
 
 Status save_from_engine(const std::string& image, const std::string& file) {
-  const Account caller = Account::of_caller();
+  const host::Account caller = host::Account::of_caller();
   Names failures;
   for (const std::string engine : {"docker", "podman"}) {
     if (!linux::find_program(engine)) continue;

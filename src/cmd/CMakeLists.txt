@@ -18,7 +18,7 @@ target_link_libraries(trireme_main PRIVATE trireme_cmd)
 add_dependencies(trireme_main trireme_commit)
 # The linker keeps the first copy of each template. So the modules that every server runs come first: otherwise their
 # templates would lie among unused code, which the kernel would then map, too.
-set(first_objects main base store api net client apiserver controllers scheduler controlplane linux process config pki health settings)
+set(first_objects main base store api net client apiserver controllers scheduler controlplane linux process config host pki health settings)
 list(TRANSFORM first_objects REPLACE ".+" "$<TARGET_OBJECTS:trireme_\\0>")
 add_executable(trireme ${first_objects})
 target_link_libraries(trireme PRIVATE trireme_cmd)

@@ -8,7 +8,7 @@
 #include "cmd/data_commands.h"
 #include "config/last_start.h"
 #include "controlplane/open_store.h"
-#include "linux/file.h"
+#include "host/host.h"
 #include "process/instance_lock.h"
 #include "recovery/cluster_state.h"
 
@@ -27,8 +27,7 @@ Status write_volumes_of_node(const config::DataFolder& options, const std::strin
 Status write_backup_file(const config::DataFolder& options, const std::vector<std::string>& arguments,
                          const store::EtcdOptions& given, bool with_volumes) {
   if (arguments.size() != 1) return Status::bad_request("name one file for the backup: trireme backup FILE");
-  if (with_volumes && linux::exists(options.membership_file()))
-    return write_volumes_of_node(options, arguments.front());
+  if (with_volumes && host::Host{options}.is_node()) return write_volumes_of_node(options, arguments.front());
   // The cluster's own etcd runs only with its control plane; the lock tells.
   const bool own = controlplane::EtcdMember::exists(options.etcd_folder());
   const auto lock = own ? process::InstanceLock::take(options.data_dir)

@@ -8,7 +8,7 @@
 #include "cmd/help.h"
 #include "config/folder_access.h"
 #include "config/settings_file.h"
-#include "linux/file.h"
+#include "host/host.h"
 #include "machine/rotate.h"
 #include "pki/certificate_report.h"
 #include "pki/certificates.h"
@@ -37,7 +37,7 @@ Status list_certificates(const CertsOptions& options) {
 }
 
 Status renew_certificates(const CertsOptions& options, std::vector<std::string> names) {
-  if (linux::exists(options.membership_file())) {
+  if (host::Host{options}.is_node()) {
     return Status::bad_request("this machine has joined a cluster: its node renews its certificates by itself");
   }
   // A folder that holds nothing is not a cluster that should get certificates.

@@ -130,7 +130,7 @@ Status create_cluster(const ClusterFlags& flags) {
   TRY_ASSIGN(const cluster::Folder folder, cluster::Folder::of(name.empty() ? kDefaultCluster : name));
   TRY(add_mounts_and_settings(flags, spec));
   TRY(add_ports(flags, spec));
-  const cluster::Account caller = cluster::Account::of_caller();
+  const host::Account caller = host::Account::of_caller();
   spec.context = flags.context.empty() ? "trireme-" + folder.name : flags.context;
   spec.kubeconfig = flags.kubeconfig.empty()     ? cluster::default_kubeconfig(caller)
                     : flags.kubeconfig == "none" ? ""

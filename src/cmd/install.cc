@@ -8,10 +8,10 @@
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "cmd/help.h"
+#include "host/host.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/discovery.h"
-#include "linux/file.h"
 #include "process/command_line.h"
 #include "settings/resolve.h"
 
@@ -26,7 +26,7 @@ constexpr const char* kInstallUsage =
 
 /// What stays in the unit's environment file, after a check that lets no other characters through.
 Result<std::string> join_arguments(const settings::Settings& settings, const std::vector<std::string>& arguments) {
-  if (arguments.empty() && linux::exists(settings.machine.membership_file())) return std::string();
+  if (arguments.empty() && host::Host{settings.machine}.is_node()) return std::string();
   if (arguments.size() != 1 || settings.invitation.token.empty() || settings.invitation.ca_hashes.empty())
     return Status::bad_request(
         "install join needs the address, --token and --ca-hash that `trireme token create --print-join-command` "

@@ -8,6 +8,7 @@
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "controlplane/open_store.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "recovery/cluster_state.h"
 #include "recovery/restored_copy.h"
@@ -33,7 +34,7 @@ Status name_a_backup(const std::string& folder) {
 
 Status restore_objects(const config::DataFolder& options, const std::string& file, const store::EtcdOptions& given,
                        const recovery::KeyOptions& keys, RestoreMode mode) {
-  if (linux::exists(options.membership_file())) {
+  if (host::Host{options}.is_node()) {
     if (mode.with_volumes) return {};
     return Status::bad_request(
         fmt::format("{} belongs to a node of a cluster that runs elsewhere: `trireme reset` "

@@ -3,7 +3,7 @@
 #include "config/data_folder.h"
 #include "config/settings_file.h"
 #include "linux/file.h"
-#include "process/readable.h"
+#include "linux/readable.h"
 
 namespace trireme::config {
 
@@ -11,9 +11,9 @@ Status check_folder_readable(const std::string& data_dir) {
   const DataFolder folder{data_dir};
   // Root's files may be in a folder that a user has made.
   for (const std::string& path : {data_dir, data_dir + "/lock", folder.pki_folder(), folder.kubeconfig_file()})
-    TRY(process::check_readable(path));
+    TRY(linux::check_readable(path));
   if (data_dir != default_data_dir() || linux::exists(data_dir)) return {};
-  return process::check_readable(std::string(kSettingsFile));
+  return linux::check_readable(std::string(kSettingsFile));
 }
 
 Status check_named_folder_readable(const std::string& data_dir) {

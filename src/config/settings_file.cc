@@ -8,7 +8,7 @@
 
 #include "api/yaml.h"
 #include "linux/file.h"
-#include "process/readable.h"
+#include "linux/readable.h"
 
 namespace trireme::config {
 namespace {
@@ -27,7 +27,7 @@ std::vector<std::string> default_settings_files(const std::vector<std::string>& 
   const std::string file(kSettingsFile);
   const bool names_another = std::ranges::any_of(
       words, [](const std::string& word) { return is_flag(word, "config") || is_flag(word, "data-dir"); });
-  if (names_another || (!linux::exists(file) && process::check_readable(file).ok())) return {};
+  if (names_another || (!linux::exists(file) && linux::check_readable(file).ok())) return {};
   return {file};
 }
 

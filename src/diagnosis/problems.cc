@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "diagnosis/status.h"
 #include "health/disk.h"
 #include "health/reports.h"
+#include "host/host.h"
 #include "join/membership.h"
 #include "linux/file.h"
 #include "net/transport.h"
@@ -44,7 +44,7 @@ std::vector<health::Problem> find_problems(const config::Machine& machine, const
                                            WallTime now) {
   std::vector<health::Problem> problems;
   bool has_own = false;
-  if (running_process(machine.data_dir) != 0) {
+  if (host::Host{machine}.running_process() != 0) {
     // The file is missing while an earlier release runs.
     auto own = health::read_problems_file(machine.problems_file(), machine.node_name);
     has_own = own.ok();

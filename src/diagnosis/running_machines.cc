@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "config/folder_access.h"
-#include "diagnosis/status.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "settings/input.h"
@@ -51,7 +51,7 @@ std::vector<RunningMachine> running_machines() {
 }  // namespace
 
 pid_t visible_process(const std::string& data_dir) {
-  if (config::check_folder_readable(data_dir).ok()) return running_process(data_dir);
+  if (config::check_folder_readable(data_dir).ok()) return host::Host{{data_dir}}.running_process();
   const std::string installed = config::installed_data_dir(std::string(config::kDefaultDataDir));
   for (const RunningMachine& machine : running_machines()) {
     if (config::DataFolder::at(machine.data_dir.empty() ? installed : machine.data_dir).data_dir == data_dir)

@@ -12,9 +12,9 @@
 #include "config/last_start.h"
 #include "diagnosis/problems.h"
 #include "explain/pod_explanation.h"
+#include "host/host.h"
 #include "join/membership.h"
 #include "linux/file.h"
-#include "linux/process.h"
 #include "pki/certificates.h"
 
 namespace trireme::diagnosis {
@@ -62,7 +62,7 @@ bool add_machine(StatusReport& report, const settings::Settings& settings, WallT
   const auto start = config::read_last_start(settings.machine.last_start_file());
   const auto membership = join::read_membership(settings.machine.membership_file());
   if (!start.ok() && !membership.ok()) return false;
-  const pid_t pid = running_process(settings.machine.data_dir);
+  const pid_t pid = host::Host{settings.machine}.running_process();
   const char* role = membership.ok() ? "node" : "server";
   report.facts["machine"] =
       api::Value::Map{{"role", role}, {"running", pid != 0}, {"dataDir", settings.machine.data_dir}};
@@ -119,11 +119,6 @@ void add_cluster(StatusReport& report, const process::UserConnection& connection
 }
 
 }  // namespace
-
-pid_t running_process(const std::string& data_dir) {
-  const pid_t pid = linux::read_pid_file(data_dir + "/lock");
-  return pid != 0 && linux::executable_of(pid).value_or("").ends_with("trireme") ? pid : 0;
-}
 
 StatusReport find_status(const settings::Settings& settings, const process::UserAccess& access, WallTime now) {
   StatusReport report;

@@ -9,9 +9,6 @@
 
 namespace trireme::diagnosis {
 
-/// The process that works in the data folder; 0 when none does.
-pid_t running_process(const std::string& data_dir);
-
 struct StatusReport {
   struct Line {
     std::string label;

@@ -1,4 +1,4 @@
-#include "cluster/caller.h"
+#include "host/account.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -12,7 +12,7 @@
 
 #include "base/environment.h"
 
-namespace trireme::cluster {
+namespace trireme::host {
 namespace {
 
 std::vector<gid_t> groups_of(const Account& account) {
@@ -64,4 +64,4 @@ Status Account::with_file_rights(const std::function<Status()>& work) const {
   return status;
 }
 
-}  // namespace trireme::cluster
+}  // namespace trireme::host

@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 
-namespace trireme::cluster {
+namespace trireme::host {
 
 struct Account {
   uid_t uid = 0;
@@ -24,4 +24,4 @@ struct Account {
   Status with_file_rights(const std::function<Status()>& work) const;
 };
 
-}  // namespace trireme::cluster
+}  // namespace trireme::host

@@ -1,4 +1,4 @@
-#include "machine/data_disk.h"
+#include "host/data_disk.h"
 
 #include <fmt/format.h>
 
@@ -10,7 +10,7 @@
 #include "linux/file.h"
 #include "linux/mounts.h"
 
-namespace trireme::machine {
+namespace trireme::host {
 namespace {
 
 std::string note_in(const std::string& parent, const config::DataFolder& folder) {
@@ -61,4 +61,4 @@ void leave_disk_note(const config::DataFolder& folder) {
 
 void remove_disk_note(const config::DataFolder& folder) { visit_note(folder, linux::remove_tree); }
 
-}  // namespace trireme::machine
+}  // namespace trireme::host

@@ -5,7 +5,7 @@
 
 /// Keeps a new cluster from beginning where the disk of an old one is not mounted. A note lies beneath the disk's mount
 /// point, so it can be seen only while the mount is missing.
-namespace trireme::machine {
+namespace trireme::host {
 
 /// Conflict if the data folder is new, and a note says that it was on a disk.
 Status check_disk_is_mounted(const config::DataFolder& folder);
@@ -14,4 +14,4 @@ Status check_disk_is_mounted(const config::DataFolder& folder);
 void leave_disk_note(const config::DataFolder& folder);
 void remove_disk_note(const config::DataFolder& folder);
 
-}  // namespace trireme::machine
+}  // namespace trireme::host

@@ -1,4 +1,4 @@
-#include "process/readable.h"
+#include "linux/readable.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -8,12 +8,12 @@
 
 #include "linux/file.h"
 
-namespace trireme::process {
+namespace trireme::linux {
 
 Status check_readable(const std::string& path) {
-  const int rights = linux::is_directory(path) ? R_OK | X_OK : R_OK;
+  const int rights = is_directory(path) ? R_OK | X_OK : R_OK;
   if (::faccessat(AT_FDCWD, path.c_str(), rights, AT_EACCESS) == 0 || errno != EACCES) return {};
   return {Reason::kForbidden, fmt::format("cannot read {}: Permission denied; run this command with sudo", path)};
 }
 
-}  // namespace trireme::process
+}  // namespace trireme::linux

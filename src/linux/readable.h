@@ -4,10 +4,10 @@
 
 #include "base/status.h"
 
-namespace trireme::process {
+namespace trireme::linux {
 
 /// Forbidden, with the remedy, if this user may not read the file or folder, or may not see whether it exists. A path
-/// that is known to be absent passes, so after this check `linux::exists` tells the truth.
+/// that is known to be absent passes, so after this check `exists` tells the truth.
 Status check_readable(const std::string& path);
 
-}  // namespace trireme::process
+}  // namespace trireme::linux

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "config/folder_marker.h"
+#include "host/data_disk.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
-#include "machine/data_disk.h"
 
 namespace trireme::machine {
 
@@ -18,7 +18,7 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
   if (const Status rights = settings.node ? linux::check_may_run_containers() : Status(); !rights.ok())
     return Status(rights.reason(), rights.message() + (settings.server ? ", or with --no-node" : ""));
   ::umask(0022);
-  TRY(check_disk_is_mounted(machine));
+  TRY(host::check_disk_is_mounted(machine));
   if (const Status claimed = config::claim_data_folder(machine.data_dir); !claimed.ok())
     return ::geteuid() == 0
                ? claimed
@@ -28,7 +28,7 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
   Claim claim{std::move(folder_lock)};
   // `trireme up` in another folder is for trials, which are often deleted without `trireme reset`.
   if (machine.many_machines || machine.in_default_folder() || linux::is_mount_point(machine.data_dir))
-    leave_disk_note(machine);
+    host::leave_disk_note(machine);
   if (!settings.ready_file.empty()) ::unlink(settings.ready_file.c_str());
   if (!settings.node) return claim;
   TRY_ASSIGN(auto node_lock, node::NodeLock::take());

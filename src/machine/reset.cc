@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "config/folder_marker.h"
 #include "controlplane/etcd_member.h"
+#include "host/data_disk.h"
 #include "ingress/nginx.h"
 #include "join/membership.h"
 #include "linux/cgroup.h"
@@ -16,7 +17,6 @@
 #include "linux/mounts.h"
 #include "linux/process.h"
 #include "linux/route.h"
-#include "machine/data_disk.h"
 #include "node/containerd.h"
 #include "node/dns.h"
 #include "node/dns_fallback.h"
@@ -190,7 +190,7 @@ Status reset(const settings::Settings& settings, bool keep_data, bool dry_run) {
     TRY(linux::remove_tree(options.network_folder()));
     return pods;
   }
-  remove_disk_note(options);
+  host::remove_disk_note(options);
   TRY(process::step("files", [&] { return remove_files(options.data_dir, foreign); }));
   if (!foreign.empty()) {
     fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, join_texts(foreign, ", "));

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "linux/file.h"
-#include "process/readable.h"
+#include "linux/readable.h"
 
 namespace trireme::process {
 namespace {
@@ -55,7 +55,7 @@ Status read_options_file(FlagSet& flags, const std::string& file, const FlagSet*
 Result<std::vector<std::string>> files_of(const std::vector<std::string>& given) {
   std::vector<std::string> out;
   for (const std::string& path : given) {
-    TRY(check_readable(path));
+    TRY(linux::check_readable(path));
     if (!linux::is_directory(path)) {
       out.push_back(path);
       continue;

@@ -10,6 +10,7 @@
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "controlplane/open_store.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "recovery/restored_copy.h"
 #include "recovery/sole_member.h"
@@ -75,7 +76,7 @@ std::vector<std::string> last_etcd(const config::DataFolder& folder) {
 
 Status check_control_plane(const config::DataFolder& options) {
   if (linux::exists(options.database_file())) return {};
-  if (linux::exists(options.membership_file())) {
+  if (host::Host{options}.is_node()) {
     return Status::not_found(fmt::format(
         "{} belongs to a node that has joined a cluster: the cluster's state is on its server", options.data_dir));
   }

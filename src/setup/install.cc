@@ -12,7 +12,7 @@
 #include "api/yaml.h"
 #include "base/text.h"
 #include "diagnosis/doctor.h"
-#include "diagnosis/status.h"
+#include "host/host.h"
 #include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -102,7 +102,7 @@ class Installer {
   }
 
  private:
-  std::string unit() const { return unit_name(given_.is_node); }
+  std::string unit() const { return host::unit_name(given_.is_node); }
 
   /// Prints the step; false if it is not to be done.
   bool announce(const std::string& step) const {
@@ -143,7 +143,7 @@ class Installer {
       std::error_code error;
       const std::string target = std::filesystem::weakly_canonical(path, error);
       if (error || (folder.in_default_folder() && target == path)) continue;
-      lines += fmt::format("RequiresMountsFor={}\n", quoted_for_unit(target));
+      lines += fmt::format("RequiresMountsFor={}\n", host::quoted_for_unit(target));
     }
     if (!lines.empty()) return write(file, "[Unit]\n" + lines, 0644);
     return linux::exists(file) && announce("remove " + file) ? linux::remove_tree(file) : Status();
@@ -183,10 +183,6 @@ class Installer {
 
 }  // namespace
 
-std::string quoted_for_unit(const std::string& word) {
-  return fmt::format("\"{}\"", replace_all(replace_all(replace_all(word, "\\", "\\\\"), "\"", "\\\""), "%", "%%"));
-}
-
 std::string with_more_settings(std::string text, const std::string& settings) {
   if (settings.empty()) return text;
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
@@ -214,7 +210,7 @@ std::vector<std::string> what_host_lacks(const Installation& installation) {
         finding.subject == "user" || (installation.is_takeover && finding.subject == "ports"))
       continue;
     const bool stops = finding.level == diagnosis::Finding::Level::kProblem &&
-                       diagnosis::running_process(installation.settings.machine.data_dir) == 0;
+                       host::Host{installation.settings.machine}.running_process() == 0;
     if (stops) lacks.push_back(finding.subject + ": " + finding.text);
     if (!stops && finding.level != diagnosis::Finding::Level::kOk)
       fmt::print(installation.is_takeover ? stderr : stdout, "Warning: {}: {}\n", finding.subject, finding.text);

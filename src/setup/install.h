@@ -22,8 +22,6 @@ struct Installation {
   bool dry_run = false;
 };
 
-inline const char* unit_name(bool is_node) { return is_node ? "trireme-node.service" : "trireme.service"; }
-
 /// BadRequest if the folder has a server and a node is to be installed, or the other way round.
 Status check_role(const config::DataFolder& folder, bool is_node);
 
@@ -33,9 +31,6 @@ std::vector<std::string> what_host_lacks(const Installation& installation);
 /// Checks the host, writes the settings and the unit, and starts the service. Prints each step. If the host lacks
 /// something, the failure names all of it and nothing is changed. It may be run again, as after an upgrade.
 Status install(const Installation& installation);
-
-/// A path as one word of a systemd unit.
-std::string quoted_for_unit(const std::string& word);
 
 /// The text of a settings file with more settings, which override those that it has.
 std::string with_more_settings(std::string text, const std::string& settings);

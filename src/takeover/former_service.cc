@@ -4,8 +4,8 @@
 
 #include <filesystem>
 
+#include "host/host.h"
 #include "linux/file.h"
-#include "linux/process.h"
 #include "setup/systemd_unit.h"
 
 namespace trireme::takeover {
@@ -44,10 +44,7 @@ std::vector<std::string> files_to_set_aside(const FormerService& service) {
 
 }  // namespace
 
-Status systemctl(std::vector<std::string> words) {
-  words.insert(words.begin(), "systemctl");
-  return linux::run_program(words).status();
-}
+Status systemctl(std::vector<std::string> words) { return host::run_systemctl(std::move(words)).status(); }
 
 Status stop_service(const FormerService& service) {
   if (service.unit.empty()) return {};

@@ -11,6 +11,7 @@
 #include "base/wait_until.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
+#include "host/host.h"
 #include "join/discovery.h"
 #include "linux/copy.h"
 #include "linux/file.h"
@@ -268,7 +269,7 @@ class Takeover {
   }
 
   Status start_service() const {
-    const std::string unit = setup::unit_name(!former_.is_server);
+    const std::string unit = host::unit_name(!former_.is_server);
     TRY(systemctl({"enable", "--no-reload", unit}));
     return systemctl({"start", "--no-block", unit});
   }
@@ -276,7 +277,7 @@ class Takeover {
   Status await(std::string_view what, const std::function<bool()>& condition) const {
     if (wait_until(condition, kStartPatience, milliseconds(50))) return {};
     return Status::unavailable(
-        fmt::format("Trireme has not {}: see `journalctl -u {}`", what, setup::unit_name(!former_.is_server)));
+        fmt::format("Trireme has not {}: see `journalctl -u {}`", what, host::unit_name(!former_.is_server)));
   }
 
   Result<client::Client> connect_to_cluster() const {

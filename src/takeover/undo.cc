@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "base/word_list.h"
 #include "config/folder_marker.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "machine/reset.h"
@@ -14,7 +15,6 @@
 #include "process/progress.h"
 #include "recovery/cluster_state.h"
 #include "settings/resolve.h"
-#include "setup/install.h"
 #include "store/sqlite_snapshot.h"
 #include "takeover/former_node.h"
 #include "takeover/former_service.h"
@@ -150,7 +150,7 @@ Status undo(const Options& options) {
   if (record->phase < Phase::kStarting) TRY(linux::replace_file(data.node_hold_file(), ""));
   record->phase = Phase::kReturning;
   TRY(write_record(data, *record));
-  const std::string unit = setup::unit_name(!record->is_server);
+  const std::string unit = host::unit_name(!record->is_server);
   if (!setup::find_unit_file(unit).empty())
     TRY(process::step("Trireme stopped", [&] { return systemctl({"disable", "--now", unit}); }));
   if (linux::exists(data.node_hold_file())) {

@@ -7,7 +7,7 @@
 #include "backup/snapshots.h"
 #include "base/log.h"
 #include "controlplane/etcd_roster.h"
-#include "diagnosis/status.h"
+#include "host/host.h"
 #include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -69,7 +69,7 @@ Result<std::string> stage_previous(const Record& record) {
 /// trial is to follow.
 Status prepare(const settings::Settings& settings, const Request& request, Record& record) {
   const config::DataFolder& folder = settings.machine;
-  const pid_t pid = diagnosis::running_process(folder.data_dir);
+  const pid_t pid = host::Host{folder}.running_process();
   if (pid == 0) return Status::unavailable("Trireme does not run here. Start it, so that its health can be compared");
   const std::string running = fmt::format("/proc/{}/exe", pid);
   record.program = linux::executable_of(pid).value_or("");

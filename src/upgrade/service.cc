@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "base/text.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "linux/process.h"
-#include "setup/install.h"
 
 namespace trireme::upgrade {
 namespace {
@@ -19,7 +19,7 @@ constexpr const char* kResumingLink = "/etc/systemd/system/multi-user.target.wan
 
 bool is_joined_node(const config::DataFolder& folder) { return linux::exists(folder.membership_file()); }
 
-std::string unit_of(const config::DataFolder& folder) { return setup::unit_name(is_joined_node(folder)); }
+std::string unit_of(const config::DataFolder& folder) { return host::unit_name(is_joined_node(folder)); }
 
 }  // namespace
 
@@ -69,8 +69,8 @@ Status restart(const config::DataFolder& folder, const Record& record) {
 }
 
 Status add_resuming_unit(const config::DataFolder& folder, const std::string& upgrader) {
-  const std::string program = setup::quoted_for_unit(upgrader);
-  const std::string data = setup::quoted_for_unit(folder.data_dir);
+  const std::string program = host::quoted_for_unit(upgrader);
+  const std::string data = host::quoted_for_unit(folder.data_dir);
   TRY(linux::replace_file(kResumingUnit,
                           fmt::format("[Unit]\nDescription=Finish an interrupted upgrade of Trireme\n"
                                       "After=network-online.target\nRequiresMountsFor={0} {1}\n\n"

@@ -9,7 +9,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "diagnosis/problems.h"
-#include "diagnosis/status.h"
+#include "host/host.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "process/connect.h"
@@ -30,7 +30,7 @@ std::vector<health::Problem> own_problems(const config::DataFolder& folder) {
 
 /// The id of the data folder's process if it runs the file that is at `program` now; else 0.
 pid_t process_of(const config::DataFolder& folder, const std::string& program) {
-  const pid_t pid = diagnosis::running_process(folder.data_dir);
+  const pid_t pid = host::Host{folder}.running_process();
   std::error_code error;
   return pid != 0 && std::filesystem::equivalent(fmt::format("/proc/{}/exe", pid), program, error) ? pid : 0;
 }
