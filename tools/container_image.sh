@@ -21,7 +21,7 @@ root=$work/root
 # Scanners find the packages in status.d, as in the distroless images.
 # shellcheck disable=SC2016  # for the hook's shell
 mmdebstrap --quiet --variant=extract --architectures="$arch" --skip=check/qemu \
-  --include=base-files,busybox,ca-certificates,containerd,containernetworking-plugins,iptables,kubectl,nginx,runc,tzdata,util-linux,zstd \
+  --include=base-files,busybox,ca-certificates,containerd,containernetworking-plugins,iptables,kubectl,nginx,runc,tzdata,util-linux \
   --extract-hook='mkdir "$1/var/lib/dpkg/status.d"; for deb in "$1"/var/cache/apt/archives/*.deb; do
     dpkg-deb --field "$deb" >"$1/var/lib/dpkg/status.d/$(dpkg-deb --field "$deb" Package)"; done' trixie "$root" >&2
 

@@ -11,10 +11,11 @@ cd "$(dirname "$0")/.."
 
 BUILD=(g++ cmake ninja-build ccache mold pkg-config git python3 protobuf-compiler protobuf-compiler-grpc libprotobuf-dev
   libgrpc++-dev libfmt-dev libssl-dev libnghttp2-dev libsimdjson-dev libyaml-cpp-dev libre2-dev libsqlite3-dev
-  libsodium-dev libsystemd-dev libhowardhinnant-date-dev tzdata zlib1g-dev libzstd-dev libgtest-dev libgmock-dev libbenchmark-dev)
+  libsodium-dev libsystemd-dev libhowardhinnant-date-dev tzdata zlib1g-dev libzstd-dev liblzma-dev libarchive-dev
+  libgtest-dev libgmock-dev libbenchmark-dev)
 # Beast and Asio; the first of these that the release has.
 BUILD_ANY=(libboost1.83-dev libboost1.81-dev)
-RUN=(tzdata runc containernetworking-plugins iproute2 nftables iptables ca-certificates openssl curl redis-tools nginx-light zstd)
+RUN=(tzdata runc containernetworking-plugins iproute2 nftables iptables ca-certificates openssl curl redis-tools nginx-light)
 # With a compiler, for the one small program of the images.
 IMAGES=(gcc libc6-dev umoci skopeo python3)
 # Builds instrumented code in a third of g++'s time.
@@ -23,7 +24,7 @@ PACKAGE=(debhelper dpkg-dev)
 CONTAINERS=(podman podman-compose netavark aardvark-dns)
 BOOTED=(qemu-system-x86 qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 # For ./check, and the further ones for ./check all.
-MAIN=(python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server etcd-client e2fsprogs strace libnginx-mod-stream)
+MAIN=(python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server etcd-client e2fsprogs strace libnginx-mod-stream zstd)
 TEST=(clang-format clang-tidy mmdebstrap systemd shellcheck mypy valgrind zsh fish groff-base chromium-headless-shell libnss3-tools)
 
 # What shows on any distribution that a package is there: a program, or one of several files. Building and running do
@@ -35,6 +36,7 @@ declare -A SIGNS=(
   [libsimdjson-dev]=include/simdjson.h [libyaml-cpp-dev]=include/yaml-cpp/yaml.h [libre2-dev]=include/re2/re2.h
   [libsqlite3-dev]=include/sqlite3.h [libsodium-dev]=include/sodium.h [libsystemd-dev]=include/systemd/sd-bus.h
   [libhowardhinnant-date-dev]=include/date/tz.h [zlib1g-dev]=include/zlib.h [libgtest-dev]=include/gtest/gtest.h
+  [libarchive-dev]=include/archive.h [liblzma-dev]=include/lzma.h [libzstd-dev]=include/zstd.h
   [libgmock-dev]=include/gmock/gmock.h [libbenchmark-dev]=include/benchmark/benchmark.h [libboost-dev]=include/boost/beast.hpp
   [containerd]=containerd [runc]=runc [iptables]=iptables [curl]=curl [redis-tools]=redis-cli [kubernetes-client]=kubectl
   [containernetworking-plugins]="lib/cni/bridge libexec/cni/bridge cni/bin/bridge"

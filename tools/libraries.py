@@ -40,6 +40,7 @@ LIBRARIES = {
     "date": Library("date/tz.h", "MIT"),
     "fmt": Library("fmt/format.h", "MIT", "fmt:fmt"),
     "grpc": Library("grpc/grpc.h", "Apache-2.0 AND BSD-3-Clause AND BSD-2-Clause", "grpc:grpc"),
+    "libarchive": Library("archive.h", "BSD-2-Clause", "libarchive:libarchive"),
     "libsodium": Library("sodium.h", "ISC"),
     "libstdc++": Library("libstdc++.a", GCC),
     "nghttp2": Library("nghttp2/nghttp2.h", "MIT", "nghttp2:nghttp2"),
@@ -48,6 +49,7 @@ LIBRARIES = {
     "re2": Library("re2/re2.h", "BSD-3-Clause"),
     "simdjson": Library("simdjson.h", "Apache-2.0"),
     "sqlite": Library("sqlite3.h", "blessing", "sqlite:sqlite"),
+    "xz": Library("lzma.h", "0BSD", "tukaani:xz"),  # liblzma was in the public domain before 5.6.
     "yaml-cpp": Library("yaml-cpp/yaml.h", "MIT", "yaml-cpp_project:yaml-cpp"),
     "zlib": Library("zlib.h", "Zlib", "zlib:zlib"),
     "zstd": Library("zstd.h", "BSD-3-Clause", "facebook:zstandard"),
@@ -78,17 +80,11 @@ def sources_of(files: Iterable[str]) -> dict[str, Source]:
     return {file: sources[owners[path]] for file, path in real.items() if owners.get(path) in sources}
 
 
-def linked_libraries() -> dict[str, Library]:
-    """zstd is in the program only where OpenSSL was built with it."""
-    has_zstd = any("-lzstd" in each.read_text() for each in pathlib.Path("/usr/lib").glob("*/pkgconfig/libcrypto.pc"))
-    return {name: each for name, each in LIBRARIES.items() if name != "zstd" or has_zstd}
-
-
 def installed(compiler: str) -> dict[str, Source]:
     if not shutil.which("dpkg-query"):
         return {}
     files = {name: output_of(compiler, f"-print-file-name={each.file}").strip() if each.file.endswith(".a") else f"/usr/include/{each.file}"
-             for name, each in linked_libraries().items()}
+             for name, each in LIBRARIES.items()}
     sources = sources_of(files.values())
     return {name: sources[file] for name, file in files.items() if file in sources}
 
@@ -145,7 +141,7 @@ def print_sbom(compiler: str, build: pathlib.Path, version: str, seconds: int) -
     components = [debian_component(name, source, f"debian-{release[1] if release else 'sid'}") for name, source in sources.items()]
     components += console_components((build / "src/console/bundle.licences").read_text(), json.loads((ROOT / "console/package-lock.json").read_text()))
     problems = refused_licences(components) + undeclared((build / "portable/trireme.map").read_text(), sources.values())
-    problems += [f"no Debian package has installed {name}" for name in linked_libraries() if name not in sources]
+    problems += [f"no Debian package has installed {name}" for name in LIBRARIES if name not in sources]
     if json.load(sys.stdin).get("libraries") != {name: source.version for name, source in sources.items()}:
         problems.append("the program was built with other versions of the libraries than are installed: build it again")
     program = {"type": "application", "name": "trireme", "version": version, "licenses": [{"expression": "Apache-2.0"}]}

@@ -11,8 +11,10 @@ compiler=$1
 rm -rf "$3"
 mkdir -p "$3"
 folder=$(cd "$3" && pwd)
-"$2" --static --libs-only-l grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib | tr -s ' ' '\n' |
+"$2" --static --libs-only-l grpc++ protobuf-lite openssl libnghttp2 yaml-cpp re2 sqlite3 libsodium zlib liblzma libzstd | tr -s ' ' '\n' |
   grep -vxE -- '-l(c|m|dl|rt|pthread|systemd)|' | awk '!seen[$0]++' | sed -E 's/^-l(.*)/-l:lib\1.a/' >"$folder/archives"
+# Its pkg-config file lists the libraries of all formats, and the program uses only tar.
+echo -l:libarchive.a >>"$folder/archives"
 "$compiler" -x c -O2 -fPIC -ffunction-sections -Wall -Wextra -c "$(dirname "$0")/older_glibc.c" -o "$folder/older_glibc.o"
 work=$folder/work
 # shellcheck source=tools/apt_mirror.sh

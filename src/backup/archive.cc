@@ -10,7 +10,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -18,6 +17,7 @@
 
 #include "base/descriptor.h"
 #include "base/text.h"
+#include "host/archive.h"
 #include "linux/file.h"
 
 namespace trireme::backup {
@@ -28,50 +28,7 @@ constexpr std::size_t kBlock = 512;
 constexpr std::size_t kLargestMember = std::size_t{16} << 20;
 constexpr unsigned kZlibBuffer = 256u << 10;
 
-// The fields of a tar header (POSIX ustar): where each begins, and how many octal digits its number has.
-constexpr std::size_t kMode = 100;
-constexpr std::size_t kOwner = 108;
-constexpr std::size_t kGroup = 116;
-constexpr std::size_t kSize = 124;
-constexpr std::size_t kTime = 136;
-constexpr std::size_t kChecksum = 148;
-constexpr std::size_t kType = 156;
-constexpr std::size_t kMagic = 257;
-constexpr std::size_t kNumberDigits = 11;
-constexpr std::size_t kChecksumDigits = 6;
 constexpr std::size_t kNameLength = 99;
-
-unsigned header_checksum(std::string_view header) {
-  unsigned sum = 0;
-  for (std::size_t i = 0; i < kBlock; ++i) {
-    const bool own = i >= kChecksum && i < kChecksum + 8;
-    sum += own ? unsigned{' '} : static_cast<unsigned char>(header[i]);
-  }
-  return sum;
-}
-
-std::string tar_header(std::string_view name, std::size_t size) {
-  std::string header(kBlock, '\0');
-  const auto put = [&](std::size_t at, std::string_view text) { header.replace(at, text.size(), text); };
-  put(0, name);
-  put(kMode, "0000600");
-  put(kOwner, "0000000");
-  put(kGroup, "0000000");
-  put(kSize, fmt::format("{:0{}o}", size, kNumberDigits));
-  put(kTime, fmt::format("{:0{}o}", 0, kNumberDigits));
-  put(kType, "0");
-  put(kMagic, std::string_view("ustar\00000", 8));
-  put(kChecksum, fmt::format("{:0{}o}", header_checksum(header), kChecksumDigits));
-  header[kChecksum + kChecksumDigits + 1] = ' ';
-  return header;
-}
-
-std::optional<std::size_t> octal(std::string_view text) {
-  std::size_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 8);
-  if (error != std::errc() || end == text.data()) return std::nullopt;
-  return number;
-}
 
 /// A relative path that neither leaves the folder it is unpacked in nor upsets `sha256sum`.
 bool is_member_name(std::string_view name) {
@@ -91,8 +48,6 @@ std::string sum_line(std::string_view name, std::string_view data) {
   return line.append("  ").append(name).append("\n");
 }
 
-std::string padding(std::size_t size) { return std::string((kBlock - size % kBlock) % kBlock, '\0'); }
-
 Status cannot(std::string_view action, const std::string& path, int error) {
   if (error == ENOSPC || error == EDQUOT) {
     return Status::unavailable(fmt::format("can't {} {}: the disk is full", action, path));
@@ -105,6 +60,7 @@ Status cannot(std::string_view action, const std::string& path, int error) {
 struct ArchiveWriter::Stream {
   gzFile file = nullptr;
   int fd = -1;
+  std::optional<host::TarWriter> tar;
 
   ~Stream() {
     if (file != nullptr) gzclose(file);
@@ -140,6 +96,7 @@ Result<std::unique_ptr<ArchiveWriter>> ArchiveWriter::create(std::string path) {
   stream.file = gzdopen(::dup(stream.fd), "wb1");
   if (stream.file == nullptr) return Status::unavailable("out of memory");
   gzbuffer(stream.file, kZlibBuffer);
+  stream.tar.emplace(host::TarWriter::Format::kUstar, std::bind_front(&ArchiveWriter::write, writer.get()));
   return writer;
 }
 
@@ -155,14 +112,12 @@ Status ArchiveWriter::add(std::string_view name, std::string_view data) {
     return Status::internal(fmt::format("{} ({} bytes) does not fit into a backup", name, data.size()));
   }
   if (name != kSums) sums_ += sum_line(name, data);
-  TRY(write(tar_header(name, data.size())));
-  TRY(write(data));
-  return write(padding(data.size()));
+  return stream_->tar->add_file(std::string(name), data);
 }
 
 Status ArchiveWriter::finish() {
   TRY(add(kSums, sums_));
-  TRY(write(std::string(2 * kBlock, '\0')));
+  TRY(stream_->tar->finish());
   errno = 0;
   if (gzclose(std::exchange(stream_->file, nullptr)) != Z_OK) return cannot("write", unfinished_, errno);
   if (::fsync(stream_->fd) != 0) return cannot("write", unfinished_, errno);
@@ -176,8 +131,13 @@ Status ArchiveWriter::finish() {
   return synced ? Status() : cannot("write", folder, error);
 }
 
+// zlib decompresses, because libarchive does not verify the checksum of gzip.
 struct ArchiveReader::Stream {
   gzFile file = nullptr;
+  std::optional<host::TarReader> tar;
+  Status failure;                     ///< Of the file or its compression.
+  std::size_t size = 0;               ///< Of what was decompressed.
+  std::size_t expected = 2 * kBlock;  ///< The size of a stream that has only the members so far.
   ~Stream() {
     if (file != nullptr) gzclose(file);
   }
@@ -209,58 +169,56 @@ Status ArchiveReader::damaged(std::string_view what) const {
   return Status::bad_request(fmt::format("{} is damaged: {}. Copy it here again, or use an older backup", path_, what));
 }
 
-Status ArchiveReader::read(std::string& data, std::size_t size) {
-  data.resize(size);
-  std::size_t have = 0;
-  while (have < size) {
-    errno = 0;
-    const int got = gzread(stream_->file, data.data() + have, static_cast<unsigned>(size - have));
-    if (got < 0) {
-      int code = Z_OK;
-      gzerror(stream_->file, &code);
-      if (code == Z_ERRNO) return cannot("read", path_, errno);
-      if (code == Z_BUF_ERROR) return damaged("its end is missing");
-      return damaged("its compression is broken");
-    }
-    if (gzdirect(stream_->file) != 0) return Status::bad_request(path_ + " is no backup of Trireme");
-    if (got == 0) return damaged("its end is missing");
-    have += static_cast<std::size_t>(got);
+Result<std::string> ArchiveReader::read() {
+  std::string data(kZlibBuffer / 8, '\0');
+  errno = 0;
+  const int count = gzread(stream_->file, data.data(), static_cast<unsigned>(data.size()));
+  int code = Z_OK;
+  if (count <= 0) gzerror(stream_->file, &code);
+  if (code == Z_ERRNO) return cannot("read", path_, errno);
+  if (code != Z_OK) return damaged(code == Z_BUF_ERROR ? "its end is missing" : "its compression is broken");
+  if (gzdirect(stream_->file) != 0) return Status::bad_request(path_ + " is no backup of Trireme");
+  data.resize(static_cast<std::size_t>(count));
+  stream_->size += data.size();
+  return data;
+}
+
+Result<ArchiveMember> ArchiveReader::read_member() {
+  if (!stream_->tar) {
+    stream_->tar.emplace(host::TarReader::Format::kTar, [this] {
+      Result<std::string> data = read();
+      stream_->failure = data.status();
+      return data;
+    });
   }
-  return {};
+  const auto header = stream_->tar->next().value_or(std::nullopt);
+  const bool is_valid = header && header->is_file && is_member_name(header->name);
+  if (is_valid && static_cast<std::size_t>(header->size) > kLargestMember)
+    return damaged(header->name + " is larger than any part of a backup");
+  if (auto data = is_valid ? stream_->tar->read_all(*header) : Status::bad_request("no member"); data.ok()) {
+    stream_->expected += kBlock + (data->size() + kBlock - 1) / kBlock * kBlock;
+    return ArchiveMember{header->name, *std::move(data)};
+  }
+  TRY(stream_->failure);
+  if (sums_.empty()) return Status::bad_request(path_ + " is no backup of Trireme");
+  return damaged(fmt::format("what follows {} can't be read", trimmed(sums_.substr(sums_.rfind(' ')))));
 }
 
 Result<std::optional<ArchiveMember>> ArchiveReader::next() {
   if (over_) return std::optional<ArchiveMember>();
-  std::string header;
-  TRY(read(header, kBlock));
-  const bool first = sums_.empty();
-  const auto checksum = octal(std::string_view(header).substr(kChecksum, kChecksumDigits));
-  const auto size = octal(std::string_view(header).substr(kSize, kNumberDigits));
-  ArchiveMember member;
-  member.name = header.substr(0, std::min(header.find('\0'), kNameLength));
-  if (!checksum || *checksum != header_checksum(header) || !size || header[kType] != '0' ||
-      !is_member_name(member.name)) {
-    if (first) return Status::bad_request(path_ + " is no backup of Trireme");
-    return damaged("what follows " + sums_.substr(sums_.rfind(' ') + 1, sums_.size() - sums_.rfind(' ') - 2) +
-                   " can't be read");
-  }
-  if (*size > kLargestMember) return damaged(member.name + " is larger than any part of a backup");
-  TRY(read(member.data, *size));
-  std::string rest;
-  TRY(read(rest, padding(*size).size()));
+  TRY_ASSIGN(ArchiveMember member, read_member());
   if (member.name != kSums) {
     sums_ += sum_line(member.name, member.data);
     return std::optional<ArchiveMember>(std::move(member));
   }
   if (member.data != sums_) return damaged("its parts don't agree with their checksums");
   // The end of the compressed stream has a checksum of its own, over everything.
-  TRY(read(rest, 2 * kBlock));
-  char beyond = 0;
-  int code = Z_OK;
-  const int more = gzread(stream_->file, &beyond, 1);
-  gzerror(stream_->file, &code);
-  if (more > 0) return damaged("something follows its end");
-  if (code != Z_OK) return damaged(code == Z_BUF_ERROR ? "its end is missing" : "its compression is broken");
+  while (stream_->size <= stream_->expected) {
+    TRY_ASSIGN(const std::string rest, read());
+    if (rest.empty()) break;
+  }
+  if (stream_->size != stream_->expected)
+    return damaged(stream_->size < stream_->expected ? "its end is missing" : "something follows its end");
   over_ = true;
   return std::optional<ArchiveMember>();
 }

@@ -67,7 +67,9 @@ class ArchiveReader {
  private:
   struct Stream;
   explicit ArchiveReader(std::string path);
-  Status read(std::string& data, std::size_t size);
+  /// The next decompressed bytes; none at the end.
+  Result<std::string> read();
+  Result<ArchiveMember> read_member();
   Status damaged(std::string_view what) const;
 
   const std::string path_;

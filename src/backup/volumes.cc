@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
-#include <future>
 #include <optional>
 #include <utility>
 
@@ -16,10 +15,10 @@
 #include "api/value.h"
 #include "base/descriptor.h"
 #include "base/log.h"
+#include "host/tar_tree.h"
 #include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/process.h"
-#include "linux/write_all.h"
 
 namespace trireme::backup {
 namespace {
@@ -43,72 +42,34 @@ class TarStreamCheck {
   size_t trailing_zeros_ = 0;
 };
 
-/// Other implementations lack options that `with_tar` needs, and exit with 1 after any failure.
-Status check_gnu_tar() {
-  const auto version = linux::run_program({"tar", "--version"}, {.environment = {{"TAR_OPTIONS", ""}}});
-  if (version.ok() && version->find("(GNU tar)") != std::string::npos) return {};
-  return Status::unavailable("--volumes needs GNU tar as the first tar on the PATH: install the package tar");
+Status add_pieces(const std::string& root, const std::vector<std::string>& names, ArchiveWriter& archive) {
+  std::string piece;
+  int number = 0;
+  const auto flush = [&] {
+    return archive.add(fmt::format("{}{:08}", kVolumeParts, ++number), std::exchange(piece, {}));
+  };
+  TRY(host::pack_trees(root, names, [&](std::string_view bytes) {
+    piece += bytes;
+    return piece.size() >= kPieceBytes ? flush() : Status();
+  }));
+  return flush();
 }
 
-/// Runs GNU tar on one end of a pipe, and `transfer` on the other. Its exit code 1 after --create means only that a
-/// file has changed. TAR_OPTIONS is cleared, because it could exclude files.
-Status with_tar(bool creates, const std::string& folder, const std::vector<std::string>& names,
-                const std::function<Status(int pipe)>& transfer) {
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return linux::errno_status("make a pipe for", "tar", errno);
-  std::optional<Descriptor> own(ends[creates ? 0 : 1]);
-  Descriptor of_tar(ends[creates ? 1 : 0]);
-  linux::RunOptions options{.environment = {{"TAR_OPTIONS", ""}}, .folder = folder, .quote_arguments = false};
-  std::vector<std::string> words = {"sh",
-                                    "-c",
-                                    creates ? R"(tar "$@" || [ $? = 1 ])" : R"(tar "$@")",
-                                    "tar",
-                                    creates ? "--create" : "--extract",
-                                    fmt::format("--file=/proc/{}/fd/{}", ::getpid(), of_tar.get()),
-                                    "--numeric-owner",
-                                    "--xattrs",
-                                    "--xattrs-include=*",
-                                    "--acls"};
-  if (creates) {
-    words.insert(words.end(), {"--format=pax", "--sparse", "--null", "--files-from=-"});
-    for (const std::string& name : names) options.input += name + '\0';
-  } else {
-    words.insert(words.end(), {"--preserve-permissions", "--ignore-zeros"});
-  }
-  auto ended = std::async(std::launch::async, [&] {
-    const Descriptor closed_at_end = std::move(of_tar);
-    return linux::run_program(words, options).status().with_context("tar");
-  });
-  const Status transferred = transfer(own->get());
-  own.reset();
-  const Status tar = ended.get();
-  // The end that fails first breaks the pipe of the other.
-  return (creates ? transferred.ok() : !tar.ok()) ? tar : transferred;
-}
-
-Status add_pieces(int pipe, ArchiveWriter& archive, TarStreamCheck& stream) {
-  std::string piece(kPieceBytes, '\0');
-  size_t filled = 0;
-  for (int number = 1;;) {
-    const ssize_t count = ::read(pipe, piece.data() + filled, piece.size() - filled);
-    if (count < 0 && errno != EINTR) return linux::errno_status("read from", "tar", errno);
-    filled += static_cast<size_t>(std::max<ssize_t>(count, 0));
-    if (filled == piece.size() || count == 0) {
-      const std::string_view data(piece.data(), std::exchange(filled, 0));
-      stream.add(data);
-      TRY(archive.add(fmt::format("{}{:08}", kVolumeParts, number++), data));
-    }
-    if (count == 0) return {};
-  }
-}
-
-Status each_volume_part(const std::string& path, const std::function<Status(const ArchiveMember&)>& visit) {
-  TRY_ASSIGN(const auto archive, ArchiveReader::open(path));
+/// Nothing at the end of the backup.
+Result<std::optional<ArchiveMember>> next_volume_part(ArchiveReader& archive) {
   for (;;) {
-    TRY_ASSIGN(const std::optional<ArchiveMember> member, archive->next());
-    if (!member) return {};
-    if (member->name.starts_with(kVolumeParts)) TRY(visit(*member));
+    TRY_ASSIGN(std::optional<ArchiveMember> member, archive.next());
+    if (!member || member->name.starts_with(kVolumeParts)) return member;
   }
+}
+
+Status unpack_pieces(const std::string& path, const std::string& folder) {
+  TRY_ASSIGN(const auto archive, ArchiveReader::open(path));
+  const auto next_piece = [&]() -> Result<std::string> {
+    TRY_ASSIGN(std::optional<ArchiveMember> part, next_volume_part(*archive));
+    return part && part->name != kVolumeList ? std::move(part->data) : std::string();
+  };
+  return host::unpack_trees(next_piece, folder);
 }
 
 /// By the time of the last change of any inode, which also a deletion or a rename sets on its folder.
@@ -163,7 +124,7 @@ Status check_unpacked(const std::vector<SavedVolume>& volumes, const std::string
   for (const SavedVolume& volume : volumes) {
     if (std::ranges::count(unpacked, volume.name) > 0) continue;
     if (!volume.has_changed)
-      return Status::internal(fmt::format("tar has not unpacked the volume {}: use another backup", volume.name));
+      return Status::internal(fmt::format("the backup lacks the volume {}: use another backup", volume.name));
     log::warning("The backup has no files of a volume that changed while it was read", {{"volume", volume.name}});
   }
   return {};
@@ -176,13 +137,7 @@ Result<std::vector<SavedVolume>> add_volumes(ArchiveWriter& archive, const confi
   TRY_ASSIGN(const std::vector<std::string> names, volume_names(root));
   timespec began{};
   ::clock_gettime(CLOCK_REALTIME_COARSE, &began);  // The clock by which the kernel stamps files.
-  if (!names.empty()) {
-    TRY(check_gnu_tar());
-    TarStreamCheck stream;
-    TRY(with_tar(/*creates=*/true, root, names, [&](int pipe) { return add_pieces(pipe, archive, stream); }));
-    if (!stream.is_complete())
-      return Status::internal("tar wrote an incomplete archive of the volumes: check the program tar on the PATH");
-  }
+  if (!names.empty()) TRY(add_pieces(root, names, archive));
   std::vector<SavedVolume> volumes;
   api::Value list = api::Value::array();
   for (const std::string& name : names) {
@@ -196,14 +151,16 @@ Result<std::vector<SavedVolume>> add_volumes(ArchiveWriter& archive, const confi
 Result<std::vector<SavedVolume>> check_volumes(const std::string& path, const config::DataFolder& folder) {
   api::Value list;
   TarStreamCheck stream;
-  TRY(each_volume_part(path, [&](const ArchiveMember& part) {
-    if (part.name == kVolumeList) {
-      list = api::parse_value(part.data).value_or({});
+  TRY_ASSIGN(const auto archive, ArchiveReader::open(path));
+  for (;;) {
+    TRY_ASSIGN(const std::optional<ArchiveMember> part, next_volume_part(*archive));
+    if (!part) break;
+    if (part->name == kVolumeList) {
+      list = api::parse_value(part->data).value_or({});
     } else {
-      stream.add(part.data);
+      stream.add(part->data);
     }
-    return Status();
-  }));
+  }
   if (!list.is_array()) return Status::not_found(path + " has no volumes: `trireme backup --volumes` includes them");
   std::vector<SavedVolume> volumes;
   for (const api::Value& each : list.as_array()) {
@@ -217,7 +174,6 @@ Result<std::vector<SavedVolume>> check_volumes(const std::string& path, const co
     return Status::bad_request(path +
                                " lacks the files of its volumes, because tar failed during the backup: use another "
                                "backup, or leave out --volumes");
-  TRY(check_gnu_tar());
   TRY(check_not_mounted(volumes, folder));
   return volumes;
 }
@@ -231,11 +187,7 @@ Result<std::string> restore_volumes(const std::string& path, const std::vector<S
   const std::string old = root.stamped_folder(".before-restore", clock.now());
   TRY(linux::remove_tree(fresh));
   TRY(linux::make_dirs(fresh, 0700));
-  Status unpacked = with_tar(/*creates=*/false, fresh, {}, [&](int pipe) {
-    return each_volume_part(path, [&](const ArchiveMember& part) {
-      return part.name == kVolumeList ? Status() : linux::write_all(pipe, "to tar", part.data);
-    });
-  });
+  Status unpacked = unpack_pieces(path, fresh);
   if (unpacked.ok()) unpacked = check_unpacked(volumes, fresh);
   if (!unpacked.ok()) {
     static_cast<void>(linux::remove_tree(fresh));

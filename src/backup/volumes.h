@@ -10,7 +10,7 @@
 #include "config/data_folder.h"
 
 /// A machine's local-path volumes as parts of a backup: one tar stream in pieces, and then a list of the volumes. The
-/// program tar reads and writes the files, with their owners, modes, links and extended attributes.
+/// files keep their owners, modes, links and extended attributes (host/tar_tree.h).
 namespace trireme::backup {
 
 inline constexpr std::string_view kVolumeParts = "volumes/";

@@ -11,6 +11,7 @@
 #include "base/stop_delay.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
+#include "host/archive.h"
 #include "kubelet/config/config.h"
 #include "kubelet/config/validation.h"
 #include "kubelet/node/machine.h"
@@ -99,8 +100,11 @@ int kubelet(const std::vector<std::string>& words) {
                                                    {*informers, raw, real_clock(), nullptr}));
       hooks = node::policy_hooks(*policies);
     }
-    TRY_ASSIGN(running, trireme::kubelet::Kubelet::start(std::move(kubelet_options),
-                                                         {raw, real_clock(), nullptr, std::move(hooks)}));
+    TRY_ASSIGN(
+        running,
+        trireme::kubelet::Kubelet::start(
+            std::move(kubelet_options),
+            {.client = raw, .clock = real_clock(), .network = std::move(hooks), .decompress = host::decompress_file}));
     if (given.options.healthz_port != 0) {
       TRY_ASSIGN(health, process::HealthPort::start(given.options.healthz_bind_address,
                                                     static_cast<uint16_t>(given.options.healthz_port)));

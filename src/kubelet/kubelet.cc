@@ -80,6 +80,7 @@ class KubeletImpl final : public Kubelet {
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;
     node_.services = dependencies.services;
+    decompress_ = dependencies.decompress;
     node_.cleanup_pool = &cleanup_pool_;
     metrics_->more = dependencies.more_metrics;
     node_.metrics = metrics_;
@@ -248,7 +249,7 @@ class KubeletImpl final : public Kubelet {
   Result<std::vector<std::string>> import_archive(const std::string& archive) {
     Result<std::vector<std::string>> images = std::vector<std::string>();
     unpack_journal_.protect([&] {
-      images = containerd_import(options_.container_runtime_endpoint)(archive);
+      images = containerd_import(options_.container_runtime_endpoint, decompress_)(archive);
       return true;  // A failed import may have unpacked some of its images.
     });
     return images;
@@ -408,6 +409,7 @@ class KubeletImpl final : public Kubelet {
   std::string start_problem_ = "container runtime status check may not have completed yet";
   std::atomic<bool> has_taken_over_ = false;
   std::unique_ptr<KubeletServer> server_;
+  Decompress decompress_ = nullptr;
   // Made by the starter:
   std::optional<Housekeeper> housekeeper_;
   std::unique_ptr<PluginWatcher> plugin_watcher_;

@@ -28,6 +28,8 @@ struct KubeletDependencies {
   const metrics::Source* more_metrics = nullptr;  ///< For /metrics. Outlives the kubelet; may be null.
   /// A started informer of all Services that outlives the kubelet. Null: the kubelet watches them itself.
   client::Informer<api::corev1::Service>* services = nullptr;
+  /// For compressed archives of images; may be null.
+  Status (*decompress)(const std::string& from, const std::string& to) = nullptr;
 };
 
 /// The node's agent: registers the node, runs the pods that are bound to it and reports on them.

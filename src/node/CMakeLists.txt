@@ -1,4 +1,4 @@
-trireme_module(node SMALL DEPS trireme_pki trireme_process trireme_join trireme_kubelet trireme_proxy trireme_policy
+trireme_module(node SMALL DEPS trireme_host trireme_pki trireme_process trireme_join trireme_kubelet trireme_proxy trireme_policy
                          trireme_overlay trireme_dns trireme_ingress)
 
 # The built-in sandbox image.

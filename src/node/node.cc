@@ -11,6 +11,7 @@
 #include "client/client.h"
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
+#include "host/archive.h"
 #include "ingress/nginx.h"
 #include "join/server_follower.h"
 #include "kubelet/kubelet.h"
@@ -145,7 +146,7 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
   TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(
                            std::move(kubelet),
                            {client_, clock_, nullptr, policies_ ? policy_hooks(*policies_) : kubelet::NetworkHooks(),
-                            open_way, identity.certificate_metrics, &services}));
+                            open_way, identity.certificate_metrics, &services, host::decompress_file}));
   if (const auto plugins = cni_programs_of(settings_); plugins.ok()) {
     TRY_ASSIGN(host_ports_, keep_host_ports(endpoint, *plugins, clock_, journal));
   }

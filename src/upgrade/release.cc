@@ -1,17 +1,15 @@
 #include "upgrade/release.h"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
 #include <filesystem>
 #include <vector>
 
 #include "api/value.h"
 #include "base/text.h"
-#include "linux/copy.h"
+#include "host/archive.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "net/digest.h"
@@ -33,6 +31,20 @@ std::vector<int> numbers_of(std::string_view release) {
   for (const std::string_view part : split(release.substr(0, release.find_first_not_of("0123456789.")), '.'))
     std::from_chars(part.data(), part.data() + part.size(), numbers.emplace_back());
   return numbers;
+}
+
+Result<std::string> program_in(std::string_view tarball) {
+  host::TarReader tar(host::TarReader::Format::kCompressedTar, [&]() -> Result<std::string> {
+    std::string piece(tarball.substr(0, size_t{1} << 20));
+    tarball.remove_prefix(piece.size());
+    return piece;
+  });
+  for (;;) {
+    TRY_ASSIGN(const auto member, tar.next());
+    if (!member) return Status::not_found("it has no file named trireme");
+    if (member->name == "trireme" && member->is_file && static_cast<size_t>(member->size) <= kLargestRelease)
+      return tar.read_all(*member);
+  }
 }
 
 }  // namespace
@@ -63,15 +75,10 @@ Result<Release> read_release(const std::string& file, const std::string& key_fil
 Status unpack_program(const Release& release, const std::string& target) {
   constexpr mode_t kExecutable = 0755;
   if (release.content.starts_with("\177ELF")) return linux::replace_file(target, release.content, kExecutable);
-  // From memory, because the file could change after its check. To a plain file, whatever the archive's entry is.
-  TRY(linux::remove_tree(target));
-  const Status unpacked = linux::run_program({"sh", "-c", R"(exec tar -xzOf - trireme >"$0")", target},
-                                             {.input = release.content, .quote_arguments = false})
-                              .status();
-  if (!unpacked.ok())
-    return Status::bad_request("the file is neither a program nor a tarball of Trireme: " + unpacked.message());
-  if (::chmod(target.c_str(), kExecutable) != 0) return linux::errno_status("chmod", target, errno);
-  return linux::sync_file_system(target);
+  // From memory, because the file could change after its check.
+  const auto program = program_in(release.content);
+  if (program.ok()) return linux::replace_file(target, *program, kExecutable);
+  return Status::bad_request("the file is neither a program nor a tarball of Trireme: " + program.status().message());
 }
 
 std::string Version::text() const { return fmt::format("{} (build {:.12})", release, build); }

@@ -231,15 +231,16 @@ void ImageFolder::write_record_locked() const {
   static_cast<void>(failures.empty() ? linux::remove_tree(file) : linux::update_file(file, failures, 0644));
 }
 
-ImageFolder::Import containerd_import(const std::string& endpoint) {
-  return [endpoint](const std::string& archive) -> Result<std::vector<std::string>> {
+ImageFolder::Import containerd_import(const std::string& endpoint, Decompress decompress) {
+  return [endpoint, decompress](const std::string& archive) -> Result<std::vector<std::string>> {
     const auto ctr = [&](std::vector<std::string> words) { return run_ctr(endpoint, "images", std::move(words)); };
     std::string tar = archive;
-    if (is_compressed(archive)) {
+    if (is_compressed(archive) && decompress != nullptr) {
       tar = archive.substr(0, archive.rfind('/')) + std::string(kUnpacked);
-      // Every host has gzip, but not zstd.
-      const char* program = archive.ends_with("gz") ? "gzip" : "zstd";
-      TRY(linux::run_program({"sh", "-c", R"(exec "$0" -dcq <"$1" >"$2")", program, archive, tar}).status());
+      if (const Status unpacked = decompress(archive, tar); !unpacked.ok()) {
+        ::unlink(tar.c_str());
+        return unpacked.with_context("cannot decompress it");
+      }
     }
     std::vector<std::string> command = {"import"};
     // Without --local, containerd 2 prints a progress display that shortens names and drops their hyphens.

@@ -71,8 +71,9 @@ class ImageFolder {
 /// Runs containerd's own client for the containerd at `endpoint` ("unix:///run/containerd/containerd.sock").
 Result<std::string> run_ctr(std::string_view endpoint, const char* command, std::vector<std::string> words);
 
-/// Imports by that client.
-ImageFolder::Import containerd_import(const std::string& endpoint);
+using Decompress = Status (*)(const std::string& from, const std::string& to);
+/// Imports by that client. Without `decompress`, it imports only plain tar files.
+ImageFolder::Import containerd_import(const std::string& endpoint, Decompress decompress = nullptr);
 
 Status unpin_containerd_image(const std::string& endpoint, const std::string& image);
 /// Deletes the leases by which that containerd keeps the layers of an unfinished pull or import for a day.
