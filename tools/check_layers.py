@@ -58,7 +58,7 @@ LAYERS = {
     "cluster": {"settings", "node", "join", "config", "process", "kubelet", "overlay", "dns", "client", "linux", "net", "api"},
     "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
 }
-ANYTHING = {"cmd"}
+ANYTHING = {"cmd", "operations"}
 # module -> its folders in order. A folder may include itself, the folders before it, and the module's SHARED_HEADERS.
 FOLDERS = {
     "apiserver": ("watch encryption webhook authn authz strategy extensions printers admission audit http fairness streaming aggregation "

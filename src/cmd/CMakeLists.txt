@@ -3,7 +3,7 @@ set(tests ${sources})
 list(FILTER sources EXCLUDE REGEX "(_test|main)\\.cc$")
 list(FILTER tests INCLUDE REGEX "_test\\.cc$")
 add_library(trireme_cmd STATIC ${sources})
-target_link_libraries(trireme_cmd PUBLIC trireme_machine trireme_takeover trireme_cluster trireme_setup trireme_diagnosis trireme_explain trireme_kubecfg trireme_simulator)
+target_link_libraries(trireme_cmd PUBLIC trireme_machine trireme_operations trireme_takeover trireme_cluster trireme_setup trireme_diagnosis trireme_explain trireme_kubecfg trireme_simulator)
 trireme_compile_small(trireme_cmd)
 
 find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)

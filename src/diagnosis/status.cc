@@ -13,6 +13,7 @@
 #include "diagnosis/problems.h"
 #include "explain/pod_explanation.h"
 #include "host/host.h"
+#include "host/journal.h"
 #include "join/membership.h"
 #include "linux/file.h"
 #include "pki/certificates.h"
@@ -69,6 +70,8 @@ bool add_machine(StatusReport& report, const settings::Settings& settings, WallT
   add_line(report, "This machine",
            fmt::format("{}{} in {}, {}", role, membership.ok() ? " of " + membership->server : "",
                        settings.machine.data_dir, pid == 0 ? "stopped" : fmt::format("running (process {})", pid)));
+  if (const auto entry = host::Journal::abandoned(settings.machine))
+    report.problems.push_back(entry->text() + ": repeat it with the same arguments");
   if (pid == 0)
     report.problems.push_back(
         fmt::format("Trireme does not run here: systemctl start {}", membership.ok() ? "trireme-node" : "trireme"));

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "health/disk.h"
+#include "host/journal.h"
 #include "linux/file.h"
 #include "process/progress.h"
 
@@ -20,18 +21,16 @@ constexpr const char* kReport = "report";
 Supervision::Supervision(const config::Machine& machine, bool is_new, std::shared_ptr<Clock> clock,
                          const std::stop_token& stop)
     : node_name_(machine.node_name),
-      file_(machine.problems_file()),
-      started_file_(machine.started_file()),
+      data_(machine),
       is_new_(is_new),
       clock_(std::move(clock)),
       stop_(stop),
       parts_(node_name_, clock_, stop, [this] { note_change(); }) {
-  ::unlink(started_file_.c_str());
+  ::unlink(data_.started_file().c_str());
   note_change();  // The file may have the problems of an earlier process.
-  parts_.add(
-      {.name = health::kDiskPart, .reconcile = [this, folders = machine.state_folders()](const std::stop_token&) {
-         return health::check_disks(folders, file_);
-       }});
+  parts_.add({.name = health::kDiskPart, .reconcile = [this](const std::stop_token&) {
+                return health::check_disks(data_.state_folders(), data_.problems_file());
+              }});
 }
 
 void Supervision::report_through(health::Reporter::Carrier carrier, client::Client client) {
@@ -49,7 +48,7 @@ std::vector<health::Problem> Supervision::reportable() const {
 
 void Supervision::note_change() {
   const std::lock_guard lock(mutex_);
-  if (const Status written = health::write_problems_file(file_, parts_.problems()); !written.ok())
+  if (const Status written = health::write_problems_file(data_.problems_file(), parts_.problems()); !written.ok())
     log::warning("Cannot record this machine's problems for `trireme status`", {{"error", written}});
   // A failure of the report must not wake the report, or its back-off would not hold.
   if (std::vector<health::Problem> now = reportable(); now != reported_) {
@@ -68,7 +67,8 @@ Status Supervision::await(std::string_view title, const std::vector<std::string>
 }
 
 std::string Supervision::end_start(std::string_view ready_part, Duration began) {
-  static_cast<void>(linux::write_file(started_file_, std::to_string(::getpid())));  // The disk may be full.
+  static_cast<void>(linux::write_file(data_.started_file(), std::to_string(::getpid())));  // The disk may be full.
+  host::Journal::clear(data_);
   for (const health::Problem& problem : parts_.problems()) log::print(fmt::format("Problem: {}\n", problem.text()));
   return fmt::format("{} after {} ms.", parts_.has_succeeded(ready_part) ? "Ready" : "Started",
                      std::chrono::duration_cast<std::chrono::milliseconds>(clock_->monotonic() - began).count());

@@ -42,8 +42,7 @@ class Supervision {
   std::vector<health::Problem> reportable() const;
 
   const std::string node_name_;
-  const std::string file_;
-  const std::string started_file_;
+  const config::DataFolder data_;
   const bool is_new_;
   const std::shared_ptr<Clock> clock_;
   const std::stop_token stop_;

@@ -1,0 +1,77 @@
+#include "operations/runner.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <span>
+
+#include "base/log.h"
+#include "host/journal.h"
+
+namespace trireme::operations {
+namespace {
+
+/// Scripts read the output of most commands, so it has only their results.
+void show(const Plan& plan, const std::string& line) {
+  if (plan.always_shows_steps) return log::print(line + "\n");
+  if (::isatty(STDOUT_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0) fmt::print(stderr, "{}\n", line);
+}
+
+void describe(const Plan& plan) {
+  log::print(plan.summary);
+  for (const Step& step : plan.steps) {
+    if (step.name.empty() || step.is_done) continue;
+    if (plan.summary.empty()) {
+      log::print(fmt::format("Would {}\n", step.name));
+    } else if (!plan.always_shows_steps) {
+      show(plan, "  " + step.name);
+    }
+  }
+}
+
+Status undo_steps(const Plan& plan, std::span<const Step> begun, const host::Journal& journal) {
+  for (auto step = begun.rbegin(); step != begun.rend(); ++step) {
+    if (!step->name.empty()) {
+      journal.write({plan.command, "undo: " + step->name});
+      show(plan, "  undo: " + step->name);
+    }
+    TRY(step->undo());
+  }
+  return {};
+}
+
+}  // namespace
+
+Status Runner::run(Plan plan) const {
+  if (before_run) before_run(plan);
+  if (const auto earlier = host::Journal::abandoned(host.data)) show(plan, earlier->text());
+  if (dry_run) {
+    describe(plan);
+    return {};
+  }
+  TRY_ASSIGN(const host::Journal journal, host::Journal::open(host.data));
+  Status outcome;
+  size_t begun = 0;
+  while (outcome.ok() && begun < plan.steps.size()) {
+    const Step& step = plan.steps[begun++];
+    if (step.is_done) continue;
+    if (!step.name.empty()) {
+      journal.write({plan.command, step.name});
+      show(plan, "  " + step.name);
+    }
+    outcome = step.run();
+  }
+  if (outcome.ok()) outcome = plan.verify();
+  if (!outcome.ok()) {
+    const std::span<const Step> steps(plan.steps.data(), begun);
+    if (std::ranges::any_of(steps, [](const Step& step) { return !step.undo; })) return outcome;
+    if (const Status undone = undo_steps(plan, steps, journal); !undone.ok())
+      return {outcome.reason(), fmt::format("{}\nUndoing it failed, too: {}", outcome.message(), undone.message())};
+    if (!plan.if_undone.empty()) outcome = outcome.with_context(plan.if_undone);
+  }
+  host::Journal::clear(host.data);
+  return outcome;
+}
+
+}  // namespace trireme::operations
