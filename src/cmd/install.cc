@@ -1,17 +1,23 @@
-#include "setup/install.h"
+#include "operations/install/install.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <filesystem>
 
+#include "base/text.h"
 #include "cmd/command_table.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "cmd/help.h"
+#include "diagnosis/host_needs.h"
+#include "diagnosis/problems.h"
 #include "host/host.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/discovery.h"
+#include "linux/process.h"
+#include "linux/user_file.h"
 #include "process/command_line.h"
 #include "settings/resolve.h"
 
@@ -65,8 +71,35 @@ Result<std::string> changed_settings(FlagSet& flags, const std::vector<std::stri
   return lines;
 }
 
+Status check_host(const settings::Settings& settings, const operations::Installation& installation, bool dry_run) {
+  if (::geteuid() != 0 && !dry_run) return {Reason::kForbidden, "installing needs root"};
+  const bool starts = installation.service == operations::Installation::Service::kStarted;
+  const std::vector<std::string> lacks =
+      diagnosis::what_host_lacks(settings, starts ? diagnosis::HostUse::kStarted : diagnosis::HostUse::kEnabled);
+  if (!lacks.empty())
+    return Status::bad_request(
+        fmt::format("nothing was installed, because this host lacks:\n  {}", join_texts(lacks, "\n  ")));
+  if (!linux::is_controlled_by_root(installation.program))
+    fmt::print(
+        "Warning: root runs {} at every boot, and another user can replace it. Copy it to /opt/kubernetes/bin as "
+        "root, and run `trireme install` from there\n",
+        installation.program);
+  return {};
+}
+
+void print_next_steps(const settings::Settings& settings, bool is_node) {
+  fmt::print("Trireme runs. Its settings are in {}, and `trireme status` shows how it is.\n", config::kSettingsFile);
+  for (const health::Problem& problem : diagnosis::find_problems(settings.machine, std::nullopt, real_clock()->now()))
+    fmt::print("Problem: {}\n", problem.text());
+  if (is_node) return;
+  if (!linux::find_program("kubectl"))
+    fmt::print("kubectl is not installed: https://kubernetes.io/docs/tasks/tools/\n");
+  fmt::print("`trireme token create --print-join-command` prints how another machine joins.\n");
+}
+
 Status run_install(std::vector<std::string> words) {
-  setup::Installation installation;
+  operations::Installation installation{.program = linux::executable_of(::getpid()).value_or("")};
+  operations::Runner runner;
   installation.is_node = !words.empty() && words.front() == "join";
   if (!words.empty() && (installation.is_node || words.front() == "server")) words.erase(words.begin());
   settings::Input input(installation.is_node ? settings::Role::kJoin : settings::Role::kServer, kInstallUsage,
@@ -75,7 +108,7 @@ Status run_install(std::vector<std::string> words) {
   bool no_start = false;
   flags.section("Installing");
   flags.add("no-start", &no_start, "enable the service, and do not start it");
-  add_dry_run_flag(flags, installation.dry_run);
+  add_dry_run_flag(flags, runner.dry_run);
   // The service always reads the installation's file, and a node takes the domain from its cluster.
   FlagSet shown = without_flags(flags, installation.is_node ? "config cluster-domain" : "config");
   shown.set_common(
@@ -86,16 +119,21 @@ Status run_install(std::vector<std::string> words) {
   TRY(input.read({}).status());
   std::vector<std::string> arguments;
   TRY_ASSIGN(installation.more_settings, changed_settings(flags, words, installation.is_node, arguments));
-  TRY(setup::check_role(input.folder(), installation.is_node));
-  TRY_ASSIGN(installation.settings, settings::resolve_here(input).checked());
+  TRY(operations::check_role({input.folder()}, installation.is_node));
+  TRY_ASSIGN(const settings::Settings settings, settings::resolve_here(input).checked());
   if (installation.is_node) {
-    TRY_ASSIGN(installation.join_arguments, join_arguments(installation.settings, arguments));
+    TRY_ASSIGN(installation.join_arguments, join_arguments(settings, arguments));
   } else if (!arguments.empty()) {
     return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   }
-  installation.starts = !no_start;
+  if (no_start) installation.service = operations::Installation::Service::kEnabled;
+  installation.is_standby = settings.standby_interval.has_value();
   installation.manuals = manual_files();
-  return setup::install(installation);
+  runner.host.data = settings.machine;
+  TRY(check_host(settings, installation, runner.dry_run));
+  TRY(operations::install(runner, installation));
+  if (!no_start && !runner.dry_run) print_next_steps(settings, installation.is_node);
+  return {};
 }
 
 }  // namespace

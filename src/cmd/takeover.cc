@@ -1,5 +1,7 @@
 #include "takeover/takeover.h"
 
+#include <unistd.h>
+
 #include <filesystem>
 
 #include "base/log.h"
@@ -9,6 +11,9 @@
 #include "cmd/help.h"
 #include "cmd/k3s_flags.h"
 #include "config/folder_access.h"
+#include "diagnosis/host_needs.h"
+#include "linux/process.h"
+#include "operations/install/install.h"
 #include "process/command_line.h"
 #include "process/table.h"
 #include "takeover/record.h"
@@ -52,9 +57,24 @@ FlagSet takeover_flags(takeover::Options& options, std::string& output) {
   return flags;
 }
 
+takeover::OtherOperations other_operations() {
+  takeover::OtherOperations others;
+  others.what_host_lacks = [](const settings::Settings& settings) {
+    return diagnosis::what_host_lacks(settings, diagnosis::HostUse::kTakeover);
+  };
+  others.install = [](const settings::Settings& settings, bool is_node) {
+    return operations::install({{settings.machine}}, {.program = linux::executable_of(::getpid()).value_or(""),
+                                                      .is_node = is_node,
+                                                      .service = operations::Installation::Service::kUntouched,
+                                                      .manuals = manual_files()});
+  };
+  return others;
+}
+
 Result<std::string> parse_takeover(const std::vector<std::string>& words, takeover::Options& options) {
   options = {.target = {.data_dir = config::installed_data_dir(std::string(config::kDefaultDataDir))},
-             .arguments = words};
+             .arguments = words,
+             .others = other_operations()};
   std::string output;
   TRY_ASSIGN(const auto arguments, takeover_flags(options, output).parse(words));
   const std::string verb = arguments.empty() ? "" : arguments.front();
@@ -81,7 +101,6 @@ Status run_takeover(const std::vector<std::string>& words) {
   if (const auto record = takeover::read_record({options.target.data_dir});
       record.ok() && record->phase > takeover::Phase::kPreparing && !options.dry_run)
     TRY(parse_takeover(record->arguments, options).status());
-  options.manuals = manual_files();
   return takeover::take_over(options);
 }
 

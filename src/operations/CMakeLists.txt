@@ -1,4 +1,7 @@
 trireme_module(operations SMALL DEPS trireme_host trireme_recovery)
+trireme_embed(trireme_operations server_unit "${CMAKE_SOURCE_DIR}/packaging/debian/trireme.service")
+trireme_embed(trireme_operations node_unit "${CMAKE_SOURCE_DIR}/packaging/debian/trireme.trireme-node.service")
+trireme_embed(trireme_operations example_settings "${CMAKE_SOURCE_DIR}/packaging/config.yaml")
 if(TARGET operations_test)
   target_link_libraries(operations_test PRIVATE trireme_test_support)
 endif()

@@ -1,7 +1,4 @@
-trireme_module(setup SMALL DEPS trireme_diagnosis trireme_node trireme_addons trireme_ingress)
-trireme_embed(trireme_setup server_unit "${CMAKE_SOURCE_DIR}/packaging/debian/trireme.service")
-trireme_embed(trireme_setup node_unit "${CMAKE_SOURCE_DIR}/packaging/debian/trireme.trireme-node.service")
-trireme_embed(trireme_setup example_settings "${CMAKE_SOURCE_DIR}/packaging/config.yaml")
+trireme_module(setup SMALL DEPS trireme_settings trireme_node trireme_addons trireme_ingress)
 if(TARGET setup_test)
   target_link_libraries(setup_test PRIVATE trireme_test_support)
 endif()

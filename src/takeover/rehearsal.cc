@@ -14,7 +14,6 @@
 #include "controlplane/control_plane.h"
 #include "linux/file.h"
 #include "settings/resolve.h"
-#include "setup/install.h"
 
 namespace trireme::takeover {
 namespace {
@@ -109,8 +108,9 @@ void check_ranges(const config::ClusterNetwork& network, Report& report) {
   }
 }
 
-Status rehearse_in(const std::string& root, const Former& former, const Plan& plan, const setup::ImportTarget& target,
+Status rehearse_in(const std::string& root, const Former& former, const Plan& plan, const Options& options,
                    Report& report) {
+  const setup::ImportTarget& target = options.target;
   const std::string beside = target.beside_config("");
   const setup::ImportTarget trial{root + target.config, root + "/data"};
   const auto moved = [&](const std::string& text) {
@@ -127,9 +127,10 @@ Status rehearse_in(const std::string& root, const Former& former, const Plan& pl
   settings::Resolved resolved = settings::resolve_here(input);
   for (const Status& error : resolved.errors) report.obstacle("settings", replace_all(error.message(), root, ""));
   if (former.is_server) check_ranges(resolved.settings.machine.network, report);
-  setup::Installation installation{.settings = resolved.settings, .is_node = !former.is_server, .is_takeover = true};
-  installation.settings.machine.data_dir = target.data_dir;
-  for (std::string& lack : setup::what_host_lacks(installation)) report.obstacle("this host lacks", std::move(lack));
+  settings::Settings installed = resolved.settings;
+  installed.machine.data_dir = target.data_dir;
+  for (std::string& lack : options.others.what_host_lacks(installed))
+    report.obstacle("this host lacks", std::move(lack));
   if (!plan.objects || !resolved.errors.empty()) return {};
   const Status opened = open_copy(former, plan, *resolved.settings.server,
                                   config::DataFolder{target.data_dir}.manifests_folder(), report);
@@ -139,10 +140,10 @@ Status rehearse_in(const std::string& root, const Former& former, const Plan& pl
 
 }  // namespace
 
-Status rehearse(const Former& former, const Plan& plan, const setup::ImportTarget& target, Report& report) {
-  const std::string root = target.data_dir + "-trial";
+Status rehearse(const Former& former, const Plan& plan, const Options& options, Report& report) {
+  const std::string root = options.target.data_dir + "-trial";
   TRY(linux::remove_tree(root));
-  const Status done = rehearse_in(root, former, plan, target, report);
+  const Status done = rehearse_in(root, former, plan, options, report);
   const Status removed = linux::remove_tree(root);
   return done.ok() ? removed : done;
 }

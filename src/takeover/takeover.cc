@@ -20,7 +20,6 @@
 #include "process/progress.h"
 #include "recovery/migrate.h"
 #include "settings/resolve.h"
-#include "setup/install.h"
 #include "takeover/convert.h"
 #include "takeover/follow.h"
 #include "takeover/former_node.h"
@@ -73,7 +72,7 @@ class Takeover {
     for (const auto& [path, text] : plan_.conversion.files) {
       if (!path.starts_with(data_.data_dir + "/")) record_.written.push_back(path);
     }
-    return takeover::rehearse(former_, plan_, options_.target, report);
+    return takeover::rehearse(former_, plan_, options_, report);
   }
 
   Status begin() {
@@ -84,8 +83,7 @@ class Takeover {
       TRY(join_as_node(former_, cluster, first_server_, data_));
     }
     TRY_ASSIGN(const settings::Settings settings, read_settings());
-    TRY(setup::install(
-        {.settings = settings, .is_node = !former_.is_server, .manuals = options_.manuals, .is_takeover = true}));
+    TRY(options_.others.install(settings, !former_.is_server));
     TRY(systemctl({"daemon-reload"}));
     if (settings.node) TRY(process::step("images", [&] { return copy_images(former_, *settings.node); }));
     if (is_first()) TRY(wait_for_other_servers());

@@ -1,15 +1,23 @@
 #pragma once
 
+#include <functional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/result.h"
+#include "settings/settings.h"
 #include "setup/k3s_import.h"
 #include "takeover/former.h"
 
 /// `trireme takeover`: Trireme takes the place of k3s or kubeadm on this machine (docs/migrating.md).
 namespace trireme::takeover {
+
+/// What a takeover needs of other operations.
+struct OtherOperations {
+  std::function<std::vector<std::string>(const settings::Settings&)> what_host_lacks;
+  /// Writes the unit, and does not enable it.
+  std::function<Status(const settings::Settings&, bool is_node)> install;
+};
 
 struct Options {
   setup::ImportTarget target;
@@ -20,8 +28,8 @@ struct Options {
   bool dry_run = false;
   bool accepts_losses = false;
   bool prints_json = false;
-  std::vector<std::string> arguments;                        ///< The command line, which a repetition uses again.
-  std::vector<std::pair<std::string, std::string>> manuals;  ///< As in setup::Installation.
+  std::vector<std::string> arguments;  ///< The command line, which a repetition uses again.
+  OtherOperations others;
 };
 
 /// Rehearses, and switches unless the rehearsal has found an obstacle, or a loss that is not accepted. After an

@@ -1,0 +1,214 @@
+#include "operations/install/install.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <map>
+#include <optional>
+
+#include "api/yaml.h"
+#include "base/text.h"
+#include "linux/copy.h"
+#include "linux/file.h"
+
+namespace trireme::embedded {
+std::string_view server_unit();
+std::string_view node_unit();
+std::string_view example_settings();
+}  // namespace trireme::embedded
+
+namespace trireme::operations {
+namespace {
+
+constexpr std::string_view kPackagedProgram = "/usr/bin/trireme";
+
+struct FileState {
+  std::optional<std::string> text;  ///< Nothing: there is no such file.
+  mode_t mode = 0644;
+
+  static FileState of(const std::string& path) {
+    struct stat info {};
+    if (::stat(path.c_str(), &info) != 0) return {};
+    return {linux::read_file(path).value_or(""), info.st_mode & 0777};
+  }
+  bool operator==(const FileState&) const = default;
+};
+using Files = std::map<std::string, FileState>;
+
+Status write_files(const Files& files) {
+  for (const auto& [path, wanted] : files) {
+    if (FileState::of(path) == wanted) continue;
+    TRY(linux::make_dirs(std::filesystem::path(path).parent_path()));
+    TRY(wanted.text ? linux::replace_file(path, *wanted.text, wanted.mode) : linux::remove_tree(path));
+  }
+  return {};
+}
+
+/// The text of a settings file with more settings, which override those that it has.
+std::string with_more_settings(std::string text, const std::string& settings) {
+  if (settings.empty()) return text;
+  if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  // A key may appear only once in a document, and later documents override.
+  const bool has_settings = std::ranges::any_of(api::split_yaml_documents(text), [](std::string_view document) {
+    return !api::parse_yaml(document).value_or({}).is_null();
+  });
+  return text + (has_settings ? "---\n" : text.empty() ? "" : "\n") + settings;
+}
+
+class Installer {
+ public:
+  Installer(const host::Host& host, const Installation& installation) : host_(host), given_(installation) {}
+
+  /// The plan refers to this object.
+  Plan plan() {
+    // This step is undone last, when the earlier files are back.
+    steps_.push_back({"", [] { return Status(); }, [this] { return has_restarted_ ? restart() : Status(); }});
+    const bool changes_settings = add_settings();
+    if (given_.program != kPackagedProgram || !linux::exists(host_.path("/lib/systemd/system/" + unit_)))
+      add_program_files();
+    add_required_mounts();
+    if (!given_.is_node) add_link("/root/.kube/config", host_.data.kubeconfig_file());
+    // A power cut soon after an unpacking would otherwise leave a service with half a program.
+    steps_.push_back({"", [this] { return linux::sync_file_system(given_.program); }, [] { return Status(); }});
+    if (given_.service != Installation::Service::kUntouched) add_enabling();
+    if (given_.service == Installation::Service::kStarted) add_start(changes_settings);
+    return {.command = "trireme install",
+            .steps = std::move(steps_),
+            .verify = [this] { return verify(); },
+            .if_undone = "the installation is as it was before",
+            .always_shows_steps = true};
+  }
+
+ private:
+  void add_files(std::string name, const Files& files) {
+    Files before;
+    for (const auto& [path, state] : files) before[path] = FileState::of(path);
+    steps_.push_back({std::move(name), std::bind_front(write_files, files), std::bind_front(write_files, before)});
+    written_.insert(files.begin(), files.end());
+  }
+
+  void add_file(const std::string& path, std::string text, mode_t mode = 0644) {
+    add_files("write " + path, {{path, {std::move(text), mode}}});
+  }
+
+  /// What is at `place` stays.
+  void add_link(std::string_view place, const std::string& target) {
+    const std::filesystem::path path = host_.path(place);
+    if (std::error_code error; std::filesystem::exists(std::filesystem::symlink_status(path, error))) return;
+    const auto link = [=]() -> Status {
+      TRY(linux::make_dirs(path.parent_path()));
+      return ::symlink(target.c_str(), path.c_str()) == 0 ? Status()
+                                                          : linux::errno_status("link", path.native(), errno);
+    };
+    steps_.push_back({fmt::format("link {} to {}", place, target), link, [=] { return linux::remove_tree(path); }});
+  }
+
+  /// Returns whether the settings file changes.
+  bool add_settings() {
+    const std::string file = host_.path(config::kSettingsFile);
+    const FileState before = FileState::of(file);
+    const std::string text =
+        with_more_settings(before.text.value_or(std::string(embedded::example_settings())), given_.more_settings);
+    if (text != before.text) add_file(file, text, text.find("\ntoken:") == std::string::npos ? before.mode : 0600);
+    if (!given_.join_arguments.empty())
+      add_file(host_.path("/etc/default/trireme-node"), fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600);
+    return text != before.text;
+  }
+
+  /// What the Debian package would have brought.
+  void add_program_files() {
+    const auto add_unit = [&](bool is_node) {
+      const std::string packaged(is_node ? embedded::node_unit() : embedded::server_unit());
+      add_file(host_.unit_file(host::unit_name(is_node)),
+               replace_all(replace_all(packaged, kPackagedProgram, given_.program),
+                           " file:/usr/share/doc/trireme/install.md", ""));
+    };
+    add_unit(given_.is_node);
+    if (given_.is_standby) add_unit(/*is_node=*/false);  // `trireme promote` makes a standby a server.
+    add_link("/usr/local/bin/trireme", given_.program);
+    Files manuals;
+    for (const auto& [name, text] : given_.manuals) manuals[host_.path("/usr/local/share/" + name)] = {text};
+    add_files("write man pages and completions below /usr/local/share", manuals);
+  }
+
+  /// The unit waits for the disks of the default data folder. A drop-in names those of another folder, or of a link's
+  /// target.
+  void add_required_mounts() {
+    const std::string file = host_.unit_file(unit_ + ".d/data-folder.conf");
+    const config::DataFolder& folder = host_.data;
+    std::string lines;
+    for (const std::string& path :
+         {folder.store_folder(), folder.etcd_folder(), folder.containerd_folder(), folder.local_path_folder()}) {
+      std::error_code error;
+      const std::string target = std::filesystem::weakly_canonical(path, error);
+      if (error || (folder.in_default_folder() && target == path)) continue;
+      lines += fmt::format("RequiresMountsFor={}\n", host::quoted_for_unit(target));
+    }
+    if (!lines.empty()) return add_file(file, "[Unit]\n" + lines);
+    if (linux::exists(file)) add_files("remove " + file, {{file, {}}});
+  }
+
+  void add_enabling() {
+    std::error_code error;
+    const bool was_enabled = std::filesystem::is_symlink(host_.unit_file("multi-user.target.wants/" + unit_), error);
+    steps_.push_back({"run systemctl enable " + unit_,
+                      [this] {
+                        return host_.systemctl({"enable", unit_});
+                      },
+                      [=, this] {
+                        return was_enabled ? Status() : host_.systemctl({"disable", unit_});
+                      }});
+  }
+
+  /// Without earlier settings that have worked, there is nothing to return to, and systemd keeps trying.
+  void add_start(bool changes_settings) {
+    Step start{"run systemctl restart " + unit_, [this] {
+                 has_restarted_ = true;
+                 return restart();
+               }};
+    if (changes_settings && host_.main_process(unit_) != 0) start.undo = [] { return Status(); };
+    steps_.push_back(std::move(start));
+  }
+
+  Status restart() const {
+    TRY(host_.systemctl({"daemon-reload"}));
+    if (host_.systemctl({"restart", unit_}).ok()) return {};
+    return Status::unavailable(
+        fmt::format("{} has not started. The end of its log:\n{}", unit_, host_.log_tail(unit_)));
+  }
+
+  Status verify() const {
+    for (const auto& [path, wanted] : written_) {
+      if (FileState::of(path).text != wanted.text) return Status::internal(path + " differs from what was written");
+    }
+    if (given_.service != Installation::Service::kStarted || host_.systemctl({"is-active", unit_}).ok()) return {};
+    return Status::unavailable(fmt::format("{} has ended after its start:\n{}", unit_, host_.log_tail(unit_)));
+  }
+
+  const host::Host& host_;
+  const Installation& given_;
+  const std::string unit_ = host::unit_name(given_.is_node);
+  std::vector<Step> steps_;
+  Files written_;
+  bool has_restarted_ = false;
+};
+
+}  // namespace
+
+Status check_role(const host::Host& host, bool is_node) {
+  if (host.role() != (is_node ? host::Role::kServer : host::Role::kNode)) return {};
+  return Status::bad_request(
+      fmt::format("this machine is a {}: run `trireme install{}`, or `trireme reset` to begin again",
+                  is_node ? "server" : "node", is_node ? "" : " join"));
+}
+
+Status install(const Runner& runner, const Installation& installation) {
+  Installer installer(runner.host, installation);
+  return runner.run(installer.plan());
+}
+
+}  // namespace trireme::operations
