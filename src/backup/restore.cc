@@ -39,60 +39,13 @@ Status check_space(const std::string& folder, const BackupSummary& summary) {
   const int64_t needed = summary.state_bytes + summary.state_bytes / 3 + kMebibyte;
   const int64_t free = linux::free_bytes(folder).value_or(needed);
   if (free >= needed) return {};
-  return Status::unavailable(
-      fmt::format("{} needs {} MiB for the restored state and has {} MiB free; nothing was changed", folder,
-                  needed / kMebibyte + 1, free / kMebibyte));
+  return Status::unavailable(fmt::format("{} needs {} MiB for the restored state and has {} MiB free", folder,
+                                         needed / kMebibyte + 1, free / kMebibyte));
 }
 
 bool is_public(std::string_view name) { return name.ends_with(".crt") || name.ends_with(".pub"); }
 
 constexpr std::string_view kCopies = "files-from-backup";
-
-/// Writes the backup's contents below `fresh`, laid out as the data folder is, and its state into `import`.
-Result<Restored> unpack(const std::string& path, const config::DataFolder& fresh, store::Import& import,
-                        const std::vector<std::string>& etcd, const EntryFilter& filter) {
-  Restored restored;
-  TRY(linux::make_dirs(fresh.pki_folder(), 0700));
-  BackupVisitor visitor;
-  visitor.certificate = [&](const std::string& name, std::string_view data) -> Status {
-    if (!etcd.empty() && name.starts_with("etcd/")) return {};
-    const std::string file = fresh.pki_folder() + "/" + name;
-    TRY(linux::make_dirs(std::filesystem::path(file).parent_path().string(), 0700));
-    return linux::replace_file(file, data, is_public(name) ? 0644 : 0600);
-  };
-  visitor.file = [&](const std::string& original, std::string_view data) -> Status {
-    const std::string name =
-        fmt::format("{}-{}", restored.files.size(), std::filesystem::path(original).filename().string());
-    TRY(linux::make_dirs(fmt::format("{}/{}", fresh.data_dir, kCopies), 0700));
-    TRY(linux::replace_file(fmt::format("{}/{}/{}", fresh.data_dir, kCopies, name), data));
-    restored.files.emplace_back(original, name);
-    return {};
-  };
-  int64_t left_out = 0;
-  visitor.entries = [&](std::vector<store::SnapshotEntry> entries) -> Status {
-    for (store::SnapshotEntry& entry : entries) {
-      TRY_ASSIGN(const bool wanted, filter ? filter(entry) : Result<bool>(true));
-      if (wanted) TRY(import.add(entry));
-      left_out += wanted ? 0 : 1;
-    }
-    return {};
-  };
-  TRY_ASSIGN(restored.summary, read_backup(path, visitor));
-  restored.summary.entries -= left_out;
-  TRY_ASSIGN(restored.revision, import.finish());
-  const BackupInfo& info = restored.summary.info;
-  TRY(config::write_last_start(fresh.last_start_file(),
-                               {info.state_version, info.command, info.files, etcd, info.encryption_config}));
-  TRY(config::record_api_version(fresh.data_dir,
-                                 info.api_version.empty() ? config::kUnrecordedApiVersion : info.api_version));
-  if (!info.cluster_record.empty()) {
-    TRY(linux::replace_file(config::cluster_record_file(fresh.data_dir), info.cluster_record));
-  }
-  return restored;
-}
-
-/// Where the new state is written before it takes the place of the old one.
-config::DataFolder beside(const config::DataFolder& folder) { return {folder.data_dir + "/restored.unfinished"}; }
 
 /// Moves what `parts` names (paths in `folder`) to `old_state`, and puts the new parts in its place.
 Status exchange(const config::DataFolder& folder, const config::DataFolder& fresh, const std::string& old_state,
@@ -147,13 +100,6 @@ Status keep_key_files(const std::string& old_pki, const std::string& new_pki) {
   return {};
 }
 
-/// Completes what `restored` says of the folders.
-Restored in_place(Restored restored, const config::DataFolder& folder, const std::string& old_state) {
-  if (linux::exists(old_state)) restored.old_state = old_state;
-  for (auto& [original, copy] : restored.files) copy = fmt::format("{}/{}/{}", folder.data_dir, kCopies, copy);
-  return restored;
-}
-
 }  // namespace
 
 store::Revision revision_after_restore(const BackupInfo& info, store::Revision existing, WallTime now) {
@@ -163,71 +109,99 @@ store::Revision revision_after_restore(const BackupInfo& info, store::Revision e
   return std::max(raised, existing);
 }
 
-Result<Restored> restore(const std::string& path, const config::DataFolder& folder, const Clock& clock,
-                         const EntryFilter& filter) {
-  TRY_ASSIGN(const BackupSummary checked, read_backup(path));
-  TRY(linux::make_dirs(folder.data_dir, 0700));
-  TRY(check_space(folder.data_dir, checked));
-  const bool has_own_disk = linux::is_mount_point(folder.store_folder());
-  if (has_own_disk) TRY(check_space(folder.store_folder(), checked));
+/// Writes the backup's contents below `fresh_`, laid out as the data folder is, and its state into `import`.
+Status Restoration::unpack(store::Import& import) {
+  TRY(linux::make_dirs(fresh_.pki_folder(), 0700));
+  BackupVisitor visitor;
+  visitor.certificate = [&](const std::string& name, std::string_view data) -> Status {
+    if (etcd_.store != nullptr && name.starts_with("etcd/")) return {};
+    const std::string file = fresh_.pki_folder() + "/" + name;
+    TRY(linux::make_dirs(std::filesystem::path(file).parent_path().string(), 0700));
+    return linux::replace_file(file, data, is_public(name) ? 0644 : 0600);
+  };
+  visitor.file = [&](const std::string& original, std::string_view data) -> Status {
+    const std::string name =
+        fmt::format("{}-{}", restored_.files.size(), std::filesystem::path(original).filename().string());
+    TRY(linux::make_dirs(fmt::format("{}/{}", fresh_.data_dir, kCopies), 0700));
+    TRY(linux::replace_file(fmt::format("{}/{}/{}", fresh_.data_dir, kCopies, name), data));
+    restored_.files.emplace_back(original, name);
+    return {};
+  };
+  CheckedImport checked(import, filter_, digest_);
+  visitor.entries = [&](const std::vector<store::SnapshotEntry>& entries) -> Status {
+    for (const store::SnapshotEntry& entry : entries) TRY(checked.add(entry));
+    return {};
+  };
+  TRY_ASSIGN(restored_.summary, read_backup(path_, visitor));
+  restored_.summary.entries -= checked.left_out();
+  TRY_ASSIGN(restored_.revision, import.finish());
+  const BackupInfo& info = restored_.summary.info;
+  TRY(config::write_last_start(fresh_.last_start_file(),
+                               {info.state_version, info.command, info.files, etcd_.flags, info.encryption_config}));
+  TRY(config::record_api_version(fresh_.data_dir,
+                                 info.api_version.empty() ? config::kUnrecordedApiVersion : info.api_version));
+  if (!info.cluster_record.empty()) {
+    TRY(linux::replace_file(config::cluster_record_file(fresh_.data_dir), info.cluster_record));
+  }
+  return {};
+}
 
+Status Restoration::prepare(EtcdTarget etcd) {
+  etcd_ = std::move(etcd);
+  TRY_ASSIGN(const BackupSummary checked, read_backup(path_));
+  TRY(linux::make_dirs(folder_.data_dir, 0700));
+  TRY(linux::remove_tree(fresh_.data_dir));
+  old_state_ = folder_.stamped_folder("before-restore", clock_.now());
+  if (etcd_.store != nullptr) {
+    if (Status empty = store::check_empty(*etcd_.store); !empty.is(Reason::kAlreadyExists)) return empty;
+    TRY(linux::make_dirs(old_state_, 0700));
+    TRY_ASSIGN(const auto old, store::snapshot_of(*etcd_.store));
+    return write_backup(old_state_ + "/state.backup", *old, folder_, clock_, config::etcd_prefix_of(etcd_.flags))
+        .status();
+  }
+  TRY(check_space(folder_.data_dir, checked));
+  if (linux::is_mount_point(folder_.store_folder())) TRY(check_space(folder_.store_folder(), checked));
   store::Revision existing = 0;
-  if (auto old = store::sqlite_snapshot(folder.database_file()); old.ok()) {
+  if (auto old = store::sqlite_snapshot(folder_.database_file()); old.ok()) {
     existing = (*old)->revision();
   } else if (!old.status().is(Reason::kNotFound)) {
     log::warning("The old store can't be read", {{"error", old.status()}});
   }
-
-  // Everything is written beside the old state; then a few renames exchange them.
-  const config::DataFolder fresh = beside(folder);
-  TRY(linux::remove_tree(fresh.data_dir));
-  const auto unpacked = [&]() -> Result<Restored> {
-    TRY_ASSIGN(const auto import, store::sqlite_import(fresh.database_file(),
-                                                       revision_after_restore(checked.info, existing, clock.now())));
-    return unpack(path, fresh, *import, {}, filter);
-  }();
-  if (!unpacked.ok()) {
-    static_cast<void>(linux::remove_tree(fresh.data_dir));
-    return unpacked.status();
-  }
-  const std::string old_state = folder.stamped_folder("before-restore", clock.now());
-  TRY(keep_key_files(folder.pki_folder(), fresh.pki_folder()));
-  std::vector<std::string> parts = {folder.pki_folder()};
-  if (has_own_disk) {
-    TRY(copy_store_into_mount(folder, fresh, old_state, path));
-  } else {
-    TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
-    parts.insert(parts.begin(), folder.store_folder());
-  }
-  TRY(exchange(folder, fresh, old_state, std::move(parts)));
-  return in_place(*unpacked, folder, old_state);
+  TRY_ASSIGN(const auto import, store::sqlite_import(fresh_.database_file(),
+                                                     revision_after_restore(checked.info, existing, clock_.now())));
+  TRY(unpack(*import));
+  return keep_key_files(folder_.pki_folder(), fresh_.pki_folder());
 }
 
-Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const config::DataFolder& folder, const Clock& clock, const EntryFilter& filter,
-                              Keys keys) {
-  TRY(read_backup(path).status());
-  TRY(linux::make_dirs(folder.data_dir, 0700));
-  const std::string old_state = folder.stamped_folder("before-restore", clock.now());
-  if (const Status empty = store::check_empty(store); empty.is(Reason::kAlreadyExists)) {
-    TRY(linux::make_dirs(old_state, 0700));
-    TRY_ASSIGN(const auto old, store::snapshot_of(store));
-    TRY(write_backup(old_state + "/state.backup", *old, folder, clock, config::etcd_prefix_of(etcd)).status());
-  } else {
-    TRY(empty);
+Status Restoration::discard() {
+  TRY(linux::remove_tree(fresh_.data_dir));
+  return old_state_.empty() ? Status() : linux::remove_tree(old_state_);
+}
+
+Status Restoration::commit() {
+  if (etcd_.store == nullptr && linux::is_mount_point(folder_.store_folder())) {
+    TRY(copy_store_into_mount(folder_, fresh_, old_state_, path_));
+    return exchange(folder_, fresh_, old_state_, {folder_.pki_folder()});
   }
-  const config::DataFolder fresh = beside(folder);
-  TRY(linux::remove_tree(fresh.data_dir));
-  TRY(linux::replace_file(folder.restore_mark(), path + "\n"));
-  const auto import = store::import_into(store);
-  TRY_ASSIGN(const Restored unpacked, unpack(path, fresh, *import, etcd, filter));
+  TRY(linux::replace_file(folder_.restore_mark(), path_ + "\n"));
+  if (etcd_.store == nullptr)
+    return exchange(folder_, fresh_, old_state_, {folder_.store_folder(), folder_.pki_folder()});
+  TRY(unpack(*store::import_into(*etcd_.store)));
   // pki/etcd stays: the parts of pki are exchanged one by one.
   std::vector<std::string> parts;
-  for (const std::string& name : linux::list_dir(fresh.pki_folder())) {
-    if (keys == Keys::kOfBackup) parts.push_back(folder.pki_folder() + "/" + name);
+  for (const std::string& name : linux::list_dir(fresh_.pki_folder())) {
+    if (etcd_.keys == Keys::kOfBackup) parts.push_back(folder_.pki_folder() + "/" + name);
   }
-  TRY(exchange(folder, fresh, old_state, std::move(parts)));
-  return in_place(unpacked, folder, old_state);
+  return exchange(folder_, fresh_, old_state_, std::move(parts));
+}
+
+Result<Restored> Restoration::verify() const {
+  TRY(digest_.check(etcd_.store != nullptr ? store::snapshot_of(*etcd_.store)
+                                           : store::sqlite_snapshot(folder_.database_file())));
+  Restored restored = restored_;
+  if (linux::exists(old_state_)) restored.old_state = old_state_;
+  for (auto& [original, copy] : restored.files) copy = fmt::format("{}/{}/{}", folder_.data_dir, kCopies, copy);
+  return restored;
 }
 
 }  // namespace trireme::backup

@@ -1,11 +1,11 @@
 #pragma once
 
-#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "backup/backup.h"
+#include "backup/checked_import.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/data_folder.h"
@@ -20,24 +20,49 @@ struct Restored {
   std::vector<std::pair<std::string, std::string>> files;
 };
 
-/// Sees each entry on its way into the restored store. It may change the value, and returns false to leave it out.
-using EntryFilter = std::function<Result<bool>(store::SnapshotEntry& entry)>;
-
-/// Makes `folder` the embedded store, the certificates and the settings of the backup at `path`. Nothing may run there.
-///
-/// The backup is read and checked to its end before anything changes. What was in the folder moves to a folder beside
-/// it. A restore that was interrupted is repeated; until then `prepare_start` refuses to start a control plane on it.
-Result<Restored> restore(const std::string& path, const config::DataFolder& folder, const Clock& clock,
-                         const EntryFilter& filter = nullptr);
-
 enum class Keys : uint8_t { kOfBackup, kOfThisMachine };
 
-/// The same where the state is in `store`, an etcd, which no API server may use meanwhile. What it had is backed up
-/// into the folder of the old state first, as "state.backup". Objects that are the same stay as they are; all revisions
-/// rise as with any write. Certificates for etcd itself (pki/etcd) stay those of this machine. `etcd` as in LastStart.
-Result<Restored> restore_into(store::Store& store, const std::vector<std::string>& etcd, const std::string& path,
-                              const config::DataFolder& folder, const Clock& clock, const EntryFilter& filter = nullptr,
-                              Keys keys = Keys::kOfBackup);
+/// The etcd that gets a restored state. No API server may use it meanwhile.
+struct EtcdTarget {
+  store::Store* store = nullptr;   ///< Null: the state goes into the embedded store.
+  std::vector<std::string> flags;  ///< As in config::LastStart.
+  Keys keys = Keys::kOfBackup;     ///< Certificates for etcd itself (pki/etcd) always stay those of this machine.
+};
+
+/// Makes a data folder the state, the certificates and the settings of a backup. Nothing may run there. What the folder
+/// had moves to a folder beside it; what an etcd had is saved there as "state.backup".
+///
+///   Restoration restoration(file, folder, clock);
+///   TRY(restoration.prepare());
+///   TRY(restoration.commit());
+///   TRY_ASSIGN(const Restored restored, restoration.verify());
+class Restoration {
+ public:
+  Restoration(std::string path, config::DataFolder folder, const Clock& clock, EntryFilter filter = nullptr)
+      : path_(std::move(path)), folder_(std::move(folder)), clock_(clock), filter_(std::move(filter)) {}
+
+  /// Checks the backup to its end, and does what leaves the present state in force. The etcd must outlive this object.
+  Status prepare(EtcdTarget etcd = {});
+  /// Deletes what `prepare` has written.
+  Status discard();
+  /// Replaces the state. After an interruption, `prepare_start` refuses a start until a restore has finished.
+  Status commit();
+  Result<Restored> verify() const;
+
+ private:
+  Status unpack(store::Import& import);
+
+  const std::string path_;
+  const config::DataFolder folder_;
+  const Clock& clock_;
+  const EntryFilter filter_;
+  /// Where the new state is written before it takes the place of the old one.
+  const config::DataFolder fresh_{folder_.data_dir + "/restored.unfinished"};
+  EtcdTarget etcd_;
+  std::string old_state_;
+  Restored restored_;
+  StateDigest digest_;
+};
 
 /// The revision from which a restored store goes on: above every revision that a client can have seen. Clients may know
 /// the cluster as it was at any time since the backup, and as an earlier restore of the same backup has made it.

@@ -118,6 +118,11 @@ Result<std::vector<std::string>> volume_names(const std::string& root) {
   return names;
 }
 
+/// It is among the volumes, which may have a disk of their own.
+std::string unpacked_folder(const config::DataFolder& folder) {
+  return folder.local_path_folder() + "/.restored.unfinished";
+}
+
 /// Only a volume that has changed may be missing, because it may have been deleted during the backup.
 Status check_unpacked(const std::vector<SavedVolume>& volumes, const std::string& folder) {
   const std::vector<std::string> unpacked = linux::list_dir(folder);
@@ -178,31 +183,30 @@ Result<std::vector<SavedVolume>> check_volumes(const std::string& path, const co
   return volumes;
 }
 
-Result<std::string> restore_volumes(const std::string& path, const std::vector<SavedVolume>& volumes,
-                                    const config::DataFolder& folder, const Clock& clock) {
-  if (volumes.empty()) return std::string();
-  // Both folders are among the volumes, which may have a disk of their own.
-  const config::DataFolder root{folder.local_path_folder()};
-  const std::string fresh = root.data_dir + "/.restored.unfinished";
-  const std::string old = root.stamped_folder(".before-restore", clock.now());
+Status unpack_volumes(const std::string& path, const std::vector<SavedVolume>& volumes,
+                      const config::DataFolder& folder) {
+  const std::string fresh = unpacked_folder(folder);
   TRY(linux::remove_tree(fresh));
   TRY(linux::make_dirs(fresh, 0700));
-  Status unpacked = unpack_pieces(path, fresh);
-  if (unpacked.ok()) unpacked = check_unpacked(volumes, fresh);
-  if (!unpacked.ok()) {
-    static_cast<void>(linux::remove_tree(fresh));
-    return unpacked.with_context("no volume was replaced");
-  }
-  TRY(linux::sync_file_system(fresh));
-  for (const SavedVolume& volume : volumes) {
-    const std::string place = fmt::format("{}/{}", root.data_dir, volume.name);
-    const std::string restored = fmt::format("{}/{}", fresh, volume.name);
-    if (!linux::exists(restored)) continue;  // It was deleted during the backup.
+  TRY(unpack_pieces(path, fresh));
+  TRY(check_unpacked(volumes, fresh));
+  return linux::sync_file_system(fresh);
+}
+
+Status discard_unpacked_volumes(const config::DataFolder& folder) {
+  return linux::remove_tree(unpacked_folder(folder));
+}
+
+Result<std::string> replace_volumes(const config::DataFolder& folder, const Clock& clock) {
+  const std::string fresh = unpacked_folder(folder);
+  const std::string old = config::stamped_path(folder.local_path_folder() + "/.before-restore", clock.now());
+  for (const std::string& name : linux::list_dir(fresh)) {
+    const std::string place = fmt::format("{}/{}", folder.local_path_folder(), name);
     if (linux::exists(place)) {
       TRY(linux::make_dirs(old, 0700));
-      TRY(linux::move_durably(place, fmt::format("{}/{}", old, volume.name)));
+      TRY(linux::move_durably(place, fmt::format("{}/{}", old, name)));
     }
-    TRY(linux::move_durably(restored, place));
+    TRY(linux::move_durably(fmt::format("{}/{}", fresh, name), place));
   }
   TRY(linux::remove_tree(fresh));
   return linux::exists(old) ? old : std::string();

@@ -27,9 +27,12 @@ Result<std::vector<SavedVolume>> add_volumes(ArchiveWriter& archive, const confi
 /// them mounted.
 Result<std::vector<SavedVolume>> check_volumes(const std::string& path, const config::DataFolder& folder);
 
-/// Unpacks the volumes that `check_volumes` has returned, and then puts each in its place. Returns the folder with the
-/// directories that they have replaced; empty if there were none. May be repeated after an interruption.
-Result<std::string> restore_volumes(const std::string& path, const std::vector<SavedVolume>& volumes,
-                                    const config::DataFolder& folder, const Clock& clock);
+/// Unpacks the volumes that `check_volumes` has returned beside the present ones, or deletes those copies again.
+Status unpack_volumes(const std::string& path, const std::vector<SavedVolume>& volumes,
+                      const config::DataFolder& folder);
+Status discard_unpacked_volumes(const config::DataFolder& folder);
+/// Puts each unpacked volume in its place. Returns the folder with the directories that they have replaced; empty if
+/// there were none.
+Result<std::string> replace_volumes(const config::DataFolder& folder, const Clock& clock);
 
 }  // namespace trireme::backup

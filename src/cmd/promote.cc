@@ -1,11 +1,11 @@
+#include "operations/restore/promote.h"
+
 #include <fmt/format.h>
 
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
-#include "config/cluster_record.h"
 #include "join/membership.h"
 #include "linux/file.h"
-#include "recovery/standby.h"
 
 namespace trireme::cmd {
 namespace {
@@ -23,20 +23,13 @@ Status promote_standby(const config::DataFolder& data, const std::vector<std::st
     return Status::not_found(fmt::format("{} is not the folder of a standby{}", data.data_dir, why));
   }
   TRY(membership.status());
-  if (dry_run) {
-    TRY_ASSIGN(const WallTime current_until, recovery::check_promotion(data, membership->server, force));
-    TRY(recovery::describe_restore(data, recovery::standby_copy(data), recovery::no_etcd(), keys));
-    fmt::print("Would make node {} the server; writes after {} would be lost\n", membership->node_name,
-               api::Time(current_until).to_string());
-    return {};
-  }
-  TRY(config::record_node_name(data.data_dir, membership->node_name));
-  TRY_ASSIGN(const recovery::Promoted promoted,
-             recovery::promote(data, membership->server, membership->facts, force, keys));
-  fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n",
-             promoted.restored.summary.entries, api::Time(promoted.current_until).to_string());
-  print_settings(promoted.restored, /*in_etcd=*/false);
-  print_keys(promoted.restored, promoted.keys);
+  TRY_ASSIGN(const operations::Promoted promoted, operations::promote({{data}, dry_run}, *membership, force, keys));
+  const auto& restored = promoted.restore.state;
+  if (!restored) return {};
+  fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n", restored->summary.entries,
+             api::Time(promoted.current_until).to_string());
+  print_settings(*restored, /*in_etcd=*/false);
+  print_keys(*restored, promoted.restore.keys);
   fmt::print(
       "Start the server here with the same settings, as node {}: `trireme server`, or with the package\n\n"
       "  systemctl disable trireme-node && systemctl enable --now trireme\n",

@@ -1,12 +1,10 @@
 #include <fmt/format.h>
 
-#include "backup/restore.h"
 #include "backup/snapshots.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "config/last_start.h"
-#include "node/dns.h"
-#include "recovery/cluster_state.h"
+#include "operations/restore/restore.h"
 
 namespace trireme::cmd {
 namespace {
@@ -21,16 +19,13 @@ Status roll_back(const config::DataFolder& options, const std::vector<std::strin
                     options.snapshot_folder()));
   }
   const backup::SnapshotFile& newest = snapshots.front();
-  if (dry_run) return recovery::describe_restore(options, newest.path, recovery::no_etcd(), keys);
-  TRY_ASSIGN(const recovery::RestoredState state,
-             recovery::restore_state(options, newest.path, recovery::no_etcd(), keys));
-  // The older program may not know the DNS fallback, which would then answer pods with the newer state's names.
-  TRY(node::remove_node_dns(options.dns_folder()));
-  const backup::Restored& restored = state.restored;
+  TRY_ASSIGN(const operations::RestoreResult result, operations::roll_back({{options}, dry_run}, newest.path, keys));
+  if (!result.state) return {};
+  const backup::Restored& restored = *result.state;
   fmt::print("Returned to the state of {}, before the upgrade to {} ({} objects)\n", newest.info.created.to_string(),
              newest.info.program, restored.summary.entries);
   fmt::print("The newer state is in {}\n", restored.old_state);
-  print_keys(restored, state.keys);
+  print_keys(restored, result.keys);
   const std::string& version = newest.info.state_version;
   if (version.empty()) {
     fmt::print("Install the version that ran here before, and start that: it was older than {}\n", newest.info.program);

@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "backup/restore.h"
 #include "base/result.h"
 #include "config/data_folder.h"
 #include "controlplane/etcd_member.h"
+#include "controlplane/settings.h"
 #include "process/instance_lock.h"
 #include "recovery/state_keys.h"
 #include "store/etcd_store.h"
@@ -49,21 +49,8 @@ Result<EtcdState> start_own_etcd(const config::DataFolder& data);
 /// All of the state: of `etcd`, which must outlive the snapshot, or of the embedded store when it is null.
 Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::DataFolder& data, store::Store* etcd);
 
-struct RestoredState {
-  backup::Restored restored;
-  CheckedKeys keys;
-  bool in_etcd = false;
-  bool has_other_servers = false;  ///< They join this one at their next start, so the keys that all share were kept.
-};
-
-/// Restores a backup into the store that `state_in_etcd` finds. The control plane must not run. Nothing changes
-/// unless the backup's encrypted objects can be decrypted. `rehearse` makes the folder a rehearsal (restored_copy.h).
-Result<RestoredState> restore_state(const config::DataFolder& data, const std::string& file,
-                                    const store::EtcdOptions& given, const KeyOptions& keys, bool rehearse = false);
-
-/// Checks what `restore_state` would check of the backup, changes nothing, and prints what a restore would do.
-Status describe_restore(const config::DataFolder& data, const std::string& file, const store::EtcdOptions& given,
-                        const KeyOptions& keys);
+/// The settings with which the control plane was started last, as far as they are those of `trireme server`.
+Result<controlplane::ServerSettings> last_settings(const config::DataFolder& data);
 
 /// The flags about etcd with which the control plane was started last; none when its store is a file.
 std::vector<std::string> last_etcd(const config::DataFolder& folder);

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "api/value.h"
+#include "backup/backup.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "join/control_plane.h"
-#include "join/discovery.h"
 #include "linux/file.h"
 #include "pki/pki.h"
 
@@ -155,35 +155,5 @@ Status Standby::keep(const std::string& copy) {
 }
 
 std::string standby_copy(const config::DataFolder& data) { return copy_file(data.standby_folder()); }
-
-Result<WallTime> check_promotion(const config::DataFolder& data, const std::string& server, bool force) {
-  struct stat info = {};
-  if (::stat(standby_copy(data).c_str(), &info) != 0) {
-    return Status::not_found(
-        fmt::format("{} has no copy of the cluster's state: this node was not started with --standby", data.data_dir));
-  }
-  TRY_ASSIGN(const std::string authority, linux::read_file(data.standby_folder() + "/pki/ca.crt"));
-  if (!force && join::is_api_server(server, authority)) {
-    return Status(Reason::kConflict,
-                  fmt::format("the server {} still answers, and two servers would split the cluster: stop it first "
-                              "(--force promotes in any case)",
-                              server));
-  }
-  return WallTime(Seconds(info.st_mtime));
-}
-
-Result<Promoted> promote(const config::DataFolder& data, const std::string& server, const join::ClusterFacts& facts,
-                         bool force, const KeyOptions& keys) {
-  TRY_ASSIGN(const WallTime current_until, check_promotion(data, server, force));
-  const std::string file = standby_copy(data);
-  TRY_ASSIGN(const auto lock, lock_stopped(data));
-  TRY_ASSIGN(CheckedKeys checked, check_backup_keys(file, data, keys, ""));
-  TRY_ASSIGN(backup::Restored restored, backup::restore(file, data, *real_clock(), checked.filter));
-  TRY(linux::replace_file(data.control_plane_file(), join::handover_json({.facts = facts}) + "\n"));
-  // Until the membership is moved away, an interrupted promotion can be repeated.
-  TRY(linux::move_durably(data.membership_file(), data.standby_folder() + "/former-membership.json"));
-  TRY(linux::remove_tree(data.standby_folder()));
-  return Promoted{std::move(restored), std::move(checked), current_until};
-}
 
 }  // namespace trireme::recovery

@@ -9,9 +9,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/data_folder.h"
-#include "join/cluster_info.h"
 #include "net/transport.h"
-#include "recovery/cluster_state.h"
 
 namespace trireme::recovery {
 
@@ -55,22 +53,7 @@ class Standby {
   std::jthread thread_;
 };
 
-struct Promoted {
-  backup::Restored restored;
-  CheckedKeys keys;
-  WallTime current_until;  ///< When the server confirmed the copy last.
-};
-
-/// When the server confirmed the standby's copy last. Fails as `promote` does without a copy, or while `server`
-/// answers.
-Result<WallTime> check_promotion(const config::DataFolder& data, const std::string& server, bool force);
 /// The standby's copy, a backup.
 std::string standby_copy(const config::DataFolder& data);
-
-/// Makes the stopped standby in `data` the cluster's server: restores its copy, and turns the node's folder into a
-/// server's with the cluster's `facts`. Conflict while `server` still answers, unless `force`. Nothing changes unless
-/// the encrypted objects can be decrypted.
-Result<Promoted> promote(const config::DataFolder& data, const std::string& server, const join::ClusterFacts& facts,
-                         bool force, const KeyOptions& keys);
 
 }  // namespace trireme::recovery

@@ -1,0 +1,56 @@
+#include "operations/restore/promote.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include "config/cluster_record.h"
+#include "join/control_plane.h"
+#include "join/discovery.h"
+#include "linux/file.h"
+#include "recovery/standby.h"
+
+namespace trireme::operations {
+namespace {
+
+/// Returns when the server confirmed the standby's copy last.
+Result<WallTime> check_promotion(const config::DataFolder& data, const std::string& server, bool force) {
+  struct stat info = {};
+  if (::stat(recovery::standby_copy(data).c_str(), &info) != 0) {
+    return Status::not_found(
+        fmt::format("{} has no copy of the cluster's state: this node was not started with --standby", data.data_dir));
+  }
+  TRY_ASSIGN(const std::string authority, linux::read_file(data.standby_folder() + "/pki/ca.crt"));
+  if (!force && join::is_api_server(server, authority)) {
+    return Status(Reason::kConflict,
+                  fmt::format("the server {} still answers, and two servers would split the cluster: stop it first "
+                              "(--force promotes in any case)",
+                              server));
+  }
+  return WallTime(Seconds(info.st_mtime));
+}
+
+}  // namespace
+
+Result<Promoted> promote(const Runner& runner, const join::Membership& membership, bool force,
+                         const recovery::KeyOptions& keys) {
+  const config::DataFolder& data = runner.host.data;
+  TRY_ASSIGN(const WallTime current_until, check_promotion(data, membership.server, force));
+  const auto become_server = [&]() -> Status {
+    TRY(config::record_node_name(data.data_dir, membership.node_name));
+    TRY(linux::replace_file(data.control_plane_file(), join::handover_json({.facts = membership.facts}) + "\n"));
+    // Until the membership is moved away, an interrupted promotion can be repeated.
+    return linux::move_durably(data.membership_file(), data.standby_folder() + "/former-membership.json");
+  };
+  const Plan more{.command = "trireme promote",
+                  .summary = fmt::format("Would make node {} the server; writes after {} would be lost\n",
+                                         membership.node_name, api::Time(current_until).to_string()),
+                  .steps = {{"make this node the server", become_server}}};
+  TRY_ASSIGN(
+      RestoreResult restored,
+      restore(runner, {.file = recovery::standby_copy(data), .keys = keys, .looks_for_original = false, .more = more}));
+  // The copy stays until the restored state was read back.
+  if (!runner.dry_run) TRY(linux::remove_tree(data.standby_folder()));
+  return Promoted{std::move(restored), current_until};
+}
+
+}  // namespace trireme::operations

@@ -1,0 +1,18 @@
+#pragma once
+
+#include "join/membership.h"
+#include "operations/restore/restore.h"
+
+namespace trireme::operations {
+
+struct Promoted {
+  RestoreResult restore;
+  WallTime current_until;  ///< When the server confirmed the copy last.
+};
+
+/// Makes the stopped standby the cluster's server: restores its copy, and turns the node's folder into a server's.
+/// Conflict while the server of `membership` still answers, unless `force`.
+Result<Promoted> promote(const Runner& runner, const join::Membership& membership, bool force,
+                         const recovery::KeyOptions& keys);
+
+}  // namespace trireme::operations

@@ -1,0 +1,150 @@
+#include "operations/restore/restore.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "config/folder_marker.h"
+#include "config/last_start.h"
+#include "controlplane/etcd_roster.h"
+#include "linux/file.h"
+#include "node/dns.h"
+#include "recovery/restored_copy.h"
+#include "recovery/sole_member.h"
+
+namespace trireme::operations {
+namespace {
+
+/// The --etcd-prefix of the store that a restore would write to.
+std::string target_prefix(const config::DataFolder& data, const store::EtcdOptions& given) {
+  return config::etcd_prefix_of(given.servers.empty() ? recovery::last_etcd(data)
+                                                      : std::vector{"--etcd-prefix=" + given.prefix});
+}
+
+/// The settings of a server whose member has others beside it, or had before an interrupted restore.
+std::optional<controlplane::ServerSettings> one_of_several(const config::DataFolder& data,
+                                                           const store::EtcdOptions& given) {
+  const controlplane::EtcdRoster roster = controlplane::read_roster(data).value_or({});
+  if (!given.servers.empty() || recovery::last_etcd(data).empty() || roster.members.size() + roster.departed.size() < 2)
+    return std::nullopt;
+  auto server = recovery::last_settings(data);
+  return server.ok() && server->store.runs_member ? std::optional(*std::move(server)) : std::nullopt;
+}
+
+bool uses_external_etcd(const config::DataFolder& data, const store::EtcdOptions& given) {
+  return !given.servers.empty() ||
+         (!recovery::last_etcd(data).empty() && !controlplane::EtcdMember::exists(data.etcd_folder()));
+}
+
+/// Nothing in a dry run, which also works beside a running server.
+Result<std::optional<process::InstanceLock>> lock_for_restore(const Runner& runner) {
+  if (runner.dry_run) return std::optional<process::InstanceLock>();
+  TRY(config::claim_data_folder(runner.host.data.data_dir));
+  TRY_ASSIGN(process::InstanceLock lock, recovery::lock_stopped(runner.host.data));
+  return std::optional(std::move(lock));
+}
+
+/// The volumes are unpacked before any other step, and replaced after all of them.
+void add_volume_steps(const host::Host& host, const std::string& file, RestoreResult& result, Plan& plan) {
+  if (result.volumes.empty()) return;
+  plan.steps.insert(plan.steps.begin(),
+                    {"unpack the volumes", [&] { return backup::unpack_volumes(file, result.volumes, host.data); },
+                     [&] { return backup::discard_unpacked_volumes(host.data); }});
+  plan.steps.push_back({"replace the volumes", [&]() -> Status {
+                          TRY_ASSIGN(result.old_volumes, backup::replace_volumes(host.data, *host.clock));
+                          return {};
+                        }});
+}
+
+Status verify_volumes(const config::DataFolder& data, const std::vector<backup::SavedVolume>& volumes) {
+  for (const backup::SavedVolume& volume : volumes) {
+    const std::string path = fmt::format("{}/{}", data.local_path_folder(), volume.name);
+    if (!volume.has_changed && !linux::exists(path)) return Status::internal(path + " is missing after the restore");
+  }
+  return {};
+}
+
+Result<std::string> summarize_restore(const config::DataFolder& data, const RestoreRequest& request,
+                                      const RestoreResult& result) {
+  TRY_ASSIGN(const backup::BackupSummary backup, backup::read_backup(request.file));
+  const int64_t dropped = result.keys.dropped;
+  std::string text = fmt::format(
+      "Would restore {} objects as of {} into {}, and {}\n", backup.entries - dropped, backup.info.created.to_string(),
+      !request.etcd.servers.empty() || !recovery::last_etcd(data).empty() ? "etcd" : data.data_dir,
+      result.has_other_servers ? "make the other servers join this one" : "the certificates of " + request.file);
+  if (dropped > 0) text += fmt::format("Would leave out {} objects that no key decrypts\n", dropped);
+  return text + request.more.summary;
+}
+
+}  // namespace
+
+Result<RestoreResult> restore(const Runner& runner, const RestoreRequest& request) {
+  const config::DataFolder& data = runner.host.data;
+  RestoreResult result;
+  if (request.with_volumes) {
+    TRY_ASSIGN(result.volumes, backup::check_volumes(request.file, data));
+  }
+  // A backup that can't be read or decrypted must not leave an empty data folder behind.
+  TRY_ASSIGN(result.keys,
+             recovery::check_backup_keys(request.file, data, request.keys, target_prefix(data, request.etcd)));
+  TRY_ASSIGN(const auto lock, lock_for_restore(runner));
+  const std::optional<controlplane::ServerSettings> server = one_of_several(data, request.etcd);
+  result.has_other_servers = server.has_value();
+  if (server) TRY(recovery::check_others_are_stopped(*server));
+  recovery::Origin origin;
+  if (request.looks_for_original && !runner.dry_run) {
+    TRY_ASSIGN(origin, recovery::read_origin(request.file, result.keys));
+  }
+  // Servers that share an etcd start in any order, so only the restore can tell them from an original.
+  if (server || uses_external_etcd(data, request.etcd)) TRY(recovery::check_is_stopped(std::exchange(origin, {})));
+
+  recovery::EtcdState etcd;
+  backup::Restoration restoration(request.file, data, *runner.host.clock, result.keys.filter);
+  const auto prepare = [&]() -> Status {
+    TRY_ASSIGN(etcd, recovery::state_in_etcd(data, request.etcd, /*stopped=*/true));
+    result.in_etcd = etcd.store != nullptr;
+    return restoration.prepare(
+        {etcd.store.get(), etcd.flags, server ? backup::Keys::kOfThisMachine : backup::Keys::kOfBackup});
+  };
+  const auto commit = [&]() -> Status {
+    TRY(recovery::record_origin(data, origin));
+    if (request.rehearse) TRY(linux::replace_file(recovery::rehearsal_mark(data), "it was restored with --rehearse\n"));
+    TRY(restoration.commit());
+    return request.rehearse ? Status() : linux::remove_tree(recovery::rehearsal_mark(data));
+  };
+  Plan plan{.command = request.more.command, .verify = [&]() -> Status {
+              TRY_ASSIGN(result.state, restoration.verify());
+              return verify_volumes(data, result.volumes);
+            }};
+  if (server)
+    plan.steps.push_back(
+        {"make this server the only member of etcd", [&] { return recovery::become_sole_member(*server, ""); }});
+  plan.steps.push_back(
+      {"prepare the new state beside the present one", prepare, [&] { return restoration.discard(); }});
+  plan.steps.push_back({"replace the state", commit});
+  plan.steps.insert(plan.steps.end(), request.more.steps.begin(), request.more.steps.end());
+  add_volume_steps(runner.host, request.file, result, plan);
+  if (runner.dry_run) {
+    TRY_ASSIGN(plan.summary, summarize_restore(data, request, result));
+  }
+  TRY(runner.run(std::move(plan)));
+  return result;
+}
+
+Result<RestoreResult> restore_volumes(const Runner& runner, const std::string& file) {
+  RestoreResult result;
+  TRY_ASSIGN(result.volumes, backup::check_volumes(file, runner.host.data));
+  TRY_ASSIGN(const auto lock, lock_for_restore(runner));
+  Plan plan{.command = "trireme restore", .verify = [&] { return verify_volumes(runner.host.data, result.volumes); }};
+  add_volume_steps(runner.host, file, result, plan);
+  TRY(runner.run(std::move(plan)));
+  return result;
+}
+
+Result<RestoreResult> roll_back(const Runner& runner, const std::string& snapshot, const recovery::KeyOptions& keys) {
+  // The older program may not know the DNS fallback, which would then answer pods with the newer state's names.
+  const Step end_dns{"end the DNS fallback", [&] { return node::remove_node_dns(runner.host.data.dns_folder()); }};
+  return restore(runner, {.file = snapshot, .keys = keys, .more = {.command = "trireme rollback", .steps = {end_dns}}});
+}
+
+}  // namespace trireme::operations
