@@ -1,11 +1,14 @@
+#include <fmt/format.h>
+
+#include "base/text.h"
 #include "cmd/commands.h"
 #include "cmd/data_commands.h"
 #include "cmd/help.h"
 #include "controlplane/open_store.h"
+#include "operations/migrate/migrate.h"
 #include "process/table.h"
 #include "recovery/cluster_state.h"
 #include "recovery/damage.h"
-#include "recovery/migrate.h"
 
 namespace trireme::cmd {
 namespace {
@@ -22,6 +25,28 @@ constexpr VerbHelp kStoreVerbs[] = {
      "etcd-prefix"},
 };
 
+Status move_to_etcd(const operations::Runner& runner, const operations::MoveRequest& request) {
+  TRY_ASSIGN(const operations::Moved moved, operations::migrate_to_etcd(runner, request));
+  if (runner.dry_run) return {};
+  fmt::print("The state is in etcd, at revision {}. The old store is in {}\n", moved.revision, moved.old_store);
+  if (request.etcd.servers.empty()) {
+    fmt::print("Start the control plane as before: it finds the etcd that belongs to it now\n");
+  } else {
+    fmt::print("Start the control plane with --etcd-servers={}\n", join_texts(request.etcd.servers, ","));
+  }
+  return {};
+}
+
+Status move_to_file(const operations::Runner& runner, const operations::MoveRequest& request) {
+  TRY_ASSIGN(const operations::Moved moved, operations::migrate_to_file(runner, request));
+  if (runner.dry_run) return {};
+  fmt::print("The state is in {}, at revision {}\n", runner.host.data.store_folder(), moved.revision);
+  if (moved.dropped > 0) fmt::print("{} objects that no key decrypts were left out\n", moved.dropped);
+  if (!moved.old_store.empty()) fmt::print("The old etcd is in {}\n", moved.old_store);
+  fmt::print("Start the control plane without --etcd or --etcd-servers\n");
+  return {};
+}
+
 Status run_store_command(const config::DataFolder& options, const std::vector<std::string>& arguments,
                          const std::string& target, const store::EtcdOptions& etcd, const recovery::KeyOptions& keys,
                          bool dry_run) {
@@ -32,8 +57,8 @@ Status run_store_command(const config::DataFolder& options, const std::vector<st
   if (verb != "migrate" || arguments.size() != 1) {
     return Status::bad_request("store: check, salvage FILE or migrate; --help tells more");
   }
-  if (target == "etcd") return recovery::migrate_to_etcd(options, etcd, dry_run);
-  if (target == "embedded") return recovery::migrate_to_file(options, etcd, keys, dry_run);
+  if (target == "etcd") return move_to_etcd({{options}, dry_run}, {etcd, keys});
+  if (target == "embedded") return move_to_file({{options}, dry_run}, {etcd, keys});
   return Status::bad_request("migrate where? --to=etcd, or --to=embedded");
 }
 

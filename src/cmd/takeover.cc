@@ -14,6 +14,7 @@
 #include "diagnosis/host_needs.h"
 #include "linux/process.h"
 #include "operations/install/install.h"
+#include "operations/migrate/migrate.h"
 #include "process/command_line.h"
 #include "process/table.h"
 #include "takeover/record.h"
@@ -67,6 +68,10 @@ takeover::OtherOperations other_operations() {
                                                       .is_node = is_node,
                                                       .service = operations::Installation::Service::kUntouched,
                                                       .manuals = manual_files()});
+  };
+  others.move_to_own_etcd = [](const config::DataFolder& data) -> Result<std::string> {
+    TRY_ASSIGN(const operations::Moved moved, operations::migrate_to_etcd({{data}}, {}));
+    return moved.old_store;
   };
   return others;
 }

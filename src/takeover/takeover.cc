@@ -11,6 +11,7 @@
 #include "base/wait_until.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
+#include "controlplane/etcd_member.h"
 #include "host/host.h"
 #include "join/discovery.h"
 #include "linux/copy.h"
@@ -18,7 +19,6 @@
 #include "pki/credentials.h"
 #include "process/instance_lock.h"
 #include "process/progress.h"
-#include "recovery/migrate.h"
 #include "settings/resolve.h"
 #include "takeover/convert.h"
 #include "takeover/follow.h"
@@ -239,7 +239,7 @@ class Takeover {
     TRY(write_cluster(former_, plan_, plan_.objects->state(), data_));
     TRY(linux::copy_durably(data_.database_file(), baseline_file(data_)));
     if (record_.other_servers.empty()) return {};
-    TRY_ASSIGN(const std::string old_store, recovery::move_to_own_etcd(data_));
+    TRY_ASSIGN(const std::string old_store, options_.others.move_to_own_etcd(data_));
     return linux::remove_tree(old_store);
   }
 

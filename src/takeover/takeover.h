@@ -17,6 +17,8 @@ struct OtherOperations {
   std::function<std::vector<std::string>(const settings::Settings&)> what_host_lacks;
   /// Writes the unit, and does not enable it.
   std::function<Status(const settings::Settings&, bool is_node)> install;
+  /// Returns the folder of the old store.
+  std::function<Result<std::string>(const config::DataFolder&)> move_to_own_etcd;
 };
 
 struct Options {
