@@ -1,4 +1,4 @@
-#include "machine/reset.h"
+#include "operations/reset/reset.h"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include "cmd/data_commands.h"
 #include "cmd/help.h"
 #include "config/folder_access.h"
-#include "machine/members.h"
+#include "operations/members/members.h"
 #include "process/command_line.h"
 #include "settings/resolve.h"
 
@@ -37,8 +37,8 @@ int reset(const std::vector<std::string>& words) {
   if (status.ok()) status = config::check_folder_readable(input.folder().data_dir);
   if (!status.ok()) return exit_code(status);
   const settings::Settings settings = settings::resolve_here(input).settings;
-  if (settings.server && !keep_data && !force) status = machine::check_member_may_go(*settings.server);
-  if (status.ok()) status = machine::reset(settings, keep_data, dry_run);
+  if (settings.server && !keep_data && !force) status = operations::check_member_may_go(*settings.server);
+  if (status.ok()) status = operations::reset({{settings.machine}, dry_run}, settings, keep_data);
   return exit_code(status);
 }
 

@@ -15,6 +15,7 @@
 #include "linux/process.h"
 #include "operations/install/install.h"
 #include "operations/migrate/migrate.h"
+#include "operations/reset/reset.h"
 #include "process/command_line.h"
 #include "process/table.h"
 #include "takeover/record.h"
@@ -72,6 +73,9 @@ takeover::OtherOperations other_operations() {
   others.move_to_own_etcd = [](const config::DataFolder& data) -> Result<std::string> {
     TRY_ASSIGN(const operations::Moved moved, operations::migrate_to_etcd({{data}}, {}));
     return moved.old_store;
+  };
+  others.reset = [](const settings::Settings& settings) {
+    return operations::reset({{settings.machine}}, settings, /*keep_data=*/true);
   };
   return others;
 }

@@ -8,8 +8,8 @@
 #include "cmd/settings_check.h"
 #include "config/folder_access.h"
 #include "linux/first_process.h"
-#include "machine/members.h"
 #include "machine/server.h"
+#include "operations/members/members.h"
 #include "process/command_line.h"
 #include "process/table.h"
 #include "settings/resolve.h"
@@ -59,12 +59,12 @@ Status change_members(const std::string& verb, const std::vector<std::string>& w
   const settings::Settings settings = settings::resolve_here(input).settings;
   if (!settings.server)
     return Status::not_found(fmt::format("{} belongs to a node: run this on a server", settings.machine.data_dir));
-  if (verb == "list") return machine::list_members(*settings.server, output);
-  if (verb == "leave") return machine::leave_control_plane(*settings.server, dry_run);
+  if (verb == "list") return operations::list_members(*settings.server, output);
+  if (verb == "leave") return operations::leave_control_plane(*settings.server, dry_run);
   if (takes_name && arguments.front().starts_with("https://"))
-    return machine::retire_lost_server(*settings.server, arguments.front(), dry_run);
-  if (takes_name) return machine::remove_member(*settings.server, arguments.front(), dry_run);
-  return machine::recover_from_member(*settings.server, dry_run);
+    return operations::retire_lost_server(*settings.server, arguments.front(), dry_run);
+  if (takes_name) return operations::remove_member(*settings.server, arguments.front(), dry_run);
+  return operations::recover_from_member(*settings.server, dry_run);
 }
 
 }  // namespace

@@ -234,6 +234,15 @@ pid_t running_containerd(const std::string& folder) {
   return linux::find_daemon(folder + "/containerd.pid", "containerd", folder + "/config.toml");
 }
 
+std::vector<pid_t> running_shims(const std::string& folder) {
+  std::vector<pid_t> processes = linux::all_processes();
+  std::erase_if(processes, [address = folder + "/containerd.sock"](pid_t pid) {
+    const std::vector<std::string> words = linux::command_line_of(pid);
+    return words.empty() || !words[0].ends_with("containerd-shim-runc-v2") || std::ranges::count(words, address) == 0;
+  });
+  return processes;
+}
+
 Containerd::Containerd(const std::string& folder)
     : configuration_file_(folder + "/config.toml"),
       socket_(folder + "/containerd.sock"),

@@ -63,5 +63,7 @@ Status check_containerd_folder(const std::string& folder);
 
 /// The process id of the containerd that runs on `folder`'s configuration, 0 when none does.
 pid_t running_containerd(const std::string& folder);
+/// The processes that watch its containers, and outlive it.
+std::vector<pid_t> running_shims(const std::string& folder);
 
 }  // namespace trireme::node

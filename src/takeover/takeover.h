@@ -19,6 +19,8 @@ struct OtherOperations {
   std::function<Status(const settings::Settings&, bool is_node)> install;
   /// Returns the folder of the old store.
   std::function<Result<std::string>(const config::DataFolder&)> move_to_own_etcd;
+  /// Ends the pods, and keeps the data.
+  std::function<Status(const settings::Settings&)> reset;
 };
 
 struct Options {

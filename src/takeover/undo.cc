@@ -9,7 +9,6 @@
 #include "host/host.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
-#include "machine/reset.h"
 #include "node/usual_places.h"
 #include "process/instance_lock.h"
 #include "process/progress.h"
@@ -158,7 +157,7 @@ Status undo(const Options& options) {
     controlplane::EtcdMember::end_leftover(data.etcd_folder());
   } else {
     TRY(stop_own_pods(settings));
-    TRY(machine::reset(settings, /*keep_data=*/true, /*dry_run=*/false));
+    TRY(options.others.reset(settings));
     TRY(linux::replace_file(data.node_hold_file(), ""));
   }
   stop_own_containerd(data);

@@ -1,4 +1,4 @@
-#include "machine/members.h"
+#include "operations/members/members.h"
 
 #include <fmt/format.h>
 
@@ -20,7 +20,7 @@
 #include "recovery/cluster_state.h"
 #include "recovery/sole_member.h"
 
-namespace trireme::machine {
+namespace trireme::operations {
 namespace {
 
 using controlplane::EtcdSurvey;
@@ -209,4 +209,4 @@ Status check_member_may_go(const controlplane::ServerSettings& server) {
           "server and run `trireme server leave` first, or stop all servers. --force resets it anyway"};
 }
 
-}  // namespace trireme::machine
+}  // namespace trireme::operations

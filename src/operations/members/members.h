@@ -7,7 +7,7 @@
 
 /// The commands about a cluster's servers. They run on any server, and print what they do. Each refuses, with Conflict
 /// and before any change, what would cost etcd its quorum. With `dry_run` they only check.
-namespace trireme::machine {
+namespace trireme::operations {
 
 /// Prints the members of the cluster's own etcd, as a table or with "json".
 Status list_members(const controlplane::ServerSettings& server, const std::string& format);
@@ -29,4 +29,4 @@ Status recover_from_member(const controlplane::ServerSettings& server, bool dry_
 /// Conflict if other servers run that would have no quorum once this machine's member is deleted.
 Status check_member_may_go(const controlplane::ServerSettings& server);
 
-}  // namespace trireme::machine
+}  // namespace trireme::operations

@@ -1,10 +1,11 @@
-#include "machine/reset.h"
+#include "operations/reset/reset.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <optional>
 
 #include "base/text.h"
 #include "config/folder_marker.h"
@@ -29,11 +30,10 @@
 #include "node/usual_places.h"
 #include "policy/kernel_table.h"
 #include "process/instance_lock.h"
-#include "process/progress.h"
 #include "proxy/proxy.h"
 #include "settings/resolve.h"
 
-namespace trireme::machine {
+namespace trireme::operations {
 namespace {
 
 constexpr auto kContainerdTimeout = std::chrono::seconds(30);
@@ -67,7 +67,11 @@ Status remove_pods(const config::DataFolder& options, const std::string& endpoin
   return status;
 }
 
-Status remove_network(const config::DataFolder& options, const node::NodeNetworkOptions& network) {
+Status remove_network(const settings::Settings& settings) {
+  const config::DataFolder& options = settings.machine;
+  node::NodeNetworkOptions network =
+      node::node_network_options(settings.node.value_or(node::NodeSettings{settings.machine}));
+  for (std::string& each : node::remembered_networks(options)) network.networks.push_back(std::move(each));
   const auto lock = node::NodeLock::take();
   if (lock.status().is(Reason::kConflict)) {
     fmt::print("  Another node runs on this machine, so its rules, routes and kernel settings stay\n");
@@ -83,20 +87,17 @@ Status remove_network(const config::DataFolder& options, const node::NodeNetwork
   return policy::remove_kernel_table();
 }
 
+/// The node's own containerd, which still runs if the settings have named another one since, and its shims.
+std::vector<pid_t> runtime_processes(const config::DataFolder& data) {
+  std::vector<pid_t> processes = node::running_shims(data.containerd_folder());
+  if (const pid_t own = node::running_containerd(data.containerd_folder())) processes.insert(processes.begin(), own);
+  return processes;
+}
+
 /// Ends what the runtime did not: shims that their containerd knows nothing of any more, and processes still in the
 /// cluster's control groups. A crash in the middle of a removal can leave both.
 void end_leftovers(const config::DataFolder& options, const linux::Cgroups& cgroups, const std::string& cgroup) {
-  // The node's own containerd still runs if the settings have named another one since.
-  if (const pid_t own = node::running_containerd(options.containerd_folder()))
-    linux::terminate_process(own, std::chrono::seconds(1));
-  std::string address = options.containerd_folder() + "/containerd.sock";
-  for (const pid_t pid : linux::all_processes()) {
-    std::vector<std::string> words = linux::command_line_of(pid);
-    bool is_shim = !words.empty() && words[0].ends_with("containerd-shim-runc-v2");
-    for (const std::string& word : words) {
-      if (is_shim && word == address) linux::terminate_process(pid, std::chrono::seconds(1));
-    }
-  }
+  for (const pid_t pid : runtime_processes(options)) linux::terminate_process(pid, std::chrono::seconds(1));
   for (pid_t pid : cgroups.processes(cgroup)) linux::terminate_process(pid, std::chrono::seconds(1));
 }
 
@@ -132,70 +133,86 @@ Status remove_files(const std::string& folder, const std::vector<std::string>& f
   return linux::remove_tree(folder);
 }
 
-void describe_reset(const config::DataFolder& options, const std::vector<std::string>& foreign, bool keep_data) {
-  fmt::print("Would end the pods of {}, and remove their control groups, network and mounts\n", options.data_dir);
-  if (keep_data) return;
-  fmt::print("Would delete from it: {}\n", join_texts(own_entries(options.data_dir, foreign), ", "));
-  if (const std::vector<std::string> volumes = linux::list_dir(options.local_path_folder()); !volumes.empty()) {
-    fmt::print("The data of these volumes would be lost: {}\n", join_texts(volumes, ", "));
-  }
-  if (!foreign.empty()) fmt::print("Would keep: {}\n", join_texts(foreign, ", "));
+std::string summarize_reset(const config::DataFolder& data, const std::vector<std::string>& foreign, bool keep_data) {
+  std::string text =
+      fmt::format("Would end the pods of {}, and remove their control groups, network and mounts\n", data.data_dir);
+  if (keep_data) return text;
+  text += fmt::format("Would delete from it: {}\n", join_texts(own_entries(data.data_dir, foreign), ", "));
+  if (const std::vector<std::string> volumes = linux::list_dir(data.local_path_folder()); !volumes.empty())
+    text += fmt::format("The data of these volumes would be lost: {}\n", join_texts(volumes, ", "));
+  return foreign.empty() ? text : text + fmt::format("Would keep: {}\n", join_texts(foreign, ", "));
+}
+
+Status remove_processes(const config::DataFolder& data) {
+  TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
+  const std::string cgroup = data.cgroup_root().empty() ? "/kubepods" : data.cgroup_root();
+  end_leftovers(data, cgroups, cgroup);
+  if (const linux::Cgroups slices = cgroups.through_systemd(); slices.exists(cgroup)) TRY(slices.remove(cgroup));
+  TRY(cgroups.remove(cgroup));
+  ingress::Nginx::end_leftover(data.ingress_folder());
+  controlplane::EtcdMember::end_leftover(data.etcd_folder());
+  return {};
+}
+
+Status remove_mounts(const config::DataFolder& data, const std::vector<std::string>& foreign, bool keep_data) {
+  TRY(node::remove_kubelet_folders(data, keep_data));
+  if (keep_data) return unmount_for_pods(data);
+  for (const std::string& entry : own_entries(data.data_dir, foreign))
+    TRY(linux::unmount_under(fmt::format("{}/{}", data.data_dir, entry)));
+  return {};
+}
+
+Status verify_reset(const config::DataFolder& data, const std::vector<std::string>& foreign, bool keep_data) {
+  if (const std::vector<pid_t> left = runtime_processes(data); !left.empty())
+    return Status::internal(
+        fmt::format("process {} of the runtime does not end: reboot, and repeat the command", left.front()));
+  const std::vector<std::string> entries = own_entries(data.data_dir, foreign);
+  if (keep_data || entries.empty()) return {};
+  return Status::internal(fmt::format("{} still has {}", data.data_dir, join_texts(entries, ", ")));
 }
 
 }  // namespace
 
-Status reset(const settings::Settings& settings, bool keep_data, bool dry_run) {
-  const config::DataFolder& options = settings.machine;
-  const bool is_empty = linux::is_directory(options.data_dir) && ::access(options.data_dir.c_str(), R_OK) == 0 &&
-                        linux::list_dir(options.data_dir).empty();
-  if (!linux::exists(options.data_dir) || is_empty) {
-    fmt::print("There is nothing in {}\n", options.data_dir);
+Status reset(const Runner& runner, const settings::Settings& settings, bool keep_data) {
+  const config::DataFolder& data = runner.host.data;
+  const bool is_empty = linux::is_directory(data.data_dir) && ::access(data.data_dir.c_str(), R_OK) == 0 &&
+                        linux::list_dir(data.data_dir).empty();
+  if (!linux::exists(data.data_dir) || is_empty) {
+    fmt::print("There is nothing in {}\n", data.data_dir);
     return {};
   }
-  TRY_ASSIGN(const std::vector<std::string> foreign, config::foreign_entries(options.data_dir));
-  if (dry_run) {
-    describe_reset(options, foreign, keep_data);
-    return {};
+  TRY_ASSIGN(const std::vector<std::string> foreign, config::foreign_entries(data.data_dir));
+  std::optional<process::InstanceLock> lock;
+  if (!runner.dry_run) {
+    TRY_ASSIGN(process::InstanceLock taken, process::InstanceLock::take(data.data_dir));
+    lock.emplace(std::move(taken));
+    // A folder of an earlier release gets its marker, since this removes what it was recognised by. A full disk must
+    // not keep it from being reset.
+    static_cast<void>(config::claim_data_folder(data.data_dir));
   }
-  TRY_ASSIGN(process::InstanceLock lock, process::InstanceLock::take(options.data_dir));
-  // A folder of an earlier release gets its marker, since this removes what it was recognised by. A full disk must not
-  // keep it from being reset.
-  static_cast<void>(config::claim_data_folder(options.data_dir));
-  Status pods = process::step("pods", [&] { return remove_pods(options, given_endpoint(settings)); });
-  TRY(process::step("control groups", [&]() -> Status {
-    TRY_ASSIGN(linux::Cgroups cgroups, linux::Cgroups::detect());
-    std::string cgroup = options.cgroup_root().empty() ? "/kubepods" : options.cgroup_root();
-    end_leftovers(options, cgroups, cgroup);
-    if (const linux::Cgroups slices = cgroups.through_systemd(); slices.exists(cgroup)) TRY(slices.remove(cgroup));
-    return cgroups.remove(cgroup);
-  }));
-  ingress::Nginx::end_leftover(options.ingress_folder());
-  controlplane::EtcdMember::end_leftover(options.etcd_folder());
-  if (linux::exists(options.network_folder())) {
-    node::NodeNetworkOptions network =
-        node::node_network_options(settings.node.value_or(node::NodeSettings{settings.machine}));
-    for (std::string& each : node::remembered_networks(options)) network.networks.push_back(std::move(each));
-    TRY(process::step("network", [&] { return remove_network(options, network); }));
-  }
-  TRY(process::step("mounts", [&]() -> Status {
-    TRY(node::remove_kubelet_folders(options, keep_data));
-    if (keep_data) return unmount_for_pods(options);
-    for (const std::string& entry : own_entries(options.data_dir, foreign)) {
-      TRY(linux::unmount_under(options.data_dir + "/" + entry));
-    }
-    return {};
-  }));
-  if (keep_data) {
-    // It tells how the machine was before, which a later start finds out again.
-    TRY(linux::remove_tree(options.network_folder()));
-    return pods;
-  }
-  host::remove_disk_note(options);
-  TRY(process::step("files", [&] { return remove_files(options.data_dir, foreign); }));
-  if (!foreign.empty()) {
-    fmt::print("Kept what {} had before Trireme used it: {}\n", options.data_dir, join_texts(foreign, ", "));
-  }
+  Status pods;  // Reported last, because the next step ends the processes of a runtime that fails.
+  Plan plan{.command = "trireme reset",
+            .summary = summarize_reset(data, foreign, keep_data),
+            .verify = [&] { return verify_reset(data, foreign, keep_data); },
+            .always_shows_steps = true};
+  plan.steps.push_back({"end the pods", [&] {
+                          pods = remove_pods(data, given_endpoint(settings));
+                          return Status();
+                        }});
+  plan.steps.push_back({"remove their processes and control groups", [&] { return remove_processes(data); }});
+  if (linux::exists(data.network_folder()))
+    plan.steps.push_back({"remove their network", [&] { return remove_network(settings); }});
+  plan.steps.push_back({"remove their mounts", [&] { return remove_mounts(data, foreign, keep_data); }});
+  plan.steps.push_back({keep_data ? "" : "delete the files", [&] {
+                          // The network's folder tells how the machine was before, which a later start finds out again.
+                          if (keep_data) return linux::remove_tree(data.network_folder());
+                          host::remove_disk_note(data);
+                          return remove_files(data.data_dir, foreign);
+                        }});
+  TRY(runner.run(std::move(plan)));
+  if (!runner.dry_run && !keep_data && !foreign.empty())
+    fmt::print("Kept what {} had before Trireme used it: {}\n", data.data_dir, join_texts(foreign, ", "));
   return pods;
 }
 
-}  // namespace trireme::machine
+}  // namespace trireme::operations
