@@ -9,7 +9,7 @@
 #include "config/folder_access.h"
 #include "config/settings_file.h"
 #include "host/host.h"
-#include "machine/rotate.h"
+#include "operations/rotate/rotate.h"
 #include "pki/certificate_report.h"
 #include "pki/certificates.h"
 #include "pki/pki.h"
@@ -21,7 +21,8 @@ namespace {
 
 using pki::KeptCertificate;
 
-struct CertsOptions : machine::RotationRequest {
+struct CertsOptions : config::DataFolder, operations::RotationRequest {
+  bool dry_run = false;
   std::string output = "table";
 };
 
@@ -94,7 +95,7 @@ Status run_certs(const std::vector<std::string>& words) {
   TRY(config::check_folder_readable(options.data_dir));
   if (verb == "list" && arguments.empty()) return list_certificates(options);
   if (verb == "renew") return renew_certificates(options, std::move(arguments));
-  if (verb == "rotate") return machine::rotate(options, arguments);
+  if (verb == "rotate") return operations::rotate({{options}, options.dry_run}, options, arguments);
   return Status::bad_request(fmt::format("certs {}: unknown, or too many arguments; --help tells more", verb));
 }
 

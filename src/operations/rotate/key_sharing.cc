@@ -1,11 +1,11 @@
-#include "machine/key_sharing.h"
+#include "operations/rotate/key_sharing.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-namespace trireme::machine {
+namespace trireme::operations {
 namespace {
 
 using controlplane::KeyReport;
@@ -92,4 +92,4 @@ Status KeySharing::await_servers() {
   return {};
 }
 
-}  // namespace trireme::machine
+}  // namespace trireme::operations

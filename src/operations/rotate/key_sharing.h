@@ -6,7 +6,7 @@
 #include "controlplane/key_route.h"
 #include "controlplane/routes.h"
 
-namespace trireme::machine {
+namespace trireme::operations {
 
 /// Passes one kind of key set to all servers of a running cluster. Every server must answer, because one that missed
 /// two steps of a rotation could not start again.
@@ -41,4 +41,4 @@ class KeySharing {
   std::vector<controlplane::ServerLink> servers_;
 };
 
-}  // namespace trireme::machine
+}  // namespace trireme::operations
