@@ -4,10 +4,11 @@
 #include "cmd/data_commands.h"
 #include "cmd/help.h"
 #include "config/folder_access.h"
+#include "diagnosis/problems.h"
+#include "operations/upgrade/cluster.h"
+#include "operations/upgrade/local.h"
 #include "process/command_line.h"
 #include "settings/resolve.h"
-#include "upgrade/cluster.h"
-#include "upgrade/local.h"
 
 namespace trireme::cmd {
 namespace {
@@ -23,7 +24,8 @@ constexpr const char* kUpgradeUsage =
 Status run_upgrade(const std::vector<std::string>& words) {
   settings::Input input(settings::Role::kInspect, kUpgradeUsage);
   FlagSet& flags = input.flags();
-  upgrade::Request request;
+  operations::UpgradeRequest request;
+  operations::Runner runner;
   bool whole_cluster = false;
   bool resume = false;
   bool back = false;
@@ -33,7 +35,7 @@ Status run_upgrade(const std::vector<std::string>& words) {
   flags.add("timeout", &request.timeout, "time in which a new program must become healthy");
   flags.add("resume", &resume, "only finish this machine's upgrade, if it was interrupted");
   flags.add("back", &back, "return this machine to the program from before its last upgrade, and keep the state");
-  add_dry_run_flag(flags, request.dry_run);
+  add_dry_run_flag(flags, runner.dry_run);
   const FlagSet shown = with_only_settings(flags, "config data-dir upgrade-key-file upgrade-restart-command");
   if (process::print_help_if_asked(shown, words)) return {};
   TRY_ASSIGN(const std::vector<std::string> files, input.read(words, words.size()));
@@ -41,10 +43,14 @@ Status run_upgrade(const std::vector<std::string>& words) {
     return Status::bad_request("flags --batch-size and --timeout must be greater than 0");
   TRY(config::check_folder_readable(input.folder().data_dir));
   std::signal(SIGHUP, SIG_IGN);  // A lost terminal must not end the watch over the new program.
+  runner.host.data = input.folder();
+  config::Machine machine{runner.host.data};
+  machine.node_name = "this machine";
+  request.find_problems = [&] { return diagnosis::find_problems(machine, std::nullopt, real_clock()->now()); };
   if (resume) {
-    if (!files.empty() || whole_cluster || back || request.dry_run)
+    if (!files.empty() || whole_cluster || back || runner.dry_run)
       return Status::bad_request("flag --resume goes with no file, --cluster, --back or --dry-run");
-    return upgrade::resume_upgrade(input.folder());
+    return operations::resume_upgrade(runner, request);
   }
   if (back && (!files.empty() || whole_cluster))
     return Status::bad_request(
@@ -53,10 +59,10 @@ Status run_upgrade(const std::vector<std::string>& words) {
     return Status::bad_request("name the tarball of the release: trireme upgrade FILE");
   const settings::Settings settings = settings::resolve_here(input).settings;
   if (whole_cluster)
-    return upgrade::upgrade_cluster(settings,
-                                    {files, request.timeout, static_cast<size_t>(batch_size), request.dry_run});
+    return operations::upgrade_cluster(settings,
+                                       {files, request.timeout, static_cast<size_t>(batch_size), runner.dry_run});
   if (!back) request.file = files.front();
-  return upgrade::upgrade_machine(settings, request);
+  return operations::upgrade_machine(runner, settings, request);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-trireme_module(operations SMALL DEPS trireme_host trireme_recovery)
+trireme_module(operations SMALL DEPS trireme_host trireme_recovery trireme_upgrade)
 trireme_embed(trireme_operations server_unit "${CMAKE_SOURCE_DIR}/packaging/debian/trireme.service")
 trireme_embed(trireme_operations node_unit "${CMAKE_SOURCE_DIR}/packaging/debian/trireme.trireme-node.service")
 trireme_embed(trireme_operations example_settings "${CMAKE_SOURCE_DIR}/packaging/config.yaml")

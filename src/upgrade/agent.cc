@@ -113,7 +113,7 @@ Result<std::vector<std::string>> Agent::next_command(const std::optional<Order>&
   const auto lock = process::InstanceLock::take(machine_.upgrade_folder());
   if (!lock.ok()) return Words();  // The upgrader of before the restart is at work.
   Record record = read_record(machine_);
-  if (record.phase == Phase::kTrial || record.phase == Phase::kGoingBack) return Words{"--resume"};
+  if (is_in_trial(record.phase)) return Words{"--resume"};
   Status fetched = Status::unavailable("the upgrade was interrupted before it had changed anything");
   if (order) {
     log::info("The cluster has ordered an upgrade", {{"file", order->file}});

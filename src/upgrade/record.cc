@@ -49,6 +49,10 @@ Record read_record(const config::DataFolder& folder) {
   }
   const Value* back = value.find("back");
   record.is_back = back != nullptr && *back == true;
+  record.fallback = text_of(value, "fallback");
+  // Earlier releases did not record it.
+  if (record.fallback.empty())
+    record.fallback = record.is_back ? record.program + ".newer" : previous_program(record.program);
   return record;
 }
 
@@ -60,6 +64,7 @@ Status write_record(const config::DataFolder& folder, const Record& record) {
   value["snapshot"] = record.snapshot;
   value["timeout"] = format_duration(record.timeout);
   value["unhealthyBefore"] = Value::Array(record.unhealthy_before.begin(), record.unhealthy_before.end());
+  value["fallback"] = record.fallback;
   value["back"] = record.is_back;
   return linux::replace_file(record_file(folder), api::to_json(value) + "\n");
 }

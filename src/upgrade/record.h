@@ -41,8 +41,14 @@ struct Record : Progress {
   std::string snapshot;
   Duration timeout{};
   std::vector<std::string> unhealthy_before;  ///< Parts that the new program is not blamed for.
+  std::string fallback;                       ///< The copy of the running program to which a failed trial returns.
   bool is_back = false;                       ///< Of `upgrade --back`, so the "new" program is the earlier one.
 };
+/// Whether the machine has changed, so that the upgrade must be finished.
+inline bool is_in_trial(Phase phase) { return phase == Phase::kTrial || phase == Phase::kGoingBack; }
+/// The program from before the last upgrade that was kept.
+inline std::string previous_program(const std::string& program) { return program + ".previous"; }
+
 /// An empty record if the machine has none.
 Record read_record(const config::DataFolder& folder);
 Status write_record(const config::DataFolder& folder, const Record& record);

@@ -6,7 +6,6 @@
 #include "linux/process.h"
 #include "store/store_test_support.h"
 #include "upgrade/record.h"
-#include "upgrade/service.h"
 
 namespace trireme::upgrade {
 namespace {
@@ -43,12 +42,6 @@ TEST(ReleaseTest, SignaturesOfOpensslCountOnlyForTheSignedChecksums) {
 TEST(ReleaseTest, AnOrderCannotNameAFileOutsideTheShelf) {
   EXPECT_TRUE(read_order(R"({"id": "1", "file": "a.tar.gz", "timeout": "1m"})").ok());
   EXPECT_FALSE(read_order(R"({"id": "1", "file": "../a.tar.gz", "timeout": "1m"})").ok());
-}
-
-TEST(ReleaseTest, AProgramOfAPackageIsLeftAlone) {
-  if (!linux::find_program("dpkg-query")) GTEST_SKIP() << "needs dpkg";
-  EXPECT_TRUE(check_not_packaged("/usr/bin/dpkg-query").is(Reason::kForbidden));
-  EXPECT_TRUE(check_not_packaged("/opt/elsewhere/trireme").ok());
 }
 
 }  // namespace

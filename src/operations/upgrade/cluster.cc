@@ -1,4 +1,4 @@
-#include "upgrade/cluster.h"
+#include "operations/upgrade/cluster.h"
 
 #include <fmt/format.h>
 
@@ -21,10 +21,18 @@
 #include "upgrade/release.h"
 #include "upgrade/shelf.h"
 
-namespace trireme::upgrade {
+namespace trireme::operations {
 namespace {
 
 using api::corev1::Node;
+using upgrade::beside;
+using upgrade::is_older;
+using upgrade::kSignatureFile;
+using upgrade::kSumsFile;
+using upgrade::Order;
+using upgrade::Phase;
+using upgrade::read_report;
+using upgrade::Report;
 
 constexpr Duration kReportPoll = std::chrono::seconds(1);
 constexpr Duration kOrderTimeout = std::chrono::minutes(2);  ///< Until a machine has taken its order.
@@ -48,12 +56,12 @@ class ClusterUpgrade {
     TRY(find_servers());
     TRY(find_nodes());
     if (!request_.dry_run) TRY(fill_shelves());
-    for (Target& server : servers_) TRY(upgrade({&server, 1}));
+    for (Target& server : servers_) TRY(run_batch({&server, 1}));
     if (!request_.dry_run) TRY(check_servers_are_level());
     for (size_t first = 0; first < nodes_.size(); first += request_.batch_size)
-      TRY(upgrade(std::span(nodes_).subspan(first, std::min(request_.batch_size, nodes_.size() - first))));
+      TRY(run_batch(std::span(nodes_).subspan(first, std::min(request_.batch_size, nodes_.size() - first))));
     if (request_.dry_run) return {};
-    for (const Target& server : servers_) static_cast<void>(clear_shelf(*server.server));
+    for (const Target& server : servers_) static_cast<void>(upgrade::clear_shelf(*server.server));
     log::print(fmt::format("{} of {} machines run the release\n", current_, servers_.size() + nodes_.size()));
     return {};
   }
@@ -69,7 +77,7 @@ class ClusterUpgrade {
     for (const std::string& file : request_.files) {
       const std::string name = std::filesystem::path(file).filename();
       if (beside(first, name) != file) return Status::bad_request("the files of a release must be in one folder");
-      TRY_ASSIGN(const Release release, read_release(file, settings_.upgrade.key_file));
+      TRY_ASSIGN(const upgrade::Release release, upgrade::read_release(file, settings_.upgrade.key_file));
       digests_[name] = release.sha256;
     }
     return {};
@@ -97,11 +105,12 @@ class ClusterUpgrade {
 
   Result<Report> ask(const Target& target) {
     if (target.server) {
-      TRY_ASSIGN(const std::string json, controlplane::call_route(*target.server, "GET", std::string(kUpgradePath)));
+      TRY_ASSIGN(const std::string json,
+                 controlplane::call_route(*target.server, "GET", std::string(upgrade::kUpgradePath)));
       return read_report(json);
     }
     TRY_ASSIGN(const Node node, admin_.get<Node>("", target.name));
-    return read_report(node.metadata.annotations.get(kReportKey));
+    return read_report(node.metadata.annotations.get(upgrade::kReportKey));
   }
 
   Status find_servers() {
@@ -126,7 +135,7 @@ class ClusterUpgrade {
     for (const Node& each : all.items) {
       if (std::ranges::count(servers_, each.metadata.name, &Target::name) > 0) continue;
       Target& node = nodes_.emplace_back(Target{each.metadata.name});
-      node.report = read_report(each.metadata.annotations.get(kReportKey)).value_or({});
+      node.report = read_report(each.metadata.annotations.get(upgrade::kReportKey)).value_or({});
       if (!api::is_condition_true(each.status.conditions, api::corev1::kNodeReady)) node.obstacle = "it is not ready";
     }
     return {};
@@ -142,8 +151,8 @@ class ClusterUpgrade {
     std::vector<std::string> files = request_.files;
     files.insert(files.end(), {beside(files.front(), kSumsFile), beside(files.front(), kSignatureFile)});
     for (const Target& server : servers_) {
-      TRY(clear_shelf(*server.server).with_context(server.name));
-      for (const std::string& file : files) TRY(upload(*server.server, file).with_context(server.name));
+      TRY(upgrade::clear_shelf(*server.server).with_context(server.name));
+      for (const std::string& file : files) TRY(upgrade::upload(*server.server, file).with_context(server.name));
     }
     return {};
   }
@@ -171,12 +180,13 @@ class ClusterUpgrade {
 
   Status set_order(const Target& target, const std::optional<Order>& order) {
     if (target.server) {
-      return order ? controlplane::call_route(*target.server, "POST", std::string(kUpgradePath), order_json(*order))
+      return order ? controlplane::call_route(*target.server, "POST", std::string(upgrade::kUpgradePath),
+                                              order_json(*order))
                          .status()
                    : Status();
     }
     api::Value patch;
-    patch["metadata"]["annotations"][kOrderKey] = order ? api::Value(order_json(*order)) : api::Value();
+    patch["metadata"]["annotations"][upgrade::kOrderKey] = order ? api::Value(order_json(*order)) : api::Value();
     return admin_.patch<Node>("", target.name, client::PatchType::kMerge, api::to_json(patch)).status();
   }
 
@@ -217,7 +227,7 @@ class ClusterUpgrade {
   }
 
   /// All machines of the batch are awaited, also after a failure.
-  Status upgrade(std::span<Target> batch) {
+  Status run_batch(std::span<Target> batch) {
     std::vector<Target*> ordered;
     for (Target& target : batch) {
       if (!needs_order(target)) continue;
@@ -266,4 +276,4 @@ Status upgrade_cluster(const settings::Settings& settings, const ClusterRequest&
   return ClusterUpgrade(settings, request, client::Client(admin)).run();
 }
 
-}  // namespace trireme::upgrade
+}  // namespace trireme::operations

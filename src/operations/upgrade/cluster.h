@@ -7,7 +7,7 @@
 #include "base/result.h"
 #include "settings/settings.h"
 
-namespace trireme::upgrade {
+namespace trireme::operations {
 
 struct ClusterRequest {
   std::vector<std::string> files;  ///< In one folder: a tarball for each architecture.
@@ -21,4 +21,4 @@ struct ClusterRequest {
 /// are skipped, so repeating the command resumes it. Machines that do not allow it are reported and left alone.
 Status upgrade_cluster(const settings::Settings& settings, const ClusterRequest& request);
 
-}  // namespace trireme::upgrade
+}  // namespace trireme::operations

@@ -1,4 +1,4 @@
-#include "upgrade/service.h"
+#include "operations/upgrade/service.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -7,19 +7,14 @@
 #include <vector>
 
 #include "base/text.h"
-#include "host/host.h"
 #include "linux/file.h"
 #include "linux/process.h"
 
-namespace trireme::upgrade {
+namespace trireme::operations {
 namespace {
 
-constexpr const char* kResumingUnit = "/etc/systemd/system/trireme-upgrade.service";
-constexpr const char* kResumingLink = "/etc/systemd/system/multi-user.target.wants/trireme-upgrade.service";
-
-bool is_joined_node(const config::DataFolder& folder) { return linux::exists(folder.membership_file()); }
-
-std::string unit_of(const config::DataFolder& folder) { return host::unit_name(is_joined_node(folder)); }
+constexpr const char* kResumingUnit = "trireme-upgrade.service";
+constexpr const char* kResumingLink = "multi-user.target.wants/trireme-upgrade.service";
 
 }  // namespace
 
@@ -33,16 +28,6 @@ Status check_not_packaged(const std::string& program) {
     is_owned = is_owned || linux::run_program(query, {.timeout = std::chrono::minutes(1)}).ok();
   if (!is_owned) return {};
   return {Reason::kForbidden, fmt::format("{} belongs to a package: upgrade it with the package manager", program)};
-}
-
-Status check_runs_under_systemd(const config::DataFolder& folder, pid_t pid) {
-  const std::string main_pid =
-      linux::run_program({"systemctl", "show", "--property=MainPID", unit_of(folder)}).value_or("");
-  if (trimmed(main_pid) == fmt::format("MainPID={}", pid)) return {};
-  return Status::bad_request(
-      fmt::format("Trireme does not run as {} here. `trireme install` makes it a service; for another init system set "
-                  "upgrade-restart-command",
-                  unit_of(folder)));
 }
 
 Status check_accepts_settings(const std::string& program, const config::DataFolder& folder, pid_t pid) {
@@ -60,37 +45,37 @@ Status check_accepts_settings(const std::string& program, const config::DataFold
   return Status::bad_request(checked.message().substr(error + kErrorPrefix.size()));
 }
 
-Status restart(const config::DataFolder& folder, const Record& record) {
-  if (record.restart_command.empty())
-    return linux::run_program({"systemctl", "restart", "--no-block", unit_of(folder)}).status();
-  const linux::SpawnOptions options{
-      {"/bin/sh", "-c", record.restart_command}, {}, folder.upgrade_folder() + "/log", /*new_session=*/true};
-  return linux::ChildProcess::spawn(options).status();
+Status begin_restart(const host::Host& host, const std::string& command) {
+  if (command.empty()) return host.systemctl({"restart", "--no-block", host.unit()});
+  return linux::ChildProcess::spawn(
+             {{"/bin/sh", "-c", command}, {}, host.data.upgrade_folder() + "/log", /*new_session=*/true})
+      .status();
 }
 
-Status add_resuming_unit(const config::DataFolder& folder, const std::string& upgrader) {
+Status add_resuming_unit(const host::Host& host, const std::string& upgrader) {
   const std::string program = host::quoted_for_unit(upgrader);
-  const std::string data = host::quoted_for_unit(folder.data_dir);
-  TRY(linux::replace_file(kResumingUnit,
+  const std::string data = host::quoted_for_unit(host.data.data_dir);
+  const std::string unit = host.unit_file(kResumingUnit);
+  const std::string link = host.unit_file(kResumingLink);
+  TRY(linux::replace_file(unit,
                           fmt::format("[Unit]\nDescription=Finish an interrupted upgrade of Trireme\n"
                                       "After=network-online.target\nRequiresMountsFor={0} {1}\n\n"
                                       "[Service]\nExecStart={0} upgrade --resume --data-dir {2}\n",
                                       program, data, replace_all(data, "$", "$$")),
                           0644));
-  if (::symlink(kResumingUnit, kResumingLink) != 0 && errno != EEXIST)
-    return linux::errno_status("link", kResumingLink, errno);
-  return linux::sync_parent(kResumingLink);
+  if (::symlink(unit.c_str(), link.c_str()) != 0 && errno != EEXIST) return linux::errno_status("link", link, errno);
+  return linux::sync_parent(link);
 }
 
-Status remove_resuming_unit() {
-  TRY(linux::remove_tree(kResumingLink));
-  return linux::remove_tree(kResumingUnit);
+Status remove_resuming_unit(const host::Host& host) {
+  TRY(linux::remove_tree(host.unit_file(kResumingLink)));
+  return linux::remove_tree(host.unit_file(kResumingUnit));
 }
 
-Status refresh_installation(const config::DataFolder& folder, const std::string& program) {
-  if (!linux::exists("/etc/systemd/system/" + unit_of(folder))) return {};
-  TRY(linux::run_program({program, "install", is_joined_node(folder) ? "join" : "server", "--no-start"}).status());
-  return linux::run_program({"systemctl", "daemon-reload"}).status();
+Status refresh_installation(const host::Host& host, const std::string& program) {
+  if (!linux::exists(host.unit_file(host.unit()))) return {};
+  TRY(linux::run_program({program, "install", host.is_node() ? "join" : "server", "--no-start"}).status());
+  return host.systemctl({"daemon-reload"});
 }
 
-}  // namespace trireme::upgrade
+}  // namespace trireme::operations
