@@ -16,7 +16,7 @@ namespace {
 constexpr const char* kUpgradeUsage =
     "trireme upgrade FILE [flags]\n"
     "       trireme upgrade --cluster FILE... [flags]\n"
-    "       trireme upgrade --back [flags]\n\n"
+    "       trireme upgrade --back [--cluster] [flags]\n\n"
     "Checks the release's tarball, takes a snapshot, replaces the running program, and goes back if the new one does "
     "not become healthy. Containers keep running. With --cluster, on a server, it does so on all machines that allow "
     "it.";
@@ -30,11 +30,12 @@ Status run_upgrade(const std::vector<std::string>& words) {
   bool resume = false;
   bool back = false;
   int batch_size = 5;
-  flags.add("cluster", &whole_cluster, "upgrade the servers one by one, and then the nodes");
+  flags.add("cluster", &whole_cluster,
+            "upgrade the servers one by one, and then the nodes; with --back, the nodes first");
   flags.add("batch-size", &batch_size, "with --cluster: nodes that are upgraded at the same time");
   flags.add("timeout", &request.timeout, "time in which a new program must become healthy");
   flags.add("resume", &resume, "only finish this machine's upgrade, if it was interrupted");
-  flags.add("back", &back, "return this machine to the program from before its last upgrade, and keep the state");
+  flags.add("back", &back, "return to the program from before the last upgrade, and keep the state");
   add_dry_run_flag(flags, runner.dry_run);
   const FlagSet shown = with_only_settings(flags, "config data-dir upgrade-key-file upgrade-restart-command");
   if (process::print_help_if_asked(shown, words)) return {};
@@ -52,9 +53,7 @@ Status run_upgrade(const std::vector<std::string>& words) {
       return Status::bad_request("flag --resume goes with no file, --cluster, --back or --dry-run");
     return operations::resume_upgrade(runner, request);
   }
-  if (back && (!files.empty() || whole_cluster))
-    return Status::bad_request(
-        "flag --back goes with no file or --cluster: run it on each node, and then on each server");
+  if (back && !files.empty()) return Status::bad_request("flag --back goes with no file");
   if (!back && (files.empty() || files.front().empty() || (files.size() > 1 && !whole_cluster)))
     return Status::bad_request("name the tarball of the release: trireme upgrade FILE");
   const settings::Settings settings = settings::resolve_here(input).settings;

@@ -1,6 +1,7 @@
 #include "upgrade/agent.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <utility>
@@ -84,8 +85,13 @@ void Agent::take(Order order) {
 
 Report Agent::report() const {
   const Record record = read_record(machine_);
-  Report own{Progress(record), machine_.node_name, std::string(own_architecture()), std::string(kRelease),
-             settings_.upgrade.is_allowed_from_cluster};
+  Report own{Progress(record),
+             machine_.node_name,
+             std::string(own_architecture()),
+             std::string(kRelease),
+             settings_.upgrade.is_allowed_from_cluster,
+             std::string(linux::build_id()),
+             linux::exists(previous_program(linux::executable_of(::getpid()).value_or("")))};
   if (record.phase != Phase::kDone || record.build != linux::build_id()) own.sha256.clear();
   return own;
 }
@@ -125,7 +131,7 @@ Result<std::vector<std::string>> Agent::next_command(const std::optional<Order>&
     return Words{"--timeout=" + format_duration(order->timeout),
                  "--upgrade-key-file=" + std::filesystem::absolute(settings_.upgrade.key_file).string(),
                  "--upgrade-restart-command=" + settings_.upgrade.restart_command,
-                 fmt::format("{}/{}", shelf_folder(machine_), order->file)};
+                 order->file.empty() ? "--back" : fmt::format("{}/{}", shelf_folder(machine_), order->file)};
   }
   if (record.phase != Phase::kPreparing) return Words();
   record.phase = Phase::kFailed;
@@ -136,7 +142,7 @@ Result<std::vector<std::string>> Agent::next_command(const std::optional<Order>&
 
 /// A server's shelf was filled by the command.
 Status Agent::fetch(const Order& order, const std::stop_token& stop) {
-  if (!cluster_) return {};
+  if (!cluster_ || order.file.empty()) return {};
   TRY(linux::remove_tree(shelf_folder(machine_)));
   for (const std::string& name : {std::string(kSumsFile), std::string(kSignatureFile), order.file})
     TRY(download(cluster_->transport(), name, machine_, stop).with_context("cannot download " + name));

@@ -86,14 +86,19 @@ Result<std::string> required_key(const config::DataFolder& folder, const std::st
 }
 
 std::string order_json(const Order& order) {
-  return api::to_json(Value::Map{{"id", order.id}, {"file", order.file}, {"timeout", format_duration(order.timeout)}});
+  return api::to_json(Value::Map{{"id", order.id},
+                                 {"file", order.file},
+                                 {"back", order.file.empty()},
+                                 {"timeout", format_duration(order.timeout)}});
 }
 
 Result<Order> read_order(std::string_view json) {
   TRY_ASSIGN(const Value value, api::parse_value(json));
+  const Value* back = value.find("back");
   Order order{text_of(value, "id"), text_of(value, "file"), parse_duration(value.text_at({"timeout"})).value_or({})};
-  if (order.id.empty() || !api::is_plain_name(order.file) || order.timeout <= Duration::zero())
-    return Status::bad_request("an order needs an id, the plain name of a file, and a timeout");
+  if (order.id.empty() || !(back != nullptr && *back == true ? order.file.empty() : api::is_plain_name(order.file)) ||
+      order.timeout <= Duration::zero())
+    return Status::bad_request("an order needs an id, the plain name of a file or \"back\", and a timeout");
   return order;
 }
 
@@ -103,14 +108,17 @@ std::string report_json(const Report& report) {
   value["architecture"] = report.architecture;
   value["release"] = report.release;
   value["allowed"] = report.is_allowed;
+  value["build"] = report.build;
+  value["previous"] = report.has_previous;
   return api::to_json(value);
 }
 
 Result<Report> read_report(std::string_view json) {
   TRY_ASSIGN(Value value, api::parse_value(json));
   if (!value.is_object()) return Status::bad_request("a report of an upgrade must be a JSON object");
-  Report report{progress_of(value), text_of(value, "machine"), text_of(value, "architecture"),
-                text_of(value, "release"), value["allowed"] == true};
+  Report report{progress_of(value),        text_of(value, "machine"), text_of(value, "architecture"),
+                text_of(value, "release"), value["allowed"] == true,  text_of(value, "build"),
+                value["previous"] == true};
   // The operator's terminal shows what another machine has written.
   for (std::string* text : {&report.message, &report.machine, &report.architecture, &report.release})
     std::ranges::replace_if(

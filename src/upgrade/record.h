@@ -58,10 +58,10 @@ Status record_service_key(const config::DataFolder& folder, const std::string& k
 /// The key that must have signed a release: that of the running service, else `given`. Conflict if the two differ.
 Result<std::string> required_key(const config::DataFolder& folder, const std::string& given);
 
-/// Tells a machine to upgrade itself from a file that its server has.
+/// Tells a machine to upgrade itself from a file that its server has, or to return to its previous program.
 struct Order {
   std::string id;
-  std::string file;
+  std::string file;  ///< Empty: back.
   Duration timeout{};
 };
 std::string order_json(const Order& order);
@@ -73,6 +73,8 @@ struct Report : Progress {
   std::string architecture;
   std::string release;
   bool is_allowed = false;
+  std::string build;  ///< Of the running program. Empty from a release that takes no order to go back.
+  bool has_previous = false;
 };
 std::string report_json(const Report& report);
 Result<Report> read_report(std::string_view json);

@@ -42,6 +42,8 @@ TEST(ReleaseTest, SignaturesOfOpensslCountOnlyForTheSignedChecksums) {
 TEST(ReleaseTest, AnOrderCannotNameAFileOutsideTheShelf) {
   EXPECT_TRUE(read_order(R"({"id": "1", "file": "a.tar.gz", "timeout": "1m"})").ok());
   EXPECT_FALSE(read_order(R"({"id": "1", "file": "../a.tar.gz", "timeout": "1m"})").ok());
+  EXPECT_FALSE(read_order(R"({"id": "1", "timeout": "1m"})").ok()) << "going back must be asked for";
+  EXPECT_FALSE(read_order(R"({"id": "1", "back": true, "file": "..", "timeout": "1m"})").ok());
 }
 
 }  // namespace

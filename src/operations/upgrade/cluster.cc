@@ -52,14 +52,14 @@ class ClusterUpgrade {
       : settings_(settings), request_(request), admin_(std::move(admin)) {}
 
   Status run() {
-    TRY(check_files());
+    if (!is_back_) TRY(check_files());
     TRY(find_servers());
     TRY(find_nodes());
+    if (is_back_) return go_back();
     if (!request_.dry_run) TRY(fill_shelves());
     for (Target& server : servers_) TRY(run_batch({&server, 1}));
     if (!request_.dry_run) TRY(check_servers_are_level());
-    for (size_t first = 0; first < nodes_.size(); first += request_.batch_size)
-      TRY(run_batch(std::span(nodes_).subspan(first, std::min(request_.batch_size, nodes_.size() - first))));
+    TRY(run_nodes());
     if (request_.dry_run) return {};
     for (const Target& server : servers_) static_cast<void>(upgrade::clear_shelf(*server.server));
     log::print(fmt::format("{} of {} machines run the release\n", current_, servers_.size() + nodes_.size()));
@@ -67,6 +67,34 @@ class ClusterUpgrade {
   }
 
  private:
+  Status run_nodes() {
+    for (size_t first = 0; first < nodes_.size(); first += request_.batch_size)
+      TRY(run_batch(std::span(nodes_).subspan(first, std::min(request_.batch_size, nodes_.size() - first))));
+    return {};
+  }
+
+  /// This server goes last, so that the same command continues after a failure.
+  Status go_back() {
+    const auto is_other = [&](const Target& server) { return server.name != settings_.machine.node_name; };
+    const auto own = std::stable_partition(servers_.begin(), servers_.end(), is_other);
+    if (own == servers_.end() || own->report.build.empty())
+      return Status::bad_request(
+          "this server takes no order to go back: run `trireme upgrade --back` on each node, and then on each server");
+    leaving_ = own->report.build;
+    if (const std::string obstacle = obstacle_of(*own); !obstacle.empty())
+      return {Reason::kConflict, fmt::format("nothing was changed, because this server cannot go back: {}", obstacle)};
+    TRY(run_nodes());
+    for (const Target& node : nodes_) {
+      if (node.report.build != leaving_ || node.obstacle.empty()) continue;
+      return {Reason::kConflict,
+              fmt::format("no server went back, because the node {} would be newer than the servers", node.name)};
+    }
+    for (Target& server : servers_) TRY(run_batch({&server, 1}));
+    if (!request_.dry_run)
+      log::print(fmt::format("{} of {} machines went back\n", current_, servers_.size() + nodes_.size()));
+    return {};
+  }
+
   Status check_files() {
     const std::string& first = request_.files.front();
     for (const char* name : {kSumsFile, kSignatureFile}) {
@@ -95,12 +123,14 @@ class ClusterUpgrade {
   /// Why the machine is left alone; empty if it may be upgraded.
   std::string obstacle_of(const Target& target) const {
     if (!target.report.is_allowed) return "allow-cluster-upgrades is not set there";
+    if (is_back_ && target.report.build != leaving_) return "it runs another program than this server";
+    if (is_back_) return target.report.has_previous ? target.obstacle : "it has no earlier program";
     if (!target.obstacle.empty() || !file_for(target.report).empty()) return target.obstacle;
     return "no file is for " + target.report.architecture;
   }
 
   bool is_current(const Target& target) const {
-    return obstacle_of(target).empty() && target.report.sha256 == digests_.at(file_for(target.report));
+    return !is_back_ && obstacle_of(target).empty() && target.report.sha256 == digests_.at(file_for(target.report));
   }
 
   Result<Report> ask(const Target& target) {
@@ -222,7 +252,8 @@ class ClusterUpgrade {
       say(target, "runs the release already");
       return false;
     }
-    say(target, request_.dry_run ? "would be upgraded" : "upgrading");
+    if (is_back_) say(target, request_.dry_run ? "would go back" : "going back");
+    if (!is_back_) say(target, request_.dry_run ? "would be upgraded" : "upgrading");
     return !request_.dry_run;
   }
 
@@ -241,7 +272,7 @@ class ClusterUpgrade {
       const Report& report = target->report;
       if (ended.ok() && report.phase == Phase::kDone) {
         ++current_;
-        say(*target, "upgraded to " + report.release);
+        say(*target, (is_back_ ? "back at " : "upgraded to ") + report.release);
       } else if (ended.ok() && report.phase == Phase::kLeftAlone) {
         target->obstacle = report.message;
         say(*target, "left alone: " + report.message);
@@ -257,6 +288,8 @@ class ClusterUpgrade {
 
   const settings::Settings& settings_;
   const ClusterRequest& request_;
+  const bool is_back_ = request_.files.empty();
+  std::string leaving_;  ///< The build from which the machines go back.
   client::Client admin_;
   const std::shared_ptr<Clock> clock_ = real_clock();
   const std::string id_ = fmt::format("{:08x}{:08x}", api::system_random(), api::system_random());

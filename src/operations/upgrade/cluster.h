@@ -10,7 +10,7 @@
 namespace trireme::operations {
 
 struct ClusterRequest {
-  std::vector<std::string> files;  ///< In one folder: a tarball for each architecture.
+  std::vector<std::string> files;  ///< In one folder: a tarball for each architecture. None: back.
   Duration timeout{};              ///< For one machine's program to become healthy.
   size_t batch_size = 1;           ///< Nodes that restart at the same time.
   bool dry_run = false;
@@ -19,6 +19,8 @@ struct ClusterRequest {
 /// `trireme upgrade --cluster`, on a server. Orders each server to upgrade itself, one after the other, and then the
 /// nodes in batches. Prints a line for each machine, and stops after the first failure. Machines that run the release
 /// are skipped, so repeating the command resumes it. Machines that do not allow it are reported and left alone.
+///
+/// The way back takes the nodes first and this server last, and only machines that run the same program as this server.
 Status upgrade_cluster(const settings::Settings& settings, const ClusterRequest& request);
 
 }  // namespace trireme::operations
