@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/help.h"
 #include "config/folder_marker.h"
+#include "console/console.h"
 #include "controlplane/control_plane.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
@@ -54,7 +55,9 @@ Status serve_api(const settings::Input& input) {
   TRY_ASSIGN(pki::Pki pki, pki::Pki::open(machine.pki_folder(), *clock));
   machine::Supervision supervision(machine, /*is_new=*/false, clock, stop);
   health::Supervisor& parts = supervision.parts();
-  TRY_ASSIGN(auto control_plane, controlplane::ControlPlane::start(*settings.server, pki, clock, &parts));
+  controlplane::ServerSettings server = *settings.server;
+  server.api.console = console::make_web_console();
+  TRY_ASSIGN(auto control_plane, controlplane::ControlPlane::start(std::move(server), pki, clock, &parts));
   const StopsParts before_control_plane{supervision};
   uint16_t port = control_plane->port();
   TRY(pki::write_component_kubeconfigs(pki, machine, port));

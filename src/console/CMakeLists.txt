@@ -1,4 +1,4 @@
-trireme_module(console SMALL DEPS trireme_health trireme_explain trireme_history)
+trireme_module(console SMALL DEPS trireme_controlplane trireme_explain trireme_history)
 if(TARGET console_test)
   target_link_libraries(console_test PRIVATE trireme_test_support)
 endif()

@@ -11,12 +11,15 @@
 #include "console/assets.h"
 #include "console/last_change.h"
 #include "console/login_links.h"
+#include "console/login_provider.h"
+#include "console/sessions.h"
 #include "console/timeline.h"
 #include "console/user_client.h"
 #include "explain/ingress_requests.h"
 #include "explain/pod_requests.h"
 #include "explain/why.h"
 #include "health/reports.h"
+#include "history/past.h"
 #include "net/jwt.h"
 #include "net/query.h"
 
@@ -26,6 +29,19 @@ std::string_view console_bundle();
 
 namespace trireme::console {
 namespace {
+
+struct Options {
+  std::shared_ptr<Clock> clock;
+  std::shared_ptr<store::Store> store;
+  std::optional<history::Past> past;  ///< Absent where the store keeps no history.
+  std::shared_ptr<Sessions> sessions;
+  std::shared_ptr<apiserver::authn::ClientCertificates> certificates;
+  LoginProvider provider;
+  /// Facts about this server's machine: its store, snapshots and certificates.
+  std::function<api::Value()> describe_server;
+  bool allows_anonymous = true;  ///< Otherwise a browser cannot load the page by itself.
+  std::string strict_transport_security;
+};
 
 using api::Value;
 using apiserver::Call;
@@ -219,12 +235,34 @@ class Console final : public apiserver::PathHandler {
   std::mutex undelete_mutex_;
 };
 
+class ServedConsole final : public controlplane::WebConsole {
+ public:
+  std::shared_ptr<apiserver::authn::Authenticator> authenticator(Logins logins) override {
+    options_.clock = logins.clock;
+    options_.sessions =
+        std::make_shared<Sessions>(logins.keys, logins.clock, Sessions::Cluster{logins.authorities, logins.find_lease});
+    return options_.sessions;
+  }
+
+  void add_to(apiserver::ApiServer& api, Server server) override {
+    options_.store = server.store;
+    if (!server.database_file.empty()) options_.past.emplace(server.database_file, server.encryption_keys);
+    options_.certificates = server.certificates;
+    options_.provider = {server.issuer, server.audience};
+    options_.describe_server = server.describe;
+    options_.allows_anonymous = server.allows_anonymous;
+    options_.strict_transport_security = server.strict_transport_security;
+    const auto console = std::make_shared<Console>(api, std::exchange(options_, {}));
+    api.add_path(std::string(kRoot), console, /*authorize=*/false);
+    api.add_path(std::string(kServerPath), console, /*authorize=*/true);
+  }
+
+ private:
+  Options options_;
+};
+
 }  // namespace
 
-void add_console(apiserver::ApiServer& server, Options options) {
-  const auto console = std::make_shared<Console>(server, std::move(options));
-  server.add_path(std::string(kRoot), console, /*authorize=*/false);
-  server.add_path(std::string(kServerPath), console, /*authorize=*/true);
-}
+std::shared_ptr<controlplane::WebConsole> make_web_console() { return std::make_shared<ServedConsole>(); }
 
 }  // namespace trireme::console

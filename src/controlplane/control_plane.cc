@@ -80,9 +80,12 @@ class InProcessControlPlane final : public ControlPlane {
     controllers_credentials_->set(controllers_credentials_of(pki, settings.credentials));
     TRY(choose_tls_files(pki, settings.tls));
     api::Level::log_fixed_gates(settings_.feature_gates);
-    if (settings_.serves_console) {
-      settings.console = {shares_store() ? "" : machine_.database_file(),
-                          [this, store = settings.store] { return server_facts(settings_, *store, clock_->now()); }};
+    if (!settings_.serves_console) settings.console = nullptr;
+    if (settings.console) {
+      if (!shares_store()) settings.for_console.database_file = machine_.database_file();
+      settings.for_console.describe = [this, store = settings.store] {
+        return server_facts(settings_, *store, clock_->now());
+      };
     }
     TRY_ASSIGN(api_, ServedApi::start(std::move(settings), clock_, [&](apiserver::ApiServer& api) {
                  show(api);

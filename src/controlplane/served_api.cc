@@ -29,7 +29,6 @@
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
-#include "console/console.h"
 #include "controlplane/security.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -211,7 +210,7 @@ Result<std::unique_ptr<net::Transport>> ServedApi::connect_to_kubelet(const std:
   return std::unique_ptr<net::Transport>(std::move(client));
 }
 
-std::shared_ptr<console::Sessions> ServedApi::make_sessions() {
+std::shared_ptr<apiserver::authn::Authenticator> ServedApi::make_sessions() {
   const auto authorities = [this] {
     const std::lock_guard lock(credentials_mutex_);
     return client_authority_names_;
@@ -219,8 +218,7 @@ std::shared_ptr<console::Sessions> ServedApi::make_sessions() {
   const auto find_lease = [caches = caches_](const std::string& name) {
     return caches->get_current(api::resource_of<api::coordinationv1::Lease>(), "kube-system", name).status();
   };
-  return std::make_shared<console::Sessions>(settings_.tokens.keys, clock_,
-                                             console::Sessions::Cluster{authorities, find_lease});
+  return settings_.console->authenticator({settings_.tokens.keys, clock_, authorities, find_lease});
 }
 
 Status ServedApi::set_authentication(apiserver::Options& options) {
@@ -241,12 +239,14 @@ Status ServedApi::set_authentication(apiserver::Options& options) {
   if (settings_.bootstrap_tokens) {
     all.push_back(std::make_shared<apiserver::authn::BootstrapTokenAuthenticator>(caches_, clock_));
   }
-  if (settings_.console) all.push_back(sessions_ = make_sessions());
+  if (settings_.console) all.push_back(make_sessions());
   const size_t local = all.size();
   const config::SecurityOptions& security = settings_.security;
   TRY_ASSIGN(auto configuration, authentication_of(security));
-  if (!configuration.issuers.empty() && !configuration.issuers.front().audiences.empty())
-    login_provider_ = {configuration.issuers.front().url, configuration.issuers.front().audiences.front()};
+  if (!configuration.issuers.empty() && !configuration.issuers.front().audiences.empty()) {
+    settings_.for_console.issuer = configuration.issuers.front().url;
+    settings_.for_console.audience = configuration.issuers.front().audiences.front();
+  }
   for (auto& issuer : configuration.issuers)
     all.push_back(apiserver::authn::oidc_authenticator(std::move(issuer), clock_));
   if (!security.token_webhook_file.empty()) {
@@ -336,7 +336,7 @@ Status ServedApi::create_server(uint16_t port) {
     const std::lock_guard lock(credentials_mutex_);
     return settings_.credentials.front_proxy_client;
   };
-  options.sandbox_foreign_pages = settings_.console.has_value();
+  options.sandbox_foreign_pages = settings_.console != nullptr;
   TRY_ASSIGN(api_, apiserver::ApiServer::create(options));
   if (settings_.console) add_console(options);
   const auto legacy = apiserver::legacy::make_handler(*api_);
@@ -353,17 +353,13 @@ Status ServedApi::create_server(uint16_t port) {
 }
 
 void ServedApi::add_console(const apiserver::Options& server) {
-  console::Options options{.clock = clock_,
-                           .store = settings_.store,
-                           .sessions = sessions_,
-                           .certificates = client_certificates_,
-                           .provider = login_provider_,
-                           .describe_server = settings_.console->describe_server,
-                           .allows_anonymous = server.anonymous && server.anonymous_paths.empty(),
-                           .strict_transport_security = server.strict_transport_security};
-  if (const std::string& file = settings_.console->database_file; !file.empty())
-    options.past.emplace(file, [this] { return &layers_->keys(); });
-  console::add_console(*api_, std::move(options));
+  WebConsole::Server& own = settings_.for_console;
+  own.store = settings_.store;
+  own.encryption_keys = [this] { return &layers_->keys(); };
+  own.certificates = client_certificates_;
+  own.allows_anonymous = server.anonymous && server.anonymous_paths.empty();
+  own.strict_transport_security = server.strict_transport_security;
+  settings_.console->add_to(*api_, std::exchange(own, {}));
 }
 
 void ServedApi::add_checks() {

@@ -20,9 +20,8 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/security_options.h"
-#include "console/login_provider.h"
-#include "console/sessions.h"
 #include "controlplane/store_layers.h"
+#include "controlplane/web_console.h"
 #include "net/server.h"
 #include "net/tls.h"
 #include "net/x509.h"
@@ -39,11 +38,6 @@ struct ApiCredentials {
   std::string kubelet_authority_pem;        ///< Of the kubelets' serving certificates.
   net::CertifiedKey kubelet_client;         ///< By which kubelets know this server.
   net::CertifiedKey front_proxy_client;     ///< By which extension API servers know it.
-};
-
-struct ConsoleSettings {
-  std::string database_file;  ///< Of the embedded store; empty with etcd.
-  std::function<api::Value()> describe_server;
 };
 
 /// How an API server is set up: `trireme up` fills this from its data folder, kube-apiserver from upstream's flags.
@@ -68,7 +62,8 @@ struct ApiSettings {
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
   config::SecurityOptions security;
-  std::optional<ConsoleSettings> console;  ///< Absent: the console is not served.
+  std::shared_ptr<WebConsole> console;  ///< Null: the console is not served.
+  WebConsole::Server for_console;       ///< Its file and description; the rest is set here.
 
   api::Level level;
   std::string service_cidr = "10.96.0.0/16";
@@ -126,7 +121,7 @@ class ServedApi {
   void track_tokens();
   Status publish_authorities();
   void note_signer();
-  std::shared_ptr<console::Sessions> make_sessions();
+  std::shared_ptr<apiserver::authn::Authenticator> make_sessions();
   void settle_roles();
 
   ApiSettings settings_;
@@ -138,9 +133,7 @@ class ServedApi {
   std::unique_ptr<StoreLayers> layers_;
   std::unique_ptr<StoreLayers> event_layers_;                              ///< Null without an event store.
   std::shared_ptr<apiserver::authn::RequestHeaderAuthenticator> proxies_;  ///< Null without an authenticating proxy.
-  std::shared_ptr<console::Sessions> sessions_;                            ///< Null without the console.
-  console::LoginProvider login_provider_;
-  std::vector<std::string> client_authority_names_;  ///< Guarded by `credentials_mutex_`.
+  std::vector<std::string> client_authority_names_;                        ///< Guarded by `credentials_mutex_`.
   bool asks_others_ = false;  ///< Authentication, authorization or audit may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;
   std::unique_ptr<apiserver::ApiServer> api_;

@@ -33,8 +33,8 @@ struct ServerSettings {
   config::ApiServerOptions credential_files;
   std::string api_version;  ///< The highest release that the cluster has served, this start included.
   std::vector<std::string> feature_gates;
-  SecurityDigests security;  ///< Empty with the embedded store, where no server can join.
-  bool serves_console = true;
+  SecurityDigests security;    ///< Empty with the embedded store, where no server can join.
+  bool serves_console = true;  ///< If the command has set `api.console`.
   std::vector<const controllers::ControllerDescriptor*> controllers;
   controllers::ControllerOptions controller_options;
   backup::SnapshotOptions snapshots;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "console/console.h"
 #include "controlplane/api_options.h"
 #include "join/bootstrap_token.h"
 #include "linux/file.h"
@@ -19,7 +20,9 @@ Status ServerIdentity::open() {
 
 Result<std::unique_ptr<controlplane::ControlPlane>> ServerIdentity::start_control_plane(
     health::Supervisor& parts, const controlplane::ControlPlane::Routes& routes) {
-  TRY_ASSIGN(auto plane, controlplane::ControlPlane::start(server_, *pki_, clock_, &parts, routes));
+  controlplane::ServerSettings settings = server_;
+  settings.api.console = console::make_web_console();
+  TRY_ASSIGN(auto plane, controlplane::ControlPlane::start(std::move(settings), *pki_, clock_, &parts, routes));
   plane_ = plane.get();
   return plane;
 }
