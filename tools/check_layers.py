@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Checks the shape of the house: which folder includes which, how large files are, and what may stand in them.
 
-The include rules are the right-hand column of ARCHITECTURE.md. Run by ./check all; prints every violation as
+The include rules are the tiers of ARCHITECTURE.md. Run by ./check all; prints every violation as
 file:line: message and exits 1 when there is one.
 """
 
+import graphlib
 import pathlib
 import re
 import shutil
@@ -14,51 +15,21 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 MAX_LINES = 1000
 
-# module -> modules it may include (base and the module itself always)
-LAYERS = {
-    "base": set(),
-    "linux": set(),
-    "net": set(),
-    "api": set(),
-    "cel": {"api"},
-    "store": {"linux", "net"},
-    "client": {"api", "net"},
-    "health": {"client", "linux", "api"},
-    "apiserver": {"api", "cel", "store", "net", "client"},
-    "controllers": {"cel", "client", "api", "net"},
-    "scheduler": {"cel", "client", "net", "api"},
-    "kubelet": {"dns", "client", "linux", "net", "api"},
-    "proxy": {"client", "linux", "net", "api"},
-    "overlay": {"client", "linux", "api", "net", "store"},
-    "policy": {"client", "linux", "api"},
-    "dns": {"client", "net", "api"},
-    "ingress": {"client", "linux", "net", "api"},
-    "addons": {"client", "linux", "net", "api"},
-    "kubecfg": {"client", "api", "net"},
-    "process": {"client", "linux", "net", "api"},
-    "config": {"process", "linux", "net", "api"},
-    "host": {"config", "linux", "api"},
-    "pki": {"config", "process", "client", "linux", "net", "api"},
-    "join": {"config", "process", "client", "linux", "net", "api"},
-    "backup": {"config", "store", "linux", "api"},
-    "explain": {"ingress", "client", "linux", "net", "api"},
-    "history": {"backup", "apiserver", "store", "client", "api"},
-    "console": {"health", "explain", "history", "apiserver", "store", "client", "net", "api"},
-    "controlplane": {"health", "console", "config", "process", "pki", "join", "backup", "apiserver", "controllers", "scheduler", "store", "client", "linux", "net", "api"},
-    "node": {"config", "pki", "join", "kubelet", "proxy", "policy", "overlay", "dns", "ingress", "client", "linux", "net", "api"},
-    "settings": {"simulator", "controlplane", "node", "backup", "join", "pki", "config", "process", "controllers", "kubelet", "proxy", "overlay", "dns", "ingress",
-                 "store", "linux", "api"},
-    "recovery": {"settings", "controlplane", "history", "config", "pki", "process", "join", "backup", "apiserver", "store", "client", "linux", "net", "api"},
-    "upgrade": {"health", "settings", "setup", "diagnosis", "recovery", "controlplane", "backup", "config", "process", "apiserver", "client", "linux", "net", "api"},
-    "machine": {"simulator", "upgrade", "health", "settings", "recovery", "controlplane", "node", "config", "pki", "process", "join", "addons", "ingress", "proxy", "policy", "client", "linux", "net", "api"},
-    "diagnosis": {"explain", "health", "settings", "node", "backup", "join", "config", "pki", "process", "kubelet", "client", "linux", "net", "api"},
-    "setup": {"settings", "diagnosis", "node", "kubelet", "addons", "ingress", "config", "process", "client", "linux", "api"},
-    "takeover": {"machine", "setup", "settings", "recovery", "controlplane", "node", "kubelet", "addons", "backup", "join", "pki", "config", "process", "apiserver",
-                 "store", "client", "linux", "net", "api"},
-    "cluster": {"settings", "node", "join", "config", "process", "kubelet", "overlay", "dns", "client", "linux", "net", "api"},
-    "simulator": {"api", "net", "store", "client", "apiserver", "controllers", "scheduler"},
-}
-ANYTHING = {"cmd", "operations"}
+# A folder may include those of lower tiers, and those of its own tier that do not include it in turn.
+TIERS = [names.split() for names in (
+    "base linux net api cel store client process",
+    "apiserver controllers scheduler kubelet proxy overlay policy dns ingress addons explain simulator kubecfg",
+    "config host pki join backup history health",
+    "settings console controlplane node recovery upgrade machine",
+    "operations diagnosis setup takeover cluster",
+)]
+COMMANDS = "cmd"
+RUNNER = "operations"
+# No operation includes another. `setup` reads the settings of k3s for a takeover, and `import` is that part alone.
+SAME_OPERATION = {"setup", "takeover"}
+# Only the API server and what assembles it may know the store. The overlay keeps flannel's leases in etcd.
+COMPONENTS_WITH_STORE = {"apiserver", "simulator", "overlay"}
+MAX_CHAIN = 10
 # module -> its folders in order. A folder may include itself, the folders before it, and the module's SHARED_HEADERS.
 FOLDERS = {
     "apiserver": ("watch encryption webhook authn authz strategy extensions printers admission audit http fairness streaming aggregation "
@@ -72,7 +43,7 @@ SHARED_HEADERS = {
 
 # Libraries whose headers cost seconds to compile: sources only.
 HEAVY = re.compile(r'#include [<"](archive|boost/|grpc|simdjson|yaml-cpp|nghttp2|sqlite3|openssl|google/protobuf|date/)')
-INCLUDE = re.compile(r'\s*#include "([^"/]+)/([^"/]+)')
+INCLUDE = re.compile(r'\s*#include "(([^"/]+)/([^"/]+)[^"]*)')
 SOURCE_ENDINGS = {".h", ".cc", ".py", ".sh", ".cmake"}
 
 
@@ -92,35 +63,67 @@ def may_include(module, folder, target):
     return target in SHARED_HEADERS[module] or (folder in order and target in order[: order.index(folder) + 1])
 
 
-def check_includes(path, lines, complain):
+def folder_of(path):
+    """The unit of the include rules: a folder of src, or one operation."""
+    parts = path.split("/")
+    return "/".join(parts[:2]) if parts[0] == RUNNER and len(parts) > 2 else parts[0]
+
+
+def tier_of(folder):
+    top = folder.split("/")[0]
+    return len(TIERS) if top == COMMANDS else next((number for number, tier in enumerate(TIERS) if top in tier), None)
+
+
+def may_include_folder(source, target):
+    own, other = tier_of(source), tier_of(target)
+    if own == other == len(TIERS) - 1:
+        return target == RUNNER or {source, target} == SAME_OPERATION
+    return other <= own and (target != "store" or own != 1 or source in COMPONENTS_WITH_STORE)
+
+
+def longest_chain(graph):
+    """Raises graphlib.CycleError."""
+    chains = {}
+    for folder in graphlib.TopologicalSorter(graph).static_order():
+        chains[folder] = [folder, *max((chains[each] for each in sorted(graph.get(folder, ()))), key=len, default=[])]
+    return max(chains.values(), key=len)
+
+
+def check_includes(path, lines, graph, complain):
+    """Adds the file's includes to `graph`."""
     parts = path.relative_to(ROOT).parts
     if parts[0] != "src" or path.suffix not in {".h", ".cc"}:
         return
     module = parts[1]
+    source = folder_of("/".join(parts[1:]))
+    if tier_of(source) is None:
+        complain(path, 1, f"the folder {module} is in no tier")
+        return
     is_test = path.name.endswith("_test.cc") or "testing" in parts
     for number, line in enumerate(lines, 1):
         if path.suffix == ".h" and HEAVY.match(line):
             complain(path, number, "a heavy library's header belongs in a source file")
         found = INCLUDE.match(line)
-        if not found or module in ANYTHING:
+        if not found:
             continue
-        target, inner = found.groups()
-        if target == module and module in FOLDERS and len(parts) > 3 and not is_test and not may_include(module, parts[2], inner):
+        included, top, inner = found.groups()
+        if top == module and module in FOLDERS and len(parts) > 3 and not is_test and not may_include(module, parts[2], inner):
             complain(path, number, f"{module}/{parts[2]} may not include {module}/{inner}")
-        if target == "support":
-            if not is_test:
-                complain(path, number, "test support included outside a test")
-            continue
-        known = target in LAYERS or target in ANYTHING
+        if top == "support" and not is_test:
+            complain(path, number, "test support included outside a test")
+        target = folder_of(included)
         # A test may build on the real API server and its store: never on a fake of them.
-        if is_test and target in {"store", "apiserver", "controlplane", "net"}:
+        if target == source or tier_of(target) is None or (is_test and top in {module, "store", "apiserver", "controlplane"}):
             continue
-        if known and target not in {module, "base", "host"} and target not in LAYERS.get(module, set()):
-            complain(path, number, f"{module} may not include {target}")
+        if not may_include_folder(source, target):
+            complain(path, number, f"{source} may not include {target}")
+        if not is_test:
+            graph.setdefault(source, set()).add(target)
 
 
 def main():
     problems = []
+    graph = {}
 
     def complain(path, number, message):
         problems.append(f"{path.relative_to(ROOT)}:{number}: {message}")
@@ -131,7 +134,13 @@ def main():
         lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
         if len(lines) > MAX_LINES:
             complain(path, len(lines), f"{len(lines)} lines; the limit is {MAX_LINES}: split it by behaviour")
-        check_includes(path, lines, complain)
+        check_includes(path, lines, graph, complain)
+
+    try:
+        if len(chain := longest_chain(graph)) > MAX_CHAIN:
+            problems.append(f"the include chain {' -> '.join(chain)} has more than {MAX_CHAIN} folders")
+    except graphlib.CycleError as error:
+        problems.append(f"these folders include each other: {', '.join(error.args[1][1:])}")
 
     for problem in problems:
         print(problem)
