@@ -11,9 +11,9 @@ namespace trireme::test {
 /// A new folder with a short path, which goes with all that is in it and mounted in it.
 class TempFolder {
  public:
-  TempFolder() {
-    char name[] = "/tmp/trireme-XXXXXX";
-    path_ = ::mkdtemp(name);
+  TempFolder() : TempFolder("/tmp") {}
+  explicit TempFolder(const std::string& parent) : path_(parent + "/trireme-XXXXXX") {
+    if (::mkdtemp(path_.data()) == nullptr) std::abort();
   }
   ~TempFolder() {
     if (linux::unmount_under(path_).ok()) (void)linux::remove_tree(path_);

@@ -1,0 +1,392 @@
+// Fails and interrupts every operation at every step, on a host of temporary files and a virtual clock.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <map>
+#include <optional>
+
+#include "backup/backup.h"
+#include "config/folder_marker.h"
+#include "config/last_start.h"
+#include "host/journal.h"
+#include "linux/file.h"
+#include "operations/install/install.h"
+#include "operations/migrate/migrate.h"
+#include "operations/reset/reset.h"
+#include "operations/restore/promote.h"
+#include "operations/rotate/rotate.h"
+#include "operations/upgrade/trial.h"
+#include "pki/rotation.h"
+#include "recovery/standby.h"
+#include "store/memory_store.h"
+#include "store/sqlite_snapshot.h"
+#include "support/temp_folder.h"
+#include "support/virtual_clock.h"
+
+namespace trireme::operations {
+namespace {
+
+namespace fs = std::filesystem;
+
+void require(const Status& status) {
+  if (!status.ok()) throw std::runtime_error(status.message());
+}
+
+/// Its service is a hard link to the program, which stands for /proc/PID/exe. A program named "broken" ends at once.
+struct TestMachine {
+  TestMachine() {
+    host.service_manager = [this](const std::vector<std::string>& words) -> Result<std::string> {
+      const std::string link = host.unit_file("multi-user.target.wants/" + words.back());
+      if (words.front() == "enable") fs::create_symlink("unit", link, ignored);
+      if (words.front() == "disable") fs::remove(link);
+      if (words.front() == "restart") restart();
+      return fmt::format("MainPID={}\n", pid);
+    };
+    for (const std::string& folder :
+         {host.unit_file("multi-user.target.wants"), data.upgrade_folder(), data.pki_folder()})
+      require(linux::make_dirs(folder));
+    write(host.path("/proc/self/exe"), "upgrader");
+    write(program, "old");
+    write(fmt::format("{}/{}", data.data_dir, config::kFolderMarker), R"({"foreignEntries": []})");
+  }
+
+  static void write(const std::string& path, std::string_view text) {
+    fs::create_directories(fs::path(path).parent_path());
+    require(linux::write_file(path, text));
+  }
+  static std::string read(const std::string& path) { return linux::read_file(path).value_or("none"); }
+
+  std::string running() const { return host.path(fmt::format("/proc/{}/exe", pid)); }
+  void restart() {
+    fs::remove(running());
+    ++pid;
+    running_settings = read(host.path(config::kSettingsFile));
+    if (read(program) == "broken") return;
+    fs::create_directories(fs::path(running()).parent_path());
+    fs::create_hard_link(program, running());
+    for (const std::string& file : {data.data_dir + "/lock", data.started_file()}) write(file, std::to_string(pid));
+  }
+
+  /// Makes the embedded store one with a single object, beside a volume and a CA of the same content.
+  void fill(const std::string& value) const {
+    require(linux::remove_tree(data.store_folder()));
+    const auto import = store::sqlite_import(data.database_file(), 1).value();
+    require(import->add({"/registry/a", share(std::string(value))}));
+    require(import->finish().status());
+    require(config::write_last_start(data.last_start_file(), {.program = "v1"}));
+    write(data.local_path_folder() + "/pvc-1/file", value);
+    write(data.pki_folder() + "/ca.crt", value);
+  }
+  void back_up(const std::string& file) const {
+    const auto add_volumes = [&](backup::ArchiveWriter& archive) {
+      return backup::add_volumes(archive, data).status();
+    };
+    require(backup::write_backup(file, *store::sqlite_snapshot(data.database_file()).value(), data, *host.clock, {},
+                                 add_volumes)
+                .status());
+  }
+
+  static std::string objects(Result<std::unique_ptr<store::Snapshot>> state) {
+    std::string text;
+    for (const auto& entry : state.ok() ? (*state)->next().value() : std::vector<store::SnapshotEntry>())
+      text += *entry.value;
+    return text;
+  }
+  std::string stored() const {
+    return fmt::format("file={} etcd={} uses-etcd={} volume={} ca={}",
+                       objects(store::sqlite_snapshot(data.database_file())), objects(store::snapshot_of(*etcd)),
+                       !recovery::last_etcd(data).empty(), read(data.local_path_folder() + "/pvc-1/file"),
+                       read(data.pki_folder() + "/ca.crt"));
+  }
+  MoveRequest move_request() const {
+    MoveRequest request{.open_etcd = [this](const auto&, const auto&, bool) -> Result<recovery::EtcdState> {
+      return recovery::EtcdState{nullptr, etcd, {"--etcd-servers=test"}};
+    }};
+    request.etcd.servers = {"test"};
+    return request;
+  }
+  pki::Pki keys() const { return pki::Pki::open(data.pki_folder(), *host.clock).value(); }
+
+  /// The files below `folder` with their contents, but for locks and the index of SQLite's log.
+  static std::map<std::string, std::string> files(const std::string& folder) {
+    std::map<std::string, std::string> all;
+    for (const auto& each : fs::recursive_directory_iterator(folder)) {
+      const std::string path = each.path();
+      if (each.is_directory() || path.ends_with("lock") || path.ends_with("-shm") || path.ends_with("-wal")) continue;
+      all[path.substr(folder.size())] = each.is_symlink() ? "link" : read(path);
+    }
+    return all;
+  }
+  static std::string names(const std::string& folder) {
+    std::string text;
+    for (const auto& [name, content] : files(folder)) text += name + " ";
+    return text;
+  }
+
+  /// In memory, because the operations sync each file.
+  const test::TempFolder root{::access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp"};
+  const config::DataFolder data{root.path() + "/data"};
+  host::Host host{data, root.path(), nullptr,
+                  std::make_shared<VirtualClock>(real_clock()->now(), VirtualClock::Sleep::kAdvances)};
+  const std::string program = root.path() + "/opt/trireme";
+  const std::string backup = root.path() + "/backup";
+  const std::shared_ptr<store::Store> etcd = store::memory_store(host.clock);
+  int pid = 100;
+  std::string running_settings;
+  std::error_code ignored;
+};
+
+struct Scenario {
+  std::string name;
+  std::function<void(TestMachine&)> set_up;
+  std::function<Status(TestMachine&, const Runner&)> command;
+  std::function<std::string(TestMachine&)> state;
+  std::string goal;
+};
+void PrintTo(const Scenario& scenario, std::ostream* out) { *out << scenario.name; }
+
+void fill_and_back_up(TestMachine& m) {
+  m.fill("saved");
+  m.back_up(m.backup);
+  m.fill("later");
+}
+
+void start_joined_node(TestMachine& m) {
+  m.write(m.data.membership_file(), "{}");
+  m.write(m.program + ".previous", "older");
+  m.restart();
+}
+
+/// What `trireme upgrade` does after its checks.
+Status try_program(TestMachine& m, const Runner& runner, const std::string& next, bool is_back = false) {
+  Trial trial{upgrade::read_record(m.data), [] { return std::vector<health::Problem>(); }, m.running()};
+  if (is_in_trial(trial.record.phase)) return run_trial(runner, trial);
+  m.write(next_program(m.program), next);
+  trial.record = {{.phase = upgrade::Phase::kPreparing}};
+  trial.record.program = m.program;
+  trial.record.timeout = std::chrono::minutes(1);
+  trial.record.is_back = is_back;
+  const Status outcome = run_trial(runner, trial);
+  if (runner.dry_run) fs::remove(next_program(m.program));
+  return outcome;
+}
+
+std::string programs(TestMachine& m) {
+  return fmt::format("runs={} previous={} {}{}", m.read(m.running()), m.read(m.program + ".previous"),
+                     m.names(m.host.path("/opt")), m.names(m.host.unit_file("")));
+}
+
+Scenario rotation(std::string name, const std::string& kind, bool finishes) {
+  const auto set_up = [=](TestMachine& m) {
+    m.keys();
+    if (finishes) require(rotate({m.host}, {}, {kind}));
+  };
+  const auto step = [=](TestMachine& m) {
+    return fmt::format(
+        "{}", static_cast<int>(kind == "ca" ? pki::authority_step(m.keys(), kind) : pki::account_key_step(m.keys())));
+  };
+  return {
+      std::move(name), set_up,
+      [=](TestMachine&, const Runner& runner) { return rotate(runner, {.finish = finishes, .force = true}, {kind}); },
+      step, fmt::format("{}", static_cast<int>(finishes ? pki::RotationStep::kNone : pki::RotationStep::kSigning))};
+}
+
+std::vector<Scenario> scenarios() {
+  return {
+      {"Install",
+       [](TestMachine& m) {
+         m.write(m.host.path(config::kSettingsFile), "max-pods: 1\n");
+         m.restart();
+       },
+       [](TestMachine& m, const Runner& runner) {
+         const bool is_written = m.read(m.host.path(config::kSettingsFile)).ends_with("2\n");
+         return install(
+             runner,
+             {.program = m.program, .more_settings = is_written ? "" : "max-pods: 2\n", .manuals = {{"page", ""}}});
+       },
+       [](TestMachine& m) {
+         std::string text =
+             m.running_settings + m.read(m.host.path(config::kSettingsFile)) + m.names(m.host.unit_file(""));
+         for (const char* folder : {"/usr", "/root"})
+           text += fs::exists(m.host.path(folder)) ? m.names(m.host.path(folder)) : "";
+         return text;
+       },
+       "max-pods: 1\n---\nmax-pods: 2\nmax-pods: 1\n---\nmax-pods: 2\nmulti-user.target.wants/trireme.service "
+       "trireme.service "
+       "trireme.service.d/data-folder.conf /local/bin/trireme /local/share/page /.kube/config "},
+      {"Upgrade", start_joined_node, [](TestMachine& m, const Runner& runner) { return try_program(m, runner, "new"); },
+       programs, "runs=new previous=old /trireme /trireme.previous "},
+      {"UpgradeBack", start_joined_node,
+       [](TestMachine& m, const Runner& runner) { return try_program(m, runner, "older", /*is_back=*/true); }, programs,
+       "runs=older previous=none /trireme "},
+      {"Restore", fill_and_back_up,
+       [](TestMachine& m, const Runner& runner) {
+         return restore(runner, {.file = m.backup, .with_volumes = true}).status();
+       },
+       &TestMachine::stored, "file=saved etcd= uses-etcd=false volume=saved ca=saved"},
+      {"Rollback", fill_and_back_up,
+       [](TestMachine& m, const Runner& runner) { return roll_back(runner, m.backup, {}).status(); },
+       &TestMachine::stored, "file=saved etcd= uses-etcd=false volume=later ca=saved"},
+      {"Promote",
+       [](TestMachine& m) {
+         m.fill("saved");
+         m.write(m.data.standby_folder() + "/pki/ca.crt", "saved");
+         m.back_up(recovery::standby_copy(m.data));
+         for (const std::string& path : {m.data.store_folder(), m.data.last_start_file()}) fs::remove_all(path);
+         m.write(m.data.membership_file(), "{}");
+       },
+       [](TestMachine& m, const Runner& runner) {
+         join::Membership membership;
+         membership.node_name = "spare";
+         return m.host.is_node() ? promote(runner, membership, /*force=*/true, {}).status()
+                                 : Status::not_found("promoted");
+       },
+       [](TestMachine& m) { return m.stored() + (m.host.is_node() ? " node" : " server"); },
+       "file=saved etcd= uses-etcd=false volume=saved ca=saved server"},
+      {"MigrateToEtcd", [](TestMachine& m) { m.fill("x"); },
+       [](TestMachine& m, const Runner& runner) { return migrate_to_etcd(runner, m.move_request()).status(); },
+       &TestMachine::stored, "file= etcd=x uses-etcd=true volume=x ca=x"},
+      {"MigrateToFile",
+       [](TestMachine& m) {
+         m.fill("x");
+         require(migrate_to_etcd({m.host}, m.move_request()).status());
+       },
+       [](TestMachine& m, const Runner& runner) { return migrate_to_file(runner, m.move_request()).status(); },
+       &TestMachine::stored, "file=x etcd=x uses-etcd=false volume=x ca=x"},
+      rotation("RotateCa", "ca", false),
+      rotation("FinishCa", "ca", true),
+      rotation("RotateAccountKey", "service-account-key", false),
+      rotation("FinishAccountKey", "service-account-key", true),
+      {"Reset", [](TestMachine& m) { m.fill("x"); },
+       [](TestMachine& m, const Runner& runner) { return reset(runner, {{m.data}}, /*keep_data=*/false); },
+       [](TestMachine& m) { return fs::exists(m.data.data_dir) ? "there" : "deleted"; }, "deleted"},
+  };
+}
+
+/// Stands for SIGKILL: no further code of the operation runs, but its locks are released.
+struct Killed {};
+
+/// The moments of a run are the beginning and the end of each step, of the verification, and of each undo.
+struct Faults {
+  int fails_at = -1;
+  int is_killed_at = -1;
+  int moments = 0;
+  bool may_undo = true;  ///< So far.
+
+  Status pass_moment() {
+    const int now = moments++;
+    if (now == is_killed_at) throw Killed();
+    return now == fails_at ? Status::internal("injected") : Status();
+  }
+  void wrap(std::function<Status()>& action, bool has_undo) {
+    action = [this, inner = action, has_undo]() -> Status {
+      may_undo = may_undo && has_undo;
+      TRY(pass_moment());
+      TRY(inner());
+      return pass_moment();
+    };
+  }
+  /// Nothing if the command was killed.
+  std::optional<Status> run(const Scenario& scenario, TestMachine& machine) {
+    const auto wrap_all = [this](Plan& plan) {
+      for (Step& step : plan.steps) {
+        wrap(step.run, step.undo != nullptr);
+        if (step.undo) wrap(step.undo, true);
+      }
+      wrap(plan.verify, true);
+    };
+    try {
+      return scenario.command(machine, {machine.host, /*dry_run=*/false, wrap_all});
+    } catch (const Killed&) {
+      return std::nullopt;
+    }
+  }
+};
+
+class OperationTest : public testing::TestWithParam<Scenario> {
+ protected:
+  /// Returns the number of moments that the faulty run has had.
+  static int check(Faults faults) {
+    SCOPED_TRACE(fmt::format("fails at {}, killed at {}", faults.fails_at, faults.is_killed_at));
+    const Scenario& scenario = GetParam();
+    TestMachine machine;
+    scenario.set_up(machine);
+    const std::string before = scenario.state(machine);
+    const std::optional<Status> outcome = faults.run(scenario, machine);
+    if (outcome) {
+      EXPECT_EQ(outcome->ok(), faults.fails_at < 0) << outcome->message();
+    }
+    if (outcome && (outcome->ok() || faults.may_undo)) {
+      EXPECT_EQ(scenario.state(machine), outcome->ok() ? scenario.goal : before);
+      EXPECT_FALSE(host::Journal::abandoned(machine.data));
+    } else if (const std::string now = scenario.state(machine); now != before && now != scenario.goal) {
+      EXPECT_TRUE(host::Journal::abandoned(machine.data)) << "status must report " << now;
+    }
+    // The first repetition of an upgrade may finish its way back.
+    for (int left = 2; left > 0 && scenario.state(machine) != scenario.goal; --left)
+      static_cast<void>(scenario.command(machine, {machine.host}));
+    EXPECT_EQ(scenario.state(machine), scenario.goal);
+    return faults.moments;
+  }
+};
+
+TEST_P(OperationTest, ADryRunChangesNoFile) {
+  TestMachine machine;
+  GetParam().set_up(machine);
+  const auto before = machine.files(machine.root.path());
+  testing::internal::CaptureStdout();
+  EXPECT_EQ(GetParam().command(machine, {machine.host, /*dry_run=*/true}).message(), "");
+  EXPECT_TRUE(testing::internal::GetCapturedStdout().starts_with("Would "));
+  EXPECT_EQ(machine.files(machine.root.path()), before);
+}
+
+TEST_P(OperationTest, AFailureIsUndoneOrReportedAndARepetitionReachesTheGoal) {
+  const int moments = check({});
+  ASSERT_GE(moments, 4);
+  int with_undo = 0;
+  for (int at = 0; at < moments; ++at) {
+    check({.is_killed_at = at});
+    with_undo = check({.fails_at = at});
+  }
+  for (int at = moments; at < with_undo; ++at) check({.fails_at = moments - 1, .is_killed_at = at});
+}
+
+INSTANTIATE_TEST_SUITE_P(All, OperationTest, testing::ValuesIn(scenarios()),
+                         [](const auto& each) { return each.param.name; });
+
+TEST(TrialTest, ABrokenProgramIsTakenBackAndThePreviousOneStays) {
+  TestMachine machine;
+  start_joined_node(machine);
+  EXPECT_EQ(try_program(machine, {machine.host}, "broken").message(),
+            "the new program did not become healthy: after 1m0s: it does not run. The earlier program runs again");
+  EXPECT_EQ(programs(machine), "runs=old previous=older /trireme /trireme.previous ");
+}
+
+TEST(TrialTest, RecordsOfCommitF02fd9f3AreFinishedOrUndone) {
+  struct Case {
+    const char* phase;
+    const char* program;
+    const char* result;
+  };
+  for (const Case& each : {Case{"trial", "new", "runs=new previous=old /trireme /trireme.previous "},
+                           Case{"trial", "broken", "runs=old previous=none /trireme "},
+                           Case{"going-back", "new", "runs=old previous=none /trireme "}}) {
+    TestMachine machine;
+    start_joined_node(machine);
+    fs::rename(machine.program, machine.program + ".previous");
+    machine.write(machine.program, each.program);
+    machine.write(machine.program + ".upgrader", "old");
+    machine.write(machine.host.unit_file("trireme-upgrade.service"), "");
+    machine.write(machine.data.upgrade_folder() + "/record.json",
+                  fmt::format(R"({{"order":"","phase":"{}","message":"","sha256":"1","build":"2","program":"{}",)"
+                              R"("restartCommand":"","snapshot":"","timeout":"5m0s","unhealthyBefore":[]}})",
+                              each.phase, machine.program));
+    static_cast<void>(try_program(machine, {machine.host}, ""));
+    EXPECT_EQ(programs(machine), each.result) << each.phase << " " << each.program;
+  }
+}
+
+}  // namespace
+}  // namespace trireme::operations
