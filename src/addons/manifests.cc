@@ -94,16 +94,32 @@ Manifests::Manifests(std::string folder, std::shared_ptr<client::RawClient> clie
       need_helm_(std::move(need_helm)),
       thread_(named_thread("manifests", [this](const std::stop_token& stop) { run(stop); })) {}
 
+Status Manifests::check() const {
+  const std::lock_guard lock(mutex_);
+  return watch_failure_.with_context("changes of manifests are not noticed");
+}
+
 void Manifests::run(const std::stop_token& stop) {
   Duration retry = kFirstManifestRetry;
   std::unique_ptr<linux::FolderEvents> changes;
   while (!stop.stop_requested()) {
-    static_cast<void>(linux::make_dirs(folder_, 0700));
-    // The folders are watched before their files are listed.
-    auto watched = linux::FolderEvents::watch(list_manifests(folder_).folders);
-    if (!watched.ok()) log::error("Changes of manifests are not noticed", {{"error", watched.status()}});
-    if (watched.ok()) changes = std::move(*watched);
-    if (!changes) return;
+    Status watched = linux::make_dirs(folder_, 0700);
+    if (watched.ok() && !linux::is_directory(folder_)) watched = Status::bad_request(folder_ + " is not a folder");
+    if (watched.ok()) {
+      // The folders are watched before their files are listed.
+      auto events = linux::FolderEvents::watch(list_manifests(folder_).folders);
+      watched = events.status();
+      if (events.ok()) changes = std::move(*events);
+    }
+    if (!watched.ok() && check().ok()) log::error("Changes of manifests are not noticed", {{"error", watched}});
+    {
+      const std::lock_guard lock(mutex_);
+      watch_failure_ = watched;
+    }
+    if (!changes) {
+      real_clock()->sleep_for(kLongestManifestRetry, stop);
+      continue;
+    }
     read_files(list_manifests(folder_).files);
     for (auto& [name, file] : files_) {
       if (!file.applied && !stop.stop_requested()) sync_file(name, file, stop);

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <string>
 #include <thread>
@@ -28,6 +29,9 @@ class Manifests {
   Manifests(std::string folder, std::shared_ptr<client::RawClient> client, client::EventRecorder events,
             std::function<Status()> need_helm);
 
+  /// Fails while changes of the folder are not noticed. Thread-safe.
+  Status check() const;
+
  private:
   struct File {
     std::string digest;
@@ -49,6 +53,8 @@ class Manifests {
   client::EventRecorder events_;
   const std::function<Status()> need_helm_;
   std::map<std::string, File> files_;
+  mutable std::mutex mutex_;
+  Status watch_failure_;
   std::jthread thread_;
 };
 

@@ -9,6 +9,7 @@
 #include "controlplane/control_plane.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
+#include "machine/certificate_check.h"
 #include "machine/supervision.h"
 #include "pki/certificates.h"
 #include "pki/credentials.h"
@@ -63,14 +64,17 @@ Status serve_api(const settings::Input& input) {
   TRY(pki::write_component_kubeconfigs(pki, machine, port));
   TRY(pki.ensure(pki::kubelet_server_identity(machine)).status());
   TRY_ASSIGN(const auto keeper, pki::CertificateKeeper::start({pki.folder()}, [&] {
-               parts.wake("certificates");
+               parts.wake(health::PartName::kCertificates);
                return Status();
              }));
-  parts.add({.name = "certificates", .reconcile = [&, port](const std::stop_token&) -> Status {
+  parts.add({.name = health::PartName::kCertificates,
+             .reconcile = [&, port](const std::stop_token&) -> Status {
                TRY(pki.reload());
                TRY(control_plane->renew_certificates(pki, machine));
                return pki::write_component_kubeconfigs(pki, machine, port);
-             }});
+             },
+             .check = [check = machine::CertificateCheck(machine.data_dir),
+                       clock](const std::stop_token&) mutable { return check.run(clock->now()); }});
   supervision.report_through(health::Reporter::Carrier::kLease, control_plane->admin());
   log::info("Serving the API", {{"address", machine.bind_address}, {"port", port}, {"kubeconfigs", machine.data_dir}});
   if (!settings.ready_file.empty()) TRY(linux::write_file(settings.ready_file, "", 0644));

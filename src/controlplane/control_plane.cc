@@ -46,8 +46,6 @@ namespace trireme::controlplane {
 namespace {
 
 constexpr Duration kKeysCheck = std::chrono::seconds(10);
-/// For a sole server without encryption. A shorter pause would keep a thread alive.
-constexpr Duration kRareKeysCheck = std::chrono::minutes(1);
 
 /// In the PKI folder: the cluster's authorities together with those of --client-ca-file.
 constexpr std::string_view kClientAuthorities = "client-authorities.pem";
@@ -105,19 +103,19 @@ class InProcessControlPlane final : public ControlPlane {
     if (parts == nullptr) return {};
     add_snapshot_part(*parts, settings_.snapshots, machine_, open_state_, clock_);
     if (!shares_store()) {
-      parts->add({.name = "store",
+      parts->add({.name = health::PartName::kStore,
                   .remedy = health::kFailingDiskRemedy,
                   .patience = health::kCheckInterval,
-                  .reconcile = [this](const std::stop_token&) {
-                    return health::Outcome(api_->check_writes(), health::kCheckInterval);
-                  }});
+                  .reconcile = [this](const std::stop_token&) { return api_->check_writes(); },
+                  .check = health::Check::by_reconciling()});
     }
     const bool may_change = shares_store() || !settings_.api.security.encryption_config.empty();
-    const Duration pause = may_change ? kKeysCheck : kRareKeysCheck;
+    const Duration pause = may_change ? kKeysCheck : health::kCheckInterval;
     parts->add(
-        {.name = "encryption",
+        {.name = health::PartName::kEncryption,
          .remedy = "Give every server the same encryption-provider-config, with all keys, and start its KMS plugins",
-         .reconcile = [this, pause](const std::stop_token&) { return health::Outcome(api_->check_keys(), pause); }});
+         .reconcile = [this, pause](const std::stop_token&) { return health::Outcome(api_->check_keys(), pause); },
+         .check = health::Check::by_reconciling()});
     return {};
   }
 
@@ -160,6 +158,13 @@ class InProcessControlPlane final : public ControlPlane {
           return work_as_scheduler(client, working);
         },
         [this] { end(scheduler_); });
+  }
+
+  health::Outcome check_controllers(const std::stop_token& stop) override {
+    return check_component("kube-controller-manager", stop);
+  }
+  health::Outcome check_scheduler(const std::stop_token& stop) override {
+    return check_component("kube-scheduler", stop);
   }
 
   void stop() override {
@@ -346,6 +351,18 @@ class InProcessControlPlane final : public ControlPlane {
     if (!shares_store()) return start(std::make_shared<client::RawClient>(connected, name), nullptr, std::move(stop));
     elected = std::make_unique<Elected>(name, connected, clock_, std::move(start), std::move(end));
     return {};
+  }
+
+  health::Outcome check_component(const std::string& name, const std::stop_token& stop) {
+    client::Client own(std::make_shared<client::RawClient>(transport("system:" + name, {}), name));
+    // Both components may read namespaces. Other failures are the store's, which has parts of its own.
+    if (const Status read = own.get<api::corev1::Namespace>("", "kube-system").status(); read.is(Reason::kForbidden))
+      return {read, std::nullopt, "Restart Trireme, which restores the default roles and their bindings"};
+    if (!shares_store()) return {};
+    const Status led = check_has_leader(own, name, *clock_, stop);
+    if (led.ok()) return {};
+    return {led, std::chrono::seconds(1),
+            "Let the servers write that lease: look for an admission policy or webhook that refuses it"};
   }
 
   Status work_as_controllers(const std::shared_ptr<client::RawClient>& raw,

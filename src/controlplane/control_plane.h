@@ -44,6 +44,9 @@ class ControlPlane {
   /// These return when the component works; Timeout when `stop` was requested before that.
   virtual Status start_controllers(std::stop_token stop = {}) = 0;
   virtual Status start_scheduler(std::stop_token stop = {}) = 0;
+  /// The checks of their parts: the component still has its rights, and some server leads it.
+  virtual health::Outcome check_controllers(const std::stop_token& stop) = 0;
+  virtual health::Outcome check_scheduler(const std::stop_token& stop) = 0;
   /// Components first, then the server, then the store.
   virtual void stop() = 0;
 };

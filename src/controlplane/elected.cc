@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/names.h"
+#include "api/types/coordinationv1.h"
 #include "base/host_name.h"
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -58,6 +59,19 @@ void Elected::run(const std::stop_token& stop) {
     if (!led.ok()) log::warning("Another control plane may lead now", {{"component", name_}});
     if (!clock_->sleep_for(kAgain, stop)) return;
   }
+}
+
+Status check_has_leader(client::Client client, const std::string& name, Clock& clock, const std::stop_token& stop) {
+  constexpr Duration kMaxVacancy = std::chrono::seconds(20);
+  constexpr Duration kRenewalWait = std::chrono::seconds(3);
+  const auto renewed_at = [&] {
+    return client.get<api::coordinationv1::Lease>("kube-system", name).value_or({}).spec.renew_time;
+  };
+  const auto first = renewed_at();
+  if (!first || clock.now() - first->wall() < kMaxVacancy || !clock.sleep_for(kRenewalWait, stop) ||
+      renewed_at() != first)
+    return {};
+  return Status::unavailable(fmt::format("no server renews the lease kube-system/{}", name));
 }
 
 }  // namespace trireme::controlplane

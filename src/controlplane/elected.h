@@ -45,4 +45,8 @@ class Elected {
   std::jthread thread_;
 };
 
+/// Fails if the lease of the component `name` can be read, and no process has renewed it for longer than a change of
+/// leaders takes. Waits a few seconds if the lease looks old, because the leader's clock may be behind.
+Status check_has_leader(client::Client client, const std::string& name, Clock& clock, const std::stop_token& stop);
+
 }  // namespace trireme::controlplane

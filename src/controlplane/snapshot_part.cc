@@ -1,16 +1,24 @@
 #include "controlplane/snapshot_part.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <utility>
+
+#include "linux/file.h"
 
 namespace trireme::controlplane {
 namespace {
 
-constexpr const char* kSnapshots = "snapshots";
-/// The schedule is by the wall clock, which may be set meanwhile.
-constexpr Duration kLongestPause = std::chrono::minutes(5);
-/// Also after a start, which an overdue snapshot must not slow down.
+constexpr health::PartName kSnapshots = health::PartName::kSnapshots;
 constexpr Duration kPauseAfterFailure = std::chrono::minutes(1);
+
+/// The first snapshot creates the folder.
+Status check_snapshot_folder(const std::string& folder) {
+  if (::access((folder + "/.").c_str(), W_OK) == 0 || errno == ENOENT) return {};
+  return linux::errno_status("write snapshots to", folder, errno);
+}
 
 }  // namespace
 
@@ -26,15 +34,17 @@ void add_snapshot_part(health::Supervisor& parts, backup::SnapshotOptions option
       status = schedule->tick();
     } else {
       TRY_ASSIGN(schedule, backup::SnapshotSchedule::create(options, folder, open, clock));
-      status = schedule->command_failure();
+      status = schedule->command_failure();  // An overdue snapshot waits, so that it does not slow the start down.
     }
-    const Duration wait = schedule->until_due().value_or(kLongestPause);
-    return {status, wait > Duration::zero() ? std::min(wait, kLongestPause) : kPauseAfterFailure};
+    if (status.ok()) status = check_snapshot_folder(options.folder);
+    const Duration wait = schedule->until_due().value_or(health::kCheckInterval);
+    return {status, wait > Duration::zero() ? std::min(wait, health::kCheckInterval) : kPauseAfterFailure};
   };
   parts.add({.name = kSnapshots,
              .remedy = "Check the folder of snapshots, its free space, and --snapshot-command",
              .patience = std::chrono::minutes(5),
-             .reconcile = reconcile});
+             .reconcile = reconcile,
+             .check = health::Check::by_reconciling()});
 }
 
 }  // namespace trireme::controlplane

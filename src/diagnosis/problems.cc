@@ -50,11 +50,12 @@ std::vector<health::Problem> find_problems(const config::Machine& machine, const
     has_own = own.ok();
     problems = std::move(own).value_or({});
     check_way_to_servers(machine, problems);
+    const std::string disk(text_of(health::PartName::kDisk));
     // The process looks at the disk only twice a minute, and cannot record that it has become read-only.
-    std::erase_if(problems, [](const health::Problem& each) { return each.part == health::kDiskPart; });
+    std::erase_if(problems, [&](const health::Problem& each) { return each.part == disk; });
     if (const health::Outcome disks = health::check_disks(machine.state_folders(), machine.problems_file());
         !disks.status.ok())
-      problems.push_back({machine.node_name, health::kDiskPart, disks.status.message(), disks.remedy});
+      problems.push_back({machine.node_name, disk, disks.status.message(), disks.remedy});
   }
   if (!cluster) return problems;
   for (health::Problem& published : health::published_problems(*cluster, now)) {

@@ -23,7 +23,7 @@ Outcome check_disks(const std::vector<std::pair<std::string, int64_t>>& folders,
     return {Status::unavailable(fmt::format("the disk of {} has less than {} MiB free", folder, least)), kWhileFull,
             "Delete the pod and the claim that fill it, or files; `du -x` finds them"};
   }
-  return {{}, kCheckInterval};  // The kernel sends no event when a disk fills.
+  return {};
 }
 
 }  // namespace trireme::health

@@ -8,7 +8,6 @@
 
 namespace trireme::health {
 
-inline constexpr const char* kDiskPart = "disk";
 inline constexpr const char* kFailingDiskRemedy =
     "`dmesg` shows the disk's errors. Copy a backup to another machine, then reboot to check the file system, or "
     "replace the disk";

@@ -19,8 +19,7 @@ using api::coordinationv1::Lease;
 using api::corev1::Node;
 
 constexpr const char* kLeaseNamespace = "kube-system";
-constexpr std::chrono::seconds kRenewal{60};
-constexpr std::chrono::seconds kLeaseDuration = 3 * kRenewal;
+constexpr std::chrono::seconds kLeaseDuration{180};
 
 std::string reports_selector() { return fmt::format("{}=true", kProblemsKey); }
 
@@ -83,11 +82,9 @@ Reporter::Reporter(Carrier carrier, std::string machine, client::Client client, 
       clock_(std::move(clock)),
       events_(client_, clock_) {}
 
-Outcome Reporter::publish(const std::vector<Problem>& problems) {
+Status Reporter::publish(const std::vector<Problem>& problems) {
   record_events(problems);
-  if (carrier_ == Carrier::kNode) return write_node(problems);
-  TRY(write_lease(problems));
-  return problems.empty() ? Outcome() : Outcome({}, kRenewal);
+  return carrier_ == Carrier::kNode ? write_node(problems) : write_lease(problems);
 }
 
 void Reporter::withdraw() {
@@ -118,7 +115,10 @@ Status Reporter::write_node(const std::vector<Problem>& problems) {
   const auto node = client_.get<Node>("", machine_);
   if (problems.empty() && node.status().is(Reason::kNotFound)) return {};
   TRY(node.status());
-  if (problems.empty() && !node->metadata.labels.contains(kProblemsKey)) return {};
+  const bool is_labelled = node->metadata.labels.contains(kProblemsKey);
+  if (problems.empty() ? !is_labelled
+                       : is_labelled && node->metadata.annotations.get(kProblemsKey) == encode_problems(problems))
+    return {};
   api::Value patch;
   patch["metadata"]["labels"][kProblemsKey] = problems.empty() ? api::Value() : "true";
   patch["metadata"]["annotations"][kProblemsKey] = problems.empty() ? api::Value() : encode_problems(problems);

@@ -32,8 +32,8 @@ class Reporter {
   enum class Carrier : uint8_t { kLease, kNode };
   Reporter(Carrier carrier, std::string machine, client::Client client, std::shared_ptr<Clock> clock);
 
-  /// A part's attempt. The first one also removes what an earlier process has left.
-  Outcome publish(const std::vector<Problem>& problems);
+  /// The first call also removes what an earlier process has left. A server's report expires after three minutes.
+  Status publish(const std::vector<Problem>& problems);
   /// Removes a server's Lease, for a server that stops.
   void withdraw();
 

@@ -24,11 +24,14 @@ class SupervisorTest : public testing::Test {
   static constexpr test::Eventually soon{};
 
   /// Fails while `is_broken_`.
-  Part fragile(std::string name) {
-    return {.name = std::move(name), .remedy = "Mend it", .reconcile = [this](const std::stop_token&) -> Outcome {
+  Part fragile(PartName name) {
+    return {.name = name,
+            .remedy = "Mend it",
+            .reconcile = [this](const std::stop_token&) -> Outcome {
               ++attempts_;
               return is_broken_ ? Status::internal("broken") : Status();
-            }};
+            },
+            .check = Check::by_reconciling()};
   }
   static Outcome succeed(const std::stop_token& /*stop*/) { return {}; }
 
@@ -41,13 +44,13 @@ class SupervisorTest : public testing::Test {
 };
 
 TEST_F(SupervisorTest, AFailureIsAProblemUntilARetrySucceeds) {
-  parts_.add(fragile("runtime"));
-  EXPECT_EQ(parts_.first_attempt("runtime").message(), "broken");
+  parts_.add(fragile(PartName::kRuntime));
+  EXPECT_EQ(parts_.first_attempt(PartName::kRuntime).message(), "broken");
   EXPECT_THAT(parts_.problems(), ElementsAre(Problem{"pi", "runtime", "broken", "Mend it"}));
   EXPECT_THAT(parts_.metrics(), HasSubstr("trireme_part_healthy{part=\"runtime\"} 0\n"));
   is_broken_ = false;
   clock_->advance(seconds(1));
-  ASSERT_TRUE(parts_.wait_for_success("runtime"));
+  ASSERT_TRUE(parts_.wait_for_success(PartName::kRuntime));
   EXPECT_THAT(parts_.problems(), IsEmpty());
   EXPECT_THAT(parts_.metrics(), HasSubstr("trireme_part_healthy{part=\"runtime\"} 1\n"));
   EXPECT_EQ(changes_, 2);
@@ -56,13 +59,13 @@ TEST_F(SupervisorTest, AFailureIsAProblemUntilARetrySucceeds) {
 
 TEST_F(SupervisorTest, ASuccessIsCheckedAgainAndThePartIsNotStartedTwice) {
   std::atomic<int> starts = 0;
-  Part part = fragile("node");
+  Part part = fragile(PartName::kNode);
   part.check = std::exchange(part.reconcile, [&](const std::stop_token&) -> Outcome {
     ++starts;
     return {};
   });
   parts_.add(std::move(part));
-  ASSERT_TRUE(parts_.first_attempt("node").ok());
+  ASSERT_TRUE(parts_.first_attempt(PartName::kNode).ok());
   EXPECT_EQ(attempts_, 0);
   clock_->advance(kCheckInterval);
   EXPECT_TRUE(soon([&] { return parts_.problems() == std::vector{Problem{"pi", "node", "broken", "Mend it"}}; }));
@@ -74,64 +77,96 @@ TEST_F(SupervisorTest, ASuccessIsCheckedAgainAndThePartIsNotStartedTwice) {
 }
 
 TEST_F(SupervisorTest, AFailureHoldsUpOnlyThePartsThatNeedIt) {
-  parts_.add(fragile("runtime"));
-  parts_.add({.name = "node", .needs = {"runtime"}, .reconcile = succeed});
-  parts_.add({.name = "add-ons", .after = {"node"}, .reconcile = succeed});
-  EXPECT_EQ(parts_.first_attempt("node").message(), "broken");
-  EXPECT_TRUE(parts_.first_attempt("add-ons").ok());
+  parts_.add(fragile(PartName::kRuntime));
+  parts_.add({.name = PartName::kNode, .needs = {PartName::kRuntime}, .reconcile = succeed, .check = succeed});
+  parts_.add({.name = PartName::kAddOns, .after = {PartName::kNode}, .reconcile = succeed, .check = succeed});
+  EXPECT_EQ(parts_.first_attempt(PartName::kNode).message(), "broken");
+  EXPECT_TRUE(parts_.first_attempt(PartName::kAddOns).ok());
   EXPECT_THAT(parts_.metrics(), HasSubstr("{part=\"node\"} 0\n"));
   EXPECT_THAT(parts_.problems(), ElementsAre(testing::Field(&Problem::part, "runtime")));
   is_broken_ = false;
-  parts_.wake("runtime");
-  EXPECT_TRUE(parts_.wait_for_success("node"));
+  parts_.wake(PartName::kRuntime);
+  EXPECT_TRUE(parts_.wait_for_success(PartName::kNode));
 }
 
 TEST_F(SupervisorTest, APartThatHangsIsAProblemAndHoldsUpNoOther) {
   std::binary_semaphore has_begun(0);
   std::binary_semaphore mount_answers(0);
-  parts_.add({.name = "snapshots", .patience = seconds(10), .reconcile = [&](const std::stop_token&) {
-                has_begun.release();
-                mount_answers.acquire();
-                return Outcome();
-              }});
-  parts_.add({.name = "node", .after = {"snapshots"}, .reconcile = succeed});
+  parts_.add({.name = PartName::kSnapshots,
+              .patience = seconds(10),
+              .reconcile =
+                  [&](const std::stop_token&) {
+                    has_begun.release();
+                    mount_answers.acquire();
+                    return Outcome();
+                  },
+              .check = succeed});
+  parts_.add({.name = PartName::kNode, .after = {PartName::kSnapshots}, .reconcile = succeed, .check = succeed});
   has_begun.acquire();
   clock_->advance(seconds(10));
-  EXPECT_EQ(parts_.first_attempt("snapshots").message(), "it has not finished in 10s");
-  EXPECT_TRUE(parts_.first_attempt("node").ok());
+  EXPECT_EQ(parts_.first_attempt(PartName::kSnapshots).message(), "it has not finished in 10s");
+  EXPECT_TRUE(parts_.first_attempt(PartName::kNode).ok());
   mount_answers.release();
-  EXPECT_TRUE(parts_.wait_for_success("snapshots"));
+  EXPECT_TRUE(parts_.wait_for_success(PartName::kSnapshots));
   EXPECT_THAT(parts_.problems(), IsEmpty());
   parts_.stop();
 }
 
 TEST_F(SupervisorTest, AWakeDuringAnAttemptCausesAnother) {
-  parts_.add({.name = "certificates", .reconcile = [&](const std::stop_token&) {
-                if (++attempts_ == 1) parts_.wake("certificates");
-                return Outcome();
-              }});
+  parts_.add({.name = PartName::kCertificates,
+              .reconcile =
+                  [&](const std::stop_token&) {
+                    if (++attempts_ == 1) parts_.wake(PartName::kCertificates);
+                    return Outcome();
+                  },
+              .check = succeed});
   EXPECT_TRUE(soon([&] { return attempts_ == 2; }));
 }
 
-TEST_F(SupervisorTest, AHealthyPartRunsAgainWhenItAsks) {
-  parts_.add({.name = "kernel", .reconcile = [&](const std::stop_token&) {
-                ++attempts_;
-                return Outcome({}, seconds(60));
+TEST_F(SupervisorTest, ACheckThatHangsIsAProblemWithinAMinuteAndDelaysNoOther) {
+  std::binary_semaphore has_begun(0);
+  std::binary_semaphore disk_answers(0);
+  parts_.add({.name = PartName::kDisk, .reconcile = succeed, .check = [&](const std::stop_token&) {
+                has_begun.release();
+                disk_answers.acquire();
+                return Outcome();
               }});
-  ASSERT_TRUE(parts_.first_attempt("kernel").ok());
-  clock_->advance(seconds(60));
+  parts_.add({.name = PartName::kNode, .reconcile = succeed, .check = fragile(PartName::kNode).reconcile});
+  ASSERT_TRUE(parts_.wait_for_success(PartName::kDisk) && parts_.wait_for_success(PartName::kNode));
+  clock_->advance(kCheckInterval);
+  has_begun.acquire();
+  clock_->advance(seconds(2));
+  EXPECT_TRUE(soon([&] { return parts_.problems().size() == 1; }));
+  clock_->advance(seconds(18));
+  EXPECT_TRUE(soon([&] { return parts_.problems().size() == 2; }));
+  disk_answers.release();
+  parts_.stop();
+}
+
+TEST_F(SupervisorTest, AHealthyPartRunsAgainWhenItAsks) {
+  parts_.add({.name = PartName::kKernel,
+              .reconcile =
+                  [&](const std::stop_token&) {
+                    ++attempts_;
+                    return Outcome({}, seconds(5));
+                  },
+              .check = succeed});
+  ASSERT_TRUE(parts_.first_attempt(PartName::kKernel).ok());
+  clock_->advance(seconds(5));
   EXPECT_TRUE(soon([&] { return attempts_ == 2; }));
   EXPECT_EQ(changes_, 0);
 }
 
 TEST_F(SupervisorTest, ASignalEndsAttemptsAndWaits) {
-  parts_.add({.name = "etcd", .reconcile = [&](const std::stop_token& stop) -> Outcome {
+  parts_.add({.name = PartName::kEtcd,
+              .reconcile = [&](const std::stop_token& stop) -> Outcome {
                 signal_.request_stop();
                 clock_->sleep_for(seconds(1000), stop);
                 return Status::timeout("stopped");
-              }});
-  EXPECT_TRUE(parts_.first_attempt("etcd").is(Reason::kTimeout));
-  EXPECT_FALSE(parts_.wait_for_success("etcd"));
+              },
+              .check = succeed});
+  EXPECT_TRUE(parts_.first_attempt(PartName::kEtcd).is(Reason::kTimeout));
+  EXPECT_FALSE(parts_.wait_for_success(PartName::kEtcd));
   parts_.stop();
   EXPECT_THAT(parts_.problems(), IsEmpty());
 }

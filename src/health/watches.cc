@@ -12,7 +12,6 @@ namespace {
 
 using client::BrokenWatches;
 
-constexpr const char* kWatchesPart = "watches";
 /// Longer than a server's restart. With the 30 s in which pings find a silent connection, it stays below 45 s.
 constexpr Duration kStaleAfter = std::chrono::seconds(8);
 constexpr Duration kWatchCheckInterval = std::chrono::seconds(2);
@@ -21,7 +20,7 @@ class WatchCheck {
  public:
   WatchCheck(Supervisor& parts, client::Client client, std::shared_ptr<Clock> clock)
       : clock_(std::move(clock)), client_(client::with_time_limit(std::move(client), clock_, kWatchCheckInterval)) {
-    watches_.on_first_failure([&parts] { parts.wake(kWatchesPart); });
+    watches_.on_first_failure([&parts] { parts.wake(PartName::kWatches); });
   }
   ~WatchCheck() { watches_.on_first_failure(nullptr); }
   WatchCheck(const WatchCheck&) = delete;
@@ -56,10 +55,11 @@ class WatchCheck {
 
 void add_watches_part(Supervisor& parts, client::Client client, std::shared_ptr<Clock> clock) {
   parts.add(
-      {.name = kWatchesPart,
+      {.name = PartName::kWatches,
        .remedy = "Check the API server, and any balancer or proxy in front of it. Running pods continue meanwhile",
-       .reconcile = std::bind_front(&WatchCheck::run,
-                                    std::make_shared<WatchCheck>(parts, std::move(client), std::move(clock)))});
+       .reconcile =
+           std::bind_front(&WatchCheck::run, std::make_shared<WatchCheck>(parts, std::move(client), std::move(clock))),
+       .check = Check::by_reconciling()});
 }
 
 }  // namespace trireme::health

@@ -29,7 +29,7 @@ class WatchesPartTest : public testing::Test {
  protected:
   WatchesPartTest() {
     add_watches_part(parts_, client::Client(client_), clock_);
-    EXPECT_TRUE(parts_.first_attempt("watches").ok());
+    EXPECT_TRUE(parts_.first_attempt(PartName::kWatches).ok());
     informers_->informer<api::corev1::Pod>();
   }
   bool advance_until(const std::function<bool()>& holds) {

@@ -134,6 +134,7 @@ class IngressControllerImpl final : public IngressController {
   }
 
   void leave_running() override { nginx_->leave_running(); }
+  Status check() const override { return nginx_->check_running(); }
   int reloads() const override { return reloads_; }
 
   void set_published(std::vector<std::string> addresses) override {

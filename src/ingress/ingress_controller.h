@@ -48,6 +48,8 @@ class IngressController {
   virtual void leave_running() = 0;
   /// This node's addresses have changed: they take the place of `published`. Thread-safe.
   virtual void set_published(std::vector<std::string> addresses) = 0;
+  /// Fails if nginx has ended and does not come back. Thread-safe.
+  virtual Status check() const = 0;
   /// How often nginx took a new configuration over.
   virtual int reloads() const = 0;
 };

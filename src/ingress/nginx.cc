@@ -13,6 +13,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
+#include "base/wait_until.h"
 #include "ingress/nginx_text.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -138,6 +139,16 @@ Nginx::~Nginx() {
   keeper_.reset();  // first: it could be about to start another
   if (!leaves_running_ && pid_ != 0 && is_nginx(pid_)) linux::terminate_process(pid_, kStopGrace);
   if (!leaves_running_) (void)linux::remove_tree(workers_folder(folder_));
+}
+
+Status Nginx::check_running() const {
+  // nginx writes its process id once it has opened its ports.
+  const auto serves = [&] {
+    const pid_t started = pid();
+    return started == 0 || (is_nginx(started) && linux::read_pid_file(folder_ + "/nginx.pid") == started);
+  };
+  if (wait_until(serves, std::chrono::seconds(5), std::chrono::milliseconds(100))) return {};
+  return Status::unavailable(fmt::format("nginx has ended; its log is {}/error.log", folder_));
 }
 
 pid_t Nginx::pid() const {

@@ -43,6 +43,8 @@ class Nginx {
   /// Has nginx check the configuration, then starts it or lets it take the new one over: connections go on. When it is
   /// refused everything stays as it was. A configuration that `is_checked` saves nginx one reading.
   Status apply(const std::string& configuration, bool is_checked);
+  /// Fails if an nginx was started, and none has opened its ports for longer than a restart takes.
+  Status check_running() const;
   /// 0 while none was started or taken over.
   pid_t pid() const;
 

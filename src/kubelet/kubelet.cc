@@ -158,6 +158,8 @@ class KubeletImpl final : public Kubelet {
     return Status::unavailable("the container runtime does not answer at " + options_.container_runtime_endpoint);
   }
 
+  Status check_ready() const override { return node_agent_.lasting_trouble(); }
+
   Status check_pressure() const override {
     const Pressure pressure = manager_.pressure();
     if (pressure == Pressure()) return {};

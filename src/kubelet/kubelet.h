@@ -57,6 +57,9 @@ class Kubelet {
   virtual Status check_runtime_answers() const = 0;
   /// Fails while the node evicts and rejects pods for lack of memory, disk space or process ids. Thread-safe.
   virtual Status check_pressure() const = 0;
+  /// Fails once the node has not been Ready, or the API server has refused its heartbeats, for 15 seconds. An API
+  /// server that is unavailable does not count. Makes no call. Thread-safe.
+  virtual Status check_ready() const = 0;
   /// Waits until this kubelet has itself renewed the node's lease, started a pod of `image` and reached it. The pod is
   /// not in the API, and is removed again. Must have returned before the kubelet is destroyed.
   virtual Status try_pod(const std::string& image, bool host_network, Duration timeout,

@@ -18,6 +18,8 @@ class Addons {
   Addons(const settings::Settings& settings, controlplane::ControlPlane& control_plane,
          client::EventBroadcaster& events, std::shared_ptr<Clock> clock);
 
+  Status check() const { return manifests_ ? manifests_->check() : Status(); }
+
  private:
   Status start_helm();
 

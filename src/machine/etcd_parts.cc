@@ -36,10 +36,11 @@ Status EtcdParts::start(Supervision& supervision, const std::stop_token& stop) {
   if (!server_.store.runs_member) return {};
   const bool has_data = controlplane::EtcdMember::exists(server_.store.member.folder);
   member_ = std::make_unique<controlplane::EtcdMember>(server_.store.member, clock_);
-  supervision.parts().add({.name = "etcd",
+  supervision.parts().add({.name = PartName::kEtcd,
                            .patience = std::chrono::minutes(10),
-                           .reconcile = [this](const std::stop_token& ending) { return keep_member(ending); }});
-  const Status started = supervision.parts().first_attempt("etcd");
+                           .reconcile = [this](const std::stop_token& ending) { return keep_member(ending); },
+                           .check = health::Check::by_reconciling()});
+  const Status started = supervision.parts().first_attempt(PartName::kEtcd);
   if (started.ok()) return {};
   // Without data and without other members, there is nothing to wait for.
   if (!has_data && (supervision.is_new() || urls_.size() == 1)) return started;
@@ -125,7 +126,7 @@ void EtcdParts::follow_members(health::Supervisor& parts, Retire retire) {
     const controlplane::EtcdSurvey::Findings found = survey(stop);
     if (found.quorum && is_left_behind(found, stop)) {
       // The roster must keep this member's id, by which the part "etcd" finds the successor.
-      parts.wake("etcd");
+      parts.wake(PartName::kEtcd);
     } else if (found.quorum) {
       std::vector<controlplane::EtcdPeer> peers;
       peers.reserve(found.members.size());
@@ -146,7 +147,10 @@ void EtcdParts::follow_members(health::Supervisor& parts, Retire retire) {
     const Duration again = verdict.status.ok() ? kEtcdCheck : kRepairCheck;
     return {std::move(verdict.status), again, std::move(verdict.remedy)};
   };
-  parts.add({.name = "quorum", .reconcile = reconcile});
+  parts.add({.name = PartName::kQuorum,
+             .remedy = "Start the servers, and restart one whose member hangs; `trireme server list` shows the members",
+             .reconcile = reconcile,
+             .check = health::Check::by_reconciling()});
 }
 
 }  // namespace trireme::machine

@@ -19,6 +19,7 @@
 #include "join/twin.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
+#include "machine/certificate_check.h"
 #include "machine/claim.h"
 #include "machine/node_parts.h"
 #include "machine/upgrade_proof.h"
@@ -69,18 +70,19 @@ class JoinedNode {
     const client::Client cluster = as_node();
     health::add_watches_part(supervision.parts(), cluster, clock_);
     supervision.report_through(health::Reporter::Carrier::kNode, cluster);
-    TRY(supervision.await("containerd", {"kernel", "runtime"}));
-    if (given_.standby_interval) TRY(supervision.await("copy of the cluster's state", {"standby"}));
+    TRY(supervision.await("containerd", {PartName::kKernel, PartName::kRuntime}));
+    if (given_.standby_interval) TRY(supervision.await("copy of the cluster's state", {PartName::kStandby}));
     TRY(node_->await(supervision));
-    static_cast<void>(supervision.await("serving certificate", {"serving-certificate"}));  // An approval may take long.
-    TRY(supervision.await("", {"addresses"}));
+    static_cast<void>(
+        supervision.await("serving certificate", {PartName::kServingCertificate}));  // An approval may take long.
+    TRY(supervision.await("", {PartName::kAddresses}));
     TRY(prove_upgrade(machine_, supervision, nullptr, &*node_));
-    print_how_to_use(supervision.end_start("node", began));
+    print_how_to_use(supervision.end_start(PartName::kNode, began));
     return {};
   }
 
   /// Pods continue without an API server, so a node is ready before the cluster calls it Ready.
-  bool wait_until_ready() { return supervision_ && supervision_->parts().wait_for_success("node"); }
+  bool wait_until_ready() { return supervision_ && supervision_->parts().wait_for_success(PartName::kNode); }
 
   void stop() {
     if (node_) node_->begin_stop();
@@ -98,32 +100,37 @@ class JoinedNode {
     node_->add_host_parts(parts);
     upgrades_.emplace(given_, parts).add_node_part(certificates_->transport(), clock_);
     if (given_.standby_interval) {
-      parts.add({.name = "standby",
+      parts.add({.name = PartName::kStandby,
                  .remedy = "Join again with the command of `trireme token create --standby --print-join-command`",
                  .patience = std::chrono::minutes(10),
-                 .reconcile = [this](const std::stop_token&) { return keep_standby(); }});
+                 .reconcile = [this](const std::stop_token&) { return keep_standby(); },
+                 .check = health::Check::by_reconciling()});
     }
     node_->add_cluster_parts(parts, {.identity = [this] { return identity(); },
                                      .on_start = [this](node::Node& node) { follow_servers(node); },
                                      .ingress_transport = [this] { return ingress_transport(); },
                                      .ready_timeout = is_new ? kFirstReadyTimeout : kAgainReadyTimeout});
     // The cluster signs a serving certificate for the addresses of a Node that exists.
-    parts.add({.name = "serving-certificate",
-               .needs = {"node"},
-               .after = {"node-ready"},
+    parts.add({.name = PartName::kServingCertificate,
+               .needs = {PartName::kNode},
+               .after = {PartName::kNodeReady},
                .remedy = "Logs and exec do not work until its request is approved: kubectl get csr",
-               .reconcile = [this, is_started = false](const std::stop_token&) mutable {
-                 const bool is_first = !std::exchange(is_started, true);
-                 if (is_first) certificates_->start();
-                 return certificates_->wait_serving(is_first ? kServingTimeout : Duration::zero())
-                            ? Status()
-                            : Status::timeout("the cluster has not issued the kubelet's serving certificate yet");
-               }});
+               .reconcile = [this](const std::stop_token&) { return keep_certificates(); },
+               .check = health::Check::by_reconciling()});
     if (machine_.follows_addresses) {
-      parts.add({.name = "addresses", .after = {"node"}, .reconcile = [this](const std::stop_token&) {
-                   return follow_addresses();
-                 }});
+      parts.add({.name = PartName::kAddresses,
+                 .after = {PartName::kNode},
+                 .reconcile = [this](const std::stop_token&) { return follow_addresses(); },
+                 .check = [this](const std::stop_token&) { return watcher_->check(); }});
     }
+  }
+
+  health::Outcome keep_certificates() {
+    const bool is_first = !std::exchange(renews_certificates_, true);
+    if (is_first) certificates_->start();
+    if (!certificates_->wait_serving(is_first ? kServingTimeout : Duration::zero()))
+      return Status::timeout("the cluster has not issued the kubelet's serving certificate yet");
+    return expiry_.run(clock_->now());
   }
 
   void print_how_to_use(const std::string& first) const {
@@ -292,6 +299,8 @@ class JoinedNode {
   join::Membership membership_;  ///< Belongs to `servers_` once the node runs.
   std::string first_server_;
   std::unique_ptr<join::NodeCertificates> certificates_;
+  bool renews_certificates_ = false;
+  CertificateCheck expiry_{machine_.data_dir};
   std::unique_ptr<join::ServerFollower> servers_;
   std::unique_ptr<recovery::Standby> standby_;
   std::optional<upgrade::Agent> upgrades_;

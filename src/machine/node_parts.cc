@@ -33,15 +33,20 @@ NodeParts::NodeParts(node::NodeSettings settings, std::unique_ptr<node::Runtime>
     : settings_(std::move(settings)), clock_(std::move(clock)), runtime_(std::move(runtime)) {}
 
 void NodeParts::add_host_parts(health::Supervisor& parts) {
-  parts.add({.name = "folders",
+  parts.add({.name = PartName::kFolders,
              .remedy = "Make /etc/cni, /opt/cni and /etc/containerd writable",
              .reconcile = [this](const std::stop_token& stop) -> Status {
                TRY(wait_for_takeover(settings_.machine, *clock_, stop));
                return node::claim_usual_places(settings_);
+             },
+             .check = [this](const std::stop_token&) -> health::Outcome {
+               if (!settings_.runtime.endpoint.empty()) return {};
+               return {node::cni_programs_of(settings_).status(), std::nullopt,
+                       "No pod can start until the CNI plugins are back"};
              }});
   parts.add(
-      {.name = "kernel",
-       .needs = {"folders"},
+      {.name = PartName::kKernel,
+       .needs = {PartName::kFolders},
        .remedy = "`trireme doctor` checks the kernel",
        .reconcile = [this](const std::stop_token&) -> Status {
          TRY_ASSIGN(route_keeper_, node::prepare_network(settings_));
@@ -50,42 +55,46 @@ void NodeParts::add_host_parts(health::Supervisor& parts) {
        // The kernel sends no event when another program switches forwarding off.
        .check =
            [this](const std::stop_token&) { return node::restore_forwarding(node::node_network_options(settings_)); }});
-  parts.add({.name = "runtime",
-             .needs = {"folders"},
-             .remedy = "Mend what this names; the node starts by itself then",
+  parts.add({.name = PartName::kRuntime,
+             .needs = {PartName::kFolders},
+             .remedy = "Fix what this names; the node starts by itself then",
              .reconcile = [this](const std::stop_token& stop) -> Status {
                TRY(node::claim_usual_places(settings_));  // Plugins may have been installed since the last attempt.
                return runtime_->prepare(settings_, stop);
-             }});
+             },
+             .check = [this](const std::stop_token& stop) { return runtime_->check(stop); }});
 }
 
 void NodeParts::add_cluster_parts(health::Supervisor& parts, Cluster cluster) {
   cluster_ = std::move(cluster);
-  parts.add({.name = "node",
-             .needs = {"kernel", "runtime"},
+  parts.add({.name = PartName::kNode,
+             .needs = {PartName::kKernel, PartName::kRuntime},
              .after = cluster_.after,
              .remedy = "`trireme doctor` checks ports, runtime and kernel",
              .reconcile = [this](const std::stop_token&) { return start_node(); },
              .check = [this](const std::stop_token&) { return check_node(); }});
-  parts.add({.name = "node-ready",
-             .needs = {"node"},
+  parts.add({.name = PartName::kNodeReady,
+             .needs = {PartName::kNode},
              .remedy = "`trireme doctor` checks the runtime and the way to the API server",
-             .reconcile = [this](const std::stop_token& stop) {
-               const Status ready = node_->wait_ready(cluster_.ready_timeout, stop);
-               if (cluster_.on_registered) cluster_.on_registered();
-               return ready;
-             }});
+             .reconcile =
+                 [this](const std::stop_token& stop) {
+                   const Status ready = node_->wait_ready(cluster_.ready_timeout, stop);
+                   if (cluster_.on_registered) cluster_.on_registered();
+                   return ready;
+                 },
+             .check = [this](const std::stop_token&) { return check_ready(); }});
   if (!settings_.ingress) return;
-  parts.add({.name = "ingress",
-             .needs = {"node"},
-             .after = {"node-ready"},
+  parts.add({.name = PartName::kIngress,
+             .needs = {PartName::kNode},
+             .after = {PartName::kNodeReady},
              .remedy = "Install nginx, or free the ingress's ports",
-             .reconcile = [this](const std::stop_token&) { return start_ingress(); }});
+             .reconcile = [this](const std::stop_token&) { return start_ingress(); },
+             .check = [this](const std::stop_token&) { return ingress_->check(); }});
 }
 
 Status NodeParts::await(Supervision& supervision) const {
-  TRY(supervision.await(node::node_step_name(settings_), {"node-ready"}));
-  return settings_.ingress ? supervision.await("ingress", {"ingress"}) : Status();
+  TRY(supervision.await(node::node_step_name(settings_), {PartName::kNodeReady}));
+  return settings_.ingress ? supervision.await("ingress", {PartName::kIngress}) : Status();
 }
 
 Status NodeParts::start_node() {
@@ -104,6 +113,7 @@ Status NodeParts::start_node() {
 
 health::Outcome NodeParts::check_node() const {
   if (Status answers = node_->check_runtime_answers(); !answers.ok()) {
+    if (!runtime_->check({}).ok()) return {};  // The part "runtime" has the cause.
     return {std::move(answers), std::nullopt,
             settings_.runtime.endpoint.empty()
                 ? fmt::format("Restart Trireme, which replaces a containerd that hangs. Its log is {}/containerd.log",
@@ -113,6 +123,12 @@ health::Outcome NodeParts::check_node() const {
   return {node_->check_pressure(), std::nullopt,
           "Free some: `kubectl describe node` shows the eviction thresholds that were met. The node accepts pods again "
           "five minutes later (evictionPressureTransitionPeriod)"};
+}
+
+health::Outcome NodeParts::check_ready() const {
+  const Status ready = node_->check_ready();
+  if (ready.ok() || !node_->check_runtime_answers().ok()) return {};
+  return {ready, std::chrono::seconds(2), "Fix what this names; `trireme doctor` checks the runtime and the network"};
 }
 
 Status NodeParts::start_ingress() {

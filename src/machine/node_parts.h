@@ -19,7 +19,7 @@ class NodeParts {
  public:
   /// How the node reaches its cluster. The functions are called by the parts' attempts.
   struct Cluster {
-    std::vector<std::string> after;  ///< Parts whose first attempt precedes the node's.
+    std::vector<PartName> after;  ///< Parts whose first attempt precedes the node's.
     std::function<Result<node::NodeIdentity>()> identity;
     std::function<void(node::Node& node)> on_start;  ///< May be null.
     std::function<void()> on_registered;             ///< After each wait for Ready. May be null.
@@ -49,6 +49,7 @@ class NodeParts {
  private:
   Status start_node();
   health::Outcome check_node() const;
+  health::Outcome check_ready() const;
   Status start_ingress();
 
   const node::NodeSettings settings_;

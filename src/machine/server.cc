@@ -18,6 +18,7 @@
 #include "linux/service_manager.h"
 #include "machine/addons.h"
 #include "machine/api_address.h"
+#include "machine/certificate_check.h"
 #include "machine/claim.h"
 #include "machine/etcd_parts.h"
 #include "machine/node_parts.h"
@@ -69,11 +70,11 @@ class Server {
     supervision_.report_through(health::Reporter::Carrier::kLease, plane_->admin());
     TRY(await_parts());
     TRY(prove_upgrade(machine_, supervision_, plane_.get(), node_ ? &*node_ : nullptr));
-    print_how_to_use(supervision_.end_start("node-ready", began));
+    print_how_to_use(supervision_.end_start(PartName::kNodeReady, began));
     return {};
   }
 
-  bool wait_until_ready() { return parts_.wait_for_success("node-ready"); }
+  bool wait_until_ready() { return parts_.wait_for_success(PartName::kNodeReady); }
 
   void stop() {
     if (node_) node_->begin_stop();
@@ -108,51 +109,73 @@ class Server {
   /// The rehearsal is reported as a problem, because the operator may have meant to replace the original cluster.
   Status start_rehearsal(Duration began) {
     parts_.add(
-        {.name = "rehearsal",
+        {.name = PartName::kRehearsal,
          .remedy = fmt::format("To make it the real cluster, stop all servers of the original, delete {}, and restart",
                                recovery::rehearsal_mark(machine_)),
-         .reconcile = [this](const std::stop_token&) {
-           return health::Outcome({Reason::kConflict, rehearsal_}, std::chrono::hours(24));
-         }});
-    static_cast<void>(parts_.first_attempt("rehearsal"));
-    print_how_to_use(supervision_.end_start("rehearsal", began));
+         .reconcile =
+             [this](const std::stop_token&) {
+               return health::Outcome({Reason::kConflict, rehearsal_}, std::chrono::hours(24));
+             },
+         .check = health::Check::by_reconciling()});
+    static_cast<void>(parts_.first_attempt(PartName::kRehearsal));
+    print_how_to_use(supervision_.end_start(PartName::kRehearsal, began));
     return {};
   }
 
   void add_control_plane_parts() {
-    parts_.add({.name = "controllers",
-                .reconcile = [this](const std::stop_token& stop) { return plane_->start_controllers(stop); }});
-    parts_.add({.name = "scheduler", .after = {"controllers"}, .reconcile = [this](const std::stop_token& stop) {
-                  return plane_->start_scheduler(stop);
-                }});
-    parts_.add({.name = "dns-service",
-                .after = {"controllers"},
+    parts_.add({.name = PartName::kControllers,
+                .reconcile = [this](const std::stop_token& stop) { return plane_->start_controllers(stop); },
+                .check = [this](const std::stop_token& stop) { return plane_->check_controllers(stop); }});
+    parts_.add({.name = PartName::kScheduler,
+                .after = {PartName::kControllers},
+                .reconcile = [this](const std::stop_token& stop) { return plane_->start_scheduler(stop); },
+                .check = [this](const std::stop_token& stop) { return plane_->check_scheduler(stop); }});
+    parts_.add({.name = PartName::kDnsService,
+                .after = {PartName::kControllers},
                 .remedy = "Let the server write the service kube-system/kube-dns, and keep its address free",
-                .reconcile = [this](const std::stop_token&) { return keep_dns_service(); }});
-    parts_.add({.name = "ingress-class",
-                .after = {"controllers"},
+                .reconcile = [this](const std::stop_token&) { return keep_dns_service(); },
+                .check =
+                    [this](const std::stop_token&) {
+                      const bool is_lost =
+                          settings_.addons.dns && is_missing<api::corev1::Service>("kube-system", "kube-dns");
+                      return is_lost ? keep_dns_service() : Status();
+                    }});
+    parts_.add({.name = PartName::kIngressClass,
+                .after = {PartName::kControllers},
                 .remedy = "Let the server write IngressClasses",
-                .reconcile = [this](const std::stop_token&) {
-                  return settings_.addons.ingress
-                             ? ingress::take_over_classes(plane_->admin(), settings_.addons.ingress_classes)
-                             : ingress::withdraw(plane_->admin());
-                }});
-    if (settings_.addons.fake_nodes > 0) {
-      parts_.add({.name = "fake-nodes", .after = {"controllers"}, .reconcile = [this](const std::stop_token&) {
-                    fake_nodes_ =
-                        simulator::run_fake_nodes(settings_.addons.fake_nodes, settings_.node.has_value(),
-                                                  plane_->transport("system:fake-nodes", {"system:masters"}), clock_);
-                    return Status();
-                  }});
-    }
+                .reconcile = [this](const std::stop_token&) { return keep_ingress_class(); },
+                .check =
+                    [this](const std::stop_token&) {
+                      const bool is_lost = settings_.addons.ingress && !settings_.addons.ingress_classes.empty() &&
+                                           is_missing<api::networkingv1::IngressClass>("", "trireme");
+                      return is_lost ? keep_ingress_class() : Status();
+                    }});
     // A service of the manifests must not take the address of DNS.
-    parts_.add({.name = "add-ons",
-                .after = {"dns-service", "ingress-class"},
+    parts_.add({.name = PartName::kAddOns,
+                .after = {PartName::kDnsService, PartName::kIngressClass},
                 .remedy = "Check that the folder of manifests can be read",
-                .reconcile = [this](const std::stop_token&) {
-                  addons_ = std::make_unique<Addons>(settings_, *plane_, *events_, clock_);
-                  return Status();
-                }});
+                .reconcile = [this](const std::stop_token&) { return start_addons(); },
+                .check = [this](const std::stop_token&) { return addons_->check(); }});
+  }
+
+  /// A check recreates only a deleted object, so that servers with different settings do not undo each other's changes.
+  template <typename T>
+  bool is_missing(std::string_view ns, std::string_view name) {
+    return plane_->admin().get<T>(ns, name).status().is(Reason::kNotFound);
+  }
+
+  Status start_addons() {
+    if (settings_.addons.fake_nodes > 0) {
+      fake_nodes_ = simulator::run_fake_nodes(settings_.addons.fake_nodes, settings_.node.has_value(),
+                                              plane_->transport("system:fake-nodes", {"system:masters"}), clock_);
+    }
+    addons_ = std::make_unique<Addons>(settings_, *plane_, *events_, clock_);
+    return {};
+  }
+
+  Status keep_ingress_class() {
+    return settings_.addons.ingress ? ingress::take_over_classes(plane_->admin(), settings_.addons.ingress_classes)
+                                    : ingress::withdraw(plane_->admin());
   }
 
   Status keep_dns_service() {
@@ -163,7 +186,7 @@ class Server {
 
   NodeParts::Cluster node_cluster() {
     is_new_node_ = plane_->admin().get<api::corev1::Node>("", machine_.node_name).status().is(Reason::kNotFound);
-    return {.after = {"controllers"},
+    return {.after = {PartName::kControllers},
             .identity = [this] { return identity_.node_identity(); },
             .on_registered = [this] { label_new_node(); },
             .ingress_transport = [this] { return plane_->transport("system:trireme-ingress", {}); }};
@@ -183,38 +206,55 @@ class Server {
 
   void add_identity_parts() {
     if (machine_.many_machines) {
-      parts_.add({.name = "joining",
-                  .after = {"controllers"},
+      parts_.add({.name = PartName::kJoining,
+                  .after = {PartName::kControllers},
                   .remedy = "Let the server write the config maps cluster-info and trireme-cluster",
-                  .reconcile = [this](const std::stop_token&) { return identity_.publish(); }});
+                  .reconcile = [this](const std::stop_token&) { return identity_.publish(); },
+                  .check =
+                      [this](const std::stop_token&) {
+                        const bool is_lost =
+                            is_missing<api::corev1::ConfigMap>(join::kPublicNamespace, join::kClusterInfo) ||
+                            is_missing<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts);
+                        return is_lost ? identity_.publish() : Status();
+                      }});
     }
     if (etcd_) {
       etcd_->follow_members(parts_, [this](const auto& hosts, const auto& remaining) -> Status {
         if (machine_.many_machines) TRY(identity_.retire(hosts));
-        parts_.wake("joining");  // The published address may have been that of a retired server.
+        parts_.wake(PartName::kJoining);  // The published address may have been that of a retired server.
         return health::withdraw_other_reports(plane_->admin(), remaining);
       });
     }
     parts_.add(
-        {.name = "api-address",
-         .after = {"dns-service"},
+        {.name = PartName::kApiAddress,
+         .after = {PartName::kDnsService},
          .remedy = "Give all servers the same api-address, and let them write the service kube-system/trireme-api",
-         .reconcile = [this](const std::stop_token&) { return keep_api_address(); }});
-    parts_.add({.name = "certificates",
+         .reconcile = [this](const std::stop_token&) { return keep_api_address(); },
+         .check =
+             [this](const std::stop_token&) {
+               const bool is_lost = !settings_.addons.api_address.empty() &&
+                                    is_missing<api::corev1::Service>("kube-system", "trireme-api");
+               return is_lost ? keep_api_address() : Status();
+             }});
+    parts_.add({.name = PartName::kCertificates,
                 .remedy = "`trireme certs list` shows the certificates",
-                .reconcile = [this](const std::stop_token&) { return keep_certificates(); }});
+                .reconcile = [this](const std::stop_token&) { return keep_certificates(); },
+                .check = [this](const std::stop_token&) { return expiry_.run(clock_->now()); }});
     if (!machine_.follows_addresses) return;
-    parts_.add({.name = "addresses", .reconcile = [this](const std::stop_token&) -> Status {
+    parts_.add({.name = PartName::kAddresses,
+                .remedy = "Check that the folder pki can be written, and that the store accepts writes",
+                .reconcile = [this](const std::stop_token&) -> Status {
                   TRY_ASSIGN(watcher_, node::AddressWatcher::start({machine_.addresses, machine_.network.pod_ranges},
                                                                    [this](const auto& now) { return move_to(now); }));
                   return {};
-                }});
+                },
+                .check = [this](const std::stop_token&) { return watcher_->check(); }});
   }
 
   Status keep_api_address() {
     if (!api_address_)
       api_address_.emplace(
-          settings_.addons.api_address, plane_->admin(), [this] { parts_.wake("api-address"); }, clock_);
+          settings_.addons.api_address, plane_->admin(), [this] { parts_.wake(PartName::kApiAddress); }, clock_);
     return api_address_->reconcile({machine_.node_name, identity_.advertise_address(), plane_->port()});
   }
 
@@ -222,36 +262,38 @@ class Server {
   Status keep_certificates() {
     if (keeper_) {
       TRY(identity_.renew());
-      parts_.wake("joining");  // Other machines trust the authorities that it publishes.
-      parts_.wake("etcd");
+      parts_.wake(PartName::kJoining);  // Other machines trust the authorities that it publishes.
+      parts_.wake(PartName::kEtcd);
     } else {
       TRY_ASSIGN(keeper_, pki::CertificateKeeper::start(identity_.credential_folders(), [this] {
-                   parts_.wake("certificates");
+                   parts_.wake(PartName::kCertificates);
                    return Status();
                  }));
     }
-    pki::warn_of_ending(machine_.data_dir, clock_->now(), events_->recorder("trireme"));
+    const std::vector<pki::KeptCertificate> all = pki::kept_certificates(machine_.data_dir);
+    pki::warn_of_ending(all, clock_->now(), events_->recorder("trireme"));
+    expiry_.note(all);
     return {};
   }
 
   Status move_to(const std::vector<std::string>& addresses) {
     TRY(identity_.set_addresses(addresses));
     if (node_) node_->set_addresses(addresses);
-    parts_.wake("joining");
+    parts_.wake(PartName::kJoining);
     return {};
   }
 
   Status await_parts() {
-    TRY(supervision_.await("controllers", {"controllers"}));
-    TRY(supervision_.await("scheduler", {"scheduler"}));
+    TRY(supervision_.await("controllers", {PartName::kControllers}));
+    TRY(supervision_.await("scheduler", {PartName::kScheduler}));
     if (node_) {
-      TRY(supervision_.await("containerd and node network", {"kernel", "runtime"}));
+      TRY(supervision_.await("containerd and node network", {PartName::kKernel, PartName::kRuntime}));
       TRY(node_->await(supervision_));
     }
     // Admission may refuse the objects of these parts, and the API is needed to remove that rule.
-    if (machine_.many_machines) static_cast<void>(supervision_.await("open to other machines", {"joining"}));
-    static_cast<void>(supervision_.await("", {"add-ons", "quorum"}));
-    return supervision_.await("", {"certificates", "addresses"});
+    if (machine_.many_machines) static_cast<void>(supervision_.await("open to other machines", {PartName::kJoining}));
+    static_cast<void>(supervision_.await("", {PartName::kAddOns, PartName::kQuorum}));
+    return supervision_.await("", {PartName::kCertificates, PartName::kAddresses});
   }
 
   void print_how_to_use(const std::string& first) {
@@ -298,6 +340,7 @@ class Server {
   std::jthread fake_nodes_;
   std::optional<ApiAddress> api_address_;
   std::unique_ptr<pki::CertificateKeeper> keeper_;
+  CertificateCheck expiry_{machine_.data_dir};
 };
 
 }  // namespace

@@ -12,11 +12,6 @@
 #include "process/progress.h"
 
 namespace trireme::machine {
-namespace {
-
-constexpr const char* kReport = "report";
-
-}  // namespace
 
 Supervision::Supervision(const config::Machine& machine, bool is_new, std::shared_ptr<Clock> clock,
                          const std::stop_token& stop)
@@ -28,21 +23,29 @@ Supervision::Supervision(const config::Machine& machine, bool is_new, std::share
       parts_(node_name_, clock_, stop, [this] { note_change(); }) {
   ::unlink(data_.started_file().c_str());
   note_change();  // The file may have the problems of an earlier process.
-  parts_.add({.name = health::kDiskPart, .reconcile = [this](const std::stop_token&) {
-                return health::check_disks(data_.state_folders(), data_.problems_file());
-              }});
+  parts_.add(
+      {.name = PartName::kDisk,
+       .reconcile =
+           [this](const std::stop_token&) { return health::check_disks(data_.state_folders(), data_.problems_file()); },
+       .check = health::Check::by_reconciling()});
 }
 
 void Supervision::report_through(health::Reporter::Carrier carrier, client::Client client) {
   health::Reporter& reporter = reporter_.emplace(carrier, node_name_, std::move(client), clock_);
-  parts_.add({.name = kReport,
+  parts_.add({.name = PartName::kReport,
               .remedy = "Other machines do not see this one's problems until the API server accepts its report",
-              .reconcile = [this, &reporter](const std::stop_token&) { return reporter.publish(reportable()); }});
+              .reconcile = [this, &reporter](const std::stop_token&) { return reporter.publish(reportable()); },
+              // A server's report expires, and a client may have removed a node's.
+              .check =
+                  [this, &reporter](const std::stop_token&) {
+                    const std::vector<health::Problem> problems = reportable();
+                    return problems.empty() ? Status() : reporter.publish(problems);
+                  }});
 }
 
 std::vector<health::Problem> Supervision::reportable() const {
   std::vector<health::Problem> problems = parts_.problems();
-  std::erase_if(problems, [](const health::Problem& problem) { return problem.part == kReport; });
+  std::erase_if(problems, [](const health::Problem& problem) { return problem.part == text_of(PartName::kReport); });
   return problems;
 }
 
@@ -53,20 +56,20 @@ void Supervision::note_change() {
   // A failure of the report must not wake the report, or its back-off would not hold.
   if (std::vector<health::Problem> now = reportable(); now != reported_) {
     reported_ = std::move(now);
-    parts_.wake(kReport);
+    parts_.wake(PartName::kReport);
   }
 }
 
-Status Supervision::await(std::string_view title, const std::vector<std::string>& names) {
+Status Supervision::await(std::string_view title, const std::vector<PartName>& names) {
   const auto wait = [&]() -> Status {
-    for (const std::string& name : names) TRY(parts_.first_attempt(name));
+    for (const PartName name : names) TRY(parts_.first_attempt(name));
     return {};
   };
   const Status status = title.empty() ? wait() : process::step(title, wait);
   return is_new_ || stop_.stop_requested() ? status : Status();
 }
 
-std::string Supervision::end_start(std::string_view ready_part, Duration began) {
+std::string Supervision::end_start(PartName ready_part, Duration began) {
   static_cast<void>(linux::write_file(data_.started_file(), std::to_string(::getpid())));  // The disk may be full.
   host::Journal::clear(data_);
   for (const health::Problem& problem : parts_.problems()) log::print(fmt::format("Problem: {}\n", problem.text()));

@@ -14,6 +14,8 @@
 
 namespace trireme::machine {
 
+using health::PartName;
+
 /// The supervisor of this machine's parts, with what makes their problems known: the data folder's file, the reports to
 /// the cluster, and the lines that a start prints.
 class Supervision {
@@ -29,10 +31,10 @@ class Supervision {
 
   /// Waits for the first attempts of these parts, and prints a line for them unless `title` is empty. Fails only on a
   /// new machine, or after a signal.
-  Status await(std::string_view title, const std::vector<std::string>& names);
+  Status await(std::string_view title, const std::vector<PartName>& names);
   /// Notes the end of the start for an upgrade, and prints each problem. Returns "Ready after 900 ms.", or "Started
   /// after" if the part `ready_part` has not succeeded.
-  std::string end_start(std::string_view ready_part, Duration began);
+  std::string end_start(PartName ready_part, Duration began);
 
   /// Ends all parts, and withdraws the report. The API server must still answer.
   void stop();

@@ -9,7 +9,6 @@
 namespace trireme::machine {
 namespace {
 
-constexpr const char* kTrialPart = "trial";
 constexpr Duration kTrialPodTimeout = std::chrono::seconds(30);
 
 bool is_on_trial(const upgrade::Record& record) {
@@ -23,20 +22,25 @@ Status prove_upgrade(const config::DataFolder& folder, Supervision& supervision,
   const upgrade::Record record = upgrade::read_record(folder);
   if (!is_on_trial(record)) return {};
   // An upgrade may be the attempt to repair a machine, so it need not prove what did not work before.
-  const auto was_broken = [&](std::initializer_list<std::string_view> parts) {
-    return std::ranges::find_first_of(record.unhealthy_before, parts) != record.unhealthy_before.end();
+  const auto was_broken = [&](std::initializer_list<PartName> parts) {
+    return std::ranges::any_of(
+        parts, [&](PartName part) { return std::ranges::count(record.unhealthy_before, text_of(part)) > 0; });
   };
-  if (was_broken({"disk", "store", "etcd", "connection", "watches"})) return {};
-  if (was_broken({"folders", "kernel", "runtime", "node", "node-ready"})) node = nullptr;
-  supervision.parts().add({.name = kTrialPart,
-                           .needs = node != nullptr ? std::vector<std::string>{"node"} : std::vector<std::string>(),
+  using enum PartName;
+  if (was_broken({kDisk, kStore, kEtcd, kWatches}) || std::ranges::count(record.unhealthy_before, "connection") > 0)
+    return {};
+  if (was_broken({kFolders, kKernel, kRuntime, kNode, kNodeReady})) node = nullptr;
+  supervision.parts().add({.name = PartName::kTrial,
+                           .needs = node != nullptr ? std::vector{PartName::kNode} : std::vector<PartName>(),
                            .remedy = "The upgrade returns to the earlier program if this lasts",
                            .reconcile = [folder, plane, node](const std::stop_token& stop) -> Status {
                              if (!is_on_trial(upgrade::read_record(folder))) return {};
                              if (plane != nullptr) TRY(plane->try_commit().with_context("a test write failed"));
                              return node != nullptr ? node->try_pod(kTrialPodTimeout, stop) : Status();
-                           }});
-  return supervision.await("proof of the upgrade", {kTrialPart});
+                           },
+                           // The other parts watch the store and the node from here on.
+                           .check = [](const std::stop_token&) { return Status(); }});
+  return supervision.await("proof of the upgrade", {PartName::kTrial});
 }
 
 }  // namespace trireme::machine

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -45,7 +46,17 @@ class KernelWatcher final : public AddressWatcher {
     return {};
   }
 
+  Status check() const override {
+    const std::lock_guard lock(mutex_);
+    return failure_;
+  }
+
  private:
+  void note(Status outcome) {
+    const std::lock_guard lock(mutex_);
+    failure_ = std::move(outcome);
+  }
+
   /// False when it is time to stop. `milliseconds` -1: until something happens.
   bool wait(int milliseconds) {
     std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{socket_.fd(), POLLIN, 0}};
@@ -62,14 +73,17 @@ class KernelWatcher final : public AddressWatcher {
       if (::poll(&stop, 1, kSettleMilliseconds) > 0) return;
       socket_.drain([](const linux::NetlinkFrame&) {});  // The addresses are read below, so the notices are not needed.
       const std::vector<std::string> now = linux::own_addresses();
+      if (now == present_) note({});
       if (now == present_ || !is_machine_address(now.front(), options_.pod_ranges)) continue;
       log::info("This machine's addresses have changed",
                 {{"before", present_.front()}, {"now", now.front()}, {"count", now.size()}});
       if (Status status = changed_(now); !status.ok()) {
         log::warning("Not everything follows the machine's addresses yet; will try again", {{"error", status}});
+        note(status.with_context("this machine's new address is not in use yet"));
         patience = kRetryMilliseconds;
         continue;
       }
+      note({});
       present_ = now;
     }
   }
@@ -77,6 +91,8 @@ class KernelWatcher final : public AddressWatcher {
   const AddressWatcherOptions options_;
   const Changed changed_;
   std::vector<std::string> present_;
+  mutable std::mutex mutex_;
+  Status failure_;
   const linux::NetlinkSocket socket_{NETLINK_ROUTE, kNotices};
   const Wakeup wake_;
   std::thread thread_;

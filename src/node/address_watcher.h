@@ -28,6 +28,8 @@ class AddressWatcher {
 
   static Result<std::unique_ptr<AddressWatcher>> start(AddressWatcherOptions options, Changed changed);
   virtual ~AddressWatcher() = default;
+  /// The failure of the last change, until it has been followed or taken back. Thread-safe.
+  virtual Status check() const = 0;
 };
 
 }  // namespace trireme::node

@@ -20,6 +20,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/wait_until.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/log_tail.h"
@@ -317,6 +318,12 @@ void Containerd::keep(std::shared_ptr<Clock> clock) {
         return pid_;
       });
   keeper_->watch(pid_);
+}
+
+Status Containerd::check(const std::stop_token& stop) const {
+  const auto accepts = [&] { return stop.stop_requested() || connect_to_containerd(socket_).valid(); };
+  if (wait_until(accepts, std::chrono::seconds(5), std::chrono::milliseconds(100))) return {};
+  return Status::unavailable(fmt::format("containerd has ended{}; its log is {}", cause_in_log(log_file_), log_file_));
 }
 
 bool Containerd::has_containers() const { return !linux::list_dir(tasks_folder_).empty(); }

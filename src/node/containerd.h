@@ -38,6 +38,8 @@ class Containerd {
   Status wait_ready(Duration timeout, const std::stop_token& stop = {});
   /// From now on it is started again when it ends by itself.
   void keep(std::shared_ptr<Clock> clock);
+  /// Fails if it accepts no connection for longer than a restart takes. Thread-safe.
+  Status check(const std::stop_token& stop) const;
   bool has_containers() const;
   /// Ends containerd. Containers continue under their shims, but block once the pipes of their output are full.
   void stop();

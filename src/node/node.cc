@@ -209,6 +209,12 @@ Status Node::check_runtime_answers() const { return kubelet_->check_runtime_answ
 
 Status Node::check_pressure() const { return kubelet_->check_pressure(); }
 
+Status Node::check_ready() const {
+  const Status ready = kubelet_->check_ready();
+  if (!settings_.overlay && lacks_only_a_network_plugin(ready.message())) return {};
+  return ready.with_context("the node is not ready");
+}
+
 Status Node::try_pod(Duration timeout, const std::stop_token& stop) {
   // Network plugins such as Calico give an address only to a pod that they find in the API.
   return kubelet_->try_pod(settings_.runtime.sandbox_image, /*host_network=*/!settings_.overlay, timeout, stop);

@@ -78,6 +78,7 @@ class Node {
   /// As those of kubelet::Kubelet. After `start`.
   Status check_runtime_answers() const;
   Status check_pressure() const;
+  Status check_ready() const;
   Status try_pod(Duration timeout, const std::stop_token& stop);
   /// If the machine shuts down, stops the containers in order and keeps their pods. The process calls this before it
   /// stops anything else, because the runtime cannot be reached after the cut-off.

@@ -19,6 +19,8 @@ class Runtime {
   /// Returns when the node's own containerd accepts connections. Another call tries again after a failure, and restarts
   /// containerd if the folder of the network's configuration is another.
   Status prepare(const NodeSettings& node, const std::stop_token& stop = {});
+  /// Fails if the node's own containerd has ended and does not come back. Thread-safe once `prepare` has succeeded.
+  Status check(const std::stop_token& stop) const { return containerd_ ? containerd_->check(stop) : Status(); }
   /// Empty before `prepare` has succeeded.
   const std::string& endpoint() const { return endpoint_; }
   /// Leaves containerd running for the next process, which takes it over.

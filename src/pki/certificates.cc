@@ -198,8 +198,8 @@ std::string remedy_for(const KeptCertificate& certificate) {
   return fmt::format("sign {0}.csr by the CA and replace {0}.crt", pair.string());
 }
 
-void warn_of_ending(const std::string& data_dir, WallTime now, client::EventRecorder events) {
-  for (const KeptCertificate& each : ending_certificates(kept_certificates(data_dir), now)) {
+void warn_of_ending(const std::vector<KeptCertificate>& all, WallTime now, client::EventRecorder events) {
+  for (const KeptCertificate& each : ending_certificates(all, now)) {
     const std::string end = api::Time(each.info.not_after).to_string();
     const std::string remedy = remedy_for(each);
     log::warning("A certificate ends soon that is not renewed by itself",

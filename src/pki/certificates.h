@@ -38,7 +38,7 @@ std::vector<KeptCertificate> ending_certificates(std::vector<KeptCertificate> al
 /// What to do about one of `ending_certificates`, or about one that has expired.
 std::string remedy_for(const KeptCertificate& certificate);
 /// Logs each of `ending_certificates`, and records a Warning event in kube-system.
-void warn_of_ending(const std::string& data_dir, WallTime now, client::EventRecorder events);
+void warn_of_ending(const std::vector<KeptCertificate>& all, WallTime now, client::EventRecorder events);
 /// trireme_certificate_expiration_timestamp_seconds of every kept certificate, as Prometheus text.
 std::string certificate_metrics(const std::string& data_dir);
 

@@ -23,7 +23,7 @@ namespace {
 
 using api::corev1::Node;
 
-constexpr const char* kUpgradePart = "upgrade";
+constexpr health::PartName kUpgradePart = health::PartName::kUpgrade;
 constexpr Duration kUpgraderPoll = std::chrono::seconds(1);
 
 }  // namespace
@@ -56,6 +56,12 @@ void Agent::add_part() {
                 TRY(publish());
                 TRY(recorded);
                 return outcome;
+              },
+              .check = [this](const std::stop_token&) -> health::Outcome {
+                const std::string& key = settings_.upgrade.key_file;
+                if (key.empty()) return {};
+                return {linux::read_file(key).status().with_context("no release can be verified"), std::nullopt,
+                        "Put the upgrade-key-file back"};
               }});
 }
 

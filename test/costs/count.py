@@ -24,6 +24,8 @@ PODS = "/api/v1/namespaces/default/pods"
 POD_COUNT = 100
 START_SECONDS = 400
 ALLOCATORS = {"malloc", "calloc", "realloc"}
+# The checks of the parts run every 30 seconds, whatever the requests.
+WITHOUT_CHECKS = ["--toggle-collect=trireme::health::Supervisor::run_checks*", "--collect-atstart=yes"]
 
 
 class Counts(NamedTuple):
@@ -129,7 +131,7 @@ def main():
     exit_on_sigterm()
     with tempfile.TemporaryDirectory(prefix="trireme-costs-") as name:
         folder = pathlib.Path(name)
-        command = ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--compress-strings=no", "--fair-sched=try",
+        command = ["valgrind", "--tool=callgrind", *WITHOUT_CHECKS, "--instr-atstart=no", "--compress-strings=no", "--fair-sched=try",
                    f"--callgrind-out-file={folder}/profile", f"--vgdb-prefix={folder}/vgdb",
                    options.program, "apiserver", f"--data-dir={folder}/data", f"--https-port={free_port()}",
                    "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", f"--ready-file={folder}/ready"]

@@ -313,6 +313,23 @@ Status NodeAgent::resolve_conflict() {
   return synchronize(/*is_conditional=*/false);
 }
 
+void NodeAgent::note_trouble(const Status& heartbeat) {
+  Status trouble;
+  if (const auto* ready = api::find_condition(reported_.conditions, api::corev1::kNodeReady); !heartbeat.ok()) {
+    if (!heartbeat.is(Reason::kServiceUnavailable) && !heartbeat.is(Reason::kTimeout)) trouble = heartbeat;
+  } else if (ready != nullptr && !is_ready(reported_)) {
+    trouble = Status::unavailable(ready->message);
+  }
+  const std::lock_guard lock(mutex_);
+  if (trouble_.ok()) trouble_since_ = clock_->monotonic();
+  trouble_ = std::move(trouble);
+}
+
+Status NodeAgent::lasting_trouble() const {
+  const std::lock_guard lock(mutex_);
+  return clock_->monotonic() - trouble_since_ < std::chrono::seconds(15) ? Status() : trouble_;
+}
+
 void NodeAgent::run(std::stop_token stop) {
   Duration lease_every = Seconds(std::max(options_.node_lease_duration_seconds / 4, 1));
   std::optional<Duration> lease_at;
@@ -337,6 +354,7 @@ void NodeAgent::run(std::stop_token stop) {
     } else if (status.ok() && std::exchange(failing, false)) {
       log::info("The node is reported to the API again", {{"node", name_}});
     }
+    note_trouble(status);
     Duration wait = options_.node_status_update_frequency;
     if (lease_at) wait = std::min(wait, std::max<Duration>(*lease_at + lease_every - now, kUnreadyCheck));
     const bool troubled = !status.ok() || !is_ready(reported_);

@@ -45,6 +45,8 @@ class NodeAgent {
   Status network() const;
   /// How long the runtime has left the agent's calls without an answer. Thread-safe.
   Duration runtime_silence() const;
+  /// As Kubelet::check_ready. The message is that of the condition Ready, or the refusal.
+  Status lasting_trouble() const;
   /// Whether this agent has reported the node and renewed its lease at least once. Thread-safe.
   bool has_renewed_lease() const { return has_renewed_lease_; }
   /// The status tells the new addresses at once.
@@ -66,6 +68,7 @@ class NodeAgent {
   /// Records the node's version and its outage, and returns whether it shows one. Called with `mutex_` locked.
   bool note_version(const api::corev1::Node& node);
   Status renew_lease();
+  void note_trouble(const Status& heartbeat);
   void announce(const api::corev1::NodeStatus& before, const api::corev1::NodeStatus& after);
 
   const KubeletOptions& options_;
@@ -81,6 +84,8 @@ class NodeAgent {
   mutable std::mutex mutex_;
   std::vector<std::string> addresses_;
   Status network_;
+  Status trouble_;
+  Duration trouble_since_{};
   std::optional<Duration> unanswered_since_;  ///< The first call to the runtime after its last answer.
   std::stop_source nap_;                      ///< Ends the wait before the next look.
   bool overdue_ = false;                      ///< Report although nothing has changed here: the API has something else.
