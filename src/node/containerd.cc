@@ -26,6 +26,7 @@
 #include "linux/log_tail.h"
 #include "linux/process.h"
 #include "node/cni_state.h"
+#include "node/containerd_damage.h"
 #include "node/usual_places.h"
 
 namespace trireme::node {
@@ -245,7 +246,8 @@ std::vector<pid_t> running_shims(const std::string& folder) {
 }
 
 Containerd::Containerd(const std::string& folder)
-    : configuration_file_(folder + "/config.toml"),
+    : folder_(folder),
+      configuration_file_(folder + "/config.toml"),
       socket_(folder + "/containerd.sock"),
       log_file_(folder + "/containerd.log"),
       pid_file_(folder + "/containerd.pid"),
@@ -255,6 +257,7 @@ Containerd::Containerd(const std::string& folder)
 Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& options, const std::stop_token& stop) {
   auto containerd = std::unique_ptr<Containerd>(new Containerd(options.folder));
   const std::string& socket = containerd->socket_;
+  containerd->leases_folder_ = options.cni_leases_folder;
   TRY(check_containerd_folder(options.folder));
   TRY(linux::make_dirs(options.folder, 0711));
   TRY(write_hosts_files(options.registries, options.folder + "/registries"));
@@ -279,7 +282,20 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
   return containerd;
 }
 
+Status Containerd::recover_database() const {
+  if (!has_damaged_database(folder_)) return {};
+  if (!running_shims(folder_).empty()) {
+    return Status::unavailable(
+        "containerd's database is damaged, and containers still run. Stop Trireme, end them with `trireme reset "
+        "--keep-data`, and start it");
+  }
+  // No sandbox is left that would return its address.
+  if (!leases_folder_.empty()) TRY(linux::remove_tree(leases_folder_));
+  return discard_damaged_database(folder_);
+}
+
 Status Containerd::launch() {
+  TRY(recover_database());
   ::unlink(socket_.c_str());
   if (!linux::find_program("containerd")) {
     return Status::not_found("containerd is not installed; on Debian: apt-get install containerd runc");
@@ -308,7 +324,9 @@ Status Containerd::wait_ready(Duration timeout, const std::stop_token& stop) {
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
-  return {};
+  if (!has_damaged_database(folder_)) return {};
+  this->stop();
+  return Status::unavailable("containerd's database is damaged; its log is " + log_file_);
 }
 
 void Containerd::keep(std::shared_ptr<Clock> clock) {
@@ -323,6 +341,7 @@ void Containerd::keep(std::shared_ptr<Clock> clock) {
 Status Containerd::check(const std::stop_token& stop) const {
   const auto accepts = [&] { return stop.stop_requested() || connect_to_containerd(socket_).valid(); };
   if (wait_until(accepts, std::chrono::seconds(5), std::chrono::milliseconds(100))) return {};
+  if (has_damaged_database(folder_)) return Status::unavailable("containerd's database is damaged: restart Trireme");
   return Status::unavailable(fmt::format("containerd has ended{}; its log is {}", cause_in_log(log_file_), log_file_));
 }
 

@@ -34,7 +34,7 @@ class Containerd {
   static Result<std::unique_ptr<Containerd>> start(const ContainerdOptions& options, const std::stop_token& stop = {});
 
   std::string endpoint() const { return "unix://" + socket_; }
-  /// Blocks until it accepts connections.
+  /// Blocks until it accepts connections. Fails, and ends it, if its database is damaged: the next start replaces that.
   Status wait_ready(Duration timeout, const std::stop_token& stop = {});
   /// From now on it is started again when it ends by itself.
   void keep(std::shared_ptr<Clock> clock);
@@ -47,7 +47,10 @@ class Containerd {
  private:
   explicit Containerd(const std::string& folder);
   Status launch();
+  Status recover_database() const;
 
+  std::string folder_;
+  std::string leases_folder_;
   std::string configuration_file_;
   std::string socket_;
   std::string log_file_;

@@ -19,6 +19,7 @@
 #include "linux/process.h"
 #include "linux/route.h"
 #include "node/containerd.h"
+#include "node/containerd_damage.h"
 #include "node/dns.h"
 #include "node/dns_fallback.h"
 #include "node/kubelet_setup.h"
@@ -197,6 +198,8 @@ Status reset(const Runner& runner, const settings::Settings& settings, bool keep
             .always_shows_steps = true};
   plan.steps.push_back({"end the pods", [&] {
                           pods = remove_pods(data, given_endpoint(settings));
+                          // Such a containerd knows no pods, and its next start replaces the database.
+                          if (node::has_damaged_database(data.containerd_folder())) pods = {};
                           return Status();
                         }});
   plan.steps.push_back({"remove their processes and control groups", [&] { return remove_processes(data); }});
