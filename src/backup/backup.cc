@@ -120,8 +120,7 @@ Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary
     TRY_ASSIGN(const std::vector<store::SnapshotEntry> entries, state.next());
     if (entries.empty()) return flush();
     for (const store::SnapshotEntry& entry : entries) {
-      // The addresses of API servers that run now, which renew theirs every few seconds.
-      if (entry.key.starts_with("/registry/masterleases/")) continue;
+      if (!belongs_in_backup(entry)) continue;
       append_entry(entry, part);
       count_entry(entry, summary);
       if (part.size() >= kPartBytes) TRY(flush());
@@ -129,7 +128,55 @@ Status write_state(ArchiveWriter& archive, store::Snapshot& state, BackupSummary
   }
 }
 
+/// The state of a backup with changes. Its other parts, which come first, are copied to `copy` on the way.
+class ChangedState final : public store::Snapshot {
+ public:
+  ChangedState(ArchiveReader& backup, ChangedEntries changed, ArchiveWriter& copy)
+      : backup_(backup), changed_(std::move(changed)), copy_(copy) {}
+
+  store::Revision revision() const override { return 0; }
+
+  Result<std::vector<store::SnapshotEntry>> next() override {
+    std::vector<store::SnapshotEntry> merged;
+    const auto take_changes_up_to = [&](ChangedEntries::iterator end) {
+      for (auto each = changed_.begin(); each != end; each = changed_.erase(each)) {
+        if (each->second.mod_revision != 0) merged.push_back(std::move(each->second));
+      }
+    };
+    while (merged.empty()) {
+      TRY_ASSIGN(const std::optional<ArchiveMember> member, backup_.next());
+      if (!member) break;
+      if (!member->name.starts_with(kState)) {
+        TRY(copy_.add(member->name, member->data));
+        continue;
+      }
+      TRY_ASSIGN(std::vector<store::SnapshotEntry> entries, parse_entries(member->data));
+      for (store::SnapshotEntry& entry : entries) {
+        const bool is_changed = changed_.contains(entry.key);
+        take_changes_up_to(changed_.upper_bound(entry.key));
+        if (!is_changed) merged.push_back(std::move(entry));
+      }
+    }
+    if (merged.empty()) take_changes_up_to(changed_.end());
+    return merged;
+  }
+
+ private:
+  ArchiveReader& backup_;
+  ChangedEntries changed_;
+  ArchiveWriter& copy_;
+};
+
 }  // namespace
+
+Status rewrite_backup(const std::string& from, ChangedEntries changed, const std::string& to) {
+  TRY_ASSIGN(const auto backup, ArchiveReader::open(from));
+  TRY_ASSIGN(const auto copy, ArchiveWriter::create(to));
+  ChangedState state(*backup, std::move(changed), *copy);
+  BackupSummary summary;
+  TRY(write_state(*copy, state, summary));
+  return copy->finish();
+}
 
 Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const config::DataFolder& folder,
                                    const Clock& clock, const std::string& etcd_prefix,

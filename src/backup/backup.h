@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,6 +46,16 @@ struct BackupSummary {
 Result<BackupSummary> write_backup(const std::string& path, store::Snapshot& state, const config::DataFolder& folder,
                                    const Clock& clock, const std::string& etcd_prefix = {},
                                    const std::function<Status(ArchiveWriter&)>& add_more = nullptr);
+
+/// False for the addresses of the API servers that run now, which renew theirs every few seconds.
+inline bool belongs_in_backup(const store::SnapshotEntry& entry) {
+  return !entry.key.starts_with("/registry/masterleases/");
+}
+
+/// By their keys. An entry with revision 0 is a deletion.
+using ChangedEntries = std::map<std::string, store::SnapshotEntry>;
+/// Copies the backup `from` to `to`, with a changed state.
+Status rewrite_backup(const std::string& from, ChangedEntries changed, const std::string& to);
 
 /// What a reader of a backup receives, in the order of the file. Empty functions skip their parts.
 struct BackupVisitor {

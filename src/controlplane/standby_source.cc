@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "config/last_start.h"
 #include "controlplane/handover.h"
 #include "controlplane/routes.h"
 #include "join/control_plane.h"
@@ -18,6 +19,8 @@ namespace trireme::controlplane {
 namespace {
 
 constexpr size_t kLongestUrl = 300;
+/// Each costs an index of all keys. With more standbys, each gets whole copies.
+constexpr size_t kMaxTrackedStandbys = 4;
 
 }  // namespace
 
@@ -41,25 +44,52 @@ Result<net::Response> StandbySource::answer(const apiserver::Call& call) {
 
   // The digest is read before the backup, so a write between the two only causes one more copy.
   TRY_ASSIGN(const auto before, open_());
-  TRY_ASSIGN(std::string version, backup::digest_of(*before));
-  for (const std::string& name : join::shared_files()) {
-    version += linux::read_file(folder_.pki_folder() + "/" + name).value_or("");
-  }
-  const std::string tag = fmt::format("\"{:016x}\"", fnv1a_64(version));
+  TRY_ASSIGN(const std::string digest, backup::digest_of(*before));
+  const uint64_t files = hash_of_files();
+  const std::string tag = fmt::format("\"{}{:016x}\"", digest, files);
   net::Response response;
   response.headers = {{"Content-Type", "application/gzip"}, {"Cache-Control", "no-store"}, {"ETag", tag}};
-  if (request.headers.get("If-None-Match") == tag) {
-    response.status = 304;
-    return response;
+  response.status = 304;
+  const std::string known(request.headers.get("If-None-Match"));
+  if (known == tag) return response;
+
+  Sent sent = std::exchange(sent_[url], {});
+  const bool accepts_changes = request.headers.get("A-IM") == join::kStandbyChanges;
+  response.status = 200;
+  if (accepts_changes && !known.empty() && known == sent.tag && files == sent.files) {
+    TRY_ASSIGN(const auto state, open_());
+    if (auto changes = backup::changes_since(sent.index, *state); changes.ok()) {
+      response.body = *std::move(changes);
+      response.status = 226;
+      response.headers.set("IM", join::kStandbyChanges);
+      response.headers.set("Content-Type", "application/octet-stream");
+    }
   }
+  if (response.status == 200) {
+    sent.index.clear();
+    TRY_ASSIGN(response.body, whole_copy(sent.index));
+  }
+  if (sent_.size() > kMaxTrackedStandbys) sent_.clear();
+  if (accepts_changes) sent_[url] = {tag, files, std::move(sent.index)};
+  return response;
+}
+
+uint64_t StandbySource::hash_of_files() const {
+  std::vector<std::string> paths = config::read_last_start(folder_.last_start_file()).value_or({}).files;
+  for (const std::string& name : join::shared_files()) paths.push_back(folder_.pki_folder() + "/" + name);
+  std::string contents;
+  for (const std::string& path : paths) contents += linux::read_file(path, size_t{1} << 20).value_or("");
+  return fnv1a_64(contents);
+}
+
+Result<std::string> StandbySource::whole_copy(backup::StateIndex& index) const {
   const std::string file = folder_.data_dir + "/for-standby.backup";
   TRY_ASSIGN(const auto state, open_());
-  TRY(backup::write_backup(file, *state, folder_, *clock_).status());
+  backup::IndexingSnapshot indexing(*state, index);
+  TRY(backup::write_backup(file, indexing, folder_, *clock_).status());
   auto copy = linux::read_file(file, join::kMaxStandbyCopyBytes);
   TRY(linux::remove_tree(file));
-  TRY_ASSIGN(response.body, std::move(copy));
-  response.status = 200;
-  return response;
+  return copy;
 }
 
 Status StandbySource::remember(const std::string& url) {

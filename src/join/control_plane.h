@@ -23,6 +23,8 @@ inline constexpr std::string_view kHandoverPath = "/trireme/control-plane";
 /// A standby posts the URL at which it would serve, and gets a backup of the cluster; 304 when its If-None-Match is the
 /// ETag of the present state. For the same group.
 inline constexpr std::string_view kStandbyPath = "/trireme/standby";
+/// A standby that accepts changes in place of a whole copy names this in the header A-IM, and gets 226 (RFC 3229).
+inline constexpr const char* kStandbyChanges = "trireme-changes";
 /// The largest backup that a server sends to a standby, and that a standby accepts.
 inline constexpr size_t kMaxStandbyCopyBytes = size_t{1} << 30;
 

@@ -10,6 +10,7 @@
 
 #include "api/value.h"
 #include "backup/backup.h"
+#include "backup/changes.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "join/control_plane.h"
@@ -19,7 +20,16 @@
 namespace trireme::recovery {
 namespace {
 
-/// Its modification time is when the server confirmed it last.
+/// A whole copy makes a promotion independent of the changes, and an earlier release knows nothing else. This rate of
+/// them, 256 MB a day, does not wear out a memory card.
+constexpr int64_t kCopyBytesPerSecond = 3000;
+constexpr std::string_view kChangesPrefix = "changes-";
+
+/// The name ties the changes to their copy, so that a power cut cannot pair them with another.
+std::string changes_file(const std::string& folder, const backup::BackupInfo& copy) {
+  return fmt::format("{}/{}{}", folder, kChangesPrefix, copy.revision);
+}
+
 std::string copy_file(const std::string& folder) { return folder + "/state.backup"; }
 
 /// The URL of `server` with another host.
@@ -114,11 +124,21 @@ Status Standby::fetch(const std::stop_token& stop) {
   request.target = join::kStandbyPath;
   request.body = with_host(options_.server, options_.own_address);
   if (!linux::exists(file)) request.headers.set("Authorization", "Bearer " + options_.token);
-  if (!tag_.empty()) request.headers.set("If-None-Match", tag_);
+  if (!tag_.empty() && !is_whole_copy_due()) request.headers.set("If-None-Match", tag_);
+  request.headers.set("A-IM", join::kStandbyChanges);
   const Duration began = clock_->monotonic();
   const auto response = download(*transport_, request, options_.idle_timeout, stop);
   if (response.ok() && response->status == 304) {
-    return ::utimensat(AT_FDCWD, file.c_str(), nullptr, 0) == 0 ? Status() : linux::errno_status("touch", file, errno);
+    const std::string& newest = changes_bytes_ > 0 ? changes_file_ : file;
+    return ::utimensat(AT_FDCWD, newest.c_str(), nullptr, 0) == 0 ? Status()
+                                                                  : linux::errno_status("touch", newest, errno);
+  }
+  if (response.ok() && response->status == 226 && !tag_.empty()) {
+    tag_.clear();  // After a failure, only a whole copy may follow.
+    TRY(backup::append_changes(changes_file_, response->body));
+    changes_bytes_ += response->body.size() + 1;
+    tag_ = response->headers.get("ETag");
+    return {};
   }
   // The server makes the whole copy before it answers, so a large state needs a longer timeout.
   answer_timeout_ = std::clamp(3 * (clock_->monotonic() - began), options_.idle_timeout, kMaxAnswerTimeout);
@@ -129,6 +149,12 @@ Status Standby::fetch(const std::stop_token& stop) {
   TRY(keep(response->body));
   tag_ = response->headers.get("ETag");
   return {};
+}
+
+bool Standby::is_whole_copy_due() const {
+  const auto affordable = static_cast<size_t>(
+      std::chrono::floor<std::chrono::seconds>(clock_->monotonic() - backup_at_).count() * kCopyBytesPerSecond);
+  return changes_bytes_ > 0 && (affordable >= backup_bytes_ || changes_bytes_ > 4 * backup_bytes_);
 }
 
 /// The previous copy stays until the new one was read to its end.
@@ -142,7 +168,7 @@ Status Standby::keep(const std::string& copy) {
     if (std::ranges::count(join::shared_files(), name) > 0 && !name.starts_with("etcd/")) keys.emplace_back(name, data);
     return Status();
   };
-  TRY(backup::read_backup(unchecked, visitor).status());
+  TRY_ASSIGN(const backup::BackupSummary summary, backup::read_backup(unchecked, visitor));
   if (std::ranges::count(keys, "ca.key", &std::pair<std::string, std::string>::first) == 0) {
     return Status::bad_request(
         "a standby needs the key of the cluster's certificate authority, which is kept elsewhere");
@@ -151,9 +177,22 @@ Status Standby::keep(const std::string& copy) {
     const std::string path = options_.folder + "/pki/" + name;
     TRY(linux::update_file(path, data));
   }
-  return linux::move_durably(unchecked, file);
+  TRY(linux::move_durably(unchecked, file));
+  for (const std::string& name : linux::list_dir(options_.folder)) {
+    if (name.starts_with(kChangesPrefix)) TRY(linux::remove_tree(options_.folder + "/" + name));
+  }
+  changes_file_ = changes_file(options_.folder, summary.info);
+  changes_bytes_ = 0;
+  backup_bytes_ = copy.size();
+  backup_at_ = clock_->monotonic();
+  return {};
 }
 
 std::string standby_copy(const config::DataFolder& data) { return copy_file(data.standby_folder()); }
+
+Result<std::string> standby_changes(const config::DataFolder& data) {
+  TRY_ASSIGN(const backup::BackupInfo copy, backup::read_backup_info(standby_copy(data)));
+  return changes_file(data.standby_folder(), copy);
+}
 
 }  // namespace trireme::recovery

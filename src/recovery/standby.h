@@ -24,8 +24,9 @@ struct StandbyOptions {
   Duration idle_timeout = std::chrono::seconds(15);  ///< After which a connection counts as silent. At most a minute.
 };
 
-/// A warm standby keeps a verified backup of a one-server cluster that is at most one interval old, and serves nothing
-/// until `promote` makes a server of it. Replication is asynchronous: a promotion loses the writes after the last copy.
+/// A warm standby keeps a verified backup of a one-server cluster, and the changes since then up to the last interval.
+/// It serves nothing until `promote` makes a server of it. Replication is asynchronous: a promotion loses the writes
+/// after the last copy.
 class Standby {
  public:
   /// Fails when the first copy of all cannot be fetched. With an earlier copy it starts also while the server is down.
@@ -43,17 +44,25 @@ class Standby {
   Status fetch(const std::stop_token& stop);
   Status connect();
   Status keep(const std::string& copy);
+  bool is_whole_copy_due() const;
 
   const StandbyOptions options_;
   const std::shared_ptr<Clock> clock_;
-  std::unique_ptr<net::Transport> transport_;                 ///< Null after each new copy, which may have other keys.
+  std::unique_ptr<net::Transport> transport_;  ///< Null after each new copy, which may have other keys.
+  std::string changes_file_;                   ///< Of the present backup.
+  size_t changes_bytes_ = 0;
+  size_t backup_bytes_ = 0;
+  Duration backup_at_{};
   std::string tag_;                                           ///< The ETag of the copy.
   Duration answer_timeout_ = kMaxAnswerTimeout;               ///< Until the head of an answer.
   std::atomic<Duration> confirmed_at_ = clock_->monotonic();  ///< At first, the time of the start.
   std::jthread thread_;
 };
 
-/// The standby's copy, a backup.
+/// The standby's last whole copy, a backup.
 std::string standby_copy(const config::DataFolder& data);
+/// The file of the changes since that copy (backup/changes.h). It exists only if there were any. The server last
+/// confirmed the standby's state at the modification time of this file, or without it at that of the copy.
+Result<std::string> standby_changes(const config::DataFolder& data);
 
 }  // namespace trireme::recovery

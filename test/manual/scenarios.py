@@ -155,7 +155,7 @@ def standby(one, two, commands):
     two.start(join_standby, credentials(one.run(token)))
     container = start_pod(one, two, "survivor")
     create_config_map(one, "copied")
-    two.wait("tar -xzOf /var/lib/trireme/standby/state.backup | grep -ac 'configmaps/default/copied'", "1")
+    two.wait("zcat -f /var/lib/trireme/standby/state.backup /var/lib/trireme/standby/changes-* 2>/dev/null | grep -acm1 'configmaps/default/copied'", "1")
     one.lose()
     two.stop()
     two.run(promote)

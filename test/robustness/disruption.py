@@ -2,6 +2,7 @@
 """Runs every operation of docs/disruption.md under the bystander, which allows exactly the costs that the page states."""
 
 import argparse
+import contextlib
 import os
 import pathlib
 import random
@@ -138,6 +139,9 @@ class Life:
     @operation("Promote a standby")
     def promote(self):
         def is_copied():
+            with contextlib.suppress(FileNotFoundError):  # A whole copy has replaced the changes.
+                if any(b"configmaps/default/copied" in each.read_bytes() for each in self.first.data.glob("standby/changes-*")):
+                    return True
             with tarfile.open(self.first.data / "standby/state.backup") as copy:
                 return any(b"configmaps/default/copied" in copy.extractfile(each).read() for each in copy if each.isfile())
 

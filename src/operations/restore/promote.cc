@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include "backup/changes.h"
 #include "config/cluster_record.h"
 #include "join/control_plane.h"
 #include "join/discovery.h"
@@ -19,6 +20,8 @@ Result<WallTime> check_promotion(const config::DataFolder& data, const std::stri
     return Status::not_found(
         fmt::format("{} has no copy of the cluster's state: this node was not started with --standby", data.data_dir));
   }
+  TRY_ASSIGN(const std::string changes, recovery::standby_changes(data));
+  if (struct stat newer = {}; ::stat(changes.c_str(), &newer) == 0) info = newer;
   TRY_ASSIGN(const std::string authority, linux::read_file(data.standby_folder() + "/pki/ca.crt"));
   if (!force && join::is_api_server(server, authority)) {
     return Status(Reason::kConflict,
@@ -45,12 +48,20 @@ Result<Promoted> promote(const Runner& runner, const join::Membership& membershi
                   .summary = fmt::format("Would make node {} the server; writes after {} would be lost\n",
                                          membership.node_name, api::Time(current_until).to_string()),
                   .steps = {{"make this node the server", become_server}}};
-  TRY_ASSIGN(
-      RestoreResult restored,
-      restore(runner, {.file = recovery::standby_copy(data), .keys = keys, .looks_for_original = false, .more = more}));
+  TRY_ASSIGN(const std::string changes, recovery::standby_changes(data));
+  const std::string merged = data.standby_folder() + "/merged.backup";
+  const bool has_changes = linux::exists(changes);
+  TRY(linux::remove_tree(merged));
+  if (has_changes) TRY(backup::merge_changes(recovery::standby_copy(data), changes, merged));
+  auto restored = restore(runner, {.file = has_changes ? merged : recovery::standby_copy(data),
+                                   .keys = keys,
+                                   .looks_for_original = false,
+                                   .more = more});
+  TRY(linux::remove_tree(merged));
+  TRY(restored.status());
   // The copy stays until the restored state was read back.
   if (!runner.dry_run) TRY(linux::remove_tree(data.standby_folder()));
-  return Promoted{std::move(restored), current_until};
+  return Promoted{*std::move(restored), current_until};
 }
 
 }  // namespace trireme::operations
