@@ -95,6 +95,10 @@ Status copy_state(const State& from, const State& to, const Spec& spec_of_copy) 
   TRY(linux::remove_tree(scratch.path));
   Status status = copy_tree(from.path, scratch.path, immutable_paths(from, spec_of_copy));
   if (status.ok()) status = scratch.write_spec(spec_of_copy);
+  // A copy is a cluster of its own, which may run beside the original.
+  for (const NodeSpec& node : spec_of_copy.nodes) {
+    if (status.ok()) status = linux::remove_tree(scratch.data_folder(node).server_address_file());
+  }
   if (status.ok())
     status = linux::exists(to.path) ? linux::swap_durably(scratch.path, to.path)
                                     : linux::move_durably(scratch.path, to.path);

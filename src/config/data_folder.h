@@ -29,6 +29,8 @@ struct DataFolder {
   std::string membership_file() const { return data_dir + "/membership.json"; }
   /// What a server that has joined others shares with them.
   std::string control_plane_file() const { return data_dir + "/control-plane.json"; }
+  /// Where this server ran last (recovery/server_twin.h).
+  std::string server_address_file() const { return data_dir + "/server-address"; }
   /// What is wrong with the parts of the running process (health/problem.h).
   std::string problems_file() const { return data_dir + "/problems.json"; }
   /// Has the process id once the process has ended its start, however its parts are.

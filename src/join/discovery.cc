@@ -178,9 +178,13 @@ bool is_known_server(const std::string& url, const std::string& ca_pem, Duration
   return get_info(url, trusting, timeout).ok();
 }
 
-bool is_api_server(const std::string& url, const std::string& ca_pem) {
+bool is_named_server(const std::string& url, const std::string& ca_pem, const std::string& name) {
   constexpr Duration kTimeout = std::chrono::seconds(3);
-  return get_info(url, {.ca_pem = ca_pem, .server_name = "kubernetes.default.svc"}, kTimeout).ok();
+  return get_info(url, {.ca_pem = ca_pem, .server_name = name}, kTimeout).ok();
+}
+
+bool is_api_server(const std::string& url, const std::string& ca_pem) {
+  return is_named_server(url, ca_pem, "kubernetes.default.svc");
 }
 
 Result<client::Client> bootstrap_client(const ClusterAddress& address, const BootstrapToken& token) {

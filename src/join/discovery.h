@@ -41,6 +41,8 @@ bool is_known_server(const std::string& url, const std::string& ca_pem, Duration
 /// Whether an API server of the cluster answers at `url`. A kubelet's certificate has the same authority, and does not
 /// count.
 bool is_api_server(const std::string& url, const std::string& ca_pem);
+/// The same if its certificate is valid for `name`.
+bool is_named_server(const std::string& url, const std::string& ca_pem, const std::string& name);
 
 /// A client at `address` that proves itself by the token.
 Result<client::Client> bootstrap_client(const ClusterAddress& address, const BootstrapToken& token);

@@ -32,6 +32,7 @@
 #include "process/progress.h"
 #include "process/stop_signals.h"
 #include "recovery/restored_copy.h"
+#include "recovery/server_twin.h"
 #include "recovery/store_move.h"
 #include "settings/resolve.h"
 #include "simulator/fake_nodes.h"
@@ -102,6 +103,7 @@ class Server {
     // A control plane alone may have a host name that no node can have.
     if (config::check_node_name(machine_.node_name).ok())
       TRY(config::record_node_name(machine_.data_dir, machine_.node_name));
+    note_address(machine_.addresses.front());
     events_ = std::make_unique<client::EventBroadcaster>(plane_->admin(), clock_);
     return identity_.write_admin_kubeconfig();
   }
@@ -276,8 +278,14 @@ class Server {
     return {};
   }
 
+  void note_address(const std::string& address) const {
+    if (const Status noted = recovery::record_server_address(machine_, address, plane_->port()); !noted.ok())
+      log::warning("A copy of this disk would not recognize this server", {{"error", noted}});
+  }
+
   Status move_to(const std::vector<std::string>& addresses) {
     TRY(identity_.set_addresses(addresses));
+    note_address(addresses.front());
     if (node_) node_->set_addresses(addresses);
     parts_.wake(PartName::kJoining);
     return {};
@@ -354,6 +362,8 @@ Status run_server(const settings::Input& input) {
   TRY_ASSIGN(const auto claim, claim_machine(settings));
   log::print(fmt::format("Starting Trireme {} in {}\n", release_text(), folder.data_dir));
   if (!wait_for_address(settings, host, stop)) return {};
+  TRY_ASSIGN(settings, resolve());
+  TRY(recovery::check_no_server_twin(settings.machine));
   TRY_ASSIGN(const std::string rehearsal, recovery::settle_rehearsal(folder));
   if (!settings.invitation.address.empty() && rehearsal.empty()) {
     TRY(process::step("keys of the cluster", [&] {
