@@ -32,8 +32,19 @@ Status write_backup_file(const config::DataFolder& options, const std::vector<st
   const bool own = controlplane::EtcdMember::exists(options.etcd_folder());
   const auto lock = own ? process::InstanceLock::take(options.data_dir)
                         : Result<process::InstanceLock>(Status::not_found("not needed"));
-  TRY_ASSIGN(const recovery::EtcdState etcd, recovery::state_in_etcd(options, given, lock.ok()));
-  TRY_ASSIGN(const auto state, recovery::state_snapshot(options, etcd.store.get()));
+  recovery::EtcdState etcd;
+  std::unique_ptr<store::Snapshot> state;
+  if (given.servers.empty()) {
+    TRY_ASSIGN(state, recovery::survivors_snapshot(options));
+  }
+  if (state) {
+    fmt::print(
+        stderr,
+        "Warning: etcd has no quorum, so this is the state of this server's member. Another may have later writes\n");
+  } else {
+    TRY_ASSIGN(etcd, recovery::state_in_etcd(options, given, lock.ok()));
+    TRY_ASSIGN(state, recovery::state_snapshot(options, etcd.store.get()));
+  }
   const auto clock = real_clock();
   std::vector<backup::SavedVolume> volumes;
   const auto add_volumes = [&](backup::ArchiveWriter& archive) -> Status {

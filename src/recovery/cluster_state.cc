@@ -2,17 +2,20 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/log.h"
 #include "base/text.h"
 #include "config/last_start.h"
+#include "controlplane/etcd_roster.h"
 #include "controlplane/open_store.h"
 #include "host/host.h"
 #include "linux/file.h"
 #include "recovery/store_move.h"
 #include "settings/resolve.h"
+#include "store/etcd/database_file.h"
 #include "store/sqlite_snapshot.h"
 
 namespace trireme::recovery {
@@ -95,6 +98,21 @@ Result<EtcdState> state_in_etcd(const config::DataFolder& data, const store::Etc
   if (stopped && controlplane::EtcdMember::exists(data.etcd_folder())) return start_own_etcd(data);
   std::vector<std::string> flags = last_etcd(data);
   return flags.empty() ? EtcdState() : open_by_flags(std::move(flags));
+}
+
+Result<std::unique_ptr<store::Snapshot>> survivors_snapshot(const config::DataFolder& data) {
+  using Found = std::unique_ptr<store::Snapshot>;
+  if (!controlplane::EtcdMember::exists(data.etcd_folder())) return Found();
+  const size_t members = controlplane::read_roster(data).value_or({}).members.size();
+  if (members < 2) return Found();
+  TRY_ASSIGN(const controlplane::ServerSettings server, last_settings(data));
+  const auto survey = controlplane::survey_roster(data, server.store.member.files);
+  const auto others = std::ranges::count_if(survey.members, [&](const controlplane::MemberHealth& member) {
+    return member.answers && !server.store.member.is_own(member.peer);
+  });
+  if (survey.quorum || 2 * static_cast<size_t>(others + 1) > members) return Found();
+  TRY_ASSIGN(store::StoredState state, store::read_etcd_file(data.etcd_folder() + "/data/member/snap/db"));
+  return store::snapshot_of(std::move(state));
 }
 
 Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::DataFolder& data, store::Store* etcd) {

@@ -46,6 +46,10 @@ Result<EtcdState> state_in_etcd(const config::DataFolder& data, const store::Etc
 /// Starts the cluster's own etcd on this machine, a new one where there is none. The control plane must not run.
 Result<EtcdState> start_own_etcd(const config::DataFolder& data);
 
+/// If this server's member of etcd has no quorum, and could not get one by starting: the state in its database, which
+/// lacks what the other members have committed without it. Null otherwise.
+Result<std::unique_ptr<store::Snapshot>> survivors_snapshot(const config::DataFolder& data);
+
 /// All of the state: of `etcd`, which must outlive the snapshot, or of the embedded store when it is null.
 Result<std::unique_ptr<store::Snapshot>> state_snapshot(const config::DataFolder& data, store::Store* etcd);
 

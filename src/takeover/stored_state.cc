@@ -8,7 +8,6 @@
 #include "linux/file.h"
 #include "store/sqlite_db.h"
 #include "store/sqlite_snapshot.h"
-#include "takeover/etcd_file.h"
 
 namespace trireme::takeover {
 namespace {
@@ -62,7 +61,7 @@ Result<StoredState> read_former_store(const FormerStore& former, bool may_be_run
     auto state = read_running_etcd(*former.etcd);
     if (state.ok() || former.etcd_file.empty()) return with_place(std::move(state), former.etcd->servers.front());
   }
-  return with_place(read_etcd_file(former.etcd_file), former.etcd_file);
+  return with_place(store::read_etcd_file(former.etcd_file), former.etcd_file);
 }
 
 Status write_embedded_store(const StoredState& state, const std::string& file) {
@@ -107,7 +106,7 @@ void LastWrites::add_to(StoredState& state) const {
     state.revision = std::max(state.revision, entry.mod_revision);
     state.entries.erase(key);
     if (event.type == store::Event::Type::kPut)
-      state.entries[key] = {key, entry.value, entry.mod_revision, entry.lease == 0 ? 0 : kLeaseSeconds};
+      state.entries[key] = {key, entry.value, entry.mod_revision, entry.lease == 0 ? 0 : store::kLeaseSeconds};
   }
 }
 

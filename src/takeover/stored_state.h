@@ -1,22 +1,18 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/result.h"
+#include "store/etcd/database_file.h"
 #include "store/etcd_store.h"
 #include "store/snapshot.h"
 
 namespace trireme::takeover {
 
-/// All keys of a store as of one revision, with the bytes that the API server wrote.
-struct StoredState {
-  std::map<std::string, store::SnapshotEntry, std::less<>> entries;
-  store::Revision revision = 0;
-};
+using store::StoredState;
 
 /// Where another distribution keeps its objects. Reading changes none of them.
 struct FormerStore {

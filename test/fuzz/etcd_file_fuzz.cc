@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "fuzz.h"
-#include "takeover/etcd_file.h"
+#include "store/etcd/database_file.h"
 
 namespace trireme::fuzz {
 namespace {
@@ -59,7 +59,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string bytes = fuzz::small_database();
   for (size_t at = 0; at + 3 <= size; at += 3)
     bytes[(data[at] * 256U + data[at + 1]) % bytes.size()] = static_cast<char>(data[at + 2]);
-  const auto state = takeover::parse_etcd_database(bytes);
+  const auto state = store::parse_etcd_database(bytes);
   fuzz::require(size >= 3 || (state.ok() && state->revision == 9 && state->entries.size() == 1),
                 "a valid database is read");
   return 0;

@@ -1,4 +1,4 @@
-#include "takeover/etcd_file.h"
+#include "store/etcd/database_file.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <functional>
+#include <utility>
 
 #include "base/descriptor.h"
 #include "base/hash.h"
@@ -14,7 +15,7 @@
 #include "linux/file.h"
 #include "net/digest.h"
 
-namespace trireme::takeover {
+namespace trireme::store {
 namespace {
 
 constexpr uint64_t kBoltMagic = 0xED0CDAED;
@@ -117,7 +118,25 @@ Status check_snapshot_digest(std::string_view bytes) {
   return Status::bad_request("the snapshot is damaged: its checksum does not match");
 }
 
+class StateSnapshot final : public Snapshot {
+ public:
+  explicit StateSnapshot(StoredState state) : state_(std::move(state)) {}
+  Revision revision() const override { return state_.revision; }
+  Result<std::vector<SnapshotEntry>> next() override {
+    std::vector<SnapshotEntry> entries;
+    for (auto& [key, entry] : std::exchange(state_.entries, {})) {
+      if (key.starts_with("/registry/")) entries.push_back(std::move(entry));
+    }
+    return entries;
+  }
+
+ private:
+  StoredState state_;
+};
+
 }  // namespace
+
+std::unique_ptr<Snapshot> snapshot_of(StoredState state) { return std::make_unique<StateSnapshot>(std::move(state)); }
 
 Result<StoredState> parse_etcd_database(std::string_view bytes) {
   if (bytes.starts_with("PK\3\4")) return Status::bad_request("it is a zip archive: unzip it first");
@@ -126,9 +145,8 @@ Result<StoredState> parse_etcd_database(std::string_view bytes) {
   TRY(file.open());
   StoredState state;
   const auto note_revision = [&](std::string_view revision) {
-    state.revision =
-        std::max(state.revision,
-                 static_cast<store::Revision>(number_at(revision, 0, 8, /*is_big_endian=*/true) & (INT64_MAX >> 1)));
+    state.revision = std::max(
+        state.revision, static_cast<Revision>(number_at(revision, 0, 8, /*is_big_endian=*/true) & (INT64_MAX >> 1)));
   };
   TRY(file.each_of_bucket("key", [&](std::string_view revision, std::string_view value) {
     etcdserverpb::KeyValue entry;
@@ -163,4 +181,4 @@ Result<StoredState> read_etcd_file(const std::string& file) {
   return state;
 }
 
-}  // namespace trireme::takeover
+}  // namespace trireme::store
