@@ -3,8 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <future>
+#include <random>
 #include <utility>
 
+#include "api/conditions.h"
+#include "api/names.h"
+#include "client/time_limit.h"
 #include "health/disk.h"
 #include "health/reports.h"
 #include "host/host.h"
@@ -38,6 +43,38 @@ void check_way_to_servers(const config::Machine& machine, std::vector<health::Pr
                       fmt::format("Check that {} runs, and the network and firewalls on the way", membership->server)});
 }
 
+/// No work shows by itself whether the API server reaches a kubelet, so the command asks, for some nodes chosen at
+/// random.
+void check_way_to_kubelets(client::Client cluster, std::vector<health::Problem>& problems) {
+  constexpr size_t kMaxAsked = 16;
+  constexpr Duration kTimeout = std::chrono::seconds(5);
+  auto nodes = cluster.list<api::corev1::Node, api::corev1::NodeList>("", {.resource_version = "0"}).value_or({}).items;
+  std::erase_if(nodes, [](const api::corev1::Node& node) {
+    return !api::is_condition_true(node.status.conditions, api::corev1::kNodeReady) ||
+           node.status.daemon_endpoints.kubelet_endpoint.port == 0;
+  });
+  std::ranges::shuffle(nodes, std::mt19937(api::system_random()));
+  nodes.resize(std::min(nodes.size(), kMaxAsked));
+  client::Client hasty = client::with_time_limit(std::move(cluster), real_clock(), kTimeout);
+  std::vector<std::future<Status>> answers;
+  answers.reserve(nodes.size());
+  for (const api::corev1::Node& node : nodes) {
+    answers.push_back(std::async(std::launch::async, [&] {
+      return hasty.raw().get_path(fmt::format("/api/v1/nodes/{}/proxy/healthz", node.metadata.name)).status();
+    }));
+  }
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    const Status answer = answers[i].get();
+    if (!answer.is(Reason::kServiceUnavailable) && !answer.is(Reason::kTimeout)) continue;
+    const std::string& name = nodes[i].metadata.name;
+    // The node's own report is more exact, as that of a missing serving certificate.
+    if (std::ranges::count(problems, name, &health::Problem::machine) > 0) continue;
+    problems.push_back({name, "kubelet", "the API server does not reach it, so logs and exec fail: " + answer.message(),
+                        fmt::format("Run `trireme status` there, and open its TCP port {} to the servers",
+                                    int{nodes[i].status.daemon_endpoints.kubelet_endpoint.port})});
+  }
+}
+
 }  // namespace
 
 std::vector<health::Problem> find_problems(const config::Machine& machine, const std::optional<client::Client>& cluster,
@@ -65,6 +102,7 @@ std::vector<health::Problem> find_problems(const config::Machine& machine, const
     if (has_own && published.machine == machine.node_name) continue;  // The file is newer.
     if (std::ranges::none_of(problems, is_same)) problems.push_back(std::move(published));
   }
+  check_way_to_kubelets(*cluster, problems);
   return problems;
 }
 

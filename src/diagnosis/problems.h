@@ -10,7 +10,8 @@
 namespace trireme::diagnosis {
 
 /// The problems of the process that runs on this machine, and those that other machines have published through
-/// `cluster`. On a joined node it also tries to reach an API server. A problem that several servers report comes once.
+/// `cluster`. On a joined node it also tries to reach an API server, and through `cluster` some kubelets. A problem
+/// that several servers report comes once.
 std::vector<health::Problem> find_problems(const config::Machine& machine, const std::optional<client::Client>& cluster,
                                            WallTime now);
 
