@@ -88,4 +88,13 @@ Status record_node_name(const std::string& data_dir, const std::string& name) {
   return linux::update_file(node_name_file(data_dir), name + "\n");
 }
 
+std::string recorded_cluster_name(const std::string& data_dir) {
+  return linux::read_file(data_dir + "/cluster-name").value_or("");
+}
+
+Status record_cluster_name(const std::string& data_dir, const std::string& name) {
+  const std::string file = data_dir + "/cluster-name";
+  return name == kDefaultClusterName ? linux::remove_tree(file) : linux::update_file(file, name);
+}
+
 }  // namespace trireme::config

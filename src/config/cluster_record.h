@@ -34,4 +34,8 @@ Status check_compatible(const ClusterRecord& recorded, const ClusterRecord& want
 std::string recorded_node_name(const std::string& data_dir);
 Status record_node_name(const std::string& data_dir, const std::string& name);
 
+/// The cluster-name of the last start, for commands that are not given the server's flags; empty for the default.
+std::string recorded_cluster_name(const std::string& data_dir);
+Status record_cluster_name(const std::string& data_dir, const std::string& name);
+
 }  // namespace trireme::config

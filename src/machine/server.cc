@@ -100,6 +100,7 @@ class Server {
     TRY_ASSIGN(plane_, identity_.start_control_plane(parts_, routes));
     // These are recorded once the API server has accepted them.
     TRY(config::write_cluster_record(machine_.data_dir, config::record_of(machine_.network)));
+    static_cast<void>(config::record_cluster_name(machine_.data_dir, machine_.cluster_name));  // The disk may be full.
     // A control plane alone may have a host name that no node can have.
     if (config::check_node_name(machine_.node_name).ok())
       TRY(config::record_node_name(machine_.data_dir, machine_.node_name));

@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "client/kubeconfig.h"
+#include "config/cluster_record.h"
 #include "linux/file.h"
+#include "net/digest.h"
 #include "pki/credentials.h"
 #include "pki/pki.h"
 
@@ -32,6 +34,13 @@ Result<std::string> server_for_user(const config::Machine& machine, const Pki& p
   return server_address(host, static_cast<uint16_t>(std::stoi(url.substr(url.rfind(':') + 1))));
 }
 
+/// kubectl merges kubeconfigs by names, so an unnamed cluster gets one from its CA, which all its servers share.
+std::string distinct_cluster_name(const config::Machine& machine, const Pki& pki) {
+  if (machine.cluster_name != config::kDefaultClusterName) return machine.cluster_name;
+  if (std::string recorded = config::recorded_cluster_name(machine.data_dir); !recorded.empty()) return recorded;
+  return fmt::format("{}-{:.6}", config::kDefaultClusterName, net::sha256_hex(pki.authority().certificate_pem));
+}
+
 }  // namespace
 
 Result<std::string> user_kubeconfig(const config::Machine& machine, const KubeconfigRequest& request, Clock& clock) {
@@ -53,7 +62,9 @@ Result<std::string> user_kubeconfig(const config::Machine& machine, const Kubeco
                                   .not_before = clock.now() - std::chrono::minutes(5),
                                   .not_after = clock.now() + request.validity};
   TRY_ASSIGN(const net::CertifiedKey pair, net::issue_certificate(pki.authority(), spec));
-  return kubeconfig_of(machine, spec.common_name, cluster,
+  config::Machine named = machine;
+  named.cluster_name = distinct_cluster_name(machine, pki);
+  return kubeconfig_of(named, spec.common_name, cluster,
                        {.certificate_pem = pair.certificate_pem + pki.cross_certificates(), .key_pem = pair.key_pem},
                        request.ns);
 }
