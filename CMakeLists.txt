@@ -5,7 +5,7 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/cmake")
 include(TriremeBuild)
 include(TriremeGrpc)
 
-# One folder, one module. The order is the dependency order of ARCHITECTURE.md;
+# One folder, one module, in the order of their dependencies;
 # tools/check_layers.py enforces what each may include.
 foreach(module base linux net api cel store client health apiserver controllers scheduler kubelet proxy policy overlay dns ingress addons kubecfg simulator process config host pki join backup explain history controlplane console node settings recovery diagnosis setup upgrade machine operations takeover cluster cmd)
   if(EXISTS "${CMAKE_SOURCE_DIR}/src/${module}/CMakeLists.txt")
