@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/thread_name.h"
+#include "base/wait_notice.h"
 #include "controlplane/etcd_members.h"
 #include "controlplane/etcd_upkeep.h"
 #include "linux/file.h"
@@ -385,10 +386,11 @@ Status EtcdMember::update_membership(std::string_view id, std::optional<EtcdMemb
 
 Status EtcdMember::settle_within(Duration patience, const std::stop_token& stop) {
   const Duration began = clock_->monotonic();
-  for (;;) {
+  for (WaitNotice notice(*clock_);;) {
     const Status works = settle(stop);
     if (works.ok()) reserve_of(options_.folder).fill(2 * kRoomToStart);
     if (works.ok()) return upkeep_.joinable() ? Status() : start_upkeep(stop);
+    notice.show(works.message());
     own_.reset();  // The next connection takes a renewed certificate.
     if (clock_->monotonic() - began >= patience || !clock_->sleep_for(kPause, stop)) return works;
   }

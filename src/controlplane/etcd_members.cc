@@ -9,6 +9,7 @@
 #include "api/value.h"
 #include "base/base64.h"
 #include "base/text.h"
+#include "base/wait_notice.h"
 #include "net/failover.h"
 
 namespace trireme::controlplane {
@@ -182,9 +183,10 @@ Status EtcdMembers::set_peer_url(const std::string& id, const std::string& peer_
 
 Status EtcdMembers::remove(const std::string& id, Clock& clock, const std::stop_token& stop) {
   const Duration deadline = clock.monotonic() + kRemovalTimeout;
-  for (;;) {
+  for (WaitNotice notice(clock);;) {
     const Status removed = call("cluster/member/remove", with_id(id)).status();
     if (!removed.is(Reason::kConflict) || clock.monotonic() > deadline) return removed;
+    notice.show(removed.message());
     if (!clock.sleep_for(kRemovalPause, stop)) return removed;
   }
 }

@@ -10,6 +10,7 @@
 #include "api/types/corev1.h"
 #include "backup/stored_object.h"
 #include "base/text.h"
+#include "base/wait_notice.h"
 #include "client/discovery.h"
 #include "history/namespace_lineage.h"
 #include "history/object_versions.h"
@@ -145,7 +146,8 @@ class Reviver {
     const std::string kind = text_at(object, {"kind"});
     auto found = client::resource_of_kind(server_, version, kind);
     const auto clock = real_clock();
-    for (; found.status().is(Reason::kNotFound) && tries_ > 0; --tries_) {
+    for (WaitNotice notice(*clock); found.status().is(Reason::kNotFound) && tries_ > 0; --tries_) {
+      notice.show(found.status().message());
       clock->sleep_for(kDefinitionPause, {});
       found = client::resource_of_kind(server_, version, kind);
     }

@@ -8,6 +8,7 @@
 
 #include "api/types/rbacv1.h"
 #include "base/text.h"
+#include "base/wait_notice.h"
 #include "base/wait_until.h"
 #include "client/get_or_create.h"
 #include "client/kubeconfig.h"
@@ -161,7 +162,10 @@ Result<BootstrapToken> create_signed_token(client::Client& client, const TokenSe
 }
 
 Status await_signature(client::Client& client, const BootstrapToken& token, Duration limit) {
+  const auto clock = real_clock();
+  WaitNotice notice(*clock);
   const auto is_signed = [&] {
+    notice.show("the controller manager has not signed cluster-info with the new token");
     const auto map = client.get<ConfigMap>(kPublicNamespace, kClusterInfo);
     return map.ok() && has_signature(*map, token);
   };

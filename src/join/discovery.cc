@@ -13,6 +13,7 @@
 #include "base/duration.h"
 #include "base/ip_address.h"
 #include "base/version.h"
+#include "base/wait_notice.h"
 #include "client/kubeconfig.h"
 #include "net/response_date.h"
 #include "net/x509.h"
@@ -136,7 +137,9 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
   TRY(check_ca(cluster.ca_pem, options.ca_hashes));
   // A token that has just been made signs the map a moment later.
   Status trusted = check_signature(map, options.token);
+  WaitNotice notice(clock);
   for (int i = 0; i < kSignatureLooks && !trusted.ok() && !has_signature(map, options.token); ++i) {
+    notice.show("the cluster has not signed cluster-info with this token");
     clock.sleep_for(kSignatureWait, cut_off());
     TRY_ASSIGN(const net::Response again, get_info(url, nobody, options.timeout));
     TRY_ASSIGN(map, info_of(again, url));

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/wait_notice.h"
+
 namespace trireme::operations {
 namespace {
 
@@ -82,10 +84,11 @@ Status KeySharing::await_servers() {
   const bool rewrites = kind_.type == pki::KeyKind::Type::kEncryptionKey;
   const Duration deadline = clock->monotonic() + (rewrites ? kRewriteTimeout : kFollowTimeout);
   for (const controlplane::ServerLink& server : servers_) {
-    for (;;) {
+    for (WaitNotice notice(*clock);;) {
       TRY_ASSIGN(const KeyReport report, call(server, "GET"));
       if (report.pending.empty()) break;
       if (report.has_failed || clock->monotonic() > deadline) return incomplete(server.url, report.pending);
+      notice.show(fmt::format("{}: {}", server.url, report.pending));
       clock->sleep_for(kFollowPoll, {});
     }
   }

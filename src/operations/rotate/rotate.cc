@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "base/wait_notice.h"
 #include "controlplane/encryption_rotation.h"
 #include "controlplane/etcd_roster.h"
 #include "linux/file.h"
@@ -283,8 +284,10 @@ class Rotation {
     Clock& clock = *runner_.host.clock;
     const Duration deadline = clock.monotonic() + kPublished;
     Findings findings = find();
-    for (; !findings.empty() && clock.monotonic() < deadline; findings = find())
+    for (WaitNotice notice(clock); !findings.empty() && clock.monotonic() < deadline; findings = find()) {
+      notice.show(findings.front());
       clock.sleep_for(std::chrono::milliseconds(200), {});
+    }
     return refuse_if_any("this step is not complete; repeat the command when this is put right", findings);
   }
 

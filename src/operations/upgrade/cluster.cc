@@ -14,6 +14,7 @@
 #include "api/value.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/wait_notice.h"
 #include "controlplane/routes.h"
 #include "linux/file.h"
 #include "process/connect.h"
@@ -223,6 +224,7 @@ class ClusterUpgrade {
   /// Until the machine has ended this order, well or not. It does not answer while it restarts.
   Status await(Target& target, const std::string& order) {
     const Duration began = clock_->monotonic();
+    WaitNotice notice(*clock_);
     for (bool has_begun = false;; clock_->sleep_for(kReportPoll, {})) {
       auto report = ask(target);
       has_begun = has_begun || (report.ok() && report->order == order);
@@ -230,6 +232,7 @@ class ClusterUpgrade {
         target.report = *std::move(report);
         return {};
       }
+      notice.show(target.name + (has_begun ? " has not ended its trial" : " has not taken its order"));
       if (clock_->monotonic() - began > (has_begun ? kPrepareTimeout : kOrderTimeout) + 2 * request_.timeout)
         return Status::timeout(
             fmt::format("{} does not report an end: see upgrade/log in its data folder", target.name));

@@ -10,6 +10,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/wait_notice.h"
 #include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/log_tail.h"
@@ -139,6 +140,7 @@ class TrialRun {
     Clock& clock = *host_.clock;
     const Duration deadline = clock.monotonic() + record_.timeout;
     Duration last_unwell = clock.monotonic();
+    WaitNotice notice(clock);
     for (pid_t seen = 0;; clock.sleep_for(kHealthPoll, {})) {
       const pid_t pid = host_.process_of(record_.program);
       if (seen != 0 && pid != seen) return Status::unavailable("it has ended after its start");
@@ -146,6 +148,7 @@ class TrialRun {
       const Status healthy = check_health(pid);
       const Duration now = clock.monotonic();
       if (healthy.ok() && now - last_unwell >= kSteadyTime) return {};
+      notice.show(healthy.ok() ? "the program must stay healthy for ten seconds" : healthy.message());
       if (healthy.ok()) continue;
       last_unwell = now;
       if (now > deadline) return healthy.with_context("after " + format_duration(record_.timeout));
