@@ -14,13 +14,14 @@ namespace trireme::machine {
 namespace {
 
 constexpr Duration kAddressPoll = std::chrono::milliseconds(250);
+/// A sole server works without a network, so it waits only as long as DHCP takes.
+constexpr Duration kSoleMemberTimeout = std::chrono::minutes(1);
 
-/// The addresses of the members of etcd on other machines.
-std::vector<IpAddress> peer_addresses(const config::Machine& machine) {
+/// The addresses of the members of etcd on other machines, or that which a sole member has had.
+std::vector<IpAddress> peer_addresses(const config::Machine& machine, const controlplane::EtcdRoster& roster) {
   std::vector<IpAddress> addresses;
-  const controlplane::EtcdRoster roster = controlplane::read_roster(machine).value_or({});
   for (const controlplane::EtcdPeer& peer : roster.members) {
-    if (peer.name == machine.node_name || peer.peer_urls.empty()) continue;
+    if ((peer.name == machine.node_name && roster.members.size() > 1) || peer.peer_urls.empty()) continue;
     const std::string host = net::parse_base_url(peer.peer_urls.front()).value_or({}).host;
     if (const auto address = IpAddress::parse(host); address && !host.starts_with("127."))
       addresses.push_back(*address);
@@ -33,7 +34,9 @@ std::vector<IpAddress> peer_addresses(const config::Machine& machine) {
 bool wait_for_address(const settings::Settings& settings, settings::Host& host, const std::stop_token& stop) {
   const config::Machine& machine = settings.machine;
   if (!machine.follows_addresses || machine.advertise_address != host.addresses.front()) return true;
-  const std::vector<IpAddress> peers = peer_addresses(machine);
+  const controlplane::EtcdRoster roster = controlplane::read_roster(machine).value_or({});
+  const std::vector<IpAddress> peers = peer_addresses(machine, roster);
+  const Duration began = real_clock()->monotonic();
   const auto is_reachable = [&](const std::string& own) {
     // An IPv6 address often arrives before DHCP has answered.
     const bool is_ipv6 = IpAddress::parse(own).value_or(IpAddress()).is_ipv6();
@@ -48,6 +51,7 @@ bool wait_for_address(const settings::Settings& settings, settings::Host& host, 
       log::warning("The start waits for the network", {{"problem", problem.text()}});
       static_cast<void>(health::write_problems_file(machine.problems_file(), {problem}));  // The log has it, too.
     }
+    if (roster.members.size() == 1 && real_clock()->monotonic() - began > kSoleMemberTimeout) break;
     if (!real_clock()->sleep_for(kAddressPoll, stop)) return false;
     host.addresses = linux::own_addresses();
   }
