@@ -218,7 +218,7 @@ class Server {
                         const bool is_lost =
                             is_missing<api::corev1::ConfigMap>(join::kPublicNamespace, join::kClusterInfo) ||
                             is_missing<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts);
-                        return is_lost ? identity_.publish() : Status();
+                        return is_lost ? identity_.publish() : identity_.follow_dns_settings();
                       }});
     }
     if (etcd_) {

@@ -6,6 +6,7 @@
 #include "console/console.h"
 #include "controlplane/api_options.h"
 #include "join/bootstrap_token.h"
+#include "join/control_plane.h"
 #include "linux/file.h"
 #include "net/x509.h"
 #include "pki/credentials.h"
@@ -116,6 +117,20 @@ Status ServerIdentity::publish() {
     }
     servers.activate(own.server);
   });
+}
+
+Status ServerIdentity::follow_dns_settings() {
+  const std::string file = settings_.machine.control_plane_file();
+  if (!server_.store.etcd || !linux::exists(file)) return {};
+  const auto map = plane_->admin().get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts);
+  if (!map.ok()) return {};  // The store has parts of its own.
+  const join::ClusterFacts facts = join::read_facts(*map);
+  TRY_ASSIGN(const std::string json, linux::read_file(file));
+  TRY_ASSIGN(join::Handover known, join::read_settings(json));
+  if (known.facts.dns_hosts == facts.dns_hosts && known.facts.dns_stub_domains == facts.dns_stub_domains) return {};
+  known.facts.dns_hosts = facts.dns_hosts;
+  known.facts.dns_stub_domains = facts.dns_stub_domains;
+  return linux::replace_file(file, join::handover_json(known) + "\n");
 }
 
 Result<std::string> ServerIdentity::new_join_command() {

@@ -41,6 +41,9 @@ class ServerIdentity {
 
   /// Writes what other machines need to join and to find this server.
   Status publish();
+  /// On a server that has joined: notes the cluster's present DNS settings, which apply from its next start, as a
+  /// node's do.
+  Status follow_dns_settings();
   /// Takes the servers at these addresses off the list that nodes follow.
   Status retire(const std::vector<std::string>& hosts);
   /// With a token that is made for it.
