@@ -8,13 +8,13 @@
 
 #include "base/log.h"
 #include "host/journal.h"
+#include "process/progress.h"
 
 namespace trireme::operations {
 namespace {
 
-/// Scripts read the output of most commands, so it has only their results.
 void show(const Plan& plan, const std::string& line) {
-  if (plan.always_shows_steps) return log::print(line + "\n");
+  if (plan.progress != Progress::kInTerminal) return log::print(line + "\n");
   if (::isatty(STDOUT_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0) fmt::print(stderr, "{}\n", line);
 }
 
@@ -24,10 +24,18 @@ void describe(const Plan& plan) {
     if (step.name.empty() || step.is_done) continue;
     if (plan.summary.empty()) {
       log::print(fmt::format("Would {}\n", step.name));
-    } else if (!plan.always_shows_steps) {
+    } else if (plan.progress == Progress::kInTerminal) {
       show(plan, "  " + step.name);
     }
   }
+}
+
+Status take_step(const Plan& plan, const Step& step, const host::Journal& journal) {
+  if (step.name.empty()) return step.run();
+  journal.write({plan.command, step.name});
+  if (plan.progress == Progress::kAlwaysTimed) return process::step(step.name, step.run);
+  show(plan, "  " + step.name);
+  return step.run();
 }
 
 Status undo_steps(const Plan& plan, std::span<const Step> begun, const host::Journal& journal) {
@@ -55,12 +63,7 @@ Status Runner::run(Plan plan) const {
   size_t begun = 0;
   while (outcome.ok() && begun < plan.steps.size()) {
     const Step& step = plan.steps[begun++];
-    if (step.is_done) continue;
-    if (!step.name.empty()) {
-      journal.write({plan.command, step.name});
-      show(plan, "  " + step.name);
-    }
-    outcome = step.run();
+    if (!step.is_done) outcome = take_step(plan, step, journal);
   }
   if (outcome.ok()) outcome = plan.verify();
   if (!outcome.ok()) {

@@ -17,12 +17,19 @@
 namespace trireme::operations {
 
 struct Step {
-  std::string name;  ///< An imperative: "write /etc/trireme/config.yaml". Without one, the step is not shown.
+  std::string name;  ///< "write /etc/trireme/config.yaml". Without one, the step is not shown.
   /// Must succeed after an interrupted run of any step of its plan.
   std::function<Status()> run;
   /// Must cope with a `run` that has ended halfway. Null: once this step has begun, no step of the plan is undone.
   std::function<Status()> undo;
   bool is_done = false;  ///< An interrupted command has taken the step. It is skipped, but may be undone.
+};
+
+/// Scripts read the output of most commands, so by default only a terminal shows the steps, on standard error.
+enum class Progress : uint8_t {
+  kInTerminal,
+  kAlways,
+  kAlwaysTimed,  ///< A line after each step, with its duration.
 };
 
 struct Plan {
@@ -32,7 +39,7 @@ struct Plan {
   /// Reads the result back. Its failure is treated as that of the last step.
   std::function<Status()> verify;
   std::string if_undone = "nothing was changed";  ///< Precedes a failure that was undone; may be empty.
-  bool always_shows_steps = false;                ///< Otherwise only a terminal shows them, on standard error.
+  Progress progress = Progress::kInTerminal;
 };
 
 struct Runner {

@@ -80,7 +80,7 @@ class Installer {
             .steps = std::move(steps_),
             .verify = [this] { return verify(); },
             .if_undone = "the installation is as it was before",
-            .always_shows_steps = true};
+            .progress = Progress::kAlways};
   }
 
  private:

@@ -195,18 +195,17 @@ Status reset(const Runner& runner, const settings::Settings& settings, bool keep
   Plan plan{.command = "trireme reset",
             .summary = summarize_reset(data, foreign, keep_data),
             .verify = [&] { return verify_reset(data, foreign, keep_data); },
-            .always_shows_steps = true};
-  plan.steps.push_back({"end the pods", [&] {
+            .progress = Progress::kAlwaysTimed};
+  plan.steps.push_back({"pods", [&] {
                           pods = remove_pods(data, given_endpoint(settings));
                           // Such a containerd knows no pods, and its next start replaces the database.
                           if (node::has_damaged_database(data.containerd_folder())) pods = {};
                           return Status();
                         }});
-  plan.steps.push_back({"remove their processes and control groups", [&] { return remove_processes(data); }});
-  if (linux::exists(data.network_folder()))
-    plan.steps.push_back({"remove their network", [&] { return remove_network(settings); }});
-  plan.steps.push_back({"remove their mounts", [&] { return remove_mounts(data, foreign, keep_data); }});
-  plan.steps.push_back({keep_data ? "" : "delete the files", [&] {
+  plan.steps.push_back({"control groups", [&] { return remove_processes(data); }});
+  if (linux::exists(data.network_folder())) plan.steps.push_back({"network", [&] { return remove_network(settings); }});
+  plan.steps.push_back({"mounts", [&] { return remove_mounts(data, foreign, keep_data); }});
+  plan.steps.push_back({keep_data ? "" : "files", [&] {
                           // The network's folder tells how the machine was before, which a later start finds out again.
                           if (keep_data) return linux::remove_tree(data.network_folder());
                           host::remove_disk_note(data);
