@@ -114,7 +114,7 @@ Status Restoration::unpack(store::Import& import) {
   TRY(linux::make_dirs(fresh_.pki_folder(), 0700));
   BackupVisitor visitor;
   visitor.certificate = [&](const std::string& name, std::string_view data) -> Status {
-    if (etcd_.store != nullptr && name.starts_with("etcd/")) return {};
+    if (target_.etcd != nullptr && name.starts_with("etcd/")) return {};
     const std::string file = fresh_.pki_folder() + "/" + name;
     TRY(linux::make_dirs(std::filesystem::path(file).parent_path().string(), 0700));
     return linux::replace_file(file, data, is_public(name) ? 0644 : 0600);
@@ -136,8 +136,8 @@ Status Restoration::unpack(store::Import& import) {
   restored_.summary.entries -= checked.left_out();
   TRY_ASSIGN(restored_.revision, import.finish());
   const BackupInfo& info = restored_.summary.info;
-  TRY(config::write_last_start(fresh_.last_start_file(),
-                               {info.state_version, info.command, info.files, etcd_.flags, info.encryption_config}));
+  TRY(config::write_last_start(fresh_.last_start_file(), {info.state_version, info.command, info.files,
+                                                          target_.etcd_flags, info.encryption_config}));
   TRY(config::record_api_version(fresh_.data_dir,
                                  info.api_version.empty() ? config::kUnrecordedApiVersion : info.api_version));
   if (!info.cluster_record.empty()) {
@@ -146,17 +146,17 @@ Status Restoration::unpack(store::Import& import) {
   return {};
 }
 
-Status Restoration::prepare(EtcdTarget etcd) {
-  etcd_ = std::move(etcd);
+Status Restoration::prepare(RestoreTarget target) {
+  target_ = std::move(target);
   TRY_ASSIGN(const BackupSummary checked, read_backup(path_));
   TRY(linux::make_dirs(folder_.data_dir, 0700));
   TRY(linux::remove_tree(fresh_.data_dir));
   old_state_ = folder_.stamped_folder("before-restore", clock_.now());
-  if (etcd_.store != nullptr) {
-    if (Status empty = store::check_empty(*etcd_.store); !empty.is(Reason::kAlreadyExists)) return empty;
+  if (target_.etcd != nullptr) {
+    if (Status empty = store::check_empty(*target_.etcd); !empty.is(Reason::kAlreadyExists)) return empty;
     TRY(linux::make_dirs(old_state_, 0700));
-    TRY_ASSIGN(const auto old, store::snapshot_of(*etcd_.store));
-    return write_backup(old_state_ + "/state.backup", *old, folder_, clock_, config::etcd_prefix_of(etcd_.flags))
+    TRY_ASSIGN(const auto old, store::snapshot_of(*target_.etcd));
+    return write_backup(old_state_ + "/state.backup", *old, folder_, clock_, config::etcd_prefix_of(target_.etcd_flags))
         .status();
   }
   TRY(check_space(folder_.data_dir, checked));
@@ -179,25 +179,29 @@ Status Restoration::discard() {
 }
 
 Status Restoration::commit() {
-  if (etcd_.store == nullptr && linux::is_mount_point(folder_.store_folder())) {
-    TRY(copy_store_into_mount(folder_, fresh_, old_state_, path_));
-    return exchange(folder_, fresh_, old_state_, {folder_.pki_folder()});
-  }
-  TRY(linux::replace_file(folder_.restore_mark(), path_ + "\n"));
-  if (etcd_.store == nullptr)
-    return exchange(folder_, fresh_, old_state_, {folder_.store_folder(), folder_.pki_folder()});
-  TRY(unpack(*store::import_into(*etcd_.store)));
-  // pki/etcd stays: the parts of pki are exchanged one by one.
+  const bool takes_keys = target_.keys == Keys::kOfBackup;
   std::vector<std::string> parts;
-  for (const std::string& name : linux::list_dir(fresh_.pki_folder())) {
-    if (etcd_.keys == Keys::kOfBackup) parts.push_back(folder_.pki_folder() + "/" + name);
+  if (target_.etcd == nullptr && linux::is_mount_point(folder_.store_folder())) {
+    TRY(copy_store_into_mount(folder_, fresh_, old_state_, path_));
+  } else {
+    TRY(linux::replace_file(folder_.restore_mark(), path_ + "\n"));
+    if (target_.etcd == nullptr) parts.push_back(folder_.store_folder());
+  }
+  if (target_.etcd != nullptr) {
+    TRY(unpack(*store::import_into(*target_.etcd)));
+    // pki/etcd stays: the parts of pki are exchanged one by one.
+    for (const std::string& name : linux::list_dir(fresh_.pki_folder())) {
+      if (takes_keys) parts.push_back(folder_.pki_folder() + "/" + name);
+    }
+  } else if (takes_keys) {
+    parts.push_back(folder_.pki_folder());
   }
   return exchange(folder_, fresh_, old_state_, std::move(parts));
 }
 
 Result<Restored> Restoration::verify() const {
-  TRY(digest_.check(etcd_.store != nullptr ? store::snapshot_of(*etcd_.store)
-                                           : store::sqlite_snapshot(folder_.database_file())));
+  TRY(digest_.check(target_.etcd != nullptr ? store::snapshot_of(*target_.etcd)
+                                            : store::sqlite_snapshot(folder_.database_file())));
   Restored restored = restored_;
   if (linux::exists(old_state_)) restored.old_state = old_state_;
   for (auto& [original, copy] : restored.files) copy = fmt::format("{}/{}/{}", folder_.data_dir, kCopies, copy);

@@ -22,11 +22,10 @@ struct Restored {
 
 enum class Keys : uint8_t { kOfBackup, kOfThisMachine };
 
-/// The etcd that gets a restored state. No API server may use it meanwhile.
-struct EtcdTarget {
-  store::Store* store = nullptr;   ///< Null: the state goes into the embedded store.
-  std::vector<std::string> flags;  ///< As in config::LastStart.
-  Keys keys = Keys::kOfBackup;     ///< Certificates for etcd itself (pki/etcd) always stay those of this machine.
+struct RestoreTarget {
+  store::Store* etcd = nullptr;         ///< No API server may use it meanwhile. Null: the embedded store.
+  std::vector<std::string> etcd_flags;  ///< As in config::LastStart.
+  Keys keys = Keys::kOfBackup;          ///< Certificates for etcd itself (pki/etcd) always stay those of this machine.
 };
 
 /// Makes a data folder the state, the certificates and the settings of a backup. Nothing may run there. What the folder
@@ -42,7 +41,7 @@ class Restoration {
       : path_(std::move(path)), folder_(std::move(folder)), clock_(clock), filter_(std::move(filter)) {}
 
   /// Checks the backup to its end, and does what leaves the present state in force. The etcd must outlive this object.
-  Status prepare(EtcdTarget etcd = {});
+  Status prepare(RestoreTarget target = {});
   /// Deletes what `prepare` has written.
   Status discard();
   /// Replaces the state. After an interruption, `prepare_start` refuses a start until a restore has finished.
@@ -58,7 +57,7 @@ class Restoration {
   const EntryFilter filter_;
   /// Where the new state is written before it takes the place of the old one.
   const config::DataFolder fresh_{folder_.data_dir + "/restored.unfinished"};
-  EtcdTarget etcd_;
+  RestoreTarget target_;
   std::string old_state_;
   Restored restored_;
   StateDigest digest_;

@@ -29,9 +29,9 @@ using ::testing::HasSubstr;
 using Contents = std::map<std::string, std::string>;
 
 Result<Restored> restore(const std::string& file, const config::DataFolder& folder, const Clock& clock,
-                         EtcdTarget etcd = {}) {
+                         RestoreTarget target = {}) {
   Restoration restoration(file, folder, clock);
-  TRY(restoration.prepare(std::move(etcd)));
+  TRY(restoration.prepare(std::move(target)));
   TRY(restoration.commit());
   return restoration.verify();
 }

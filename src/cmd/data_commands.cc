@@ -56,7 +56,12 @@ void print_settings(const backup::Restored& restored, bool in_etcd) {
   }
 }
 
-void print_keys(const backup::Restored& restored, const recovery::CheckedKeys& keys) {
+void print_keys(const backup::Restored& restored, const operations::RestoreResult& result) {
+  const recovery::CheckedKeys& keys = result.keys;
+  if (result.keeps_rotated_keys)
+    fmt::print(
+        "A CA was rotated after this backup, so the server keeps its keys. To get the backup's, move the folder pki "
+        "away, and restore again\n");
   const auto is_generation = [](const std::string& name) { return name.starts_with("generation-"); };
   if (const std::string& old = restored.old_state;
       !old.empty() && std::ranges::any_of(linux::list_dir(old + "/pki"), is_generation) &&

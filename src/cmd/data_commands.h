@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "cmd/help.h"
 #include "config/data_folder.h"
-#include "recovery/state_keys.h"
+#include "operations/restore/restore.h"
 
 /// What the commands about a data folder have in common: backup, restore, history and the like.
 namespace trireme::cmd {
@@ -26,8 +26,9 @@ void add_dry_run_flag(FlagSet& flags, bool& dry_run);
 /// Prints how the control plane of a restored backup was started, and where the files are that its flags name.
 void print_settings(const backup::Restored& restored, bool in_etcd);
 
-/// Prints which encryption configuration the restored control plane needs, and what was left out for lack of one.
-void print_keys(const backup::Restored& restored, const recovery::CheckedKeys& keys);
+/// Prints what has become of rotated keys, which encryption configuration the restored control plane needs, and what
+/// was left out for lack of one.
+void print_keys(const backup::Restored& restored, const operations::RestoreResult& result);
 
 /// Prints how consistent each volume is.
 void print_volumes(const std::vector<backup::SavedVolume>& volumes);

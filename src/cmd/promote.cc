@@ -29,7 +29,7 @@ Status promote_standby(const config::DataFolder& data, const std::vector<std::st
   fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n", restored->summary.entries,
              api::Time(promoted.current_until).to_string());
   print_settings(*restored, /*in_etcd=*/false);
-  print_keys(*restored, promoted.restore.keys);
+  print_keys(*restored, promoted.restore);
   fmt::print(
       "Start the server here with the same settings, as node {}: `trireme server`, or with the package\n\n"
       "  systemctl disable trireme-node && systemctl enable --now trireme\n",

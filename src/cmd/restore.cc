@@ -36,7 +36,7 @@ void print_restored(const config::DataFolder& data, const operations::RestoreReq
   } else {
     print_settings(restored, result.in_etcd);
   }
-  print_keys(restored, result.keys);
+  print_keys(restored, result);
   if (restored.summary.has_volumes && !request.with_volumes)
     fmt::print("The backup also has volumes, which --volumes restores\n");
   if (request.rehearse)

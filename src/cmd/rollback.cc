@@ -25,7 +25,7 @@ Status roll_back(const config::DataFolder& options, const std::vector<std::strin
   fmt::print("Returned to the state of {}, before the upgrade to {} ({} objects)\n", newest.info.created.to_string(),
              newest.info.program, restored.summary.entries);
   fmt::print("The newer state is in {}\n", restored.old_state);
-  print_keys(restored, result.keys);
+  print_keys(restored, result);
   const std::string& version = newest.info.state_version;
   if (version.empty()) {
     fmt::print("Install the version that ran here before, and start that: it was older than {}\n", newest.info.program);

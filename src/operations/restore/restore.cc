@@ -2,13 +2,18 @@
 
 #include <fmt/format.h>
 
+#include <charconv>
+#include <map>
 #include <utility>
 
+#include "base/host_name.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "controlplane/etcd_roster.h"
 #include "linux/file.h"
 #include "node/dns.h"
+#include "pki/key_set.h"
+#include "pki/rotation.h"
 #include "recovery/restored_copy.h"
 #include "recovery/sole_member.h"
 
@@ -34,6 +39,27 @@ std::optional<controlplane::ServerSettings> one_of_several(const config::DataFol
 bool uses_external_etcd(const config::DataFolder& data, const store::EtcdOptions& given) {
   return !given.servers.empty() ||
          (!recovery::last_etcd(data).empty() && !controlplane::EtcdMember::exists(data.etcd_folder()));
+}
+
+/// Whether this machine has made the backup, and has rotated a CA since. The backup's CA would lock the nodes out, and
+/// make revoked credentials valid again.
+Result<bool> has_rotated_since(const config::DataFolder& data, const std::string& file) {
+  std::map<std::string, int64_t> ahead;  // By the names of the files with the generations.
+  for (const pki::KeyKind& kind : pki::kKeyKinds) {
+    if (kind.type != pki::KeyKind::Type::kAuthority || kind.name == pki::kEtcdAuthority) continue;
+    const pki::KeySet present = pki::read_key_set(data.pki_folder(), kind);
+    if (present.generation > 0 && !present.files.empty())
+      ahead[fmt::format("generation-{}", kind.name)] = present.generation;
+  }
+  if (ahead.empty()) return false;
+  const auto compare = [&](const std::string& name, std::string_view text) {
+    int64_t generation = 0;
+    std::from_chars(text.data(), text.data() + text.size(), generation);
+    if (ahead.contains(name) && generation >= ahead[name]) ahead.erase(name);
+    return Status();
+  };
+  TRY_ASSIGN(const backup::BackupSummary backup, backup::read_backup(file, {.certificate = compare}));
+  return !ahead.empty() && backup.info.host == host_name();
 }
 
 /// Nothing in a dry run, which also works beside a running server.
@@ -71,7 +97,9 @@ Result<std::string> summarize_restore(const config::DataFolder& data, const Rest
   std::string text = fmt::format(
       "Would restore {} objects as of {} into {}, and {}\n", backup.entries - dropped, backup.info.created.to_string(),
       !request.etcd.servers.empty() || !recovery::last_etcd(data).empty() ? "etcd" : data.data_dir,
-      result.has_other_servers ? "make the other servers join this one" : "the certificates of " + request.file);
+      result.has_other_servers    ? "make the other servers join this one"
+      : result.keeps_rotated_keys ? "keep the keys, because a CA was rotated since"
+                                  : "the certificates of " + request.file);
   if (dropped > 0) text += fmt::format("Would leave out {} objects that no key decrypts\n", dropped);
   return text + request.more.summary;
 }
@@ -91,6 +119,9 @@ Result<RestoreResult> restore(const Runner& runner, const RestoreRequest& reques
   const std::optional<controlplane::ServerSettings> server = one_of_several(data, request.etcd);
   result.has_other_servers = server.has_value();
   if (server) TRY(recovery::check_others_are_stopped(*server));
+  if (!server) {
+    TRY_ASSIGN(result.keeps_rotated_keys, has_rotated_since(data, request.file));
+  }
   recovery::Origin origin;
   if (request.looks_for_original && !runner.dry_run) {
     TRY_ASSIGN(origin, recovery::read_origin(request.file, result.keys));
@@ -104,7 +135,8 @@ Result<RestoreResult> restore(const Runner& runner, const RestoreRequest& reques
     TRY_ASSIGN(etcd, recovery::state_in_etcd(data, request.etcd, /*stopped=*/true));
     result.in_etcd = etcd.store != nullptr;
     return restoration.prepare(
-        {etcd.store.get(), etcd.flags, server ? backup::Keys::kOfThisMachine : backup::Keys::kOfBackup});
+        {etcd.store.get(), etcd.flags,
+         server || result.keeps_rotated_keys ? backup::Keys::kOfThisMachine : backup::Keys::kOfBackup});
   };
   const auto commit = [&]() -> Status {
     TRY(recovery::record_origin(data, origin));

@@ -29,7 +29,8 @@ struct RestoreResult {
   std::optional<backup::Restored> state;  ///< Nothing on a joined node, which restores only volumes.
   recovery::CheckedKeys keys;
   bool in_etcd = false;
-  bool has_other_servers = false;  ///< They join this one at their next start, so the keys that all share were kept.
+  bool has_other_servers = false;   ///< They join this one at their next start, so the keys that all share were kept.
+  bool keeps_rotated_keys = false;  ///< A CA was rotated after the backup, so this machine's keys were kept.
   std::vector<backup::SavedVolume> volumes;
   std::string old_volumes;  ///< The folder of the volumes that were replaced; may be empty.
 };
