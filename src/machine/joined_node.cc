@@ -185,6 +185,12 @@ class JoinedNode {
     membership_.flags = lasting_flags_;
     auto facts = join::ask_facts(*certificates_);
     if (!facts.ok()) TRY(invited);
+    // A restore may have taken the cluster back to the CA with which this node first joined.
+    const bool may_join = !given_.invitation.token.empty() && !given_.invitation.address.empty();
+    if (!facts.ok() && may_join && !join::check_same_cluster(ca_pem, hashes).ok()) {
+      // The restored Node counts as living for about a minute. Then a restart of the service succeeds.
+      if (Status joined = join_as_new(); joined.ok() || joined.is(Reason::kConflict)) return joined;
+    }
     if (!hashes.empty()) membership_.invitation_hashes = hashes;
     if (facts.ok()) {
       TRY(join::check_no_twin(client::with_time_limit(as_node(), clock_, kTwinRequestTimeout), machine_, *clock_,
