@@ -52,7 +52,12 @@ void print_settings(const backup::Restored& restored, bool in_etcd) {
   if (restored.files.empty()) return;
   fmt::print("Files that this names, as they were in the backup:\n");
   for (const auto& [original, copy] : restored.files) {
-    fmt::print("  {}  {}\n", copy, linux::exists(original) ? "(exists: " + original + ")" : "copy to " + original);
+    auto present = linux::read_file(original);
+    const bool differs = present.ok() && *present != linux::read_file(copy).value_or("");
+    fmt::print("  {}  {}\n", copy,
+               differs                   ? "differs from " + original + ": compare them before the start"
+               : linux::exists(original) ? "(exists: " + original + ")"
+                                         : "copy to " + original);
   }
 }
 

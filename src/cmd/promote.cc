@@ -29,6 +29,8 @@ Status promote_standby(const config::DataFolder& data, const std::vector<std::st
   fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n", restored->summary.entries,
              api::Time(promoted.current_until).to_string());
   print_settings(*restored, /*in_etcd=*/false);
+  if (!promoted.added_settings.empty())
+    fmt::print("These settings of the server were added to {}:\n{}", config::kSettingsFile, promoted.added_settings);
   print_keys(*restored, promoted.restore);
   fmt::print(
       "Start the server here with the same settings, as node {}: `trireme server`, or with the package\n\n"

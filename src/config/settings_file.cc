@@ -60,4 +60,14 @@ std::string installed_data_dir(std::string otherwise) {
   return folder;
 }
 
+std::string with_more_settings(std::string text, const std::string& settings) {
+  if (settings.empty()) return text;
+  if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  // A key may appear only once in a document, and later documents override.
+  const bool has_settings = std::ranges::any_of(api::split_yaml_documents(text), [](std::string_view document) {
+    return !api::parse_yaml(document).value_or({}).is_null();
+  });
+  return text + (has_settings ? "---\n" : text.empty() ? "" : "\n") + settings;
+}
+
 }  // namespace trireme::config

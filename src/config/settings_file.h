@@ -23,4 +23,7 @@ std::string default_data_dir();
 /// The data folder that `kSettingsFile` names.
 std::string installed_data_dir(std::string otherwise = default_data_dir());
 
+/// The text of a settings file with more settings, which override those that it has.
+std::string with_more_settings(std::string text, const std::string& settings);
+
 }  // namespace trireme::config

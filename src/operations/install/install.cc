@@ -4,13 +4,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <map>
 #include <optional>
 
-#include "api/yaml.h"
 #include "base/text.h"
 #include "linux/copy.h"
 #include "linux/file.h"
@@ -46,17 +44,6 @@ Status write_files(const Files& files) {
     TRY(wanted.text ? linux::replace_file(path, *wanted.text, wanted.mode) : linux::remove_tree(path));
   }
   return {};
-}
-
-/// The text of a settings file with more settings, which override those that it has.
-std::string with_more_settings(std::string text, const std::string& settings) {
-  if (settings.empty()) return text;
-  if (!text.empty() && !text.ends_with('\n')) text += '\n';
-  // A key may appear only once in a document, and later documents override.
-  const bool has_settings = std::ranges::any_of(api::split_yaml_documents(text), [](std::string_view document) {
-    return !api::parse_yaml(document).value_or({}).is_null();
-  });
-  return text + (has_settings ? "---\n" : text.empty() ? "" : "\n") + settings;
 }
 
 class Installer {
@@ -111,8 +98,8 @@ class Installer {
   bool add_settings() {
     const std::string file = host_.path(config::kSettingsFile);
     const FileState before = FileState::of(file);
-    const std::string text =
-        with_more_settings(before.text.value_or(std::string(embedded::example_settings())), given_.more_settings);
+    const std::string text = config::with_more_settings(before.text.value_or(std::string(embedded::example_settings())),
+                                                        given_.more_settings);
     if (text != before.text) add_file(file, text, text.find("\ntoken:") == std::string::npos ? before.mode : 0600);
     if (!given_.join_arguments.empty())
       add_file(host_.path("/etc/default/trireme-node"), fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600);

@@ -7,7 +7,8 @@ namespace trireme::operations {
 
 struct Promoted {
   RestoreResult restore;
-  WallTime current_until;  ///< When the server confirmed the copy last.
+  WallTime current_until;      ///< When the server confirmed the copy last.
+  std::string added_settings;  ///< The lines of the server's that the settings file has got.
 };
 
 /// Makes the stopped standby the cluster's server: restores its copy, and turns the node's folder into a server's.
