@@ -53,6 +53,7 @@ Status serve_api(const settings::Input& input) {
   TRY_ASSIGN(const std::string rehearsal, recovery::settle_rehearsal(machine));
   if (!rehearsal.empty()) return {Reason::kConflict, rehearsal + ": start it with `trireme up`"};
   auto clock = real_clock();
+  TRY(pki::check_keys_are_present(machine));
   TRY_ASSIGN(pki::Pki pki, pki::Pki::open(machine.pki_folder(), *clock));
   machine::Supervision supervision(machine, /*is_new=*/false, clock, stop);
   health::Supervisor& parts = supervision.parts();

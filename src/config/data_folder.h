@@ -35,6 +35,8 @@ struct DataFolder {
   std::string problems_file() const { return data_dir + "/problems.json"; }
   /// Has the process id once the process has ended its start, however its parts are.
   std::string started_file() const { return data_dir + "/started"; }
+  /// Has the cause if the last start has failed.
+  std::string failed_start_file() const { return data_dir + "/failed-start"; }
   /// The state of `trireme upgrade`, and the files of a release on its way to other machines.
   std::string upgrade_folder() const { return data_dir + "/upgrade"; }
   /// The record of `trireme takeover`, and what its undo needs.

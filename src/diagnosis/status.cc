@@ -72,6 +72,8 @@ bool add_machine(StatusReport& report, const settings::Settings& settings, WallT
                        settings.machine.data_dir, pid == 0 ? "stopped" : fmt::format("running (process {})", pid)));
   if (const auto entry = host::Journal::abandoned(settings.machine))
     report.problems.push_back(entry->text() + ": repeat it with the same arguments");
+  if (const auto cause = linux::read_file(settings.machine.failed_start_file()); pid == 0 && cause.ok())
+    report.problems.push_back("the last start has failed: " + *cause);
   if (pid == 0)
     report.problems.push_back(
         fmt::format("Trireme does not run here: systemctl start {}", membership.ok() ? "trireme-node" : "trireme"));

@@ -7,6 +7,7 @@
 
 #include "config/folder_marker.h"
 #include "host/data_disk.h"
+#include "host/host.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -29,6 +30,7 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
   // `trireme up` in another folder is for trials, which are often deleted without `trireme reset`.
   if (machine.many_machines || machine.in_default_folder() || linux::is_mount_point(machine.data_dir))
     host::leave_disk_note(machine);
+  ::unlink(machine.failed_start_file().c_str());
   if (!settings.ready_file.empty()) ::unlink(settings.ready_file.c_str());
   if (!settings.node) return claim;
   TRY_ASSIGN(auto node_lock, node::NodeLock::take());
@@ -38,6 +40,13 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
   TRY(node_lock.sign(machine));
   claim.node.emplace(std::move(node_lock));
   return claim;
+}
+
+Status note_end(const config::DataFolder& folder, Status outcome) {
+  // A machine that has never started gets no file, because its user is watching.
+  if (!outcome.ok() && host::Host{folder}.role() != host::Role::kNone)
+    static_cast<void>(linux::write_file(folder.failed_start_file(), outcome.message()));
+  return outcome;
 }
 
 }  // namespace trireme::machine

@@ -18,4 +18,7 @@ struct Claim {
 /// Fails, before it has changed the machine, if its disk is not mounted, or a node lacks root or would meet another.
 Result<Claim> claim_machine(const settings::Settings& settings);
 
+/// Returns `outcome`, the end of a command that holds the claim, and leaves a failure for `trireme status`.
+Status note_end(const config::DataFolder& folder, Status outcome);
+
 }  // namespace trireme::machine

@@ -328,10 +328,11 @@ Status run_joined_node(const settings::Input& input, const std::string& address,
                          given.machine.data_dir, release_text()));
   const StopDelay delay(given.node->stop_pods ? Duration::max() : Duration::zero());
   JoinedNode joined(input, host, given, std::move(lasting_flags), stop);
-  return process::run_command_until_signal(stop, given.ready_file,
-                                           {.start = [&] { return joined.start(); },
-                                            .wait_until_ready = [&] { return joined.wait_until_ready(); },
-                                            .stop = [&] { joined.stop(); }});
+  return note_end(given.machine,
+                  process::run_command_until_signal(stop, given.ready_file,
+                                                    {.start = [&] { return joined.start(); },
+                                                     .wait_until_ready = [&] { return joined.wait_until_ready(); },
+                                                     .stop = [&] { joined.stop(); }}));
 }
 
 }  // namespace trireme::machine

@@ -352,16 +352,10 @@ class Server {
   CertificateCheck expiry_{machine_.data_dir};
 };
 
-}  // namespace
-
-Status run_server(const settings::Input& input) {
-  const std::stop_token stop = process::listen_for_stop();
-  settings::Host host = settings::probe_host();
+Status run_claimed_server(const settings::Input& input, settings::Settings settings, settings::Host host,
+                          const std::stop_token& stop) {
   const config::DataFolder folder = input.folder();
   const auto resolve = [&] { return settings::resolve(input, host, settings::read_records(folder)).checked(); };
-  TRY_ASSIGN(settings::Settings settings, resolve());
-  TRY_ASSIGN(const auto claim, claim_machine(settings));
-  log::print(fmt::format("Starting Trireme {} in {}\n", release_text(), folder.data_dir));
   if (!wait_for_address(settings, host, stop)) return {};
   TRY_ASSIGN(settings, resolve());
   TRY(recovery::check_no_server_twin(settings.machine));
@@ -386,6 +380,18 @@ Status run_server(const settings::Input& input) {
                                            {.start = [&] { return server.start(); },
                                             .wait_until_ready = [&] { return server.wait_until_ready(); },
                                             .stop = [&] { server.stop(); }});
+}
+
+}  // namespace
+
+Status run_server(const settings::Input& input) {
+  const std::stop_token stop = process::listen_for_stop();
+  settings::Host host = settings::probe_host();
+  const config::DataFolder folder = input.folder();
+  TRY_ASSIGN(settings::Settings settings, settings::resolve(input, host, settings::read_records(folder)).checked());
+  TRY_ASSIGN(const auto claim, claim_machine(settings));
+  log::print(fmt::format("Starting Trireme {} in {}\n", release_text(), folder.data_dir));
+  return note_end(folder, run_claimed_server(input, std::move(settings), std::move(host), stop));
 }
 
 }  // namespace trireme::machine

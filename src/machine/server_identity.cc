@@ -14,6 +14,7 @@
 namespace trireme::machine {
 
 Status ServerIdentity::open() {
+  TRY(pki::check_keys_are_present(machine_));
   TRY_ASSIGN(pki::Pki pki, pki::Pki::open(machine_.pki_folder(), *clock_));
   pki_ = std::make_unique<pki::Pki>(std::move(pki));
   return pki::check_external_certificates(machine_, settings_.node.has_value(), *pki_);

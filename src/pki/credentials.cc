@@ -130,4 +130,20 @@ Status refresh_kubeconfig(const Pki& pki, const std::string& file, const std::st
       file, client::kubeconfig_text(cluster_name, user_name, cluster, user, "", config.current_context));
 }
 
+Status check_keys_are_present(const config::DataFolder& folder) {
+  if (!linux::exists(folder.kubeconfig_file()) || linux::exists(folder.restore_mark())) return {};
+  std::vector<std::string> needed = {"ca.crt", "sa.key"};
+  if (linux::exists(folder.etcd_roster_file())) needed.emplace_back("etcd/ca.crt");
+  for (const std::string& name : needed) {
+    if (linux::exists(fmt::format("{}/{}", folder.pki_folder(), name))) continue;
+    return {Reason::kConflict,
+            fmt::format(
+                "a cluster has run in {0}, but pki/{1} is missing, and a new one would lock out its nodes and pods. "
+                "Unpack the keys of a snapshot with `tar -C {0} --skip-old-files -xf FILE pki`, or delete {2} to "
+                "get new ones",
+                folder.data_dir, name, folder.kubeconfig_file())};
+  }
+  return {};
+}
+
 }  // namespace trireme::pki

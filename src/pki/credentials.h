@@ -45,4 +45,8 @@ Status write_component_kubeconfigs(Pki& pki, const config::Machine& machine, uin
 /// functions has written.
 Status refresh_kubeconfig(const Pki& pki, const std::string& file, const std::string& name);
 
+/// Conflict if a server has run in the folder, and its CA or service account key is missing, which a start would
+/// replace.
+Status check_keys_are_present(const config::DataFolder& folder);
+
 }  // namespace trireme::pki
