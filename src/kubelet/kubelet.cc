@@ -137,7 +137,7 @@ class KubeletImpl final : public Kubelet {
     if (options_.protect_kernel_defaults) warn_of_kernel_settings();
     local_paths_.follow(*node_.own_node);
     node_.own_node->add_handler([this](const auto& before, const auto& after) {
-      if (after) on_node(before.get(), *after);
+      after ? on_node(before.get(), *after) : node_agent_.observe_deletion();
     });
     factory_.start();
     starter_ = named_thread("pod-starter", [this, &pods](const std::stop_token& stop) { start_pods(pods, stop); });

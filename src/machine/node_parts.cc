@@ -44,17 +44,14 @@ void NodeParts::add_host_parts(health::Supervisor& parts) {
                return {node::cni_programs_of(settings_).status(), std::nullopt,
                        "No pod can start until the CNI plugins are back"};
              }});
-  parts.add(
-      {.name = PartName::kKernel,
-       .needs = {PartName::kFolders},
-       .remedy = "`trireme doctor` checks the kernel",
-       .reconcile = [this](const std::stop_token&) -> Status {
-         TRY_ASSIGN(route_keeper_, node::prepare_network(settings_));
-         return {};
-       },
-       // The kernel sends no event when another program switches forwarding off.
-       .check =
-           [this](const std::stop_token&) { return node::restore_forwarding(node::node_network_options(settings_)); }});
+  parts.add({.name = PartName::kKernel,
+             .needs = {PartName::kFolders},
+             .remedy = "`trireme doctor` checks the kernel",
+             .reconcile = [this](const std::stop_token&) -> Status {
+               TRY_ASSIGN(route_keeper_, node::prepare_network(settings_));
+               return {};
+             },
+             .check = [this](const std::stop_token& stop) { return check_kernel(stop); }});
   parts.add({.name = PartName::kRuntime,
              .needs = {PartName::kFolders},
              .remedy = "Fix what this names; the node starts by itself then",
@@ -111,6 +108,15 @@ Status NodeParts::start_node() {
   return {};
 }
 
+health::Outcome NodeParts::check_kernel(const std::stop_token& stop) const {
+  // The kernel sends no event when another program switches forwarding off.
+  TRY(node::restore_forwarding(node::node_network_options(settings_)));
+  if (!settings_.overlay) return {};
+  return {node::check_pods_are_attached(settings_.machine.cni_leases_folder(), *clock_, stop), std::nullopt,
+          fmt::format("Delete this node's pods: `kubectl delete pods -A --field-selector spec.nodeName={}`",
+                      settings_.machine.node_name)};
+}
+
 health::Outcome NodeParts::check_node() const {
   if (Status answers = node_->check_runtime_answers(); !answers.ok()) {
     if (!runtime_->check({}).ok()) return {};  // The part "runtime" has the cause.
@@ -128,7 +134,10 @@ health::Outcome NodeParts::check_node() const {
 health::Outcome NodeParts::check_ready() const {
   const Status ready = node_->check_ready();
   if (ready.ok() || !node_->check_runtime_answers().ok()) return {};
-  return {ready, std::chrono::seconds(2), "Fix what this names; `trireme doctor` checks the runtime and the network"};
+  return {ready, std::chrono::seconds(2),
+          ready.is(Reason::kNotFound)
+              ? "Restart Trireme, which registers it again. To remove the machine, stop it and run `trireme reset`"
+              : "Fix what this names; `trireme doctor` checks the runtime and the network"};
 }
 
 Status NodeParts::start_ingress() {

@@ -48,6 +48,7 @@ class NodeParts {
 
  private:
   Status start_node();
+  health::Outcome check_kernel(const std::stop_token& stop) const;
   health::Outcome check_node() const;
   health::Outcome check_ready() const;
   Status start_ingress();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <iomanip>
+#include <set>
 #include <sstream>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
 #include "linux/nat_tables.h"
+#include "linux/netlink_client.h"
 #include "linux/process.h"
 #include "linux/route.h"
 
@@ -161,6 +163,28 @@ Result<std::string> cni_program_folder(const std::string& given) {
     if (std::filesystem::exists(std::string(folder) + "/bridge")) return std::string(folder);
   }
   return Status::not_found("the CNI plugins are not installed; on Debian: apt-get install containernetworking-plugins");
+}
+
+Status check_pods_are_attached(const std::string& leases, Clock& clock, const std::stop_token& stop) {
+  if (linux::list_dir(leases).empty()) return {};
+  TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
+  // The plugin "bridge" names a link "veth" and eight digits. Docker's have seven.
+  const auto detached = [&] {
+    std::set<std::string> names;
+    for (const linux::Link& link : netlink.links().value_or({})) {
+      if (link.kind == "veth" && link.master == 0 && link.name.starts_with("veth") && link.name.size() == 12)
+        names.insert(link.name);
+    }
+    return names;
+  };
+  // A new pod's link is without a bridge for a moment.
+  const std::set<std::string> first = detached();
+  if (first.empty() || !clock.sleep_for(std::chrono::seconds(2), stop)) return {};
+  for (const std::string& name : detached()) {
+    if (first.contains(name))
+      return Status::unavailable(fmt::format("the link {} of a pod is not attached to the bridge", name));
+  }
+  return {};
 }
 
 }  // namespace trireme::node

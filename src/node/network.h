@@ -1,9 +1,11 @@
 #pragma once
 
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/result.h"
 #include "linux/netlink_monitor.h"
 
@@ -33,5 +35,9 @@ Status remove_node_network(const NodeNetworkOptions& options);
 /// Where the CNI plugins are: `given`, if it is not empty; else where the standard ones are found, in Debian's folder
 /// or in upstream's. NotFound when they are in neither.
 Result<std::string> cni_program_folder(const std::string& given);
+
+/// Fails if a pod's link has lost its bridge, as when another program has deleted that. `leases` is host-local's
+/// folder.
+Status check_pods_are_attached(const std::string& leases, Clock& clock, const std::stop_token& stop);
 
 }  // namespace trireme::node

@@ -7,6 +7,7 @@
 #include "kubelet/cri/runtime.h"
 #include "kubelet/node/runtime_check.h"
 #include "linux/file.h"
+#include "linux/process.h"
 #include "node/usual_places.h"
 
 namespace trireme::embedded {
@@ -67,9 +68,18 @@ Status Runtime::prepare(const NodeSettings& node, const std::stop_token& stop) {
   TRY_ASSIGN(containerd_, Containerd::start(options, stop));
   TRY(containerd_->wait_ready(kContainerdTimeout, stop));
   containerd_->keep(clock_);
+  programs_ = {"containerd", "containerd-shim-runc-v2", "runc"};
+  std::erase_if(programs_, [](const std::string& name) { return !linux::find_program(name); });
   endpoint_ = containerd_->endpoint();
   cni_config_folder_ = settings.cni_config_folder;
   return {};
+}
+
+Status Runtime::check(const std::stop_token& stop) const {
+  for (const std::string& name : programs_) {
+    if (!linux::find_program(name)) return Status::not_found(name + " is no longer installed");
+  }
+  return containerd_ ? containerd_->check(stop) : Status();
 }
 
 void Runtime::stop(bool remove_pods) {

@@ -3,6 +3,7 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "node/containerd.h"
@@ -19,8 +20,9 @@ class Runtime {
   /// Returns when the node's own containerd accepts connections. Another call tries again after a failure, and restarts
   /// containerd if the folder of the network's configuration is another.
   Status prepare(const NodeSettings& node, const std::stop_token& stop = {});
-  /// Fails if the node's own containerd has ended and does not come back. Thread-safe once `prepare` has succeeded.
-  Status check(const std::stop_token& stop) const { return containerd_ ? containerd_->check(stop) : Status(); }
+  /// Fails if the node's own containerd has ended and does not come back, or if a program of it was removed.
+  /// Thread-safe once `prepare` has succeeded.
+  Status check(const std::stop_token& stop) const;
   /// Empty before `prepare` has succeeded.
   const std::string& endpoint() const { return endpoint_; }
   /// Leaves containerd running for the next process, which takes it over.
@@ -34,6 +36,7 @@ class Runtime {
   std::unique_ptr<Containerd> containerd_;
   std::string endpoint_;
   std::string cni_config_folder_;
+  std::vector<std::string> programs_;  ///< Those that were installed at the start.
 };
 
 /// Stops and removes every pod sandbox that the runtime has.

@@ -84,6 +84,7 @@ void NodeAgent::observe(const Node& node) {
       unfounded.insert(name);
   }
   const std::lock_guard lock(mutex_);
+  is_deleted_ = false;
   const bool shows_outage = note_version(node);
   news = news || shows_outage || !unfounded.empty();
   extended_ = std::move(extended);
@@ -325,8 +326,14 @@ void NodeAgent::note_trouble(const Status& heartbeat) {
   trouble_ = std::move(trouble);
 }
 
+void NodeAgent::observe_deletion() {
+  const std::lock_guard lock(mutex_);
+  is_deleted_ = true;
+}
+
 Status NodeAgent::lasting_trouble() const {
   const std::lock_guard lock(mutex_);
+  if (is_deleted_) return Status::not_found("its Node was deleted");
   return clock_->monotonic() - trouble_since_ < std::chrono::seconds(15) ? Status() : trouble_;
 }
 

@@ -40,6 +40,8 @@ class NodeAgent {
   /// changed what only the node can know; if it happens again soon, with the next regular look. Capacities that others
   /// have written become allocatable. Thread-safe.
   void observe(const api::corev1::Node& node);
+  /// The node was deleted from the API, which is a trouble until `observe` is called again. Thread-safe.
+  void observe_deletion();
   /// Whether the runtime can make pods' networks; the failure's message is upstream's. Well before it is known.
   /// Thread-safe.
   Status network() const;
@@ -84,6 +86,7 @@ class NodeAgent {
   mutable std::mutex mutex_;
   std::vector<std::string> addresses_;
   Status network_;
+  bool is_deleted_ = false;
   Status trouble_;
   Duration trouble_since_{};
   std::optional<Duration> unanswered_since_;  ///< The first call to the runtime after its last answer.
