@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "base/text.h"
 #include "config/cluster_record.h"
 #include "join/discovery.h"
 #include "linux/file.h"
@@ -23,18 +22,22 @@ Status record_server_address(const config::Machine& machine, const std::string& 
   return linux::update_file(machine.server_address_file(), pki::server_address(address, port));
 }
 
+bool has_server_twin(const config::Machine& machine) {
+  const std::string record = linux::read_file(machine.server_address_file()).value_or("");
+  if (record.ends_with(kTwinVerdict)) return true;
+  const std::string address = net::parse_base_url(record).value_or({}).host;
+  if (address.empty() || std::ranges::count(machine.addresses, address) > 0) return false;
+  // Another server of the cluster may have got the address, but its certificate has another node's name.
+  const std::string authority = linux::read_file(machine.pki_folder() + "/ca.crt").value_or("");
+  return join::is_named_server(record, authority, config::recorded_node_name(machine.data_dir));
+}
+
 Status check_no_server_twin(const config::Machine& machine) {
+  if (!has_server_twin(machine)) return {};
   const std::string file = machine.server_address_file();
   const std::string record = linux::read_file(file).value_or("");
   const std::string url = record.substr(0, record.find('\n'));
-  if (!record.ends_with(kTwinVerdict)) {
-    const std::string address = net::parse_base_url(url).value_or({}).host;
-    if (address.empty() || std::ranges::count(machine.addresses, address) > 0) return {};
-    // Another server of the cluster may have got the address, but its certificate has another node's name.
-    const std::string authority = linux::read_file(machine.pki_folder() + "/ca.crt").value_or("");
-    if (!join::is_named_server(url, authority, config::recorded_node_name(machine.data_dir))) return {};
-    static_cast<void>(linux::replace_file(file, url + std::string(kTwinVerdict)));  // This start ends in any case.
-  }
+  static_cast<void>(linux::update_file(file, url + std::string(kTwinVerdict)));  // This start ends in any case.
   return {
       Reason::kConflict,
       fmt::format("this machine is a copy of the server at {}, which was running. Run `trireme reset` here to make it "

@@ -13,8 +13,11 @@ namespace trireme::recovery {
 /// Notes the address at which this server runs, unless that is loopback.
 Status record_server_address(const config::Machine& machine, const std::string& address, uint16_t port);
 
-/// Conflict if the machine no longer has the noted address, and a server with this one's certificate answers there.
-/// That verdict lasts until its file is deleted, because the original may only be restarting at a later start.
+/// Whether the machine no longer has the noted address, and a server with this one's certificate answers there.
+bool has_server_twin(const config::Machine& machine);
+
+/// Conflict if it has. That verdict lasts until its file is deleted, because the original may only be restarting at a
+/// later start.
 Status check_no_server_twin(const config::Machine& machine);
 
 }  // namespace trireme::recovery

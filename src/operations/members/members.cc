@@ -18,6 +18,7 @@
 #include "process/connect.h"
 #include "process/table.h"
 #include "recovery/cluster_state.h"
+#include "recovery/server_twin.h"
 #include "recovery/sole_member.h"
 
 namespace trireme::operations {
@@ -195,6 +196,7 @@ Status recover_from_member(const controlplane::ServerSettings& server, bool dry_
 
 Status check_member_may_go(const controlplane::ServerSettings& server) {
   if (!controlplane::EtcdMember::exists(server.machine.etcd_folder())) return {};
+  if (recovery::has_server_twin(server.machine)) return {};  // The member is the original's.
   const std::vector<MemberHealth> members = survey_members(server).value_or({}).members;
   const auto own =
       std::ranges::find_if(members, [&](const MemberHealth& each) { return server.store.member.is_own(each.peer); });
