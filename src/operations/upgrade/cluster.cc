@@ -233,7 +233,10 @@ class ClusterUpgrade {
         return {};
       }
       notice.show(target.name + (has_begun ? " has not ended its trial" : " has not taken its order"));
-      if (clock_->monotonic() - began > (has_begun ? kPrepareTimeout : kOrderTimeout) + 2 * request_.timeout)
+      const Duration waited = clock_->monotonic() - began;
+      if (!has_begun && report.ok() && waited > kOrderTimeout)
+        return Status::timeout(fmt::format("{} has not taken its order: check that Trireme runs there", target.name));
+      if (waited > kPrepareTimeout + 2 * request_.timeout)
         return Status::timeout(
             fmt::format("{} does not report an end: see upgrade/log in its data folder", target.name));
     }
