@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "client/escape.h"
 #include "net/failover.h"
+#include "net/x509.h"
 
 namespace trireme::client {
 namespace {
@@ -431,7 +432,10 @@ std::string kubeconfig_text(const std::string& cluster_name, const std::string& 
   out += fmt::format("users:\n- name: {}\n  user:\n", yaml_string(user_name));
   if (!user.certificate_pem.empty())
     out += fmt::format("    client-certificate-data: {}\n", base64(user.certificate_pem));
-  if (!user.key_pem.empty()) out += fmt::format("    client-key-data: {}\n", base64(user.key_pem));
+  if (!user.key_pem.empty()) {
+    // fabric8 takes every PKCS #8 key for an RSA key.
+    out += fmt::format("    client-key-data: {}\n", base64(net::traditional_key(user.key_pem).value_or(user.key_pem)));
+  }
   if (!user.token.empty()) out += fmt::format("    token: {}\n", yaml_string(user.token));
   if (user.certificate_pem.empty() && user.key_pem.empty() && user.token.empty()) out += "    {}\n";
   const std::string context = yaml_string(context_name.empty() ? user_name + "@" + cluster_name : context_name);

@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "net/server.h"
+#include "net/x509.h"
 
 namespace trireme::client {
 namespace {
@@ -139,6 +140,17 @@ TEST_F(KubeconfigTest, WhatIsWrittenReadsBack) {
   EXPECT_EQ(options->transport.base_url, cluster.server);
   EXPECT_EQ(options->transport.tls.ca_pem, cluster.ca_pem);
   EXPECT_EQ(options->transport.tls.key_pem, user.key_pem);
+}
+
+TEST_F(KubeconfigTest, AWrittenKeyNamesItsAlgorithm) {
+  KubeconfigUser user;
+  user.certificate_pem = "certificate";
+  user.key_pem = *net::generate_key();
+  const auto config = parse_kubeconfig(kubeconfig_text("trireme", "admin", {}, user), "");
+  ASSERT_TRUE(config.ok()) << config.status().to_string();
+  const std::string& written = config->users.at("admin").key_pem;
+  EXPECT_TRUE(written.starts_with("-----BEGIN EC PRIVATE KEY-----")) << written;
+  EXPECT_EQ(*net::public_key(written), *net::public_key(user.key_pem));
 }
 
 TEST_F(KubeconfigTest, NamesMoreServersInAnExtension) {

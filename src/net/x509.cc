@@ -277,6 +277,15 @@ Result<std::string> generate_rsa_key(int bits) {
   return key_text(key.get());
 }
 
+Result<std::string> traditional_key(std::string_view key_pem) {
+  TRY_ASSIGN(const KeyPtr key, private_key_from_pem(key_pem));
+  const BioPtr out(BIO_new(BIO_s_mem()));
+  if (PEM_write_bio_PrivateKey_traditional(out.get(), key.get(), nullptr, nullptr, 0, nullptr, nullptr) != 1) {
+    return failure("cannot encode key");
+  }
+  return bio_text(out.get());
+}
+
 Result<std::string> public_key(std::string_view pem) {
   TRY_ASSIGN(const KeyPtr key, public_key_from_pem(pem));
   const BioPtr out(BIO_new(BIO_s_mem()));

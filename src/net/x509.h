@@ -56,6 +56,9 @@ struct CertificateInfo {
 Result<std::string> generate_key();
 /// A new RSA key, for service-account tokens that must be RS256.
 Result<std::string> generate_rsa_key(int bits = 2048);
+/// The same key as "EC PRIVATE KEY" or "RSA PRIVATE KEY", whose label names the algorithm. An Ed25519 key has no such
+/// form.
+Result<std::string> traditional_key(std::string_view key_pem);
 /// The public half of a private key or certificate, as "PUBLIC KEY".
 Result<std::string> public_key(std::string_view pem);
 
