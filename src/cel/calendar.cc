@@ -7,8 +7,10 @@
 namespace trireme::cel {
 namespace {
 
-Calendar calendar_of(WallTime at) {
+Calendar calendar_of(const Timestamp& time, int64_t offset_seconds) {
   using std::chrono::days;
+  const auto at = std::chrono::sys_seconds(std::chrono::seconds(time.seconds + offset_seconds)) +
+                  std::chrono::milliseconds(time.nanos / 1'000'000);
   const auto day = std::chrono::floor<days>(at);
   const std::chrono::year_month_day date(day);
   const auto first =
@@ -27,17 +29,16 @@ Calendar calendar_of(WallTime at) {
 
 }  // namespace
 
-Result<Calendar> calendar_in(WallTime at, std::string_view zone) {
+Result<Calendar> calendar_in(const Timestamp& time, std::string_view zone) {
   static const RE2 kOffset(R"(([+-]?)(\d\d?):(\d\d))");
   std::string sign;
   int hours = 0;
   int minutes = 0;
   if (RE2::FullMatch(std::string(zone), kOffset, &sign, &hours, &minutes)) {
-    return calendar_of(at + std::chrono::minutes((sign == "-" ? -1 : 1) * (hours * 60 + minutes)));
+    return calendar_of(time, int64_t{sign == "-" ? -60 : 60} * (hours * 60 + minutes));
   }
   TRY_ASSIGN(const api::TimeZone named, api::TimeZone::load(zone));
-  const int64_t seconds = std::chrono::floor<std::chrono::seconds>(at.time_since_epoch()).count();
-  return calendar_of(at + Seconds(named.at(seconds).offset));
+  return calendar_of(time, named.at(time.seconds).offset);
 }
 
 }  // namespace trireme::cel

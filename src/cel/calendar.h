@@ -2,8 +2,8 @@
 
 #include <string_view>
 
-#include "base/clock.h"
 #include "base/result.h"
+#include "cel/value.h"
 
 namespace trireme::cel {
 
@@ -13,6 +13,6 @@ struct Calendar {
 };
 
 /// `zone` is a name such as "Europe/Zurich", or an offset such as "-08:00".
-Result<Calendar> calendar_in(WallTime at, std::string_view zone);
+Result<Calendar> calendar_in(const Timestamp& time, std::string_view zone);
 
 }  // namespace trireme::cel

@@ -1,6 +1,7 @@
 #include "cel/conversions.h"
 
 #include <fmt/format.h>
+#include <simdjson.h>
 
 #include <charconv>
 #include <cmath>
@@ -28,11 +29,10 @@ std::string printed(Duration duration) { return fmt::format("{}s", std::chrono::
 
 /// RFC 3339, with as many digits of a fraction as it has.
 std::string printed(const Timestamp& time) {
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(time.at);
-  std::string fraction = fmt::format(".{:09}", (time.at - seconds).count());
+  std::string fraction = fmt::format(".{:09}", time.nanos);
   fraction.erase(fraction.find_last_not_of(".0") + 1);
-  std::string text = api::Time(seconds).to_string();
-  return text.empty() ? text : text.insert(text.size() - 1, fraction);
+  std::string text = api::Time::from_unix(time.seconds).to_string();
+  return text.insert(text.size() - 1, fraction);
 }
 
 }  // namespace
@@ -48,9 +48,7 @@ Outcome to_int(const Value& value) {
     if (!(*x > -kLimit && *x < kLimit)) return Status::bad_request("integer overflow");
     return static_cast<int64_t>(*x);
   }
-  if (const auto* x = value.as<Timestamp>()) {
-    return std::chrono::duration_cast<std::chrono::seconds>(x->at.time_since_epoch()).count();
-  }
+  if (const auto* x = value.as<Timestamp>()) return x->seconds;
   if (const auto* x = value.as<Duration>()) {
     return static_cast<int64_t>(std::chrono::duration_cast<std::chrono::nanoseconds>(*x).count());
   }
@@ -93,7 +91,10 @@ Outcome to_text(const Value& value) {
   if (const auto* x = value.as<int64_t>()) return fmt::to_string(*x);
   if (const auto* x = value.as<uint64_t>()) return fmt::to_string(*x);
   if (const auto* x = value.as<double>()) return printed(*x);
-  if (const auto* x = value.as<Bytes>()) return x->data;
+  if (const auto* x = value.as<Bytes>()) {
+    if (simdjson::validate_utf8(x->data)) return x->data;
+    return Status::bad_request("invalid UTF-8 in bytes, cannot convert to string");
+  }
   if (const auto* x = value.as<Timestamp>()) return printed(*x);
   if (const auto* x = value.as<Duration>()) return printed(*x);
   if (const auto* x = value.as<IpAddress>()) return x->to_string();
@@ -115,11 +116,10 @@ Outcome to_bool(const Value& value) {
 }
 
 Outcome to_timestamp(const Value& value) {
-  constexpr int64_t kMostSeconds = std::numeric_limits<int64_t>::max() / 1'000'000'000;
   if (value.as<Timestamp>() != nullptr) return value;
   if (const auto* seconds = value.as<int64_t>()) {
-    if (*seconds > kMostSeconds || *seconds < -kMostSeconds) return Status::bad_request("timestamp overflow");
-    return Timestamp{WallTime(Seconds(*seconds))};
+    TRY_ASSIGN(const Timestamp time, Timestamp::of(*seconds, 0));
+    return time;
   }
   if (value.as<std::string>() == nullptr) return no_overload();
   const auto time = Timestamp::parse(*value.as<std::string>());

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cel/conversions.h"
 #include "cel/format.h"
 #include "cel/functions.h"
 #include "cel/lists.h"
@@ -92,10 +93,9 @@ class Evaluator {
       found = target.member(key);
       if (!found.value) problem = "no such key: " + format_value(key, /*nested=*/false).value_or("");
     } else if (target.is_list()) {
-      const auto* whole = key.as<int64_t>();
-      const auto* real = key.as<double>();
-      if (whole == nullptr && real == nullptr) return bad("no such overload");
-      const int64_t at = whole != nullptr ? *whole : static_cast<int64_t>(*real);
+      const Outcome whole = to_int(key);
+      if (!whole.ok() || *whole != key) return bad("unsupported index in list");
+      const int64_t at = *whole->as<int64_t>();
       if (at >= 0 && static_cast<uint64_t>(at) < target.size()) {
         found.value = std::make_shared<const Value>(target.element(static_cast<size_t>(at)));
       } else {

@@ -84,7 +84,8 @@ Result<std::string> format_value(const Value& value, bool nested) {
   if (value.is_list() || value.is_map()) return format_collection(value);
   if (value.as<Null>() != nullptr) return std::string("null");
   if (const auto* type = value.as<TypeName>()) return type->name;
-  if (const auto* real = value.as<double>(); real != nullptr && nested) return fmt::format("{:f}", *real);
+  if (const auto* real = value.as<double>(); real != nullptr && nested && std::isfinite(*real))
+    return fmt::format("{:f}", *real);
   const Outcome converted = to_text(value);
   if (!converted.ok()) return unfit('s', value);
   const std::string& text = *converted->as<std::string>();
@@ -92,7 +93,7 @@ Result<std::string> format_value(const Value& value, bool nested) {
   if (value.as<Timestamp>() != nullptr) return fmt::format("timestamp(\"{}\")", text);
   if (value.as<Duration>() != nullptr) return fmt::format("duration(\"{}\")", text);
   if (value.as<Bytes>() != nullptr) return "b" + api::go_quote(text);
-  return value.as<std::string>() != nullptr ? api::go_quote(text) : text;
+  return value.as<std::string>() != nullptr || value.as<double>() != nullptr ? api::go_quote(text) : text;
 }
 
 Result<std::string> format_text(std::string_view pattern, const Value& arguments) {

@@ -74,8 +74,17 @@ Outcome moved(Duration start, Duration by, bool backwards) {
 }
 
 Outcome moved(const Timestamp& start, Duration by, bool backwards) {
-  const Outcome since = moved(start.at.time_since_epoch(), by, backwards);
-  return since.ok() ? Outcome(Timestamp{WallTime(*since->as<Duration>())}) : Outcome(failure("timestamp overflow"));
+  const int64_t nanos = by.count();
+  const int64_t sign = backwards ? -1 : 1;
+  TRY_ASSIGN(const Timestamp end, Timestamp::of(start.seconds + sign * (nanos / std::nano::den),
+                                                start.nanos + sign * (nanos % std::nano::den)));
+  return end;
+}
+
+Outcome between(const Timestamp& start, const Timestamp& end) {
+  int64_t nanos = 0;
+  if (__builtin_mul_overflow(end.seconds - start.seconds, std::nano::den, &nanos)) return failure("integer overflow");
+  return moved(Duration(nanos), Duration(end.nanos - start.nanos), false);
 }
 
 Outcome add(const Arguments& a) {
@@ -99,7 +108,7 @@ Outcome add(const Arguments& a) {
 
 Outcome subtract(const Arguments& a) {
   if (const auto* x = a[0].as<Timestamp>()) {
-    if (const auto* y = a[1].as<Timestamp>()) return moved(x->at.time_since_epoch(), y->at.time_since_epoch(), true);
+    if (const auto* y = a[1].as<Timestamp>()) return between(*y, *x);
     if (const auto* y = a[1].as<Duration>()) return moved(*x, *y, true);
   }
   if (const auto* x = a[0].as<Duration>(), *y = a[1].as<Duration>(); x != nullptr && y != nullptr)
@@ -238,7 +247,8 @@ Outcome substring(const Arguments& a) {
 
 Outcome replace(const Arguments& a) {
   if (a.size() < 3 || text(a[0]) == nullptr || text(a[1]) == nullptr || text(a[2]) == nullptr) return no_overload();
-  int64_t left = a.size() == 4 && a[3].as<int64_t>() != nullptr ? *a[3].as<int64_t>() : -1;
+  if (a.size() == 4 && a[3].as<int64_t>() == nullptr) return no_overload();
+  int64_t left = a.size() == 4 ? *a[3].as<int64_t>() : -1;
   std::string out;
   std::string_view rest = *text(a[0]);
   const std::string& old = *text(a[1]);
@@ -263,7 +273,8 @@ Outcome replace(const Arguments& a) {
 
 Outcome split_text(const Arguments& a) {
   if (text(a[0]) == nullptr || text(a[1]) == nullptr) return no_overload();
-  int64_t limit = a.size() == 3 && a[2].as<int64_t>() != nullptr ? std::max<int64_t>(*a[2].as<int64_t>(), -1) : -1;
+  if (a.size() == 3 && a[2].as<int64_t>() == nullptr) return no_overload();
+  int64_t limit = a.size() == 3 ? std::max<int64_t>(*a[2].as<int64_t>(), -1) : -1;
   std::vector<Value> out;
   if (limit == 0) return Value::list({});
   std::string_view rest = *text(a[0]);
@@ -385,7 +396,7 @@ template <int Calendar::*Part, int Plus = 0>
 Outcome part_of_time(const Arguments& a) {
   const auto* time = a[0].as<Timestamp>();
   if (time == nullptr || (a.size() == 2 && text(a[1]) == nullptr)) return no_overload();
-  TRY_ASSIGN(const Calendar calendar, calendar_in(time->at, a.size() == 2 ? *text(a[1]) : "UTC"));
+  TRY_ASSIGN(const Calendar calendar, calendar_in(*time, a.size() == 2 ? *text(a[1]) : "UTC"));
   return int64_t{calendar.*Part + Plus};
 }
 

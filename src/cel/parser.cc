@@ -508,7 +508,9 @@ class Parser {
     };
     const int base = hex ? 16 : 10;
     if (real) {
-      TRY(parsed(double{}));
+      // from_chars refuses a number that is too small, as it does one that is too large.
+      out.literal = std::strtod(digits.c_str(), nullptr);
+      if (*out.literal.as<double>() != 0 || !is_digit(digits.back())) TRY(parsed(double{}));
     } else if (end < text_.size() && (text_[end] == 'u' || text_[end] == 'U')) {
       ++at_;
       TRY(parsed(uint64_t{}, base));

@@ -92,14 +92,20 @@ std::vector<std::string> sorted_elements(const Value& list) {
   return elements;
 }
 
+constexpr int64_t kFirstSecond = -62'135'596'800;  // 0001-01-01T00:00:00Z
+constexpr int64_t kLastSecond = 253'402'300'799;   // 9999-12-31T23:59:59Z
+
 }  // namespace
+
+Result<Timestamp> Timestamp::of(int64_t seconds, int64_t nanos) {
+  const int64_t rest = nanos % std::nano::den;
+  const int64_t carry = nanos / std::nano::den - (rest < 0 ? 1 : 0);
+  if (seconds < kFirstSecond - carry || seconds > kLastSecond - carry) return Status::bad_request("timestamp overflow");
+  return Timestamp{seconds + carry, rest < 0 ? rest + std::nano::den : rest};
+}
 
 Result<Timestamp> Timestamp::parse(std::string_view text) {
   TRY_ASSIGN(const api::Time seconds, api::Time::parse(text));
-  // Nanoseconds since 1970 reach from 1678 to 2262.
-  if (text < "1678" || text >= "2262")
-    return Timestamp{text < "1678" ? WallTime::min() + std::chrono::hours(48)
-                                   : WallTime::max() - std::chrono::hours(48)};
   int64_t nanos = 0;
   if (const size_t point = text.find('.'); point != std::string_view::npos) {
     size_t at = point + 1;
@@ -107,7 +113,8 @@ Result<Timestamp> Timestamp::parse(std::string_view text) {
       nanos += (text[at] - '0') * weight;
     }
   }
-  return Timestamp{seconds.wall() + std::chrono::nanoseconds(nanos)};
+  // The API reads the first second as an unset time.
+  return of(seconds.is_zero() ? kFirstSecond : seconds.unix_seconds(), nanos);
 }
 
 Result<Optional> LazyMap::call(std::string_view, std::span<const Value>) const { return Optional(); }
@@ -242,7 +249,7 @@ bool operator==(const Value& a, const Value& b) {
   if (const auto* x = a.as<bool>()) return *x == *b.as<bool>();
   if (const auto* x = a.as<std::string>()) return *x == *b.as<std::string>();
   if (const auto* x = a.as<Bytes>()) return x->data == b.as<Bytes>()->data;
-  if (const auto* x = a.as<Timestamp>()) return x->at == b.as<Timestamp>()->at;
+  if (const auto* x = a.as<Timestamp>()) return *x == *b.as<Timestamp>();
   if (const auto* x = a.as<Duration>()) return *x == *b.as<Duration>();
   if (const auto* x = a.as<TypeName>()) return x->name == b.as<TypeName>()->name;
   if (const auto* x = a.as<Quantity>()) return *x == *b.as<Quantity>();
@@ -300,7 +307,7 @@ Result<int> compare(const Value& a, const Value& b) {
     if (const auto* x = a.as<std::string>()) return sign(x->compare(*b.as<std::string>()));
     if (const auto* x = a.as<Bytes>()) return sign(x->data.compare(b.as<Bytes>()->data));
     if (const auto* x = a.as<bool>()) return static_cast<int>(*x) - static_cast<int>(*b.as<bool>());
-    if (const auto* x = a.as<Timestamp>()) return sign(x->at <=> b.as<Timestamp>()->at);
+    if (const auto* x = a.as<Timestamp>()) return sign(*x <=> *b.as<Timestamp>());
     if (const auto* x = a.as<Duration>()) return sign(*x <=> *b.as<Duration>());
   }
   return Status::bad_request("no such overload");

@@ -27,8 +27,14 @@ struct Null {};
 struct Bytes {
   std::string data;
 };
+/// An instant of the years 1 to 9999, which a WallTime cannot hold.
 struct Timestamp {
-  WallTime at;
+  int64_t seconds = 0;  ///< Since 1970.
+  int64_t nanos = 0;    ///< From 0 to 999,999,999.
+
+  /// `nanos` may be any number. BadRequest outside those years.
+  static Result<Timestamp> of(int64_t seconds, int64_t nanos);
+  friend auto operator<=>(const Timestamp&, const Timestamp&) = default;
   /// RFC 3339, with a fraction of a second or without.
   static Result<Timestamp> parse(std::string_view text);
 };
