@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <openssl/evp.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -55,16 +56,32 @@ Status cannot(std::string_view action, const std::string& path, int error) {
   return Status::unavailable(fmt::format("can't {} {}: {}", action, path, std::strerror(error)));
 }
 
+/// Replaces a file that an interrupted writer has left, but not one whose writer still holds its lock.
+Result<Descriptor> create_locked(const std::string& path) {
+  const Status busy(Reason::kConflict, "another command is writing " + path + ": wait for it, or choose another name");
+  const auto is_held = [&](const Descriptor& file) {
+    struct stat info {};
+    return (::flock(file.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
+           (::fstat(file.get(), &info) == 0 && info.st_nlink == 0);
+  };
+  const Descriptor earlier(::open(path.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  if (earlier.valid() && is_held(earlier)) return busy;
+  if (earlier.valid() || errno != ENOENT) ::unlink(path.c_str());
+  Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file.valid()) return errno == EEXIST ? busy : cannot("write", path, errno);
+  if (is_held(file)) return busy;
+  return file;
+}
+
 }  // namespace
 
 struct ArchiveWriter::Stream {
   gzFile file = nullptr;
-  int fd = -1;
+  Descriptor fd;
   std::optional<host::TarWriter> tar;
 
   ~Stream() {
     if (file != nullptr) gzclose(file);
-    if (fd >= 0) ::close(fd);
   }
 };
 
@@ -72,10 +89,7 @@ ArchiveWriter::ArchiveWriter(std::string path)
     : path_(std::move(path)), unfinished_(path_ + kUnfinishedEnding), stream_(std::make_unique<Stream>()) {}
 
 ArchiveWriter::~ArchiveWriter() {
-  if (!stream_) return;
-  const bool made = stream_->fd >= 0;
-  stream_.reset();
-  if (made) ::unlink(unfinished_.c_str());
+  if (stream_ && stream_->fd.valid()) ::unlink(unfinished_.c_str());
 }
 
 Result<std::unique_ptr<ArchiveWriter>> ArchiveWriter::create(std::string path) {
@@ -89,11 +103,9 @@ Result<std::unique_ptr<ArchiveWriter>> ArchiveWriter::create(std::string path) {
   }
   std::unique_ptr<ArchiveWriter> writer(new ArchiveWriter(std::move(path)));
   Stream& stream = *writer->stream_;
-  ::unlink(writer->unfinished_.c_str());
-  stream.fd = ::open(writer->unfinished_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (stream.fd < 0) return cannot("write", writer->unfinished_, errno);
+  TRY_ASSIGN(stream.fd, create_locked(writer->unfinished_));
   // Level 1: the strongest level takes ten times as long for a sixth less.
-  stream.file = gzdopen(::dup(stream.fd), "wb1");
+  stream.file = gzdopen(::dup(stream.fd.get()), "wb1");
   if (stream.file == nullptr) return Status::unavailable("out of memory");
   gzbuffer(stream.file, kZlibBuffer);
   stream.tar.emplace(host::TarWriter::Format::kUstar, std::bind_front(&ArchiveWriter::write, writer.get()));
@@ -120,7 +132,7 @@ Status ArchiveWriter::finish() {
   TRY(stream_->tar->finish());
   errno = 0;
   if (gzclose(std::exchange(stream_->file, nullptr)) != Z_OK) return cannot("write", unfinished_, errno);
-  if (::fsync(stream_->fd) != 0) return cannot("write", unfinished_, errno);
+  if (::fsync(stream_->fd.get()) != 0) return cannot("write", unfinished_, errno);
   if (::rename(unfinished_.c_str(), path_.c_str()) != 0) return cannot("write", path_, errno);
   stream_.reset();
   std::string folder = std::filesystem::path(path_).parent_path().string();

@@ -98,6 +98,15 @@ TEST_F(ArchiveTest, UnfinishedArchivesLeaveNothing) {
   EXPECT_TRUE(linux::list_dir(directory_.path().string()).empty());
 }
 
+TEST_F(ArchiveTest, ASecondWriterOfOneFileIsRefused) {
+  ASSERT_TRUE(linux::write_file(path_ + std::string(kUnfinishedEnding), "abandoned").ok());
+  const auto first = ArchiveWriter::create(path_).value();
+  ASSERT_TRUE(first->add("a", "1").ok());
+  EXPECT_THAT(write_archive(path_, {{"a", "2"}}).message(), HasSubstr("another command is writing"));
+  ASSERT_TRUE(first->finish().ok());
+  EXPECT_EQ(*read_archive(path_), (Members{{"a", "1"}}));
+}
+
 TEST_F(ArchiveTest, ReplacesOnlyOtherArchives) {
   ASSERT_TRUE(write_archive(path_, {{"a", "1"}}).ok());
   EXPECT_TRUE(write_archive(path_, {{"a", "2"}}).ok());
