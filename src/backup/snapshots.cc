@@ -11,6 +11,7 @@
 #include "api/time_zone.h"
 #include "backup/archive.h"
 #include "base/hash.h"
+#include "base/host_name.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "config/last_start.h"
@@ -27,13 +28,19 @@ std::string file_name(std::string_view prefix, WallTime now) {
   return fmt::format("{}{}{}", prefix, config::name_stamp(now), kEnding);
 }
 
+/// What ends the names of a server's files in `snapshots`. Other servers may share any folder but its default one.
+std::string owner_suffix(const std::string& snapshots, const config::DataFolder& data) {
+  if (snapshots == data.snapshot_folder()) return "";
+  const std::string machine = linux::read_file("/etc/machine-id").value_or("");
+  return fmt::format("-{}-{:08x}", host_name(), fnv1a_32(machine + data.data_dir));
+}
+
 void delete_snapshot(const SnapshotFile& file) {
   if (const Status removed = linux::remove_tree(file.path); !removed.ok())
     log::warning("An old snapshot could not be deleted", {{"error", removed}});
 }
 
-void prune(const std::string& folder, std::string_view prefix, std::size_t kept) {
-  const std::vector<SnapshotFile> files = list_snapshots(folder, prefix);
+void prune(const std::vector<SnapshotFile>& files, std::size_t kept) {
   for (std::size_t i = kept; i < files.size(); ++i) delete_snapshot(files[i]);
 }
 
@@ -109,6 +116,23 @@ std::vector<SnapshotFile> list_snapshots(const std::string& folder, std::string_
   return files;
 }
 
+std::vector<SnapshotFile> own_scheduled_snapshots(const std::string& folder, const config::DataFolder& data) {
+  std::vector<SnapshotFile> files = list_snapshots(folder, kScheduled);
+  const std::string suffix = owner_suffix(folder, data);
+  if (suffix.empty()) return files;
+  std::erase_if(files, [&](const SnapshotFile& file) {
+    // Earlier releases wrote no suffix.
+    const std::string& path = file.path;
+    return path.ends_with(fmt::format("Z{}", kEnding)) ? file.info.host != host_name()
+                                                       : !path.ends_with(fmt::format("{}{}", suffix, kEnding));
+  });
+  return files;
+}
+
+std::string SnapshotSchedule::own_file(std::string_view name) const {
+  return fmt::format("{}/{}{}", options_.folder, name, owner_suffix(options_.folder, folder_));
+}
+
 SnapshotSchedule::SnapshotSchedule(SnapshotOptions options, config::DataFolder folder, OpenState open,
                                    std::shared_ptr<Clock> clock)
     : options_(std::move(options)),
@@ -127,7 +151,7 @@ Result<std::unique_ptr<SnapshotSchedule>> SnapshotSchedule::create(SnapshotOptio
   if (!parsed.ok()) return parsed.status().with_context("flag --snapshot-schedule");
   schedule->schedule_ = *std::move(parsed);
   schedule->schedule_->set_zone(api::TimeZone::local());
-  const std::vector<SnapshotFile> files = list_snapshots(schedule->options_.folder, kScheduled);
+  const std::vector<SnapshotFile> files = own_scheduled_snapshots(schedule->options_.folder, schedule->folder_);
   if (!files.empty()) schedule->considered_ = std::min(schedule->considered_, files.front().info.created.wall());
   return schedule;
 }
@@ -144,7 +168,7 @@ Status SnapshotSchedule::tick() {
 }
 
 Status SnapshotSchedule::command_failure() const {
-  const auto failure = linux::read_file(fmt::format("{}/{}", options_.folder, kCommandFailure));
+  const auto failure = linux::read_file(own_file(kCommandFailure));
   return failure.ok() ? Status::internal("the snapshot command failed: " + *failure) : Status();
 }
 
@@ -154,21 +178,21 @@ std::optional<Duration> SnapshotSchedule::until_due() const {
 }
 
 Status SnapshotSchedule::take() {
-  const std::string digest_file = options_.folder + "/last-state";
+  const std::string digest_file = own_file("last-state");
   TRY_ASSIGN(const auto before, open_());
   TRY_ASSIGN(const std::string digest, digest_of(*before));
-  const std::vector<SnapshotFile> files = list_snapshots(options_.folder, kScheduled);
+  const std::vector<SnapshotFile> files = own_scheduled_snapshots(options_.folder, folder_);
   if (!files.empty() && linux::read_file(digest_file).value_or("") == digest) {
-    if (linux::exists(fmt::format("{}/{}", options_.folder, kCommandFailure))) run_command(files.front().path);
+    if (linux::exists(own_file(kCommandFailure))) run_command(files.front().path);
     return {};
   }
   TRY(prepare_folder(options_.folder));
   TRY_ASSIGN(const auto state, open_());
-  const std::string path = options_.folder + "/" + file_name(kScheduled, clock_->now());
+  const std::string path = own_file(std::string(kScheduled) + config::name_stamp(clock_->now())).append(kEnding);
   TRY_ASSIGN(const BackupSummary summary, write_backup(path, *state, folder_, *clock_));
   TRY(linux::replace_file(digest_file, digest));
   log::info("Snapshot taken", {{"file", path}, {"objects", summary.entries}});
-  prune(options_.folder, kScheduled, static_cast<std::size_t>(options_.retention));
+  prune(own_scheduled_snapshots(options_.folder, folder_), static_cast<std::size_t>(options_.retention));
   run_command(path);
   return {};
 }
@@ -176,7 +200,7 @@ Status SnapshotSchedule::take() {
 /// A command that still runs for the snapshot before is ended.
 void SnapshotSchedule::run_command(const std::string& snapshot) {
   command_ = {};
-  const std::string failure_file = fmt::format("{}/{}", options_.folder, kCommandFailure);
+  const std::string failure_file = own_file(kCommandFailure);
   if (options_.command.empty()) return static_cast<void>(linux::remove_tree(failure_file));
   command_ = named_thread("snapshot-cmd", [this, snapshot, failure_file](const std::stop_token& stop) {
     const Status status = linux::run_program({"/bin/sh", "-c", options_.command, "snapshot-command", snapshot},
@@ -210,7 +234,7 @@ Status set_aside_failed_upgrade(const config::DataFolder& folder, const std::str
     TRY(linux::move_durably(file.path,
                             fmt::format("{}/{}", snapshots, file_name(kFailedUpgrade, file.info.created.wall()))));
   }
-  prune(snapshots, kFailedUpgrade, kUpgradesKept);
+  prune(list_snapshots(snapshots, kFailedUpgrade), kUpgradesKept);
   return {};
 }
 
@@ -223,7 +247,7 @@ Status snapshot_before_upgrade(const config::DataFolder& folder, const OpenState
   TRY(state.status());
   if (last.ok() && is_downgrade_from(last->program, folder.snapshot_folder())) {
     TRY_ASSIGN(const std::string path, save_snapshot(kBeforeDowngrade, folder, **state, clock));
-    prune(folder.snapshot_folder(), kBeforeDowngrade, 1);
+    prune(list_snapshots(folder.snapshot_folder(), kBeforeDowngrade), 1);
     log::info("Data of a later version backed up before its first use", {{"version", last->program}, {"file", path}});
     return {};
   }

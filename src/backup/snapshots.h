@@ -34,6 +34,8 @@ struct SnapshotFile {
 
 /// Those in `folder` that can be read, newest first. `prefix` is one of the four below.
 std::vector<SnapshotFile> list_snapshots(const std::string& folder, std::string_view prefix);
+/// The scheduled ones of the server with that data folder, without those of others that share `folder`.
+std::vector<SnapshotFile> own_scheduled_snapshots(const std::string& folder, const config::DataFolder& data);
 /// A file in the folder that has the last failure of `SnapshotOptions::command`, until the command succeeds.
 inline constexpr std::string_view kCommandFailure = "command-failed";
 inline constexpr std::string_view kScheduled = "scheduled-";
@@ -67,6 +69,8 @@ class SnapshotSchedule {
  private:
   SnapshotSchedule(SnapshotOptions options, config::DataFolder folder, OpenState open, std::shared_ptr<Clock> clock);
   Status take();
+  /// The path of `name` in the folder of the snapshots, made unique if that can be shared.
+  std::string own_file(std::string_view name) const;
   void run_command(const std::string& snapshot);
 
   const SnapshotOptions options_;

@@ -112,6 +112,22 @@ TEST_F(SnapshotsTest, OnlyTheNewestAreKept) {
   EXPECT_EQ(files()[0].info.created, api::Time(clock_->now()));
 }
 
+TEST_F(SnapshotsTest, ServersThatShareAFolderKeepEachOthers) {
+  const std::string shared = directory_.file("shared");
+  const config::DataFolder other{directory_.file("other")};
+  ASSERT_TRUE(linux::make_dirs(other.pki_folder()).ok());
+  const auto first = SnapshotSchedule::create({shared, "0 * * * *", 1}, folder_, open_, clock_).value();
+  const auto second = SnapshotSchedule::create({shared, "0 * * * *", 3}, other, open_, clock_).value();
+  for (int round = 0; round < 4; ++round) {
+    change("/registry/a");
+    clock_->advance(std::chrono::hours(1));
+    ASSERT_TRUE(first->tick().ok());
+    ASSERT_TRUE(second->tick().ok());
+  }
+  EXPECT_THAT(list_snapshots(shared, kScheduled), SizeIs(4));
+  EXPECT_THAT(own_scheduled_snapshots(shared, other), SizeIs(3));
+}
+
 TEST_F(SnapshotsTest, MissedOnesAreMadeUpForAfterAStart) {
   EXPECT_TRUE(schedule()->tick().ok());
   clock_->advance(std::chrono::hours(1));

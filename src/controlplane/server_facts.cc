@@ -16,7 +16,7 @@ api::Value server_facts(const ServerSettings& settings, store::Store& store, Wal
   if (const auto size = store.size_bytes(); size.ok()) facts["storeBytes"] = *size;
 
   const std::string& folder = settings.snapshots.folder;
-  const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
+  const auto snapshots = backup::own_scheduled_snapshots(folder, settings.machine);
   if (!snapshots.empty()) facts["lastSnapshot"] = snapshots.front().info.created.to_string();
 
   const std::vector<pki::KeptCertificate> certificates = pki::kept_certificates(settings.machine.data_dir);

@@ -37,7 +37,7 @@ void add_server(StatusReport& report, const controlplane::ServerSettings& server
                      static_cast<double>(linux::tree_usage(file).bytes + linux::tree_usage(file + "-wal").bytes) / 1e6)
                : "etcd");
   const std::string& folder = server.snapshots.folder;
-  const auto snapshots = backup::list_snapshots(folder, backup::kScheduled);
+  const auto snapshots = backup::own_scheduled_snapshots(folder, server.machine);
   if (!snapshots.empty()) report.facts["machine"]["lastSnapshot"] = snapshots.front().info.created.to_string();
   add_line(report, "Last snapshot", snapshots.empty() ? "none yet" : snapshots.front().info.created.to_string());
 }
