@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 
 #include "api/local_path.h"
 #include "api/value.h"
@@ -22,6 +23,8 @@ using api::corev1::Node;
 using api::corev1::PersistentVolume;
 
 namespace {
+
+constexpr std::chrono::days kDeletionsKept{90};
 
 /// The time by the clock that stamps objects. An API server in this process sends no date, and shares the node's clock.
 Result<WallTime> api_server_time(client::Client& client, const Clock& clock) {
@@ -67,7 +70,8 @@ Status LocalPaths::prepare(const PersistentVolume& volume) {
   const bool is_recorded = linux::exists(record);
   if (!linux::exists(path)) {
     TRY_ASSIGN(const api::Time since, recorded_since());
-    if (is_recorded || volume.metadata.creation_timestamp < since) {
+    if (is_recorded || linux::exists(fmt::format("{}/{}", deleted_records(), name)) ||
+        volume.metadata.creation_timestamp < since) {
       return Status::not_found(
           fmt::format("path \"{}\" does not exist: mount the disk that holds the volume's data, or create the "
                       "directory with mkdir -m 777 to start with an empty volume",
@@ -85,7 +89,17 @@ Status LocalPaths::prepare(const PersistentVolume& volume) {
 Status LocalPaths::remove(const std::string& name) const {
   if (!api::is_plain_name(name)) return Status::bad_request(fmt::format("\"{}\" is no name of a directory", name));
   TRY(linux::remove_tree(fmt::format("{}/{}", folder_, name)));
+  TRY(linux::make_dirs(deleted_records(), 0700));
+  TRY(linux::write_file(fmt::format("{}/{}", deleted_records(), name), ""));
   return linux::remove_tree(fmt::format("{}/{}", records_, name));
+}
+
+void LocalPaths::forget_old_deletions() const {
+  const auto oldest = std::filesystem::file_time_type::clock::now() - kDeletionsKept;
+  for (const std::string& name : linux::list_dir(deleted_records())) {
+    const std::string path = fmt::format("{}/{}", deleted_records(), name);
+    if (std::error_code error; std::filesystem::last_write_time(path, error) < oldest && !error) ::unlink(path.c_str());
+  }
 }
 
 void LocalPaths::follow(client::Informer<Node>& nodes) {
@@ -130,6 +144,7 @@ Status LocalPaths::carry_out(const std::string& key, const std::string& director
   }
   TRY(remove(directory));
   log::info("Deleted a volume's directory", {{"directory", directory}});
+  forget_old_deletions();
   api::Value patch = api::Value::object();
   patch["metadata"]["annotations"][key] = api::Value(api::kLocalPathRemoved);
   return client_.patch<Node>("", node_name_, client::PatchType::kMerge, api::to_json(patch)).status();

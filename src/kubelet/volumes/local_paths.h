@@ -42,6 +42,9 @@ class LocalPaths {
  private:
   /// When the records began, by the API server's clock. The first call on a node begins them.
   Result<api::Time> recorded_since();
+  /// A restored backup may name a volume again whose directory was deleted.
+  std::string deleted_records() const { return records_ + "/.deleted"; }
+  void forget_old_deletions() const;
   void remove_asked(const api::corev1::Node& node);
   /// Does what the annotation `key` asks for, and answers, unless the volume is one to keep.
   Status carry_out(const std::string& key, const std::string& directory);

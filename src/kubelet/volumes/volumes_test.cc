@@ -78,6 +78,7 @@ TEST_F(VolumesTest, DirectoriesAreMadeWhereTheyBelongOnly) {
   EXPECT_TRUE(paths.remove("v_ns_c").ok());
   EXPECT_FALSE(linux::exists(folder_ + "/v_ns_c"));
   EXPECT_TRUE(paths.remove("v_ns_c").ok()) << "gone already";
+  EXPECT_TRUE(paths.prepare(local("v", folder_ + "/v_ns_c")).is(Reason::kNotFound)) << "named by a restored backup";
 }
 
 TEST_F(VolumesTest, ADirectoryIsMadeOnlyOnce) {
