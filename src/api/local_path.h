@@ -31,6 +31,9 @@ inline constexpr std::string_view kLocalPathRoot = "local-path.trireme.io/root";
 inline constexpr std::string_view kLocalPathRemoval = "remove.local-path.trireme.io/";
 inline constexpr std::string_view kLocalPathRemoved = "removed";
 
+/// A file beneath the mount point of the directories' disk, so it is visible only while that disk is not mounted.
+inline constexpr std::string_view kLocalPathDiskNote = ".disk-is-missing";
+
 /// The program that makes the volumes of a class: what its claims are annotated with.
 std::string provisioner_of(const storagev1::StorageClass& storage_class);
 

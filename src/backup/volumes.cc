@@ -15,6 +15,7 @@
 #include "api/value.h"
 #include "base/descriptor.h"
 #include "base/log.h"
+#include "host/data_disk.h"
 #include "host/tar_tree.h"
 #include "linux/copy.h"
 #include "linux/file.h"
@@ -138,6 +139,7 @@ Status check_unpacked(const std::vector<SavedVolume>& volumes, const std::string
 }  // namespace
 
 Result<std::vector<SavedVolume>> add_volumes(ArchiveWriter& archive, const config::DataFolder& folder) {
+  TRY(host::check_volumes_are_in_place(folder));
   const std::string root = folder.local_path_folder();
   TRY_ASSIGN(const std::vector<std::string> names, volume_names(root));
   timespec began{};

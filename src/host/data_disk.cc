@@ -2,10 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <vector>
 
+#include "api/local_path.h"
 #include "base/hash.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -35,6 +37,22 @@ void visit_note(const config::DataFolder& folder, const std::function<Status(con
   }
 }
 
+std::string volumes_path_file(const config::DataFolder& folder) { return folder.data_dir + "/volumes-path"; }
+
+std::string volumes_note_in(const std::string& parent) { return fmt::format("{}/{}", parent, api::kLocalPathDiskNote); }
+
+void visit_volumes_note(const config::DataFolder& folder, const std::function<Status(const std::string& note)>& visit) {
+  const std::string volumes = linux::without_links(folder.local_path_folder());
+  if (!linux::is_mount_point(volumes)) return;
+  static_cast<void>(
+      linux::visit_beneath_mount(volumes, [&](const std::string& hidden) { return visit(volumes_note_in(hidden)); }));
+}
+
+bool has_volumes(const config::DataFolder& folder) {
+  return std::ranges::any_of(linux::list_dir(folder.local_path_folder()),
+                             [](const std::string& name) { return name.starts_with("pvc-"); });
+}
+
 }  // namespace
 
 Status check_disk_is_mounted(const config::DataFolder& folder) {
@@ -59,6 +77,32 @@ void leave_disk_note(const config::DataFolder& folder) {
   });
 }
 
-void remove_disk_note(const config::DataFolder& folder) { visit_note(folder, linux::remove_tree); }
+void remove_disk_note(const config::DataFolder& folder) {
+  visit_note(folder, linux::remove_tree);
+  visit_volumes_note(folder, linux::remove_tree);
+}
+
+void leave_volume_notes(const config::DataFolder& folder) {
+  if (!linux::exists(volumes_path_file(folder)) || !has_volumes(folder))
+    static_cast<void>(linux::update_file(volumes_path_file(folder), folder.local_path_folder()));
+  visit_volumes_note(folder, [](const std::string& note) {
+    return linux::update_file(note, "The disk with Trireme's local volumes belongs here.\n", 0644);
+  });
+}
+
+Status check_volumes_are_in_place(const config::DataFolder& folder) {
+  const std::string volumes = folder.local_path_folder();
+  if (const std::string note = volumes_note_in(volumes); linux::exists(note)) {
+    return {Reason::kConflict, fmt::format("the disk with the local volumes is not mounted at {}. Mount it; to do "
+                                           "without it, delete {}",
+                                           volumes, note)};
+  }
+  const std::string named = linux::read_file(volumes_path_file(folder)).value_or(volumes);
+  if (std::error_code error; std::filesystem::equivalent(named, volumes, error) || !has_volumes(folder)) return {};
+  return {Reason::kConflict,
+          fmt::format("the PersistentVolumes name {0}, so pods do not use their copies in {1}. End the pods with "
+                      "`trireme reset --keep-data`, move any newer data from there, and run `ln -sT {1} {0}`",
+                      named, volumes)};
+}
 
 }  // namespace trireme::host

@@ -14,4 +14,10 @@ Status check_disk_is_mounted(const config::DataFolder& folder);
 void leave_disk_note(const config::DataFolder& folder);
 void remove_disk_note(const config::DataFolder& folder);
 
+/// Notes the path and the disk of the local volumes.
+void leave_volume_notes(const config::DataFolder& folder);
+/// Conflict if the folder of the local volumes is not the one that their PersistentVolumes name: its disk is not
+/// mounted, or the data folder was moved or copied.
+Status check_volumes_are_in_place(const config::DataFolder& folder);
+
 }  // namespace trireme::host

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/stop_delay.h"
+#include "host/data_disk.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "node/ingress.h"
@@ -37,9 +38,12 @@ void NodeParts::add_host_parts(health::Supervisor& parts) {
              .remedy = "Make /etc/cni, /opt/cni and /etc/containerd writable",
              .reconcile = [this](const std::stop_token& stop) -> Status {
                TRY(wait_for_takeover(settings_.machine, *clock_, stop));
+               host::leave_volume_notes(settings_.machine);
                return node::claim_usual_places(settings_);
              },
              .check = [this](const std::stop_token&) -> health::Outcome {
+               if (Status placed = host::check_volumes_are_in_place(settings_.machine); !placed.ok())
+                 return {std::move(placed), std::nullopt, "`trireme backup --volumes` refuses until then"};
                if (!settings_.runtime.endpoint.empty()) return {};
                return {node::cni_programs_of(settings_).status(), std::nullopt,
                        "No pod can start until the CNI plugins are back"};

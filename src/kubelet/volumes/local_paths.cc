@@ -77,6 +77,8 @@ Status LocalPaths::prepare(const PersistentVolume& volume) {
                       "directory with mkdir -m 777 to start with an empty volume",
                       path));
     }
+    if (linux::exists(fmt::format("{}/{}", folder_, api::kLocalPathDiskNote)))
+      return Status::not_found("the disk for local volumes is not mounted at " + folder_);
     TRY(linux::make_dirs(folder_, 0700));
     TRY(make_volume_directory(path, volume));
   }
