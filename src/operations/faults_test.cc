@@ -34,7 +34,7 @@ void require(const Status& status) {
   if (!status.ok()) throw std::runtime_error(status.message());
 }
 
-/// Its service is a hard link to the program, which stands for /proc/PID/exe. A program named "broken" ends at once.
+/// Its service is a hard link to the program, which imitates /proc/PID/exe. A program named "broken" ends at once.
 struct TestMachine {
   TestMachine() {
     host.service_manager = [this](const std::vector<std::string>& words) -> Result<std::string> {
@@ -265,7 +265,7 @@ std::vector<Scenario> scenarios() {
   };
 }
 
-/// Stands for SIGKILL: no further code of the operation runs, but its locks are released.
+/// Simulates SIGKILL: no further code of the operation runs, but its locks are released.
 struct Killed {};
 
 /// The moments of a run are the beginning and the end of each step, of the verification, and of each undo.
@@ -355,6 +355,20 @@ TEST_P(OperationTest, AFailureIsUndoneOrReportedAndARepetitionReachesTheGoal) {
 
 INSTANTIATE_TEST_SUITE_P(All, OperationTest, testing::ValuesIn(scenarios()),
                          [](const auto& each) { return each.param.name; });
+
+TEST(InstallTest, ARunningNodeGetsItsJoinCommandBackIfTheNewOneFails) {
+  TestMachine machine;
+  const std::string file = machine.host.path("/etc/default/trireme-node");
+  Installation node{.program = machine.program, .is_node = true, .join_arguments = "own"};
+  ASSERT_TRUE(install({machine.host}, node).ok());
+  machine.host.service_manager = [&, usual = machine.host.service_manager](const std::vector<std::string>& words) {
+    const bool fails = words.front() == "restart" && machine.read(file).find("other") != std::string::npos;
+    return fails ? Result<std::string>(Status::internal("refused")) : usual(words);
+  };
+  node.join_arguments = "other";
+  EXPECT_FALSE(install({machine.host}, node).ok());
+  EXPECT_EQ(machine.read(file), "JOIN=\"own\"\n");
+}
 
 TEST(TrialTest, ABrokenProgramIsTakenBackAndThePreviousOneStays) {
   TestMachine machine;

@@ -54,7 +54,7 @@ class Installer {
   Plan plan() {
     // This step is undone last, when the earlier files are back.
     steps_.push_back({"", [] { return Status(); }, [this] { return has_restarted_ ? restart() : Status(); }});
-    const bool changes_settings = add_settings();
+    add_settings();
     if (given_.program != kPackagedProgram || !linux::exists(host_.path("/lib/systemd/system/" + unit_)))
       add_program_files();
     add_required_mounts();
@@ -62,7 +62,7 @@ class Installer {
     // A power cut soon after an unpacking would otherwise leave a service with half a program.
     steps_.push_back({"", [this] { return linux::sync_file_system(given_.program); }, [] { return Status(); }});
     if (given_.service != Installation::Service::kUntouched) add_enabling();
-    if (given_.service == Installation::Service::kStarted) add_start(changes_settings);
+    if (given_.service == Installation::Service::kStarted) add_start();
     return {.command = "trireme install",
             .steps = std::move(steps_),
             .verify = [this] { return verify(); },
@@ -74,6 +74,7 @@ class Installer {
   void add_files(std::string name, const Files& files) {
     Files before;
     for (const auto& [path, state] : files) before[path] = FileState::of(path);
+    changes_files_ = changes_files_ || before != files;
     steps_.push_back({std::move(name), std::bind_front(write_files, files), std::bind_front(write_files, before)});
     written_.insert(files.begin(), files.end());
   }
@@ -94,8 +95,7 @@ class Installer {
     steps_.push_back({fmt::format("link {} to {}", place, target), link, [=] { return linux::remove_tree(path); }});
   }
 
-  /// Returns whether the settings file changes.
-  bool add_settings() {
+  void add_settings() {
     const std::string file = host_.path(config::kSettingsFile);
     const FileState before = FileState::of(file);
     const std::string text = config::with_more_settings(before.text.value_or(std::string(embedded::example_settings())),
@@ -103,7 +103,6 @@ class Installer {
     if (text != before.text) add_file(file, text, text.find("\ntoken:") == std::string::npos ? before.mode : 0600);
     if (!given_.join_arguments.empty())
       add_file(host_.path("/etc/default/trireme-node"), fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600);
-    return text != before.text;
   }
 
   /// What the Debian package would have brought.
@@ -152,12 +151,12 @@ class Installer {
   }
 
   /// Without earlier settings that have worked, there is nothing to return to, and systemd keeps trying.
-  void add_start(bool changes_settings) {
+  void add_start() {
     Step start{"run systemctl restart " + unit_, [this] {
                  has_restarted_ = true;
                  return restart();
                }};
-    if (changes_settings && host_.main_process(unit_) != 0) start.undo = [] { return Status(); };
+    if (changes_files_ && host_.main_process(unit_) != 0) start.undo = [] { return Status(); };
     steps_.push_back(std::move(start));
   }
 
@@ -181,6 +180,7 @@ class Installer {
   const std::string unit_ = host::unit_name(given_.is_node);
   std::vector<Step> steps_;
   Files written_;
+  bool changes_files_ = false;
   bool has_restarted_ = false;
 };
 
