@@ -62,8 +62,14 @@ bool add_machine(StatusReport& report, const settings::Settings& settings, WallT
   }
   const auto start = config::read_last_start(settings.machine.last_start_file());
   const auto membership = join::read_membership(settings.machine.membership_file());
-  if (!start.ok() && !membership.ok()) return false;
   const pid_t pid = host::Host{settings.machine}.running_process();
+  const auto cause = linux::read_file(settings.machine.failed_start_file());
+  if (!start.ok() && !membership.ok()) {
+    if (pid == 0 && !cause.ok()) return false;
+    report.problems.push_back(cause.ok() ? "the first start has failed: " + *cause
+                                         : "the first start has not ended: `journalctl -u 'trireme*'` shows why");
+    return true;
+  }
   const char* role = membership.ok() ? "node" : "server";
   report.facts["machine"] =
       api::Value::Map{{"role", role}, {"running", pid != 0}, {"dataDir", settings.machine.data_dir}};
@@ -72,8 +78,7 @@ bool add_machine(StatusReport& report, const settings::Settings& settings, WallT
                        settings.machine.data_dir, pid == 0 ? "stopped" : fmt::format("running (process {})", pid)));
   if (const auto entry = host::Journal::abandoned(settings.machine))
     report.problems.push_back(entry->text() + ": repeat it with the same arguments");
-  if (const auto cause = linux::read_file(settings.machine.failed_start_file()); pid == 0 && cause.ok())
-    report.problems.push_back("the last start has failed: " + *cause);
+  if (pid == 0 && cause.ok()) report.problems.push_back("the last start has failed: " + *cause);
   if (pid == 0)
     report.problems.push_back(
         fmt::format("Trireme does not run here: systemctl start {}", membership.ok() ? "trireme-node" : "trireme"));

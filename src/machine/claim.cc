@@ -43,8 +43,9 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
 }
 
 Status note_end(const config::DataFolder& folder, Status outcome) {
-  // A machine that has never started gets no file, because its user is watching.
-  if (!outcome.ok() && host::Host{folder}.role() != host::Role::kNone)
+  // A first start by hand gets no file, because its user is watching.
+  const bool is_service = std::getenv("INVOCATION_ID") != nullptr && linux::exists(folder.data_dir + "/lock");
+  if (!outcome.ok() && (is_service || host::Host{folder}.role() != host::Role::kNone))
     static_cast<void>(linux::write_file(folder.failed_start_file(), outcome.message()));
   return outcome;
 }
