@@ -29,7 +29,7 @@ part_rows() {
 2|1|etcd|kill -STOP $(cat $D/etcd/etcd.pid)|kill -CONT $(cat $D/etcd/etcd.pid)
 2|1|quorum||
 2|2|node|kill -STOP $(cat $D/containerd/containerd.pid)|kill -CONT $(cat $D/containerd/containerd.pid)
-2|3|addresses|mount --bind -o ro $D/pki $D/pki; ip address replace 192.0.2.33/24 dev eth0 noprefixroute; ip route replace default via 192.0.2.254 src 192.0.2.33|umount $D/pki; await_certificate_for 192.0.2.33; ip route replace default via 192.0.2.254; ip address delete 192.0.2.33/24 dev eth0
+2|3|addresses|mount --bind -o ro $D/pki $D/pki; ip address replace 192.0.2.33/24 dev eth0 noprefixroute; ip route replace default via 192.0.2.254 src 192.0.2.33|umount $D/pki; await_certificate_for 192.0.2.33; ip route replace default via 192.0.2.254; ip address delete 192.0.2.33/24 dev eth0; await_published 192.0.2.3
 2|4|watches|ip route add prohibit 192.0.2.3|ip route delete prohibit 192.0.2.3
 ROWS
 }
@@ -61,6 +61,8 @@ YAML
 }
 permit() { kubectl delete validatingadmissionpolicy refuse --ignore-not-found; }
 await_certificate_for() { until openssl x509 -in "$D/pki/apiserver.crt" -noout -checkip "$1" | grep -q 'does match'; do sleep 0.5; done; }
+# A node that asks before this would learn only the address that has just gone.
+await_published() { until kubectl --kubeconfig "$D/admin.kubeconfig" -n kube-public get configmap cluster-info -o yaml | grep -qF "//$1:"; do sleep 0.5; done; }
 etcd_client() { etcdctl --endpoints https://127.0.0.1:2379 --cacert "$D/pki/etcd/ca.crt" --cert "$D/pki/etcd/member.crt" --key "$D/pki/etcd/member.key" "$@"; }
 
 # apply_rows ROUND fault|remedy
@@ -86,4 +88,4 @@ unreported() {
   part_rows | awk -F'|' -v round="$1" '$1 == round {print "node-" $2, $3}' | grep -vxFf reported || true
 }
 
-export -f part_rows parts_elsewhere refuse permit await_certificate_for etcd_client apply_rows status_of unreported
+export -f part_rows parts_elsewhere refuse permit await_certificate_for await_published etcd_client apply_rows status_of unreported
