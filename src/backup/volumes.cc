@@ -181,6 +181,7 @@ Result<std::vector<SavedVolume>> check_volumes(const std::string& path, const co
     return Status::bad_request(path +
                                " lacks the files of its volumes, because tar failed during the backup: use another "
                                "backup, or leave out --volumes");
+  TRY(host::check_volumes_are_in_place(folder));
   TRY(check_not_mounted(volumes, folder));
   return volumes;
 }
