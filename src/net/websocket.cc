@@ -146,10 +146,12 @@ class MessageExchange final : public ForwardingExchange {
       return wrapped()->respond(400, {{"Content-Type", "text/plain; charset=utf-8"}},
                                 "a WebSocket needs a connection of its own with HTTP/1.1\n");
     }
-    send({});
+    if (form_.begins_empty) send({});
   }
 
-  size_t write(SharedBytes bytes) override { return bytes && !bytes->empty() ? send(*bytes) : 0; }
+  size_t write(SharedBytes bytes) override {
+    return bytes && bytes->size() > form_.prefix_bytes ? send(std::string_view(*bytes).substr(form_.prefix_bytes)) : 0;
+  }
 
   void finish() override {
     wrapped()->write(share(frame(kClose, kNormalClosure)));
@@ -158,7 +160,8 @@ class MessageExchange final : public ForwardingExchange {
 
  private:
   size_t send(std::string_view message) {
-    return wrapped()->write(share(form_.base64 ? frame(kText, base64_encode(message)) : frame(kBinary, message)));
+    if (form_.base64) return wrapped()->write(share(frame(kText, base64_encode(message))));
+    return wrapped()->write(share(frame(form_.text ? kText : kBinary, message)));
   }
 
   const MessageForm form_;

@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "net/http.h"
 
-/// The server's side of WebSockets (RFC 6455): logs for clients that speak nothing else, and tunnels.
+/// The server's side of WebSockets (RFC 6455): logs and watches for clients that speak nothing else, and tunnels.
 namespace trireme::net {
 
 /// Whether a request asks for a WebSocket.
@@ -18,10 +18,13 @@ bool asks_for_websocket(const Request& request);
 struct MessageForm {
   std::string_view protocol;  ///< Empty: for clients that name none.
   bool base64 = false;        ///< Text messages of base64 instead of binary ones.
+  bool text = false;          ///< Text messages instead of binary ones.
+  bool begins_empty = true;   ///< An empty message precedes the others.
+  size_t prefix_bytes = 0;    ///< Left out of each write: a length, which a message does not need.
 };
 
-/// An exchange whose answer, when it is started or given whole, becomes messages on a WebSocket: an empty one first,
-/// then one for each write, and a close frame at the end. Answers with a status of 400 and more stay plain HTTP. What
+/// An exchange whose answer, when it is started or given whole, becomes messages on a WebSocket:
+/// one for each write, and a close frame at the end. Answers with a status of 400 and more stay plain HTTP. What
 /// the client sends is read for pings and its own close frame only.
 ///
 /// The first of `offered` (values of Sec-WebSocket-Protocol) that `forms` has is taken. Forbidden when it has none.

@@ -108,6 +108,30 @@ TEST_F(Streaming, LogsComeOverAWebSocket) {
   EXPECT_TRUE(ask_for_log("/none").starts_with("HTTP/1.1 404 "));
 }
 
+TEST_F(Streaming, AWatchComesOverAWebSocket) {
+  const auto watch = [&](const std::string& query, const std::string& fields) {
+    client_ = std::make_unique<net::RawClient>(front_->port());
+    client_->send("GET " + std::string(kPods) + "?watch=true&" + query + " HTTP/1.1\r\nHost: x\r\n" + fields +
+                  "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: x\r\n\r\n");
+    return client_->read_until("\r\n\r\n");
+  };
+  const std::string one_pod = "fieldSelector=metadata.name%3Dp";
+  ASSERT_TRUE(watch(one_pod, "").starts_with("HTTP/1.1 101 "));
+  // A text message with a length of 16 bits.
+  const std::string json = client_->read_until("}\n");
+  EXPECT_TRUE(json.starts_with("\x81\x7e") && json.substr(4).starts_with(R"({"type":"ADDED")")) << json;
+  client_->send("\x88\x02\x03\xe8");
+  EXPECT_EQ(client_->read_all(), "\x88\x02\x03\xe8") << "the client's close frame ends the watch";
+
+  const std::string head = watch(one_pod,
+                                 "Accept: application/vnd.kubernetes.protobuf\r\n"
+                                 "Sec-WebSocket-Protocol: base64url.bearer.authorization.k8s.io.eA, mine\r\n");
+  EXPECT_NE(head.find("Sec-WebSocket-Protocol: mine\r\n"), std::string::npos) << head;
+  const std::string proto = client_->read_until("ADDED");
+  EXPECT_TRUE(proto.starts_with("\x82\x7e") && proto.substr(4).starts_with("\x0a\5ADDED")) << proto;
+  EXPECT_TRUE(watch("labelSelector=%21", "").starts_with("HTTP/1.1 400 "));
+}
+
 TEST_F(Streaming, RefusalsSayWhy) {
   const std::string pods = kPods;
   const auto message = [&](const std::string& path) { return server_.post(pods + path, "").at({"message"}); };
