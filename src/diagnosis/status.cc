@@ -99,6 +99,14 @@ void add_cluster(StatusReport& report, const process::UserConnection& connection
       const bool is_ready = api::is_condition_true(node.status.conditions, api::corev1::kNodeReady);
       count += is_ready ? 1 : 0;
       if (!is_ready) report.problems.push_back(fmt::format("node {} is not ready", node.metadata.name));
+      // A node's own check runs only every 30 seconds, and upstream's kubelet has none.
+      for (const std::string_view pressure :
+           {api::corev1::kNodeDiskPressure, api::corev1::kNodeMemoryPressure, api::corev1::kNodePIDPressure}) {
+        if (!is_ready || !api::is_condition_true(node.status.conditions, pressure)) continue;
+        report.problems.push_back(
+            fmt::format("node {0} evicts pods because of {1}: `kubectl describe node {0}` shows what it lacks",
+                        node.metadata.name, pressure));
+      }
     }
     facts["nodes"] = api::Value::Map{{"ready", count}, {"total", static_cast<int64_t>(nodes->items.size())}};
     add_line(report, "Nodes", fmt::format("{} of {} ready", count, nodes->items.size()));
