@@ -132,7 +132,9 @@ Status refresh_kubeconfig(const Pki& pki, const std::string& file, const std::st
 
 Status check_keys_are_present(const config::DataFolder& folder) {
   if (!linux::exists(folder.kubeconfig_file()) || linux::exists(folder.restore_mark())) return {};
-  std::vector<std::string> needed = {"ca.crt", "sa.key"};
+  std::vector<std::string> needed = {"sa.key"};
+  // A CA's key without its certificate is refused when the CA is loaded.
+  if (!linux::exists(folder.pki_folder() + "/ca.key")) needed.insert(needed.begin(), "ca.crt");
   if (linux::exists(folder.etcd_roster_file())) needed.emplace_back("etcd/ca.crt");
   for (const std::string& name : needed) {
     if (linux::exists(fmt::format("{}/{}", folder.pki_folder(), name))) continue;
