@@ -32,6 +32,11 @@ Result<WallTime> api_server_time(client::Client& client, const Clock& clock) {
   return net::date_of(response).value_or(clock.now());
 }
 
+Status check_disk_is_mounted(const std::string& folder) {
+  if (!linux::exists(fmt::format("{}/{}", folder, api::kLocalPathDiskNote))) return {};
+  return Status::not_found("the disk for local volumes is not mounted at " + folder);
+}
+
 Status make_volume_directory(const std::string& path, const PersistentVolume& volume) {
   TRY(linux::make_dirs(path, 0777));
   const Status limited = linux::limit_directory(path, static_cast<uint64_t>(api::storage_capacity(volume).value()));
@@ -77,8 +82,7 @@ Status LocalPaths::prepare(const PersistentVolume& volume) {
                       "directory with mkdir -m 777 to start with an empty volume",
                       path));
     }
-    if (linux::exists(fmt::format("{}/{}", folder_, api::kLocalPathDiskNote)))
-      return Status::not_found("the disk for local volumes is not mounted at " + folder_);
+    TRY(check_disk_is_mounted(folder_));
     TRY(linux::make_dirs(folder_, 0700));
     TRY(make_volume_directory(path, volume));
   }
@@ -90,6 +94,7 @@ Status LocalPaths::prepare(const PersistentVolume& volume) {
 
 Status LocalPaths::remove(const std::string& name) const {
   if (!api::is_plain_name(name)) return Status::bad_request(fmt::format("\"{}\" is no name of a directory", name));
+  TRY(check_disk_is_mounted(folder_));
   TRY(linux::remove_tree(fmt::format("{}/{}", folder_, name)));
   TRY(linux::make_dirs(deleted_records(), 0700));
   TRY(linux::write_file(fmt::format("{}/{}", deleted_records(), name), ""));

@@ -81,6 +81,14 @@ TEST_F(VolumesTest, DirectoriesAreMadeWhereTheyBelongOnly) {
   EXPECT_TRUE(paths.prepare(local("v", folder_ + "/v_ns_c")).is(Reason::kNotFound)) << "named by a restored backup";
 }
 
+TEST_F(VolumesTest, NothingIsMadeOrDeletedWhileTheDiskIsNotMounted) {
+  LocalPaths paths = paths_of("n1");
+  ASSERT_TRUE(linux::write_file(folder_ + "/" + std::string(api::kLocalPathDiskNote), "").ok());
+  EXPECT_TRUE(paths.prepare(local("v", folder_ + "/v")).is(Reason::kNotFound));
+  EXPECT_FALSE(linux::exists(folder_ + "/v"));
+  EXPECT_TRUE(paths.remove("w").is(Reason::kNotFound));
+}
+
 TEST_F(VolumesTest, ADirectoryIsMadeOnlyOnce) {
   LocalPaths paths = paths_of("n1");
   const PersistentVolume volume = local("v", folder_ + "/v");
