@@ -101,7 +101,8 @@ Status check_volumes_are_in_place(const config::DataFolder& folder) {
   if (std::error_code error; std::filesystem::equivalent(named, volumes, error) || !has_volumes(folder)) return {};
   return {Reason::kConflict,
           fmt::format("the PersistentVolumes name {0}, so pods do not use their copies in {1}. End the pods with "
-                      "`trireme reset --keep-data`, move any newer data from there, and run `ln -sT {1} {0}`",
+                      "`trireme reset --keep-data`, move any newer data from there, remove that folder, and run "
+                      "`ln -sT {1} {0}`",
                       named, volumes)};
 }
 
