@@ -35,8 +35,9 @@ void settle(const Cluster& cluster, const Shape& shape, int units) {
 }
 
 Costs measure(System system, const std::string& trireme, const std::string& dir, const Shape& shape) {
-  // The nodes send no heartbeats.
-  const Cluster cluster(system, trireme, dir, kPort, {"--node-monitor-grace-period=1h"});
+  std::vector<std::string> flags = system == System::kTrireme ? shape.trireme_flags : std::vector<std::string>();
+  flags.emplace_back("--node-monitor-grace-period=1h");  // The nodes send no heartbeats.
+  const Cluster cluster(system, trireme, dir, kPort, std::move(flags));
   if (shape.prepare) shape.prepare(cluster.admin());
   settle(cluster, shape, 0);
   Costs costs;

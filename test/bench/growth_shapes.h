@@ -23,6 +23,7 @@ struct Shape {
   /// Whether the controllers have done their part of the first `units`. Null: they have none.
   std::function<bool(net::Transport&, int units)> is_done = nullptr;
   std::function<void(net::Transport&)> prepare = nullptr;
+  std::vector<std::string> trireme_flags = {};
 };
 
 inline constexpr std::string_view kTime = "2026-01-01T00:00:00Z";
@@ -390,6 +391,33 @@ inline void add_spare_volume(net::Transport& api, int number) {
   add_claim(api, fmt::format("c{}", number), "1Gi");
 }
 
+inline void add_claim_before_volume(net::Transport& api, int number) {
+  add_claim(api, fmt::format("c{}", number), "500Mi");
+  add_volume(api, number);
+}
+
+inline void add_local_class(net::Transport& api) {
+  create(api, "/apis/storage.k8s.io/v1/storageclasses", R"({"metadata":{"name":"static"},
+      "provisioner":"kubernetes.io/no-provisioner","volumeBindingMode":"WaitForFirstConsumer"})");
+}
+
+inline void add_node_with_disks(net::Transport& api, int number) {
+  create(api, "/api/v1/nodes", node_json(number, kTime));
+  for (const char disk : {'a', 'b'}) {
+    create(api, "/api/v1/persistentvolumes",
+           fmt::format(R"({{"metadata":{{"name":"{0}-{1}"}},"spec":{{"storageClassName":"static",
+      "capacity":{{"storage":"1Gi"}},"accessModes":["ReadWriteOnce"],"local":{{"path":"/mnt/{1}"}},
+      "nodeAffinity":{{"required":{{"nodeSelectorTerms":[{{"matchExpressions":[
+      {{"key":"kubernetes.io/hostname","operator":"In","values":["{0}"]}}]}}]}}}}}}}})",
+                       node_name(number), disk));
+  }
+  add_claim(api, fmt::format("c{}", number), "1Gi");
+  create(api, path_of("/api/v1", "pods"),
+         fmt::format(R"({{"metadata":{{"name":"p{0}"}},"spec":{{"containers":[{{"name":"main","image":"redis"}}],
+      "volumes":[{{"name":"data","persistentVolumeClaim":{{"claimName":"c{0}"}}}}]}}}})",
+                     number));
+}
+
 inline void add_shared_devices(net::Transport& api) {
   add_device_class(api);
   create(api, fmt::format("{}/resourceslices", kDevices), R"({"metadata":{"name":"fabric"},
@@ -465,12 +493,22 @@ inline std::vector<Shape> shapes() {
        are_scheduled, with_nodes(50)},
       {"workloads", "a node, and a Deployment of two", 1000, add_node_and_workload, has_each(pods, 2)},
       {"spares", "two static volumes and one claim", 1000, add_spare_volume, are_bound},
+      {"latecomers", "a claim, and then a static volume of twice its size", 1000, add_claim_before_volume, are_bound},
+      {"disks", "a node with two local volumes, and a pod that claims one", 500, add_node_with_disks, are_scheduled,
+       add_local_class},
       {"fabrics", "as \"devices\", with one more device that all nodes reach", 400, add_node_with_devices,
        are_scheduled, add_shared_devices},
       {"webhooks", "a webhook for another resource, and ten ConfigMaps", 300, add_webhook},
       {"entrances", "one more node of a LoadBalancer Service", 1000,
        [](net::Transport& api, int i) { create(api, "/api/v1/nodes", node_json(i, kTime)); }, nullptr,
        [](net::Transport& api) { add_balancer(api, 0); }},
+      {"ranges",
+       "a LoadBalancer Service with an address from a range",
+       1000,
+       add_balancer,
+       nullptr,
+       nullptr,
+       {"--load-balancer-ip-range=198.18.0.0/16"}},
       {"namespaces", "a namespace that is deleted, among 500 definitions", 30, add_and_delete_namespace,
        [](net::Transport& api, int) { return count_objects(api, "/api/v1/namespaces") == 4; },
        [](net::Transport& api) {

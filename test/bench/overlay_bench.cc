@@ -1,5 +1,6 @@
 // What the way between two pods costs: TCP from one namespace to another over a bare veth pair, routed through two
-// machines (host-gw), and through a VXLAN tunnel as the overlay sets it up. Needs root. Prints medians.
+// machines (host-gw), and through a VXLAN tunnel as the overlay sets it up. It also measures what a joining node costs
+// each other node. Needs root. Prints medians.
 //
 //   overlay_bench [SECONDS_A_RUN [RUNS]]
 #include <arpa/inet.h>
@@ -127,27 +128,40 @@ void measure(const char* name, const Host& from, const Host& to, const std::stri
 overlay::Lease lease(int number, std::string_view backend) {
   overlay::Lease out;
   out.name = fmt::format("n{}", number);
-  out.subnet = *IpPrefix::parse(fmt::format("10.244.{}.0/24", number));
-  out.public_ip = *IpAddress::parse(fmt::format("192.0.2.{}", number));
+  out.subnet = *IpPrefix::parse(fmt::format("10.{}.{}.0/24", 244 - number / 256, number % 256));
+  out.public_ip = *IpAddress::parse(fmt::format("192.0.{}.{}", 2 + number / 256, number % 256));
   out.backend_type = backend;
   out.vni = 1;
-  out.vtep_mac = *overlay::MacAddress::parse(fmt::format("0a:58:00:00:00:{:02}", number));
+  out.vtep_mac = *overlay::MacAddress::parse(fmt::format("0a:58:00:00:{:02x}:{:02x}", number / 256, number % 256));
   return out;
 }
 
-void program(const Host& host, int number, std::string_view backend) {
+void program(const Host& host, int number, std::string_view backend, int nodes = 2) {
   host.machine.run([&] {
     Netlink netlink = open_netlink();
     auto config = overlay::parse_network_config(
-        fmt::format(R"({{"Network": "10.244.0.0/16", "Backend": {{"Type": "{}"}}}})", backend));
+        fmt::format(R"({{"Network": "10.0.0.0/8", "Backend": {{"Type": "{}"}}}})", backend));
     must(config.status());
     overlay::PlanInput input;
     input.config = *config;
     input.external = {netlink.link("wire")->index, "wire", 1500, lease(number, backend).public_ip, {}};
     input.own = lease(number, backend);
-    input.others = {lease(3 - number, backend)};
+    for (int other = 1; other <= nodes; ++other) {
+      if (other != number) input.others.push_back(lease(other, backend));
+    }
     must(overlay::Applier(netlink).apply(overlay::make_plan(input), input));
   });
+}
+
+void measure_joins(const Host& host, int nodes, int runs) {
+  program(host, 1, "vxlan", nodes);
+  std::vector<double> cpu;
+  for (int joined = 1; joined <= runs; ++joined) {
+    const double before = cpu_seconds();
+    program(host, 1, "vxlan", nodes + joined);
+    cpu.push_back(cpu_seconds() - before);
+  }
+  fmt::print("a node joins {:<11}{:>8.1f} ms of CPU\n", nodes, median(cpu) * 1000);
 }
 
 int run(std::chrono::milliseconds duration, int runs) {
@@ -187,6 +201,7 @@ int run(std::chrono::milliseconds duration, int runs) {
   measure("host-gw", hosts[0], hosts[1], "10.244.2.2", duration, runs);
   for (int i = 0; i < 2; ++i) program(hosts[static_cast<size_t>(i)], i + 1, "vxlan");
   measure("VXLAN", hosts[0], hosts[1], "10.244.2.2", duration, runs);
+  for (const int nodes : {500, 5000}) measure_joins(hosts[0], nodes, runs);
   return 0;
 }
 
