@@ -13,6 +13,7 @@
 #include "base/thread_name.h"
 #include "linux/file.h"
 #include "overlay/files.h"
+#include "overlay/subnet_set.h"
 
 namespace trireme::overlay {
 namespace {
@@ -279,12 +280,12 @@ class EtcdLeases final : public LeaseSource {
 
 Result<IpPrefix> free_subnet(const IpAddress& minimum, const IpAddress& maximum, int length,
                              const std::vector<IpPrefix>& taken, const std::function<size_t(size_t)>& pick) {
+  SubnetSet leased;
+  for (const IpPrefix& each : taken) leased.add(each);
   std::vector<IpPrefix> free;
   IpPrefix subnet{minimum, static_cast<uint8_t>(length)};
   while (free.size() < kChoices) {
-    if (std::ranges::none_of(taken, [&](const IpPrefix& each) { return each.overlaps(subnet); })) {
-      free.push_back(subnet);
-    }
+    if (leased.find_overlap(subnet) == nullptr) free.push_back(subnet);
     if (subnet.address >= maximum) break;
     subnet = subnet.next();
   }

@@ -16,7 +16,7 @@
 
 #include "base/log.h"
 #include "base/thread_name.h"
-#include "client/work_queue.h"
+#include "client/batching.h"
 #include "linux/file.h"
 #include "linux/netlink_monitor.h"
 #include "linux/nft_watcher.h"
@@ -162,6 +162,8 @@ class RunningOverlay final : public Overlay {
     if (!own) return false;
     input.own = std::move(*own);
     input.others = leases_->others(*config_);
+    constexpr size_t kEntriesPerNode = 3;  // A route, a neighbour and a forwarding entry.
+    client::batch_changes(queue_, kSync, kEntriesPerNode * input.others.size());
     input.is_on_link = [&](const IpAddress& address) {
       auto route = netlink_->route_to(address);
       return route.ok() && route->gateway.empty() && route->link == input.external.index;

@@ -7,6 +7,8 @@
 #include <set>
 #include <tuple>
 
+#include "overlay/subnet_set.h"
+
 namespace trireme::overlay {
 
 using linux::Address;
@@ -51,7 +53,8 @@ class Planner {
     if (own.subnet.empty()) return;
     const IpPrefix& network = ipv6 ? input_.config.ipv6_network : input_.config.network;
     const int device = static_cast<int>(plan_.devices.size());
-    std::vector<IpPrefix> taken{own.subnet};
+    SubnetSet taken;
+    taken.add(own.subnet);
     bool device_needed = input_.device_always;
     for (const Lease& lease : input_.others) {
       const Side other = side_of(lease, ipv6);
@@ -61,13 +64,12 @@ class Planner {
                                    network.to_string()));
         continue;
       }
-      const auto same = std::ranges::find_if(taken, [&](const IpPrefix& each) { return each.overlaps(other.subnet); });
-      if (same != taken.end()) {
+      if (const IpPrefix* same = taken.find_overlap(other.subnet)) {
         problem(lease, fmt::format("its subnet {} overlaps {}, which another node has", other.subnet.to_string(),
                                    same->to_string()));
         continue;
       }
-      taken.push_back(other.subnet);
+      taken.add(other.subnet);
       if (lease.backend_type != to_string(input_.config.backend)) {
         problem(lease,
                 fmt::format("its backend is \"{}\", ours {}", lease.backend_type, to_string(input_.config.backend)));
@@ -239,9 +241,9 @@ Changes find_changes(const Plan& plan, const PlanInput& input, const std::vector
   }
   const std::set<Neighbour> present(now.neighbours.begin(), now.neighbours.end());
   // Two entries for one address, or for one mac in a forwarding table, are the same entry with other contents.
-  std::set<std::tuple<int, bool, std::string>> kept;
+  std::set<std::tuple<int, bool, MacAddress, IpAddress>> kept;
   const auto identity = [](const Neighbour& each) {
-    return std::tuple(each.link, each.fdb, each.fdb ? each.mac.to_string() : each.address.to_string());
+    return std::tuple(each.link, each.fdb, each.fdb ? each.mac : MacAddress(), each.fdb ? IpAddress() : each.address);
   };
   for (const Neighbour& each : wanted_neighbours) {
     kept.insert(identity(each));
@@ -253,11 +255,14 @@ Changes find_changes(const Plan& plan, const PlanInput& input, const std::vector
     }
   }
 
+  std::multimap<IpPrefix, const Route*> present_routes;
+  for (const Route& each : now.routes) present_routes.emplace(each.destination, &each);
   std::set<IpPrefix> destinations;
   for (Route wanted : plan.routes) {
     wanted.link = resolve(wanted.link, input, device_links);
     destinations.insert(wanted.destination);
-    const bool there = std::ranges::any_of(now.routes, [&](const Route& each) { return serves(each, wanted); });
+    const auto [first, end] = present_routes.equal_range(wanted.destination);
+    const bool there = std::any_of(first, end, [&](const auto& each) { return serves(*each.second, wanted); });
     if (!there) changes.set_routes.push_back(wanted);
   }
   for (const Route& each : now.routes) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "client/batching.h"
 #include "controllers/runtime/attempt.h"
 
 namespace trireme::controllers {
@@ -13,11 +14,6 @@ namespace {
 /// The server, or its store, is away: that is nothing that a key is to blame for, and may end at any time.
 bool is_away(const Status& status) { return status.is(Reason::kServiceUnavailable) || status.is(Reason::kTimeout); }
 constexpr Duration kLongestWhileAway = std::chrono::seconds(30);
-
-constexpr size_t kUnbatchedObjects = 100;
-/// Some fifty times what a pass spends on an object.
-constexpr Duration kPausePerObject = std::chrono::microseconds(100);
-constexpr Duration kLongestPause = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -60,8 +56,7 @@ bool Controller::step() {
 
 void Controller::batch_changes(const std::string& key, size_t objects) {
   // A caller of `step` decides the batches itself.
-  if (objects <= kUnbatchedObjects || context_.single_threaded) return;
-  queue_.pause(key, std::min(kPausePerObject * static_cast<int64_t>(objects), kLongestPause));
+  if (!context_.single_threaded) client::batch_changes(queue_, key, objects);
 }
 
 void Controller::process(const std::string& key) {
