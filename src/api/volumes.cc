@@ -102,10 +102,13 @@ Result<VolumePointer> find_matching_volume(const PersistentVolumeClaim& claim, s
   const Quantity requested = requested_storage(claim);
   const std::string wanted_class = class_of(claim);
   VolumePointer smallest;
+  Quantity smallest_capacity;
   for (const VolumePointer& volume : volumes) {
     const bool reserved = is_bound_to(*volume, claim);
     if (volume->spec.claim_ref && !reserved) continue;
-    if (storage_capacity(*volume) < requested || volume->metadata.deletion_timestamp) continue;
+    const Quantity capacity = storage_capacity(*volume);
+    if (smallest && !reserved && !(capacity < smallest_capacity)) continue;
+    if (capacity < requested || volume->metadata.deletion_timestamp) continue;
     if (volume_mode(volume->spec.volume_mode) != volume_mode(claim.spec.volume_mode)) continue;
     if (volume->spec.volume_attributes_class_name.value_or("") != claim.spec.volume_attributes_class_name.value_or(""))
       continue;
@@ -116,7 +119,8 @@ Result<VolumePointer> find_matching_volume(const PersistentVolumeClaim& claim, s
     // A volume of another phase is about to be changed by the binder: a conflict is all that could come of it.
     if (volume->status.phase != corev1::kVolumeAvailable || !selector.matches(volume->metadata.labels)) continue;
     if (class_of(*volume) != wanted_class || !can_be_used || !access_modes_suffice(*volume, claim)) continue;
-    if (!smallest || storage_capacity(*volume) < storage_capacity(*smallest)) smallest = volume;
+    smallest = volume;
+    smallest_capacity = capacity;
   }
   return smallest;
 }
@@ -125,11 +129,15 @@ Result<VolumePointer> best_match(const PersistentVolumeClaim& claim, std::span<c
                                  bool delayed) {
   // Volumes that can do the same things stand together; those that can do least come first.
   std::map<std::pair<size_t, std::set<std::string>>, std::vector<VolumePointer>> groups;
+  std::vector<VolumePointer>* last_group = nullptr;
   for (const VolumePointer& volume : volumes) {
-    if (!access_modes_suffice(*volume, claim)) continue;
-    std::set<std::string> modes = modes_of(volume->spec.access_modes);
-    const size_t count = modes.size();
-    groups[{count, std::move(modes)}].push_back(volume);
+    if (last_group == nullptr || last_group->front()->spec.access_modes != volume->spec.access_modes) {
+      if (!access_modes_suffice(*volume, claim)) continue;
+      std::set<std::string> modes = modes_of(volume->spec.access_modes);
+      const size_t count = modes.size();
+      last_group = &groups[{count, std::move(modes)}];
+    }
+    last_group->push_back(volume);
   }
   for (const auto& [modes, group] : groups) {
     TRY_ASSIGN(VolumePointer found, find_matching_volume(claim, group, delayed, nullptr));

@@ -22,11 +22,17 @@ void index_claimable_volumes(Informer<PersistentVolume>& volumes) {
   });
 }
 
+std::vector<std::shared_ptr<const PersistentVolume>> reserved_volumes(const Informer<PersistentVolume>& volumes,
+                                                                      const api::corev1::PersistentVolumeClaim& claim) {
+  return volumes.by_index(kByClaimOrClass, key_of(claim.metadata));
+}
+
 std::vector<std::shared_ptr<const PersistentVolume>> claimable_volumes(
     const Informer<PersistentVolume>& volumes, const api::corev1::PersistentVolumeClaim& claim) {
   // In this order, because a volume that is reserved for the claim between the two reads must not be missed.
-  const auto free = volumes.by_index(kByClaimOrClass, api::class_of(claim));
-  const auto reserved = volumes.by_index(kByClaimOrClass, key_of(claim.metadata));
+  auto free = volumes.by_index(kByClaimOrClass, api::class_of(claim));
+  const auto reserved = reserved_volumes(volumes, claim);
+  if (reserved.empty()) return free;
   std::vector<std::shared_ptr<const PersistentVolume>> all;
   std::merge(reserved.begin(), reserved.end(), free.begin(), free.end(), std::back_inserter(all),
              [](const auto& a, const auto& b) { return a->metadata.name < b->metadata.name; });

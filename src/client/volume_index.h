@@ -11,6 +11,10 @@ namespace trireme::client {
 
 void index_claimable_volumes(Informer<api::corev1::PersistentVolume>& volumes);
 
+/// The volumes that name `claim`.
+std::vector<std::shared_ptr<const api::corev1::PersistentVolume>> reserved_volumes(
+    const Informer<api::corev1::PersistentVolume>& volumes, const api::corev1::PersistentVolumeClaim& claim);
+
 /// The volumes that name `claim`, and those of its class that name no claim; in the order of their names.
 std::vector<std::shared_ptr<const api::corev1::PersistentVolume>> claimable_volumes(
     const Informer<api::corev1::PersistentVolume>& volumes, const api::corev1::PersistentVolumeClaim& claim);

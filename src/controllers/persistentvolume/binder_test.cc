@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "controllers/persistentvolume/persistent_volume_binder.h"
 #include "controllers/testing/storage.h"
 
 namespace trireme::controllers {
@@ -155,6 +156,33 @@ TEST_F(WaitingClaimsSuite, AClaimLeavesTheVolumesThatOthersNeedForTheirLabelsOrM
   EXPECT_EQ(volume_of("a"), "plain");
   EXPECT_EQ(volume_of("b"), "fast");
   EXPECT_EQ(volume_of("c"), "shared");
+}
+
+TEST_F(WaitingClaimsSuite, AClaimThatWaitedInVainGoesOnWithoutAVolume) {
+  start_with({claim("a", 2 * kGi)});
+  add(volume("only", 3 * kGi));
+  create(claim("b", kGi));
+  ASSERT_TRUE(until_quiet());
+  EXPECT_EQ(volume_of("a"), "only");
+  EXPECT_TRUE(
+      is_told("b", "FailedBinding", "no persistent volumes available for this claim and no storage class is set"));
+}
+
+TEST_F(BinderSuite, AVolumeIsNotHeldBackBecauseItsClaimTookAnEqualOne) {
+  for (const char* name : {"a", "b"}) {
+    create(claim(name, kGi));
+    create(volume(name, kGi));
+    change<Volume>(
+        "", name, [](Volume& each) { each.status.phase = "Available"; }, /*status=*/true);
+  }
+  const ControllerContext own = context();
+  PersistentVolumeBinder binder(own);
+  own.informers->start();
+  ASSERT_TRUE(own.informers->wait_synced());
+  EXPECT_TRUE(binder.reconcile("volume b").ok());
+  EXPECT_TRUE(binder.reconcile("claim default/b").ok());
+  own.informers->stop();
+  for (const char* name : {"a", "b"}) EXPECT_EQ(claims_->get("default", name)->spec.volume_name, name);
 }
 
 TEST_F(BinderSuite, SelectorsClassesAndModesAreKept) {

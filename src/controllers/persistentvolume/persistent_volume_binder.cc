@@ -172,12 +172,11 @@ Status PersistentVolumeBinder::sync_unbound_claim(const Claim& claim) {
   if (!claim.spec.volume_name.empty()) return sync_requested_volume(claim);
   const ClassPointer storage_class = classes_.get("", api::class_of(claim));
   const bool delayed = storage_class && api::delays_binding(*storage_class);
-  Result<VolumePointer> found =
-      api::best_match(claim, volumes_.refresh(client::claimable_volumes(volume_cache_, claim)), delayed);
+  const auto candidates = delayed ? client::reserved_volumes : client::claimable_volumes;
+  Result<VolumePointer> found = api::best_match(claim, volumes_.refresh(candidates(volume_cache_, claim)), delayed);
   if (!found.ok()) return found.status();
   if (*found && is_settling(**found)) {
-    // If the volume goes to another claim, this one may still need a provisioner.
-    enqueue_after(kClaimKey(client::key_of(claim.metadata)), kVolumeSettleTime);
+    settling_[api::class_of(**found)].claims.insert(client::key_of(claim.metadata));
     return {};
   }
   return *found ? bind(**found, claim) : sync_without_volume(claim, delayed);
@@ -367,20 +366,30 @@ void PersistentVolumeBinder::offer(const VolumePointer& volume) {
   const ClassPointer storage_class = classes_.get("", class_name);
   if (storage_class && api::delays_binding(*storage_class)) return;  // The scheduler chooses.
   if (is_settling(*volume)) return;
-  const std::vector<ClaimPointer> waiting = claims_waiting_for(class_name, {volume});
-  if (waiting.empty()) return;
-  const Claim& best = **std::ranges::min_element(waiting, is_harder_to_fit);
+  std::vector<ClaimPointer> waiting = claims_waiting_for(class_name, {volume});
   const bool is_named = !claim_cache_.by_index(kClaimsByVolume, volume->metadata.name).empty();
-  if (!is_named && api::requested_storage(best) == api::storage_capacity(*volume) &&
-      best.spec.access_modes.size() == volume->spec.access_modes.size()) {
-    if (!sync_claim(best).ok()) enqueue_claim(best.metadata);
+  while (!waiting.empty()) {
+    const auto hardest = std::ranges::min_element(waiting, is_harder_to_fit);
+    const Claim& claim = **hardest;
+    if (is_named || api::requested_storage(claim) != api::storage_capacity(*volume) ||
+        claim.spec.access_modes.size() != volume->spec.access_modes.size()) {
+      return hold_back(*volume);
+    }
+    if (!sync_claim(claim).ok()) enqueue_claim(claim.metadata);
     const VolumePointer after = volumes_.get(volume->metadata.name);
     if (!after || after->spec.claim_ref) return;
+    const ClaimPointer served = claims_.get(client::key_of(claim.metadata));
+    if (served && served->spec.volume_name.empty()) return hold_back(*volume);
+    waiting.erase(hardest);  // The claim has taken an equal volume.
   }
+}
+
+void PersistentVolumeBinder::hold_back(const Volume& volume) {
+  const std::string class_name = api::class_of(volume);
   Settling& settling = settling_[class_name];
   settling.last_added = clock().monotonic();
   if (settling.volumes.empty()) settling.first_added = settling.last_added;
-  settling.volumes.insert(volume->metadata.name);
+  settling.volumes.insert(volume.metadata.name);
   enqueue_after(kVolumeClassKey(class_name), kVolumeSettleTime);
 }
 
@@ -394,6 +403,8 @@ Outcome PersistentVolumeBinder::offer_settled(const std::string& class_name) {
   for (const std::string& name : settling.volumes) {
     if (VolumePointer volume = volumes_.get(name)) volumes.push_back(std::move(volume));
   }
+  // If its volume goes to another claim, a claim may still need a provisioner.
+  for (const std::string& claim : settling.claims) enqueue(kClaimKey(claim));
   settling_.erase(found);
   std::vector<ClaimPointer> waiting = claims_waiting_for(class_name, volumes);
   std::ranges::stable_sort(waiting, is_harder_to_fit);

@@ -36,6 +36,7 @@ class PersistentVolumeBinder final : public Controller, public metrics::Source {
   /// The volumes of one class that are held back from claims for a moment. Times are monotonic.
   struct Settling {
     std::set<std::string> volumes;
+    std::set<std::string> claims;  ///< The keys of claims whose best match is one of these volumes.
     Duration first_added{};
     Duration last_added{};
   };
@@ -54,6 +55,7 @@ class PersistentVolumeBinder final : public Controller, public metrics::Source {
   /// Gives an available volume to a waiting claim that asks for exactly that. If claims wait that ask for less, the
   /// volume settles first, because a better one may follow and a binding is final.
   void offer(const api::VolumePointer& volume);
+  void hold_back(const Volume& volume);
   /// Offers the settling volumes of a class together, once they are due.
   Outcome offer_settled(const std::string& class_name);
   bool is_settling(const Volume& volume) const;
