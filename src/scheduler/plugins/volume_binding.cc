@@ -9,6 +9,7 @@
 #include "api/version_number.h"
 #include "client/event_recorder.h"
 #include "client/volume_index.h"
+#include "scheduler/plugins/by_node_label.h"
 #include "scheduler/plugins/plugins.h"
 #include "scheduler/plugins/volumes.h"
 
@@ -53,6 +54,23 @@ bool can_be_reached(const PersistentVolume& volume, const api::corev1::Node& nod
   return !affinity || !affinity->required || api::matches_selector(*affinity->required, node);
 }
 
+RequiredLabel required_label(const PersistentVolume& volume) {
+  const auto& affinity = volume.spec.node_affinity;
+  if (!affinity || !affinity->required || affinity->required->node_selector_terms.size() != 1) return {};
+  RequiredLabel label;
+  for (const auto& each : affinity->required->node_selector_terms.front().match_expressions) {
+    if (each.operator_ != api::corev1::kNodeSelectorOpIn) continue;
+    if (label.key.empty() || each.key == api::corev1::kLabelHostname) label = {each.key, each.values};
+  }
+  return label;
+}
+
+RequiredLabel required_label(const CSIStorageCapacity& capacity) {
+  if (!capacity.node_topology || capacity.node_topology->match_labels.empty()) return {};
+  const auto& [key, value] = *capacity.node_topology->match_labels.begin();
+  return {key, {&value, 1}};
+}
+
 /// A class without topologies allows every node.
 bool topology_allows(const StorageClass& storage_class, const NodeInfo& node) {
   if (storage_class.allowed_topologies.empty()) return true;
@@ -70,9 +88,11 @@ struct PodClaims {
   struct Delayed {
     ClaimPointer claim;
     ClassPointer storage_class;
-    std::vector<VolumePointer> candidates;  ///< Volumes of its class that others have not set aside.
-    bool promised = false;                  ///< The only candidate is set aside for this very claim.
-    std::string selected_node;              ///< Not empty: it is to be provisioned there.
+    ByNodeLabel<PersistentVolume> candidates;  ///< Volumes of its class that others have not set aside.
+    bool promised = false;                     ///< The only candidate is set aside for this very claim.
+    std::string selected_node;                 ///< Not empty: it is to be provisioned there.
+    /// Empty if the driver does not report its capacity.
+    std::optional<ByNodeLabel<CSIStorageCapacity>> capacities;
   };
   std::vector<VolumePointer> bound;
   bool volume_missing = false;   ///< One is bound to a volume that does not exist.
@@ -170,6 +190,7 @@ class VolumeBinding final : public Plugin {
   /// An empty text in `refused` when the pod can be tried.
   PodClaims collect(const Pod& pod, std::string& refused) const;
   void find_candidates(PodClaims::Delayed& delayed) const;
+  void find_capacities(PodClaims::Delayed& delayed) const;
   std::string check_claim(const Pod& pod, const api::corev1::Volume& volume, const ClaimPointer& claim) const;
   enum class Provision : uint8_t { kYes, kNo, kNoSpace };
   Provision can_provision(const PodClaims::Delayed& delayed, const NodeInfo& node) const;
@@ -220,17 +241,28 @@ std::string VolumeBinding::check_claim(const Pod& pod, const api::corev1::Volume
 
 void VolumeBinding::find_candidates(PodClaims::Delayed& delayed) const {
   const std::string key = client::key_of(delayed.claim->metadata);
-  for (VolumePointer& volume : client::claimable_volumes(caches_.volumes, *delayed.claim)) {
+  for (const VolumePointer& volume : client::claimable_volumes(caches_.volumes, *delayed.claim)) {
     if (api::class_of(*volume) != delayed.storage_class->metadata.name) continue;
     const auto taken = set_aside_.find(volume->metadata.name);
     if (taken == set_aside_.end()) {
-      delayed.candidates.push_back(std::move(volume));
+      // A reserved volume matters on every node, because it rules out all others.
+      delayed.candidates.add(volume, volume->spec.claim_ref ? RequiredLabel() : required_label(*volume));
     } else if (taken->second == key) {
       // Another pod that shares the claim has settled on it.
-      delayed.candidates = {std::move(volume)};
+      delayed.candidates = {};
+      delayed.candidates.add(volume);
       delayed.promised = true;
       return;
     }
+  }
+}
+
+void VolumeBinding::find_capacities(PodClaims::Delayed& delayed) const {
+  const auto driver = drivers_.get("", delayed.storage_class->provisioner);
+  if (!driver || !driver->spec.storage_capacity.value_or(false)) return;
+  auto& found = delayed.capacities.emplace();
+  for (const auto& capacity : capacities_.by_index(kByClass, delayed.storage_class->metadata.name)) {
+    found.add(capacity, required_label(*capacity));
   }
 }
 
@@ -262,6 +294,7 @@ PodClaims VolumeBinding::collect(const Pod& pod, std::string& refused) const {
     delayed.selected_node =
         selected != selected_.end() ? selected->second : claim->metadata.annotations.get(api::kSelectedNode);
     if (delayed.selected_node.empty()) find_candidates(delayed);
+    find_capacities(delayed);
   }
   if (immediate) refused = "pod has unbound immediate PersistentVolumeClaims";
   std::ranges::stable_sort(out.delayed, {},
@@ -278,11 +311,9 @@ FilterPlan VolumeBinding::plan_filter(const PodInfo& pod, const Cache&) const {
 }
 
 bool VolumeBinding::has_space(const PodClaims::Delayed& delayed, const NodeInfo& node) const {
-  const auto driver = drivers_.get("", delayed.storage_class->provisioner);
-  if (!driver || !driver->spec.storage_capacity.value_or(false)) return true;
+  if (!delayed.capacities) return true;
   const Quantity size = api::requested_storage(*delayed.claim);
-  const auto found = capacities_.by_index(kByClass, delayed.storage_class->metadata.name);
-  return std::ranges::any_of(found, [&](const auto& capacity) {
+  return std::ranges::any_of(delayed.capacities->for_node(node), [&](const auto& capacity) {
     const auto& limit = capacity->maximum_volume_size ? capacity->maximum_volume_size : capacity->capacity;
     if (!limit || *limit < size || !capacity->node_topology) return false;
     const auto topology = api::LabelSelector::from(*capacity->node_topology);
@@ -311,7 +342,7 @@ std::optional<Decision> VolumeBinding::decide(const PodClaims& claims, const Nod
       found_all = false;
       break;
     }
-    const auto match = api::find_matching_volume(*each.claim, each.candidates, true, usable);
+    const auto match = api::find_matching_volume(*each.claim, each.candidates.for_node(node), true, usable);
     if (match.ok() && *match) {
       taken.insert((*match)->metadata.name);
       decision.bindings.emplace_back(*match, each.claim);

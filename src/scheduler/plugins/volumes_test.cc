@@ -2,6 +2,7 @@
 
 #include "scheduler/plugins/volumes.h"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <condition_variable>
@@ -324,6 +325,50 @@ TEST_F(VolumePluginsTest, ClaimsAreProvisionedOnTheNodeThatWasChosen) {
   ASSERT_FALSE(failed.ok());
   EXPECT_EQ(failed.status().message(), "binding volumes: provisioning failed for PVC \"data\"");
   (*reserved)->unreserve();
+}
+
+TEST_F(VolumePluginsTest, AFreeVolumeFitsExactlyTheNodesThatItsAffinityMatches) {
+  const std::vector<std::string> expressions = {"{key: kubernetes.io/hostname, operator: In, values: [n1]}",
+                                                "{key: kubernetes.io/hostname, operator: In, values: [n3, n2, n1]}",
+                                                "{key: kubernetes.io/hostname, operator: NotIn, values: [n1]}",
+                                                "{key: topology.kubernetes.io/zone, operator: In, values: [z-n2]}",
+                                                "{key: rack, operator: In, values: [n1]}",
+                                                "{key: rack, operator: DoesNotExist}"};
+  std::vector<PersistentVolume> volumes;
+  for (const std::string& first : expressions) {
+    for (const std::string& second : expressions) {
+      for (const char* same_or_next_term : {",", "]}, {matchExpressions: ["}) {
+        const std::string name = fmt::format("v{}", volumes.size());
+        storage_class(name, "kubernetes.io/no-provisioner");
+        claim(name, name);
+        volumes.push_back(create<PersistentVolume>(
+            fmt::format("{{metadata: {{name: {0}}}, status: {{phase: Available}}, spec: {{storageClassName: {0}, "
+                        "capacity: {{storage: 1Gi}}, accessModes: [ReadWriteOnce], local: {{path: /mnt}}, "
+                        "nodeAffinity: {{required: {{nodeSelectorTerms: [{{matchExpressions: [{1}{2}{3}]}}]}}}}}}}}",
+                        name, first, same_or_next_term, second),
+            /*with_status=*/true));
+      }
+    }
+  }
+  begin();
+  for (const PersistentVolume& each : volumes) {
+    for (const char* node : {"n1", "n2"}) {
+      EXPECT_EQ(filter(*binding_, pod("p", {each.metadata.name}), node).empty(),
+                api::matches_selector(*each.spec.node_affinity->required, *cluster_.cache.node(node)->node))
+          << each.metadata.name << " on " << node;
+    }
+  }
+}
+
+TEST_F(VolumePluginsTest, AReservedVolumeRulesOutTheFreeOnesOfOtherNodes) {
+  storage_class("local", "kubernetes.io/no-provisioner");
+  PersistentVolume reserved = volume("v1", "local", "n1");
+  reserved.spec.claim_ref = client::reference_to(claim("data", "local"));
+  ASSERT_TRUE(client_->update(reserved).ok());
+  volume("v2", "local", "n2");
+  begin();
+  EXPECT_EQ(filter(*binding_, pod("p", {"data"}), "n1"), "");
+  EXPECT_EQ(filter(*binding_, pod("p", {"data"}), "n2"), "node(s) didn't find available persistent volumes to bind");
 }
 
 TEST_F(VolumePluginsTest, DriversThatTellTheirSpaceAreBelieved) {
