@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "apiserver/admission/dynamic/by_resource.h"
 #include "apiserver/admission/dynamic/expressions.h"
 #include "apiserver/extensions/definitions.h"
 
@@ -111,7 +112,7 @@ using CompiledPolicies = std::vector<std::shared_ptr<const Compiled>>;
 template <typename Compiled>
 class PolicyLister {
  public:
-  Result<CompiledPolicies<Compiled>> operator()(Caches& caches) {
+  Result<ByResource<Compiled>> operator()(Caches& caches) {
     using Binding = typename Compiled::BindingKind;
     using Base = BoundPolicy<typename Compiled::PolicyKind, Binding>;
     TRY_ASSIGN(const auto policies, caches.list<typename Compiled::PolicyKind>());
@@ -136,7 +137,8 @@ class PolicyLister {
       }
       compiled.push_back(std::make_shared<const Compiled>(Base(policy, std::move(bound))));
     }
-    return last_ = std::move(compiled);
+    last_ = compiled;
+    return ByResource<Compiled>(std::move(compiled));
   }
 
  private:

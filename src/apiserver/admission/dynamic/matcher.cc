@@ -107,6 +107,15 @@ Result<const api::ResourceInfo*> Matcher::match(const Attributes& attributes, Ca
   return selected ? version : none;
 }
 
+bool Matcher::may_match(std::string_view resource) const {
+  for (const auto& named : rules_) {
+    for (const std::string_view pattern : named.rule_with_operations.rule.resources) {
+      if (names_resource(pattern.substr(0, pattern.find('/')), resource, "")) return true;
+    }
+  }
+  return all_without_rules_ && rules_.empty();
+}
+
 bool is_exempt(const Attributes& attributes) {
   return attributes.resource->group == registration::kGroupName || authn::is_server_itself(*attributes.user);
 }

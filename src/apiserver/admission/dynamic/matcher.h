@@ -29,6 +29,8 @@ class Matcher {
 
   /// The version of the resource that a rule names, preferably the request's; null when the request is not matched.
   Result<const api::ResourceInfo*> match(const Attributes& attributes, Caches& caches) const;
+  /// False if `match` refuses every request for a resource of this name, and for its subresources.
+  bool may_match(std::string_view resource) const;
 
  private:
   using Rules = std::vector<registration::NamedRuleWithOperations>;

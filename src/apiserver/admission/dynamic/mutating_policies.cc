@@ -238,13 +238,14 @@ class MutatingPolicies final : public Plugin {
   Status admit(Attributes& attributes) override {
     if (attributes.object == nullptr || is_exempt_from_policies(attributes)) return {};
     TRY_ASSIGN(const auto policies, policies_.get());
-    return policies->empty() ? Status() : MutationRun(attributes, *caches_, *authorizer_).run(*policies);
+    const auto& relevant = policies->of(attributes.resource->resource);
+    return relevant.empty() ? Status() : MutationRun(attributes, *caches_, *authorizer_).run(relevant);
   }
 
  private:
   const std::shared_ptr<Caches> caches_;
   const std::shared_ptr<authz::Authorizer> authorizer_;
-  Derived<CompiledPolicies<MutatingPolicy>> policies_;
+  Derived<ByResource<MutatingPolicy>> policies_;
 };
 
 }  // namespace

@@ -149,7 +149,7 @@ class ValidatingPolicies final : public Plugin {
     TRY_ASSIGN(const auto policies, policies_.get());
     Reviews reviews(attributes);
     Status first;
-    for (const auto& policy : *policies) {
+    for (const auto& policy : policies->of(attributes.resource->resource)) {
       const Status verdict = PolicyRun(*policy, attributes, reviews, *caches_, *authorizer_).run();
       if (first.ok()) first = verdict;
     }
@@ -159,7 +159,7 @@ class ValidatingPolicies final : public Plugin {
  private:
   const std::shared_ptr<Caches> caches_;
   const std::shared_ptr<authz::Authorizer> authorizer_;
-  Derived<CompiledPolicies<CompiledPolicy>> policies_;
+  Derived<ByResource<CompiledPolicy>> policies_;
 };
 
 }  // namespace

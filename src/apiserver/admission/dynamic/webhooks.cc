@@ -1,11 +1,13 @@
 #include <fmt/format.h>
 
+#include <unordered_map>
 #include <vector>
 
 #include "api/codec.h"
 #include "api/patch/patch.h"
 #include "api/status_convert.h"
 #include "api/types/admissionv1.h"
+#include "apiserver/admission/dynamic/by_resource.h"
 #include "apiserver/admission/dynamic/expressions.h"
 #include "apiserver/admission/dynamic/webhook_metrics.h"
 #include "apiserver/admission/plugins.h"
@@ -23,7 +25,7 @@ using api::admissionv1::AdmissionResponse;
 struct Hook {
   template <typename Webhook>
   Hook(const std::string& configuration_name, const Webhook& webhook)
-      : configuration(configuration_name),
+      : key(configuration_name + "/" + webhook.name),
         name(webhook.name),
         target(webhook::Target::of(webhook.client_config)),
         matcher(Matcher::of_webhook(webhook)),
@@ -38,7 +40,7 @@ struct Hook {
     }
   }
 
-  std::string configuration;
+  std::string key;  ///< "configuration/name"
   std::string name;
   webhook::Target target;
   Matcher matcher;
@@ -51,16 +53,32 @@ struct Hook {
   bool reinvoked = false;
 };
 
-/// In the order of the configurations' names.
+/// Lists webhooks in the order of their configurations' names. It compiles only those that have changed since the last
+/// call.
 template <typename Configuration>
-Result<std::vector<Hook>> list_hooks(Caches& caches) {
-  TRY_ASSIGN(const auto configurations, caches.list<Configuration>());
-  std::vector<Hook> hooks;
-  for (const auto& configuration : configurations) {
-    for (const auto& webhook : configuration->webhooks) hooks.emplace_back(configuration->metadata.name, webhook);
+class HookLister {
+ public:
+  Result<ByResource<Hook>> operator()(Caches& caches) {
+    TRY_ASSIGN(const auto configurations, caches.list<Configuration>());
+    Compiled current(configurations.size());
+    ByResource<Hook>::List all;
+    for (const auto& configuration : configurations) {
+      current.insert(last_.extract(configuration));
+      const auto [entry, is_new] = current.try_emplace(configuration);
+      if (is_new) {
+        for (const auto& webhook : configuration->webhooks)
+          entry->second.push_back(std::make_shared<const Hook>(configuration->metadata.name, webhook));
+      }
+      all.insert(all.end(), entry->second.begin(), entry->second.end());
+    }
+    last_ = std::move(current);
+    return ByResource<Hook>(std::move(all));
   }
-  return hooks;
-}
+
+ private:
+  using Compiled = std::unordered_map<std::shared_ptr<const Configuration>, ByResource<Hook>::List>;
+  Compiled last_;
+};
 
 Result<AdmissionResponse> read_response(const Hook& hook, const std::string& uid, const api::Value& answer) {
   TRY_ASSIGN(auto review, api::decode_json<api::admissionv1::AdmissionReview>(api::to_json(answer)));
@@ -106,7 +124,7 @@ class WebhookPlugin : public Plugin {
  public:
   WebhookPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer, WebhookUsers users,
                 std::shared_ptr<WebhookMetrics> metrics)
-      : hooks_(caches, {&api::resource_of<Configuration>()}, list_hooks<Configuration>),
+      : hooks_(caches, {&api::resource_of<Configuration>()}, HookLister<Configuration>()),
         metrics_(std::move(metrics)),
         caches_(caches),
         authorizer_(std::move(authorizer)),
@@ -179,7 +197,7 @@ class WebhookPlugin : public Plugin {
     return response->allowed ? Status() : denial(hook, *response);
   }
 
-  Derived<std::vector<Hook>> hooks_;
+  Derived<ByResource<Hook>> hooks_;
   const std::shared_ptr<WebhookMetrics> metrics_;
 
  private:
@@ -199,17 +217,16 @@ class MutatingWebhooks final : public WebhookPlugin<registration::MutatingWebhoo
     Reinvocation& again = attributes.reinvocation;
     again.begin(again.webhooks, attributes.object);
     Reviews reviews(attributes);
-    for (const Hook& hook : *hooks) {
-      std::string key = hook.configuration + "/" + hook.name;
-      if (!again.is_due(again.webhooks, key)) continue;
-      TRY_ASSIGN(const Call call, prepare(hook, attributes, reviews));
+    for (const auto& hook : hooks->of(attributes.resource->resource)) {
+      if (!again.is_due(again.webhooks, hook->key)) continue;
+      TRY_ASSIGN(const Call call, prepare(*hook, attributes, reviews));
       if (call.hook == nullptr) continue;
       const auto response = send(call, attributes.operation);
-      TRY(judge(hook, response, attributes));
+      TRY(judge(*hook, response, attributes));
       const Result<bool> changed =
           response.ok() && !response->patch.empty() ? patch(call, response->patch, attributes, reviews) : false;
       if (!changed.ok()) return api::internal_error(changed.status().message());
-      again.record(again.webhooks, std::move(key), *changed, hook.reinvoked);
+      again.record(again.webhooks, hook->key, *changed, hook->reinvoked);
     }
     again.end(again.webhooks, attributes.object);
     return {};
@@ -246,8 +263,8 @@ class ValidatingWebhooks final : public WebhookPlugin<registration::ValidatingWe
     TRY_ASSIGN(const auto hooks, hooks_.get());
     Reviews reviews(attributes);
     std::vector<Call> calls;
-    for (const Hook& hook : *hooks) {
-      TRY_ASSIGN(const Call call, prepare(hook, attributes, reviews));
+    for (const auto& hook : hooks->of(attributes.resource->resource)) {
+      TRY_ASSIGN(const Call call, prepare(*hook, attributes, reviews));
       if (call.hook != nullptr) calls.push_back(call);
     }
     if (calls.empty()) return {};
