@@ -213,7 +213,8 @@ CustomVersionPointer Served::find(std::string_view group, std::string_view versi
 }
 
 CustomVersionPointer Served::find_kind(std::string_view api_version, std::string_view kind) const {
-  for (const DefinitionPointer& definition : definitions) {
+  const std::string_view group = api_version.substr(0, api_version.find('/'));
+  for (const DefinitionPointer& definition : definitions_of_group(definitions, group)) {
     for (const CustomVersion& version : definition->versions) {
       if (version.resource->kind == kind && version.resource->type->api_version == api_version)
         return {definition, &version};
