@@ -70,11 +70,6 @@ std::string first_annotation(const Service& service, std::initializer_list<std::
   return {};
 }
 
-std::string sharing_key(const Service& service) {
-  return first_annotation(
-      service, {"metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip", "lbipam.cilium.io/sharing-key"});
-}
-
 Result<std::vector<std::string>> asked_addresses(const Service& service) {
   std::string list = first_annotation(service, {"metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs",
                                                 "kube-vip.io/loadbalancerIPs", "lbipam.cilium.io/ips"});
@@ -108,7 +103,22 @@ Status check_sharing(const Service& service, const Service& other, const std::st
   return refuse(": to share it, both need externalTrafficPolicy Cluster, or Local and the same selector");
 }
 
+std::optional<std::string> first_free(AddressRange& range, const std::function<bool(const std::string&)>& is_free) {
+  const std::string start = range.last_given.empty() ? range.first : range.last_given;
+  std::string address = start;
+  while (!is_free(address)) {
+    if (!step(address, 1) || !range.contains(address)) address = range.first;
+    if (address == start) return std::nullopt;
+  }
+  return range.last_given = address;
+}
+
 }  // namespace
+
+std::string sharing_key(const Service& service) {
+  return first_annotation(
+      service, {"metallb.io/allow-shared-ip", "metallb.universe.tf/allow-shared-ip", "lbipam.cilium.io/sharing-key"});
+}
 
 Result<std::vector<AddressRange>> parse_ranges(const std::vector<std::string>& texts) {
   std::vector<AddressRange> out;
@@ -167,12 +177,11 @@ std::vector<std::string> listeners(const Service& service, const std::vector<std
   return out;
 }
 
-Result<std::vector<std::string>> range_addresses(const Service& service, const std::vector<AddressRange>& ranges,
+Result<std::vector<std::string>> range_addresses(const Service& service, std::vector<AddressRange>& ranges,
                                                  const AddressUsers& others) {
   const auto check_free = [&](const std::string& bytes) -> Status {
-    const auto users = others.find(text_of(bytes));
-    if (users == others.end()) return {};
-    for (const auto& other : users->second) TRY(check_sharing(service, *other, users->first));
+    const std::string address = text_of(bytes);
+    for (const auto& other : others.of(address)) TRY(check_sharing(service, *other, address));
     return {};
   };
   const auto free = [&](const std::string& bytes) { return check_free(bytes).ok(); };
@@ -196,19 +205,12 @@ Result<std::vector<std::string>> range_addresses(const Service& service, const s
       auto bytes = bytes_of(ingress.ip);
       if (!found && bytes && of_family(*bytes, family) && in_ranges(*bytes) && free(*bytes)) found = bytes;
     }
-    for (auto shared = others.begin(); !found && shared != others.end() && !sharing_key(service).empty(); ++shared) {
-      auto bytes = bytes_of(shared->first);
-      if (bytes && of_family(*bytes, family) && in_ranges(*bytes) && free(*bytes)) found = bytes;
+    for (const std::string& shared : others.shareable) {
+      auto bytes = bytes_of(shared);
+      if (!found && bytes && of_family(*bytes, family) && in_ranges(*bytes) && free(*bytes)) found = bytes;
     }
-    for (const AddressRange& range : ranges) {
-      if (found || !of_family(range.first, family)) continue;
-      for (std::string address = range.first; range.contains(address);) {
-        if (free(address)) {
-          found = address;
-          break;
-        }
-        if (!step(address, 1)) break;
-      }
+    for (AddressRange& range : ranges) {
+      if (!found && of_family(range.first, family)) found = first_free(range, free);
     }
     if (found) out.push_back(text_of(*found));
   }

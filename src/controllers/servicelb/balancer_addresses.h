@@ -1,7 +1,8 @@
 #pragma once
 
-#include <map>
+#include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@ inline constexpr std::string_view kNodeBalancerClass = "trireme.io/node-balancer
 struct AddressRange {
   std::string first;
   std::string last;
+  std::string last_given = {};  ///< Where the search for a free address begins; empty for `first`.
   bool contains(const std::string& address) const {
     return address.size() == first.size() && first <= address && address <= last;
   }
@@ -48,16 +50,23 @@ std::vector<std::string> node_addresses(const api::corev1::Service& service, con
 /// "10.0.0.1:80/TCP" of every address and port: by which services get into each other's way.
 std::vector<std::string> listeners(const api::corev1::Service& service, const std::vector<std::string>& addresses);
 
-/// The services that have an address, by the address's text.
-using AddressUsers = std::map<std::string, std::vector<std::shared_ptr<const api::corev1::Service>>>;
+/// The annotation by which services agree to share an address; empty without one.
+std::string sharing_key(const api::corev1::Service& service);
+
+using ServicePointers = std::vector<std::shared_ptr<const api::corev1::Service>>;
+struct AddressUsers {
+  std::function<ServicePointers(const std::string& address)> of;
+  std::set<std::string> shareable = {};  ///< The addresses of services with the same sharing key.
+};
 
 /// One address of the ranges for each family of the service: the one that it asks for (spec.loadBalancerIP, or an
 /// annotation of MetalLB, kube-vip or Cilium), the one that it has, one that it may share, or the first free one.
 /// `others` does not have the service itself. Fails when none is left, or what it asks for is not to be had.
+/// It updates `last_given`, which the caller clears when an address is released.
 ///
 /// As in MetalLB, two services may share an address if they have the same sharing key and different ports, and either
 /// both have the traffic policy Cluster or both select the same pods.
-Result<std::vector<std::string>> range_addresses(const api::corev1::Service& service,
-                                                 const std::vector<AddressRange>& ranges, const AddressUsers& others);
+Result<std::vector<std::string>> range_addresses(const api::corev1::Service& service, std::vector<AddressRange>& ranges,
+                                                 const AddressUsers& others);
 
 }  // namespace trireme::controllers

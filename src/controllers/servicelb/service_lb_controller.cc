@@ -20,6 +20,8 @@ namespace {
 
 constexpr std::string_view kServiceIndex = "servicelb-service";
 constexpr std::string_view kPortIndex = "servicelb-port";
+constexpr std::string_view kAddressIndex = "servicelb-address";
+constexpr std::string_view kSharingIndex = "servicelb-sharing";
 
 /// How long a service without addresses is left to the controller that has removed them.
 constexpr Duration kYieldTime = std::chrono::minutes(10);
@@ -39,14 +41,17 @@ std::string reserved_ports(const Node& node) {
 }
 
 /// Ports of the node itself, which no service may take over: those that it reserves, the kubelet's, and what
-/// default/kubernetes leads to.
-std::set<std::string> node_listeners(const NodePointers& nodes, const SlicePointers& api_server) {
+/// default/kubernetes leads to. Of the nodes' ports it lists only those that `service` has.
+std::set<std::string> node_listeners(const Service& service, const NodePointers& nodes,
+                                     const SlicePointers& api_server) {
   std::set<std::string> out;
+  const std::vector<std::string> wanted = listeners(service, {""});
   for (const auto& node : nodes) {
-    const std::string reserved = reserved_ports(*node);
-    for (const auto& address : node->status.addresses) {
-      for (const std::string_view port : split_list(reserved)) out.insert(fmt::format("{}:{}", address.address, port));
-      out.insert(fmt::format("{}:{}/TCP", address.address, node->status.daemon_endpoints.kubelet_endpoint.port));
+    const std::string reserved =
+        fmt::format("{}/TCP,{}", node->status.daemon_endpoints.kubelet_endpoint.port, reserved_ports(*node));
+    for (const std::string_view port : split_list(reserved)) {
+      if (std::ranges::none_of(wanted, [&](std::string_view each) { return each.substr(1) == port; })) continue;
+      for (const auto& address : node->status.addresses) out.insert(fmt::format("{}:{}", address.address, port));
     }
   }
   for (const auto& slice : api_server) {
@@ -121,6 +126,13 @@ ServiceLbController::ServiceLbController(const ControllerContext& context)
   services_.add_index(std::string(kPortIndex), [](const Service& service) {
     return wants_balancer(service) ? listeners(service, {""}) : std::vector<std::string>();
   });
+  if (!ranges_.empty()) {
+    services_.add_index(std::string(kAddressIndex), status_addresses);
+    services_.add_index(std::string(kSharingIndex), [](const Service& service) {
+      const std::string key = sharing_key(service);
+      return wants_balancer(service) && !key.empty() ? std::vector{key} : std::vector<std::string>();
+    });
+  }
   services_.add_handler([this](const auto& before, const auto& after) {
     const bool was = before && before->spec.type == "LoadBalancer";
     const bool is = after && after->spec.type == "LoadBalancer";
@@ -132,7 +144,7 @@ ServiceLbController::ServiceLbController(const ControllerContext& context)
   nodes_.add_handler([this](const auto& before, const auto& after) {
     const bool same = before && after && serves_balancers(*before) == serves_balancers(*after) &&
                       same_addresses(*before, *after) && reserved_ports(*before) == reserved_ports(*after);
-    if (!same) enqueue_all();
+    if (!same && ranges_.empty()) enqueue_all();
   });
   slices_.add_handler([this](const auto& before, const auto& after) {
     const EndpointSlice& slice = after ? *after : *before;
@@ -161,7 +173,7 @@ Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const S
   batch_changes(key, nodes.size());
   std::vector<std::string> addresses = node_addresses(service, nodes, slices_.by_index(kServiceIndex, key));
   std::vector<std::string> wanted = listeners(service, addresses);
-  std::set<std::string> own = node_listeners(nodes, slices_.by_index(kServiceIndex, "default/kubernetes"));
+  std::set<std::string> own = node_listeners(service, nodes, slices_.by_index(kServiceIndex, "default/kubernetes"));
   for (const std::string& listener : wanted) {
     if (own.contains(listener)) {
       return Status(Reason::kConflict, fmt::format("{} is in use by the node itself", listener));
@@ -173,8 +185,7 @@ Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const S
     for (const auto& other : services_.by_index(kPortIndex, port)) {
       const std::string other_key = client::key_of(other->metadata);
       if (other_key == key) continue;
-      const auto given = given_.find(other_key);
-      for (const std::string& address : given == given_.end() ? status_addresses(*other) : given->second) {
+      for (const std::string& address : addresses_of(*other)) {
         if (!own_addresses.contains(address)) continue;
         return Status(Reason::kConflict, fmt::format("{}{} is in use by service {}", address, port, other_key));
       }
@@ -186,15 +197,44 @@ Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const S
 Result<std::vector<std::string>> ServiceLbController::addresses_for(const Service& service, const std::string& key) {
   TRY(bad_ranges_);
   if (ranges_.empty()) return addresses_of_nodes(service, key);
-  AddressUsers others;
-  for (const auto& other : balancers_.list()) {
-    const std::string other_key = client::key_of(other->metadata);
-    if (other_key == key) continue;
-    const auto given = given_.find(other_key);
-    for (const std::string& address : given != given_.end() ? given->second : status_addresses(*other))
-      others[address].push_back(other);
+  AddressUsers others{[&](const std::string& address) { return other_users(address, key); }};
+  for (const auto& other : services_.by_index(kSharingIndex, sharing_key(service))) {
+    if (client::key_of(other->metadata) == key) continue;
+    for (std::string& address : addresses_of(*other)) others.shareable.insert(std::move(address));
   }
   return range_addresses(service, ranges_, others);
+}
+
+std::vector<std::string> ServiceLbController::addresses_of(const Service& service) const {
+  const auto given = given_.find(client::key_of(service.metadata));
+  return given != given_.end() ? given->second : status_addresses(service);
+}
+
+ServicePointers ServiceLbController::other_users(const std::string& address, const std::string& key) const {
+  ServicePointers users = services_.by_index(kAddressIndex, address);
+  std::erase_if(users, [&](const auto& user) { return given_.contains(client::key_of(user->metadata)); });
+  for (auto given = given_of_ranges_.lower_bound({address, ""});
+       given != given_of_ranges_.end() && given->first == address; ++given) {
+    users.push_back(services_.get(given->second));
+  }
+  std::erase_if(users, [&](const auto& user) {
+    return !user || !wants_balancer(*user) || client::key_of(user->metadata) == key;
+  });
+  return users;
+}
+
+void ServiceLbController::remember_given(const std::string& key, const std::vector<std::string>& addresses) {
+  if (const auto known = given_.find(key); known != given_.end() && known->second != addresses) forget_given(key);
+  given_[key] = addresses;
+  if (ranges_.empty()) return;
+  for (const std::string& address : addresses) given_of_ranges_.emplace(address, key);
+}
+
+void ServiceLbController::forget_given(const std::string& key) {
+  if (const auto known = given_.extract(key)) {
+    for (const std::string& address : known.mapped()) given_of_ranges_.erase({address, key});
+  }
+  for (AddressRange& range : ranges_) range.last_given.clear();
 }
 
 Result<std::optional<Duration>> ServiceLbController::must_yield(const Service& service) {
@@ -225,7 +265,7 @@ Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
   const auto service = services_.get(key);
   if (!service || !wants_balancer(*service)) {
     // The server itself clears the status of a service that is no load balancer any more.
-    given_.erase(key);
+    forget_given(key);
     written_.erase(key);
     return Outcome::done();
   }
@@ -236,12 +276,12 @@ Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
                     "Error syncing load balancer: " + addresses.status().message());
     addresses = std::vector<std::string>();
   }
-  given_[key] = *addresses;
+  remember_given(key, *addresses);
   const bool announced = !ranges_.empty() && !addresses->empty() && layer2_;
   const bool was_announced = api::is_announced(*service);
   if (status_addresses(*service) == *addresses && announced == was_announced) return Outcome::done();
   const auto yield = must_yield(*service);
-  if (!yield.ok() || *yield) given_.erase(key);
+  if (!yield.ok() || *yield) forget_given(key);
   if (yield.status().is(Reason::kNotFound)) return Outcome::done();
   TRY(yield.status());
   if (*yield && !was_announced) return Outcome::again_after(**yield);
@@ -261,7 +301,7 @@ Result<Outcome> ServiceLbController::reconcile(const std::string& key) {
   const auto patched = client().patch<Service>(service->metadata.namespace_, service->metadata.name,
                                                client::PatchType::kMerge, api::to_json(patch), "status");
   if (!patched.ok()) {
-    given_.erase(key);
+    forget_given(key);
     if (patched.status().is(Reason::kNotFound)) return Outcome::done();
     return patched.status();
   }

@@ -25,6 +25,12 @@ class ServiceLbController final : public Controller {
   using Service = api::corev1::Service;
   Result<std::vector<std::string>> addresses_for(const Service& service, const std::string& key);
   Result<std::vector<std::string>> addresses_of_nodes(const Service& service, const std::string& key);
+  /// What this controller has given the service, or else what its status says.
+  std::vector<std::string> addresses_of(const Service& service) const;
+  /// The services that have an address of the ranges, except the one with `key`.
+  ServicePointers other_users(const std::string& address, const std::string& key) const;
+  void remember_given(const std::string& key, const std::vector<std::string>& addresses);
+  void forget_given(const std::string& key);
   void enqueue_all();
   /// The services without addresses.
   void enqueue_waiting();
@@ -42,6 +48,7 @@ class ServiceLbController final : public Controller {
   Status bad_ranges_;
   /// What was written and the cache may not show yet. The worker's own.
   std::map<std::string, std::vector<std::string>> given_;
+  std::set<std::pair<std::string, std::string>> given_of_ranges_;  ///< The same as addresses with keys.
   struct Written {
     std::string uid;
     bool has_addresses = false;            ///< This controller's last write gave it some.

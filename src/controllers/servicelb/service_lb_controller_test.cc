@@ -91,12 +91,15 @@ TEST(BalancerAddressesTest, ClassesOfOthersAreLeftAlone) {
 }
 
 TEST(BalancerAddressesTest, ServicesWithOneSharingKeyAndDifferentPortsShareAnAddress) {
-  const auto ranges = *parse_ranges({"198.51.100.0/28"});
+  auto ranges = *parse_ranges({"198.51.100.0/28"});
   Service first = balancer("first", 53);
   first.metadata.annotations["metallb.universe.tf/allow-shared-ip"] = "dns";
   Service second = balancer("second", 80);
   const auto given = [&] {
-    auto out = range_addresses(second, ranges, {{"198.51.100.7", {std::make_shared<Service>(first)}}});
+    const auto users = [&](const std::string& address) {
+      return address == "198.51.100.7" ? ServicePointers{std::make_shared<Service>(first)} : ServicePointers();
+    };
+    auto out = range_addresses(second, ranges, {users, {"198.51.100.7"}});
     return out.ok() ? (*out)[0] : out.status().message();
   };
   EXPECT_EQ(given(), "198.51.100.1");
@@ -120,8 +123,10 @@ TEST(BalancerAddressesTest, RangesGiveTheFirstFreeAddressAndKeepIt) {
   ASSERT_TRUE(ranges.ok());
   Service service = balancer("web", 80);
   const auto given = [&](const std::map<std::string, std::string>& taken) {
-    AddressUsers others;
-    for (const auto& [address, name] : taken) others[address] = {std::make_shared<Service>(balancer(name, 80))};
+    const AddressUsers others{[&](const std::string& address) {
+      return taken.contains(address) ? ServicePointers{std::make_shared<Service>(balancer(taken.at(address), 80))}
+                                     : ServicePointers();
+    }};
     auto out = range_addresses(service, *ranges, others);
     return out.ok() ? (*out)[0] : out.status().message();
   };
@@ -130,6 +135,7 @@ TEST(BalancerAddressesTest, RangesGiveTheFirstFreeAddressAndKeepIt) {
   EXPECT_EQ(given({{"198.51.100.1", "x"}, {"198.51.100.2", "y"}}), "198.51.100.9");
   EXPECT_EQ(given({{"198.51.100.1", "x"}, {"198.51.100.2", "y"}, {"198.51.100.9", "z"}}),
             "no address of the load balancers' range is left");
+  EXPECT_EQ(given({{"198.51.100.2", "y"}}), "198.51.100.1");
   service.status.load_balancer.ingress.emplace_back();
   service.status.load_balancer.ingress[0].ip = "198.51.100.2";
   EXPECT_EQ(given({}), "198.51.100.2");
@@ -193,6 +199,32 @@ TEST_F(ControllersSuite, AddressesOfARangeAreMarkedForOneNodeToAnswerFor) {
     const auto service = services.get("default", "third");
     return service && api::is_announced(*service) && service->status.load_balancer.ingress[0].ip == "198.51.100.4";
   }));
+}
+
+TEST_F(ControllersSuite, AServiceGetsTheLowestAddressThatIsFreeOrShared) {
+  const auto sharing = [](const char* name, int port) {
+    Service service = balancer(name, port);
+    service.metadata.annotations["metallb.io/allow-shared-ip"] = "dns";
+    return service;
+  };
+  const auto address_of = [&](const std::string& name) {
+    EXPECT_TRUE(until_quiet());
+    return client().get<Service>("default", name).value().status.load_balancer.ingress.at(0).ip;
+  };
+  // The controller handles "a" first, and knows the address of "z" only from its status.
+  Service earlier = create(balancer("z", 80));
+  earlier.status.load_balancer.ingress.emplace_back().ip = "198.51.100.1";
+  ASSERT_TRUE(client().update_status(earlier).ok());
+  create(balancer("a", 80));
+  run("service-lb-controller", {.load_balancer_ip_ranges = {"198.51.100.0/28"}});
+  EXPECT_EQ(address_of("a"), "198.51.100.2");
+  create(sharing("b", 53));
+  EXPECT_EQ(address_of("b"), "198.51.100.3");
+  ASSERT_TRUE(remove<Service>("default", "a").ok());
+  create(sharing("c", 853));
+  EXPECT_EQ(address_of("c"), "198.51.100.3");
+  create(sharing("d", 53));
+  EXPECT_EQ(address_of("d"), "198.51.100.2");
 }
 
 TEST_F(ControllersSuite, AnAddressThatAServiceLeavesGoesToTheOneThatAskedForIt) {
