@@ -103,6 +103,15 @@ bool NodeVolumeLimits::exceeds(const NodeInfo& node, const VolumesByDriver& want
     }
   }
   if (limits.empty()) return false;
+  // Most nodes are far from their limits, which an upper bound shows without reading any claim or volume.
+  auto at_most = static_cast<int64_t>(attachments_.count(kByNode, node.name));
+  for (const PodInfoPointer& pod : node.pods) {
+    at_most += std::ranges::count_if(pod->pod->spec.volumes, [](const auto& volume) {
+      return volume.volume_source.persistent_volume_claim || volume.volume_source.ephemeral;
+    });
+  }
+  const auto has_room = [&](const auto& limit) { return at_most + std::ssize(wanted.at(limit.first)) <= limit.second; };
+  if (std::ranges::all_of(limits, has_room)) return false;
   VolumesByDriver present;
   for (const PodInfoPointer& pod : node.pods) collect(*pod->pod, present);
   // Volumes stay attached for a while after their pods.
