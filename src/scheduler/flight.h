@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -16,7 +17,7 @@
 namespace trireme::scheduler {
 
 /// A pod on its way from the decision to the binding. The scheduling thread's, but for what `work` may touch while
-/// `running`: the reservations, `prepared` and `announced`.
+/// `running`: the reservations, `prepared` and `announced`. Both threads read the list of reservations.
 struct Flight {
   struct Reserved {
     size_t plugin;  ///< Its index in the profile.
@@ -88,10 +89,12 @@ class Flights {
     return out;
   }
   /// Those whose `pre_bind` may wait for one of these kinds of change.
-  std::vector<FlightPointer> caring(uint32_t kinds) const {
+  std::vector<FlightPointer> caring(const ClusterChange& change) const {
+    const auto is_concerned = [&](const auto& each) { return each.reservation->is_concerned(change); };
     std::vector<FlightPointer> out;
     for (const auto& [number, flight] : preparing_) {
-      if (flight->care & kinds) out.push_back(flight);
+      if ((flight->care & change.kinds) && std::ranges::any_of(flight->reservations, is_concerned))
+        out.push_back(flight);
     }
     return out;
   }

@@ -105,6 +105,7 @@ enum Change : uint32_t {
   kCsiCapacityUpdated = 1U << 26,
   kDevicesChanged = 1U << 27,  ///< A ResourceClaim, ResourceSlice or DeviceClass.
   kNodeFeatures = 1U << 28,
+  kClaimOrVolumeRemoved = 1U << 31,
 };
 struct ClusterChange {
   uint32_t kinds = 0;
@@ -143,6 +144,8 @@ class Reservation {
   /// next change of a kind in the plugin's `changes()` (informers know it by then) and at `look_again`; its own time
   /// limit it checks itself. A failure gives the pod back: SchedulerError, and another try after its back-off.
   virtual Result<Progress> pre_bind() { return Progress{}; }
+  /// False if `pre_bind` need not be called for this change. On the scheduling thread, also while `pre_bind` runs.
+  virtual bool is_concerned(const ClusterChange& /*change*/) const { return true; }
   /// The pod will not be bound to this node after all. On the scheduling thread.
   virtual void unreserve() {}
   /// The pod is bound. On the scheduling thread.

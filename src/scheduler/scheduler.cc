@@ -126,8 +126,8 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
     follow<Pod, PodChanged>();
     follow<Node, NodeChanged>();
     follow<Namespace, NamespaceChanged>();
-    follow_object<api::corev1::PersistentVolumeClaim>(kClaimAdded, kClaimUpdated);
-    follow_object<api::corev1::PersistentVolume>(kVolumeAdded, kVolumeUpdated);
+    follow_object<api::corev1::PersistentVolumeClaim>(kClaimAdded, kClaimUpdated, kClaimOrVolumeRemoved);
+    follow_object<api::corev1::PersistentVolume>(kVolumeAdded, kVolumeUpdated, kClaimOrVolumeRemoved);
     follow_object<api::storagev1::StorageClass>(kStorageClassAdded, kStorageClassUpdated);
     follow_object<api::storagev1::CSINode>(kCsiNodeAdded, kCsiNodeUpdated, kCsiNodeUpdated);
     follow_object<api::storagev1::VolumeAttachment>(0, 0, kAttachmentRemoved);
@@ -600,7 +600,7 @@ class SchedulerImpl final : public Scheduler, private WaitingPods {
   /// Tells everybody who waits for a change.
   void note(const ClusterChange& change) {
     queue_.on_change(change, context_.clock->monotonic());
-    for (const FlightPointer& flight : flights_.caring(change.kinds)) {
+    for (const FlightPointer& flight : flights_.caring(change)) {
       flight->changed = true;
       if (!flight->running) prepare(flight);
     }

@@ -112,6 +112,7 @@ class VolumeReservation final : public Reservation {
   VolumeReservation(VolumeBinding& plugin, Decision decision, std::string node)
       : plugin_(plugin), decision_(std::move(decision)), node_(std::move(node)) {}
   Result<Progress> pre_bind() override;
+  bool is_concerned(const ClusterChange& change) const override;
   void unreserve() override;
   void post_bind() override { unreserve(); }
 
@@ -153,10 +154,12 @@ class VolumeBinding final : public Plugin {
 
   uint32_t changes() const override {
     return kNodeAdded | kNodeLabels | kNodeRemoved | kClaimAdded | kClaimUpdated | kVolumeAdded | kVolumeUpdated |
-           kStorageClassAdded | kStorageClassUpdated | kCsiDriverUpdated | kCsiCapacityAdded | kCsiCapacityUpdated;
+           kStorageClassAdded | kStorageClassUpdated | kCsiDriverUpdated | kCsiCapacityAdded | kCsiCapacityUpdated |
+           kClaimOrVolumeRemoved;
   }
   bool may_help(const PodInfo& pod, const ClusterChange& change, const Cache&) const override {
-    if (change.kinds & kNodeRemoved) return false;  // Only pods that are being bound there want to know.
+    // These concern only pods that are being bound.
+    if (change.kinds & (kNodeRemoved | kClaimOrVolumeRemoved)) return false;
     if (change.kinds & (kClaimAdded | kClaimUpdated)) {
       const auto* claim = change.object_as<PersistentVolumeClaim>();
       return !claim || uses_claim(*pod.pod, *claim);
@@ -374,6 +377,29 @@ Result<std::unique_ptr<Reservation>> VolumeBinding::reserve(const PodInfo& pod, 
   if (!decision) return Status(Reason::kConflict, reasons.empty() ? "volumes have changed" : *reasons.texts().front());
   set_aside(*decision, node.name);
   return std::unique_ptr<Reservation>(std::make_unique<VolumeReservation>(*this, std::move(*decision), node.name));
+}
+
+bool VolumeReservation::is_concerned(const ClusterChange& change) const {
+  if (change.node) return change.node->metadata.name == node_;
+  const auto any_claim = [&](const auto& holds) {
+    return std::ranges::any_of(decision_.to_provision, holds) ||
+           std::ranges::any_of(decision_.bindings, [&](const auto& binding) { return holds(binding.second); });
+  };
+  if (!change.object) return true;
+  if (change.kinds & (kClaimAdded | kClaimUpdated)) {
+    const auto& changed = change.object_as<PersistentVolumeClaim>()->metadata;
+    return any_claim([&](const ClaimPointer& claim) {
+      return claim->metadata.name == changed.name && claim->metadata.namespace_ == changed.namespace_;
+    });
+  }
+  if (change.kinds & (kVolumeAdded | kVolumeUpdated)) {
+    const auto& changed = *change.object_as<PersistentVolume>();
+    return any_claim([&](const ClaimPointer& claim) { return api::is_bound_to(changed, *claim); }) ||
+           std::ranges::any_of(decision_.bindings, [&](const auto& binding) {
+             return binding.first->metadata.name == changed.metadata.name;
+           });
+  }
+  return change.kinds & kClaimOrVolumeRemoved;
 }
 
 void VolumeReservation::unreserve() { plugin_.release(decision_); }

@@ -371,6 +371,31 @@ TEST_F(VolumePluginsTest, AReservedVolumeRulesOutTheFreeOnesOfOtherNodes) {
   EXPECT_EQ(filter(*binding_, pod("p", {"data"}), "n2"), "node(s) didn't find available persistent volumes to bind");
 }
 
+TEST_F(VolumePluginsTest, OnlyItsOwnClaimsVolumesAndNodeWakeAPodThatWaitsForItsBinding) {
+  storage_class("disks", "csi.example.com");
+  const PersistentVolume chosen = volume("chosen", "disks", "n1");
+  PersistentVolume other = volume("other", "disks", "n2");
+  const std::vector claims = {claim("a", "disks"), claim("b", "disks"), claim("c", "disks")};
+  begin();
+  const auto reserved = binding_->reserve(*pod("p", {"a", "b"}), *cluster_.cache.node("n1"), cluster_.cache);
+  ASSERT_TRUE(reserved.ok() && *reserved);
+  const auto wakes = [&]<typename T>(uint32_t kinds, const T& object) {
+    return (binding_->changes() & kinds) &&
+           (*reserved)->is_concerned({.kinds = kinds, .object = std::make_shared<T>(object)});
+  };
+  EXPECT_TRUE(wakes(kClaimUpdated, claims[0]));
+  EXPECT_TRUE(wakes(kClaimUpdated, claims[1]));
+  EXPECT_FALSE(wakes(kClaimUpdated, claims[2]));
+  EXPECT_TRUE(wakes(kClaimOrVolumeRemoved, claims[0]));
+  EXPECT_TRUE(wakes(kVolumeUpdated, chosen));
+  EXPECT_FALSE(wakes(kVolumeAdded, other));
+  other.spec.claim_ref = client::reference_to(claims[1]);
+  EXPECT_TRUE(wakes(kVolumeAdded, other));
+  EXPECT_TRUE((*reserved)->is_concerned({.kinds = kNodeLabels, .node = make_node("n1")}));
+  EXPECT_FALSE((*reserved)->is_concerned({.kinds = kNodeLabels, .node = make_node("n2")}));
+  EXPECT_TRUE((*reserved)->is_concerned({.kinds = kNodeRemoved, .node_before = make_node("n1")}));
+}
+
 TEST_F(VolumePluginsTest, DriversThatTellTheirSpaceAreBelieved) {
   storage_class("disks", "csi.example.com");
   create<api::storagev1::CSIDriver>("{metadata: {name: csi.example.com}, spec: {storageCapacity: true}}");
