@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "api/node_matching.h"
 #include "api/value.h"
 #include "controllers/daemonset/plan.h"
 #include "controllers/history/revisions.h"
@@ -293,6 +294,10 @@ DaemonSetController::DaemonSetController(const ControllerContext& context)
 void DaemonSetController::on_node(const NodePointer& before, const NodePointer& after) {
   if (before && after && !may_differ(*before, *after)) return;
   for (const SetPointer& set : sets_.list()) {
+    const auto selects = [&](const NodePointer& node) {
+      return node && api::matches_required_node_affinity(set->spec.template_.spec, *node);
+    };
+    if (!selects(before) && !selects(after)) continue;  // `daemon_spec` copies the template.
     const api::corev1::PodSpec spec = daemon_spec(*set);
     const Eligibility was = before ? eligibility(spec, *before) : Eligibility();
     const Eligibility is = after ? eligibility(spec, *after) : Eligibility();
