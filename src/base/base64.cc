@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <cstring>
 
 namespace trireme {
 namespace {
@@ -16,6 +17,13 @@ constexpr std::array<int8_t, 256> kValues = [] {
   return values;
 }();
 
+/// The two digits of every twelve bits.
+constexpr auto kPairs = [] {
+  std::array<std::array<char, 2>, 4096> pairs{};
+  for (size_t i = 0; i < pairs.size(); ++i) pairs[i] = {kAlphabet[i >> 6], kAlphabet[i & 63]};
+  return pairs;
+}();
+
 Status illegal(size_t at) { return Status::bad_request("illegal base64 data at input byte " + std::to_string(at)); }
 
 }  // namespace
@@ -28,10 +36,8 @@ void append_base64(std::string_view bytes, std::string& out) {
   size_t i = 0;
   for (; i + 2 < bytes.size(); i += 3, quad += 4) {
     const uint32_t group = byte(i) << 16 | byte(i + 1) << 8 | byte(i + 2);
-    quad[0] = kAlphabet[group >> 18];
-    quad[1] = kAlphabet[group >> 12 & 63];
-    quad[2] = kAlphabet[group >> 6 & 63];
-    quad[3] = kAlphabet[group & 63];
+    std::memcpy(quad, kPairs[group >> 12].data(), 2);
+    std::memcpy(quad + 2, kPairs[group & 4095].data(), 2);
   }
   if (i == bytes.size()) return;
   const bool two = i + 1 < bytes.size();
