@@ -197,6 +197,8 @@ Result<std::vector<std::string>> ServiceLbController::addresses_of_nodes(const S
 Result<std::vector<std::string>> ServiceLbController::addresses_for(const Service& service, const std::string& key) {
   TRY(bad_ranges_);
   if (ranges_.empty()) return addresses_of_nodes(service, key);
+  // The cache may lack the address that was just given. The search must then begin early enough to find it again.
+  if (addresses_of(service) != status_addresses(service)) forget_given(key);
   AddressUsers others{[&](const std::string& address) { return other_users(address, key); }};
   for (const auto& other : services_.by_index(kSharingIndex, sharing_key(service))) {
     if (client::key_of(other->metadata) == key) continue;

@@ -227,6 +227,19 @@ TEST_F(ControllersSuite, AServiceGetsTheLowestAddressThatIsFreeOrShared) {
   EXPECT_EQ(address_of("d"), "198.51.100.2");
 }
 
+TEST_F(ControllersSuite, AServiceKeepsAnAddressThatTheCacheDoesNotShowYet) {
+  create(balancer("a", 80));
+  create(balancer("b", 80));
+  const ControllerContext own = context({.load_balancer_ip_ranges = {"198.51.100.0/28"}});
+  ServiceLbController controller(own);
+  own.informers->start();
+  ASSERT_TRUE(own.informers->wait_synced());
+  own.informers->stop();
+  for (const char* key : {"default/a", "default/b", "default/a"}) ASSERT_TRUE(controller.reconcile(key).ok());
+  EXPECT_EQ(client().get<Service>("default", "a").value().status.load_balancer.ingress.at(0).ip, "198.51.100.1");
+  EXPECT_EQ(client().get<Service>("default", "b").value().status.load_balancer.ingress.at(0).ip, "198.51.100.2");
+}
+
 TEST_F(ControllersSuite, AnAddressThatAServiceLeavesGoesToTheOneThatAskedForIt) {
   run("service-lb-controller", {.load_balancer_ip_ranges = {"198.51.100.4-198.51.100.9"}});
   Watched<Service> services(raw());
