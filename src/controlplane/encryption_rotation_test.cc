@@ -1,6 +1,7 @@
 #include "controlplane/encryption_rotation.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include "api/yaml.h"

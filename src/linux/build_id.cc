@@ -1,6 +1,7 @@
 #include "linux/build_id.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <link.h>
 
 #include <cstring>

@@ -1,6 +1,7 @@
 #include "linux/mac_address.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <charconv>
 #include <random>

@@ -3,6 +3,7 @@
 //
 //   etcd_bench TRIREME DIR
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <filesystem>
 #include <string>

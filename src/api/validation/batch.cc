@@ -1,6 +1,7 @@
 // Jobs and cron jobs.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>

@@ -1,5 +1,6 @@
 #include "apiserver/http/body_gate.h"
 
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <future>

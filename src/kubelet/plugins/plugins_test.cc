@@ -1,6 +1,7 @@
 // CSI drivers, device plugins and DRA drivers at a whole kubelet.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>
