@@ -1,5 +1,7 @@
 add_test(NAME packages.units COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/units_test.py" $<TARGET_FILE:trireme>)
 set_tests_properties(packages.units PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120 LABELS scripts)
+add_test(NAME packages.used_host COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/used_host_test.py")
+set_tests_properties(packages.used_host PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 15 LABELS harness)
 
 # A Debian without compiler or checkout, in which the packages are installed, used, upgraded and removed. Making it the first
 # time takes minutes, so ./check long packages runs this test.
