@@ -43,8 +43,11 @@ std::vector<std::string> missing_programs(const settings::Settings& settings) {
     lines.emplace_back("the CNI plugins, which connect the pods");
     packages.insert("containernetworking-plugins");
   }
-  if (!packages.empty() && linux::find_program("apt-get"))
-    lines.push_back(fmt::format("to install them: apt-get install {}", join_texts(packages, " ")));
+  if (packages.empty() || !linux::find_program("apt-get")) return lines;
+  lines.push_back(fmt::format("to install them: apt-get install {} --no-remove", join_texts(packages, " ")));
+  // Their packages start services that would take Trireme's ports.
+  if (packages.contains("nginx-light")) lines.back() += " && systemctl disable --now nginx";
+  if (packages.contains("etcd-server")) lines.back() += " && systemctl disable --now etcd";
   return lines;
 }
 

@@ -12,8 +12,6 @@ TESTED = ("README.md", "docs/joining.md", "docs/high-availability.md", "docs/bac
 BOOTED = "needs apt or systemd, so it belongs to the test on a booted machine"
 # The snippets of those pages that no scenario runs, by page and first words, with the reason.
 NOT_RUN = {
-    ("README.md", "apt install "): BOOTED,
-    ("README.md", "systemctl disable --now nginx"): BOOTED,
     ("README.md", "mkdir -p /opt/kubernetes/bin"): BOOTED,
     ("README.md", "/opt/kubernetes/bin/trireme install"): BOOTED,
     ("README.md", "sudo ./run "): "nodes/run.test runs ./run, and ./check is what runs the tests",
