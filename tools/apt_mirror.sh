@@ -19,10 +19,17 @@ private_apt() {
     -o APT::Sandbox::User=root -o APT::Default-Release= -o Acquire::Languages=none -o Acquire::Retries=2 "$@"
 }
 
-use_suite() { # use_suite deb|deb-src MIRROR SUITE [OPTION...] : makes it the only source, and fetches its lists
+use_suite() { # use_suite deb|deb-src MIRROR SUITE [COMPONENT [KEYRINGS]] : makes it the only source, and fetches its lists
   mkdir -p "$work/sources.d" "$work/lists/partial" "$work/cache/archives/partial"
   : >"$work/status"
-  echo "$1 [signed-by=$keyring] $2 $3 main" >"$work/sources.d/suite.list"
-  shift 3
-  private_apt "$@" update
+  echo "$1 [signed-by=${5:-$keyring}] $2 $3 ${4:-main}" >"$work/sources.d/suite.list"
+  private_apt update
+}
+
+# The same for the source packages of the archive that an installed package is from. On Ubuntu that may be "universe".
+use_sources_of() { # use_sources_of PACKAGE
+  origin=$(apt-cache madison "$1" | awk -v version="$(dpkg-query -W -f='${Version}' "$1")" '$3 == version && !found++ { sub("/", " ", $6); print $5, $6 }')
+  [ -n "$origin" ] || { echo "apt does not offer the installed version of $1; run apt-get update, and upgrade it" >&2; return 1; }
+  # shellcheck disable=SC2086  # mirror, suite and component
+  use_suite deb-src $origin "$(find /usr/share/keyrings -name debian-archive-keyring.gpg -o -name ubuntu-archive-keyring.gpg | paste -sd,)"
 }

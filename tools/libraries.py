@@ -11,6 +11,7 @@ The last fails if the program has a library that the table lacks, or a licence o
 import datetime
 import json
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -112,7 +113,7 @@ def copy_licences(compiler: str, folder: pathlib.Path) -> None:
 
 def debian_component(name: str, source: Source, distribution: str) -> dict[str, Any]:
     library = LIBRARIES[name]
-    purl = f"pkg:deb/debian/{source.name}@{urllib.parse.quote(source.version)}?arch=source&distro={distribution}"
+    purl = f"pkg:deb/{distribution.partition('-')[0]}/{source.name}@{urllib.parse.quote(source.version)}?arch=source&distro={distribution}"
     component = {"type": "library", "name": name, "version": source.version, "purl": purl, "licenses": [{"expression": library.licence}]}
     if library.cpe and (release := re.match(r"(?:\d+:)?(\d+(?:\.\d+)*)", source.version)):
         component["cpe"] = f"cpe:2.3:a:{library.cpe}:{release[1]}:*:*:*:*:*:*:*"
@@ -145,8 +146,8 @@ def undeclared(linker_map: str, declared: Iterable[Source]) -> list[str]:
 def print_sbom(compiler: str, build: pathlib.Path, version: str, seconds: int) -> list[str]:
     """Returns the problems."""
     sources = installed(compiler)
-    release = re.search(r'^VERSION_ID="?(\w+)', pathlib.Path("/etc/os-release").read_text(), re.MULTILINE)
-    components = [debian_component(name, source, f"debian-{release[1] if release else 'sid'}") for name, source in sources.items()]
+    system = platform.freedesktop_os_release()
+    components = [debian_component(name, source, f"{system['ID']}-{system.get('VERSION_ID', 'sid')}") for name, source in sources.items()]
     components += console_components((build / "src/console/bundle.licences").read_text(), json.loads((ROOT / "console/package-lock.json").read_text()))
     problems = refused_licences(components) + undeclared((build / "portable/trireme.map").read_text(), sources.values())
     problems += [f"no Debian package has installed {name}" for name in linked(compiler) if name not in sources]

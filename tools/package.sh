@@ -121,8 +121,8 @@ tools/links.py "$tree/trireme-doc" "$source/debian/trireme/usr/share/doc/trireme
 (cd "$tree" && tar --create --sort=name --owner=0 --group=0 --numeric-owner --mode=go=rX --mtime="@$commit_time" -- *) |
   gzip -9n >"$work/trireme_${version}_linux_$arch.tar.gz"
 
-shopt -s nullglob
-for package in "$work"/*.{deb,tar.gz,cdx.json}; do
+shopt -s nullglob # Ubuntu calls the symbols' package .ddeb.
+for package in "$work"/*.{deb,ddeb,tar.gz,cdx.json}; do
   mv "$package" "$output/"
   echo "$output/${package##*/}"
 done

@@ -19,16 +19,14 @@ echo -l:libarchive.a >>"$folder/archives"
 work=$folder/work
 # shellcheck source=tools/apt_mirror.sh
 . "$(dirname "$0")/apt_mirror.sh"
-mirror=$(find_mirror)
-[ -n "$mirror" ] || { echo "apt has no Debian mirror; run apt-get update" >&2; exit 1; }
 arch=$(dpkg-architecture --host-type "$("$compiler" -dumpmachine)" --query DEB_HOST_ARCH 2>/dev/null)
 mkdir -p "$work"
 cd "$work"
 
-use_suite deb-src "$mirror" "$(. /etc/os-release && echo "$VERSION_CODENAME")" >/dev/null
 compile() { # compile DEV-PACKAGE FILE [FLAG...]
   local source
   source=$(dpkg-query --show --showformat='${source:Package}=${source:Version}' "$1:$arch")
+  use_sources_of "$1:$arch" >/dev/null
   private_apt source "$source" >/dev/null 2>&1 || { echo "apt cannot fetch the source package $source" >&2; exit 1; }
   "$compiler" -std=c++20 -O2 -g1 -DNDEBUG -fPIC -ffunction-sections -fdata-sections -fstack-protector-strong -w "${@:3}" "-ffile-prefix-map=$work=." \
     -I "${source%=*}"-*/include -I "${source%=*}"-*/src -c "${source%=*}"-*/"$2" -o "$1.o"
