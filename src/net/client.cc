@@ -4,6 +4,7 @@
 #include <array>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -55,6 +56,9 @@ class ResponseParser final : public http::basic_parser<false> {
   void on_field_impl(http::field, string_view name, string_view value, error_code&) override {
     if (!in_body_) headers.add(std::string(name), std::string(value));
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(http::field, string_view, string_view, error_code&) override {}
+#endif
   void on_header_impl(error_code&) override { in_body_ = true; }
   void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code&) override {}
   size_t on_body_impl(string_view part, error_code&) override {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 #include <cctype>
 #include <optional>
 
@@ -56,6 +57,9 @@ class RequestParser final : public http::basic_parser<true> {
       request->headers.add(std::string(name_text), std::string(value));
     }
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(http::field, string_view, string_view, error_code&) override {}
+#endif
   void on_header_impl(error_code&) override { in_body_ = true; }
   void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code&) override {}
   size_t on_body_impl(string_view part, error_code&) override {
