@@ -104,6 +104,7 @@ void HollowRuntime::exit(const std::string& container_id, int32_t code) {
 }
 
 Result<std::vector<RuntimeCondition>> HollowRuntime::status() {
+  TRY(fault("status"));
   return std::vector<RuntimeCondition>{{"RuntimeReady", true, "", ""}, {"NetworkReady", true, "", ""}};
 }
 
@@ -284,6 +285,7 @@ Result<std::string> HollowRuntime::port_forward(const std::string&, const std::v
 }
 
 Result<std::vector<ContainerStats>> HollowRuntime::container_stats(const ContainerFilter& filter) {
+  TRY(fault("container_stats"));
   TRY_ASSIGN(auto containers, list_containers(filter));
   std::vector<ContainerStats> result;
   for (const Container& container : containers) {

@@ -6,7 +6,6 @@
 #include "api/codec.h"
 #include "api/conditions.h"
 #include "api/ingress_source.h"
-#include "api/types/coordinationv1.h"
 #include "api/validation/resources.h"
 #include "api/value.h"
 #include "base/log.h"
@@ -16,7 +15,6 @@
 namespace trireme::kubelet {
 namespace {
 
-using api::coordinationv1::Lease;
 using api::corev1::Node;
 using api::corev1::NodeStatus;
 
@@ -26,7 +24,8 @@ constexpr std::chrono::seconds kSoon{10};
 constexpr std::chrono::minutes kImageListAge{1};
 /// Short enough for a second try within the node's grace period, and longer than a webhook's default timeout.
 constexpr std::chrono::seconds kHeartbeatTimeout{20};
-constexpr std::string_view kLeaseNamespace = "kube-node-lease";
+/// Upstream's time. A restart of the runtime must not take the node's pods out of their Services.
+constexpr std::chrono::seconds kRuntimeDownAfter{30};
 
 bool is_ready(const NodeStatus& status) {
   return std::any_of(status.conditions.begin(), status.conditions.end(),
@@ -51,10 +50,13 @@ NodeAgent::NodeAgent(const KubeletOptions& options, std::string node_name, Machi
 void NodeAgent::start(uint16_t server_port) {
   port_ = server_port;
   thread_ = named_thread("node-agent", [this](std::stop_token stop) { run(stop); });
+  lease_thread_ = named_thread(
+      "node-lease", [this](const std::stop_token& stop) { lease_.run(options_.node_lease_duration_seconds, stop); });
 }
 
 void NodeAgent::stop() {
   thread_.request_stop();
+  lease_thread_ = {};
   if (thread_.joinable()) thread_.join();
 }
 
@@ -70,6 +72,7 @@ bool NodeAgent::note_version(const Node& node) {
 }
 
 void NodeAgent::observe(const Node& node) {
+  lease_.set_owner(node.metadata.uid);
   const auto own = node_capacity(NodeFacts{options_, machine_, name_, {}, 0, {}, false, {}, {}, {}, report_(), {}, {}});
   api::Map<Quantity> extended;
   bool news = false;
@@ -141,11 +144,10 @@ NodeFacts NodeAgent::gather() {
   }
   facts.runtime = version_;
   if (auto conditions = runtime_->status(); conditions.ok()) {
-    facts.runtime_reachable = true;
-    facts.runtime_conditions = std::move(*conditions);
+    runtime_conditions_ = std::move(*conditions);
     {
       const std::lock_guard lock(mutex_);
-      network_ = network_state(facts.runtime_conditions);
+      network_ = network_state(*runtime_conditions_);
       unanswered_since_.reset();
     }
     Duration now = clock_->monotonic();
@@ -153,7 +155,11 @@ NodeFacts NodeAgent::gather() {
       if (auto images = runtime_->list_images(); images.ok()) images_ = std::move(*images);
       images_at_ = now;
     }
+  } else if (runtime_silence() >= kRuntimeDownAfter) {
+    runtime_conditions_.reset();
   }
+  facts.runtime_reachable = runtime_conditions_.has_value();
+  if (runtime_conditions_) facts.runtime_conditions = *runtime_conditions_;
   facts.images = images_;
   facts.node_filesystem = filesystem_space(options_.root_dir);
   facts.report = report_();
@@ -165,7 +171,7 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
   Node wanted = make_node(facts);
   auto made = client_.create(wanted);
   if (made.ok()) {
-    uid_ = made->metadata.uid;
+    lease_.set_owner(made->metadata.uid);
     reported_ = made->status;
     accept(std::move(*made));
     reported_at_ = clock_->monotonic();
@@ -178,7 +184,7 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
   Result<Node> existing = client_.get<Node>("", name_);
   if (!existing.ok()) return made.status().is(Reason::kAlreadyExists) ? existing.status() : made.status();
   Node& present = *existing;
-  uid_ = present.metadata.uid;
+  lease_.set_owner(present.metadata.uid);
   reported_ = present.status;
   if (const std::string& boot = present.status.node_info.boot_id; !boot.empty() && boot != machine_.boot_id) {
     events_->warning(node_reference(name_), "Rebooted",
@@ -196,10 +202,21 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
   if (!missing.as_object().empty()) {
     api::Value patch = api::Value::object();
     patch["metadata"] = std::move(missing);
-    TRY(client_.patch<Node>("", name_, client::PatchType::kMerge, api::to_json(patch)).status());
+    metadata_patch_ = api::to_json(patch);
   }
   registered_ = true;
-  return report(facts, true);
+  (void)write_metadata();  // The labels precede the status Ready if they can. `run` repeats and reports a failure.
+  const Status reported = report(facts, true);
+  const std::lock_guard lock(mutex_);
+  overdue_ = overdue_ || !reported.ok();
+  return reported;
+}
+
+Status NodeAgent::write_metadata() {
+  if (metadata_patch_.empty()) return {};
+  TRY(client_.patch<Node>("", name_, client::PatchType::kMerge, metadata_patch_).status());
+  metadata_patch_.clear();
+  return {};
 }
 
 Status NodeAgent::report(const NodeFacts& facts, bool force, const std::string& resource_version) {
@@ -263,30 +280,6 @@ void NodeAgent::announce(const NodeStatus& before, const NodeStatus& after) {
   }
 }
 
-Status NodeAgent::renew_lease() {
-  Lease lease;
-  auto present = client_.get<Lease>(kLeaseNamespace, name_);
-  if (present.ok()) {
-    lease = std::move(*present);
-  } else if (!present.status().is(Reason::kNotFound)) {
-    return present.status();
-  }
-  lease.metadata.name = name_;
-  lease.metadata.namespace_ = kLeaseNamespace;
-  lease.spec.holder_identity = name_;
-  lease.spec.lease_duration_seconds = options_.node_lease_duration_seconds;
-  lease.spec.renew_time = api::MicroTime(clock_->now());
-  if (lease.metadata.owner_references.empty() && !uid_.empty()) {
-    auto& owner = lease.metadata.owner_references.emplace_back();
-    owner.api_version = "v1";
-    owner.kind = "Node";
-    owner.name = name_;
-    owner.uid = uid_;
-  }
-  auto written = present.ok() ? client_.update(lease) : client_.create(lease);
-  return written.ok() ? Status() : written.status();
-}
-
 Status NodeAgent::synchronize(bool is_conditional) {
   const NodeFacts facts = gather();
   bool given_up = false;
@@ -338,33 +331,23 @@ Status NodeAgent::lasting_trouble() const {
 }
 
 void NodeAgent::run(std::stop_token stop) {
-  Duration lease_every = Seconds(std::max(options_.node_lease_duration_seconds / 4, 1));
-  std::optional<Duration> lease_at;
   std::optional<Duration> troubled_since;  // not ready, or the API not reached
   bool failing = false;
   while (!stop.stop_requested()) {
     Status status = synchronize(/*is_conditional=*/true);
     if (status.is(Reason::kConflict)) status = resolve_conflict();
-    Duration now = clock_->monotonic();
-    // A status that a slow webhook holds up must not cost the node its lease.
-    const bool may_renew = status.ok() || (registered_ && status.is(Reason::kTimeout));
-    if (may_renew && (!lease_at || now - *lease_at >= lease_every)) {
-      const Status renewed = renew_lease();
-      if (renewed.ok()) {
-        lease_at = now;
-        has_renewed_lease_ = true;
-      }
-      if (status.ok()) status = renewed;
-    }
+    if (status.ok() || (registered_ && status.is(Reason::kTimeout))) has_reported_ = true;
+    if (const Status written = write_metadata(); status.ok()) status = written;
+    const Duration now = clock_->monotonic();
     if (!status.ok() && !std::exchange(failing, true)) {
       log::warning("Could not report the node to the API; will try again", {{"node", name_}, {"error", status}});
     } else if (status.ok() && std::exchange(failing, false)) {
       log::info("The node is reported to the API again", {{"node", name_}});
     }
+    if (status.ok()) status = lease_.last_attempt();
     note_trouble(status);
     Duration wait = options_.node_status_update_frequency;
-    if (lease_at) wait = std::min(wait, std::max<Duration>(*lease_at + lease_every - now, kUnreadyCheck));
-    const bool troubled = !status.ok() || !is_ready(reported_);
+    const bool troubled = !status.ok() || !is_ready(reported_) || runtime_silence() > Duration::zero();
     if (!troubled) troubled_since.reset();
     if (troubled && !troubled_since) troubled_since = now;
     if (troubled) wait = std::min<Duration>(wait, now - *troubled_since > kSoon ? kLateCheck : kUnreadyCheck);

@@ -15,12 +15,13 @@
 #include "client/client.h"
 #include "client/event_recorder.h"
 #include "kubelet/cri/runtime.h"
+#include "kubelet/node/node_lease.h"
 #include "kubelet/node/node_status.h"
 
 namespace trireme::kubelet {
 
 /// Registers the node, renews its lease and reports its status: at once when something changes, else every five
-/// minutes. One thread. Source: https://kubernetes.io/docs/reference/node/node-status/ and KEP-589 (leases).
+/// minutes. The status and the lease each have a thread. Source: https://kubernetes.io/docs/reference/node/node-status/
 class NodeAgent {
  public:
   NodeAgent(
@@ -50,7 +51,7 @@ class NodeAgent {
   /// As Kubelet::check_ready. The message is that of the condition Ready, or the refusal.
   Status lasting_trouble() const;
   /// Whether this agent has reported the node and renewed its lease at least once. Thread-safe.
-  bool has_renewed_lease() const { return has_renewed_lease_; }
+  bool has_renewed_lease() const { return has_reported_ && lease_.was_renewed(); }
   /// The status tells the new addresses at once.
   void set_addresses(std::vector<std::string> addresses);
 
@@ -58,6 +59,8 @@ class NodeAgent {
   void run(std::stop_token stop);
   NodeFacts gather();
   Status register_node(const NodeFacts& facts);
+  /// Writes the labels and annotations that the Node lacked at the registration, unless that has succeeded before.
+  Status write_metadata();
   /// Gathers the facts, and reports them or registers the node. With `is_conditional`, a report fails with Conflict if
   /// the node has a version that the agent has not seen.
   Status synchronize(bool is_conditional);
@@ -69,7 +72,6 @@ class NodeAgent {
   void accept(api::corev1::Node node);
   /// Records the node's version and its outage, and returns whether it shows one. Called with `mutex_` locked.
   bool note_version(const api::corev1::Node& node);
-  Status renew_lease();
   void note_trouble(const Status& heartbeat);
   void announce(const api::corev1::NodeStatus& before, const api::corev1::NodeStatus& after);
 
@@ -103,11 +105,13 @@ class NodeAgent {
   /// delayed would otherwise end an outage with the transition times from before that outage.
   std::string resource_version_;
 
-  std::atomic<bool> has_renewed_lease_ = false;
+  std::atomic<bool> has_reported_ = false;
+  NodeLease lease_{name_, client_, clock_};
 
-  // The thread's own:
+  // The status thread's own:
   bool registered_ = false;
-  std::string uid_;
+  std::string metadata_patch_;
+  std::optional<std::vector<cri::RuntimeCondition>> runtime_conditions_;  ///< The last answer, while it counts.
   api::corev1::NodeStatus reported_;
   Duration reported_at_{};
   Duration images_at_{};
@@ -115,6 +119,7 @@ class NodeAgent {
   std::vector<cri::Image> images_;
   std::atomic<bool> images_stale_ = true;
   std::jthread thread_;
+  std::jthread lease_thread_;
 };
 
 }  // namespace trireme::kubelet

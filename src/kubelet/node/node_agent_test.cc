@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "api/conditions.h"
+#include "api/types/coordinationv1.h"
 #include "client/testing/scripted_transport.h"
 #include "kubelet/cri/hollow_runtime.h"
 #include "net/transport.h"
@@ -20,6 +21,24 @@ namespace {
 using api::corev1::Node;
 
 constexpr test::Eventually until{.limit = std::chrono::seconds(10)};
+
+/// Fails the requests for which `fault` fails, and passes the others on.
+class FaultyWire final : public net::Transport {
+ public:
+  FaultyWire(net::Transport& next, std::function<Status(const net::Request&)> fault)
+      : next_(next), fault_(std::move(fault)) {}
+  Result<net::Response> round_trip(const net::Request& request, std::stop_token stop) override {
+    TRY(fault_(request));
+    return next_.round_trip(request, stop);
+  }
+  Result<std::unique_ptr<net::ResponseStream>> open(const net::Request& request, std::stop_token stop) override {
+    return next_.open(request, stop);
+  }
+
+ private:
+  net::Transport& next_;
+  const std::function<Status(const net::Request&)> fault_;
+};
 
 class NodeAgentTest : public testing::Test {
  protected:
@@ -39,13 +58,31 @@ class NodeAgentTest : public testing::Test {
     const auto node = client_.get<Node>("", "n1");
     return node.ok() ? *api::find_condition(node->status.conditions, "Ready") : api::corev1::NodeCondition();
   }
-  std::unique_ptr<NodeAgent> start_remote(const std::shared_ptr<client::ScriptedTransport>& wire) {
-    auto remote =
-        std::make_unique<NodeAgent>(kubelet_, "n1", machine(), std::vector<std::string>{"192.0.2.1"},
-                                    client::Client(std::make_shared<client::RawClient>(wire, "kubelet", false)),
-                                    std::make_shared<cri::HollowRuntime>(clock_), clock_, &events_);
+  std::unique_ptr<NodeAgent> start_remote(const std::shared_ptr<net::Transport>& wire) {
+    auto remote = std::make_unique<NodeAgent>(
+        kubelet_, "n1", machine(), std::vector<std::string>{"192.0.2.1"},
+        client::Client(std::make_shared<client::RawClient>(wire, "kubelet", false)), runtime_, clock_, &events_);
     remote->start(10250);
     return remote;
+  }
+  bool in_time(const std::function<bool()>& holds) {
+    return until([&] {
+      clock_->advance(Seconds(1));
+      return holds();
+    });
+  }
+  bool renews_for_a_minute() {
+    const api::MicroTime goal(clock_->now() + Seconds(60));
+    return in_time([&] {
+      const auto lease = client_.get<api::coordinationv1::Lease>("kube-node-lease", "n1");
+      return lease.ok() && lease->spec.renew_time > goal;
+    });
+  }
+  void register_and_stop() {
+    agent_.start(10250);
+    ASSERT_TRUE(until([&] { return ready().status == "True"; }));
+    agent_.stop();
+    ASSERT_TRUE(set_unknown().ok());
   }
   Result<Node> set_unknown() {
     return client_.patch<Node>(
@@ -60,9 +97,9 @@ class NodeAgentTest : public testing::Test {
   const std::shared_ptr<test::VirtualClock> clock_ = std::make_shared<test::VirtualClock>();
   client::EventBroadcaster broadcaster_{client_, clock_};
   client::EventRecorder events_ = broadcaster_.recorder("kubelet", "n1");
+  const std::shared_ptr<cri::HollowRuntime> runtime_ = std::make_shared<cri::HollowRuntime>(clock_);
   KubeletOptions kubelet_ = options();
-  NodeAgent agent_{kubelet_, "n1",    machine(), {"192.0.2.1"}, client_, std::make_shared<cri::HollowRuntime>(clock_),
-                   clock_,   &events_};
+  NodeAgent agent_{kubelet_, "n1", machine(), {"192.0.2.1"}, client_, runtime_, clock_, &events_};
 };
 
 TEST_F(NodeAgentTest, CloudControllerInitializesTheNodeAndOwnsItsAddresses) {
@@ -185,18 +222,45 @@ TEST_F(NodeAgentTest, ACapacityThatIsTakenAwayDuringAReportStaysAway) {
   EXPECT_TRUE(until([&] { return !client_.get<Node>("", "n1")->status.allocatable.contains("example.com/dongle"); }));
 }
 
-TEST_F(NodeAgentTest, LeaseIsRenewedAfterAStatusGotNoAnswer) {
-  const auto wire = std::make_shared<client::ScriptedTransport>();
-  wire->answer({409, {}, "the node exists"});
-  wire->answer({200, {}, "{}"});  // The node.
-  wire->answer({200, {}, "{}"});  // The patch of its labels.
-  const auto remote = start_remote(wire);
-  EXPECT_TRUE(wire->wait_for_requests(4));
-  EXPECT_EQ(wire->last().target, "/api/v1/nodes/n1/status");
-  clock_->advance(std::chrono::seconds(20));
-  EXPECT_TRUE(wire->wait_for_requests(5));
-  EXPECT_EQ(wire->last().target, "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n1");
-  wire->answer({503, {}, "ends the last request"});
+TEST_F(NodeAgentTest, LeaseIsRenewedWhileAStatusGetsNoAnswer) {
+  register_and_stop();
+  std::stop_source answer;
+  const auto remote =
+      start_remote(std::make_shared<FaultyWire>(client_.raw().transport(), [&](const net::Request& request) {
+        if (request.target.ends_with("/status")) real_clock()->sleep_for(Seconds(60), answer.get_token());
+        return Status();
+      }));
+  EXPECT_TRUE(renews_for_a_minute());
+  EXPECT_EQ(ready().status, "Unknown");
+  answer.request_stop();
+}
+
+TEST_F(NodeAgentTest, RefusedLabelsStopNeitherLeaseNorStatusAndAreWrittenLater) {
+  register_and_stop();
+  kubelet_.node_labels = {{"rack", "a"}};
+  std::atomic<bool> refuses = true;
+  const auto remote =
+      start_remote(std::make_shared<FaultyWire>(client_.raw().transport(), [&](const net::Request& request) {
+        return refuses && request.body.find("rack") != std::string::npos ? Status::internal("the webhook is down")
+                                                                         : Status();
+      }));
+  EXPECT_TRUE(renews_for_a_minute());
+  EXPECT_TRUE(in_time([&] { return ready().status == "True"; }));
+  refuses = false;
+  EXPECT_TRUE(in_time([&] { return client_.get<Node>("", "n1")->metadata.labels.contains("rack"); }));
+}
+
+TEST_F(NodeAgentTest, ARuntimeIsDownOnlyAfterThirtySecondsWithoutAnAnswer) {
+  agent_.start(10250);
+  ASSERT_TRUE(until([&] { return ready().status == "True"; }));
+  runtime_->set_fault([](const std::string&) { return Status::unavailable("it restarts"); });
+  agent_.set_addresses({"192.0.2.2"});
+  ASSERT_TRUE(until([&] { return client_.get<Node>("", "n1")->status.addresses.at(0).address == "192.0.2.2"; }));
+  EXPECT_EQ(ready().status, "True");
+  clock_->advance(Seconds(30));
+  agent_.report_now();
+  EXPECT_TRUE(until([&] { return ready().message == "container runtime is down"; }));
+  EXPECT_TRUE(renews_for_a_minute());
 }
 
 }  // namespace
