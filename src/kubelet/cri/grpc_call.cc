@@ -47,16 +47,6 @@ std::shared_ptr<grpc::Channel> local_channel(const std::string& endpoint) {
   return grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), local_arguments());
 }
 
-std::shared_ptr<grpc::Channel> pinging_channel(const std::string& endpoint, Liveness liveness) {
-  grpc::ChannelArguments arguments = local_arguments();
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, static_cast<int>(liveness.interval.count()));
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, static_cast<int>(liveness.timeout.count()));
-  // Newer versions of gRPC take the timeout from this argument.
-  arguments.SetInt("grpc.http2.ping_timeout_ms", static_cast<int>(liveness.timeout.count()));
-  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 2);
-  return grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
-}
-
 StreamProbe::StreamProbe(std::shared_ptr<grpc::Channel> channel, grpc::ClientContext& stream, Liveness liveness) {
   thread_ = named_thread(
       "plugin-probe", [this, channel = std::move(channel), &stream, liveness](const std::stop_token& stop) {

@@ -20,7 +20,7 @@ class Status;
 /// gRPC over Unix sockets, as the container runtime and all plugins of a kubelet speak it.
 namespace trireme::kubelet::cri {
 
-/// How a silent connection is found: by a ping or a probe after `interval` that is not answered within `timeout`.
+/// How a silent connection is found: by a probe after `interval` that is not answered within `timeout`.
 struct Liveness {
   std::chrono::milliseconds interval{15'000};
   std::chrono::milliseconds timeout{10'000};
@@ -28,11 +28,6 @@ struct Liveness {
 
 /// A channel to a socket on this machine ("unix:///path"). It connects lazily, and reconnects within a second.
 std::shared_ptr<grpc::Channel> local_channel(const std::string& endpoint);
-
-/// A `local_channel` that pings during calls, and fails them with UNAVAILABLE if the connection is silent. Go's servers
-/// close a connection after repeated pings with no answer to a call in between. So the channel pings only twice after
-/// each request, and suits only a peer that is called regularly.
-std::shared_ptr<grpc::Channel> pinging_channel(const std::string& endpoint, Liveness liveness = {});
 
 /// Cancels a stream whose connection has gone silent, for a peer that is not called regularly. A thread calls a method
 /// that no server has, which the peer's gRPC library refuses without involving the plugin.

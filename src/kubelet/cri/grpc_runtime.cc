@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cut_off.h"
 #include "containerd_events.grpc.pb.h"
 #include "cri.grpc.pb.h"
 #include "kubelet/cri/grpc_call.h"
 #include "kubelet/cri/grpc_convert.h"
 #include "kubelet/cri/runtime.h"
+#include "kubelet/cri/unanswered.h"
 
 namespace trireme::kubelet::cri {
 namespace {
@@ -17,6 +19,9 @@ using std::chrono::minutes;
 constexpr Seconds kCallTimeout{120};  // upstream's --runtime-request-timeout
 constexpr minutes kPullTimeout{60};   // a pull without progress is the runtime's to notice
 constexpr Seconds kStopMargin{60};    // on top of a container's grace period
+constexpr Seconds kExecMargin{1};     // on top of a command's timeout
+constexpr Seconds kPromptExec{2};
+constexpr std::chrono::years kNoDeadline{1};
 
 template <typename Plain, typename Items>
 std::vector<Plain> plain_list(const Items& items) {
@@ -29,7 +34,7 @@ std::vector<Plain> plain_list(const Items& items) {
 class GrpcRuntime final : public Runtime {
  public:
   GrpcRuntime(const std::string& endpoint, CallObserver observer)
-      : endpoint_(endpoint), channel_(pinging_channel(endpoint)), observer_(std::move(observer)) {
+      : channel_(local_channel(endpoint)), observer_(std::move(observer)) {
     runtime_ = wire::RuntimeService::NewStub(channel_);
     images_ = wire::ImageService::NewStub(channel_);
     events_ = events::Events::NewStub(channel_);
@@ -45,17 +50,9 @@ class GrpcRuntime final : public Runtime {
   }
 
   Result<std::vector<RuntimeCondition>> status() override {
-    const auto ask = [this](wire::RuntimeService::Stub& stub) {
-      return call<wire::StatusResponse>("status", kCallTimeout,
-                                        [&](auto* context, auto* out) { return stub.Status(context, {}, out); });
-    };
-    const bool was_connected = channel_->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_READY;
-    auto answer = ask(*runtime_);
-    // Only the connection may have failed, which must not make the node unready. The second try has its own channel,
-    // because gRPC uses a failed connection for a moment longer.
-    if (was_connected && answer.status().is(Reason::kServiceUnavailable))
-      answer = ask(*wire::RuntimeService::NewStub(pinging_channel(endpoint_)));
-    TRY_ASSIGN(const auto response, std::move(answer));
+    TRY_ASSIGN(const auto response, call<wire::StatusResponse>("status", kCallTimeout, [&](auto* context, auto* out) {
+                 return runtime_->Status(context, {}, out);
+               }));
     std::vector<RuntimeCondition> result;
     for (const wire::RuntimeCondition& condition : response.status().conditions()) {
       result.push_back({condition.type(), condition.status(), condition.reason(), condition.message()});
@@ -238,13 +235,17 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     for (const std::string& word : command) request.add_cmd(word);
     request.set_timeout(timeout.count());
-    // Zero is the runtime's "no limit"; a hook may run as long as the pod's grace period allows.
-    Duration deadline = timeout.count() > 0 ? Duration(timeout + Seconds(2)) : Duration(kPullTimeout);
-    TRY_ASSIGN(auto response, call<wire::ExecSyncResponse>("exec_sync", deadline, [&](auto* context, auto* out) {
-                 std::stop_callback cancel(stop, [context] { context->TryCancel(); });
-                 return runtime_->ExecSync(context, request, out);
-               }));
-    return ExecResult{response.stdout(), response.stderr(), response.exit_code()};
+    bool has_stalled = false;
+    const auto attempt = [&] {
+      return call<wire::ExecSyncResponse>("exec_sync", kNoDeadline, [&](auto* context, auto* out) {
+        return await_command(*context, request, *out, stop, has_stalled);
+      });
+    };
+    auto response = attempt();
+    // After a pause, the runtime's timer fires before it reads that the command has long ended.
+    if (has_stalled && response.status().is(Reason::kTimeout) && !stop.stop_requested()) response = attempt();
+    if (!response.ok()) return is_cut_off() ? Status::unavailable(kCutOffMessage) : response.status();
+    return ExecResult{response->stdout(), response->stderr(), response->exit_code()};
   }
 
   Result<std::string> exec(const std::string& id, const std::vector<std::string>& command,
@@ -361,8 +362,55 @@ class GrpcRuntime final : public Runtime {
     const Status status =
         call_within(timeout, [&](grpc::ClientContext* context) { return invoke(context, &response); });
     if (observer_) observer_(operation, std::chrono::steady_clock::now() - began, status.ok());
-    if (!status.ok()) return status;
-    return response;
+    if (status.ok()) return response;
+    // containerd 1 gives this answer without a code while it starts.
+    return status.message().starts_with("server is not initialized yet") ? Status::unavailable(status.message())
+                                                                         : status;
+  }
+
+  /// Waits for ExecSync, for as long as the runtime stalls. containerd also withholds its answer after a timeout while
+  /// a child of the command holds the output open. So a command has timed out too if the runtime has promptly served
+  /// other calls for that container before and after a whole timeout.
+  grpc::Status await_command(grpc::ClientContext& context, const wire::ExecSyncRequest& request,
+                             wire::ExecSyncResponse& response, const std::stop_token& stop, bool& has_stalled) {
+    const std::stop_callback cancel(stop, [&] { context.TryCancel(); });
+    grpc::CompletionQueue queue;
+    grpc::Status status;
+    const auto pending = runtime_->AsyncExecSync(&context, request, &queue);
+    pending->Finish(&response, &status, &status);
+    void* tag = nullptr;
+    bool ok = false;
+    int prompt_answers = 0;
+    const auto ends_in_time = [&] {
+      const std::chrono::system_clock::time_point until =
+          std::chrono::system_clock::now() + Duration(Seconds(request.timeout()) + kExecMargin);
+      return queue.AsyncNext(&tag, &ok, until) != grpc::CompletionQueue::TIMEOUT;
+    };
+    while (request.timeout() > 0 && prompt_answers < 2 && !ends_in_time()) {
+      prompt_answers = executes_promptly(request.container_id(), stop) ? prompt_answers + 1 : 0;
+      has_stalled = has_stalled || prompt_answers == 0;
+    }
+    if (prompt_answers == 2) context.TryCancel();
+    queue.Shutdown();
+    while (queue.Next(&tag, &ok)) {
+    }
+    if (status.error_code() != grpc::StatusCode::CANCELLED) return status;
+    return {prompt_answers == 2 ? grpc::StatusCode::DEADLINE_EXCEEDED : grpc::StatusCode::UNAVAILABLE,
+            status.error_message()};
+  }
+
+  /// Asks for a program that cannot exist. The refusal has passed the runtime, its disk, the shim and runc.
+  bool executes_promptly(const std::string& id, const std::stop_token& stop) {
+    wire::ExecSyncRequest request;
+    request.set_container_id(id);
+    request.add_cmd("/dev/null/trireme-checks-the-runtime");
+    wire::ExecSyncResponse response;
+    const auto began = std::chrono::steady_clock::now();
+    const Status status = call_within(kCallTimeout, [&](grpc::ClientContext* context) {
+      const std::stop_callback cancel(stop, [context] { context->TryCancel(); });
+      return runtime_->ExecSync(context, request, &response);
+    });
+    return !is_unanswered(status) && std::chrono::steady_clock::now() - began < kPromptExec;
   }
 
   /// containerd's own event stream, which every version has (CRI's came with 1.7).
@@ -407,7 +455,7 @@ class GrpcRuntime final : public Runtime {
     return stop.stop_requested() ? Status() : status_of(status);
   }
 
-  const std::string endpoint_;
+  /// It sends no pings, because a missed one would cancel every call to a runtime that has only paused.
   std::shared_ptr<grpc::Channel> channel_;
   const CallObserver observer_;
   std::unique_ptr<wire::RuntimeService::Stub> runtime_;

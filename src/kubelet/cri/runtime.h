@@ -46,7 +46,7 @@ class Runtime {
   /// Writes the state of a running container into an archive. A timeout of zero is the usual one of a call.
   virtual Status checkpoint_container(const std::string& id, const std::string& file, Seconds timeout) = 0;
   virtual Status reopen_log(const std::string& id) = 0;
-  /// A timeout of zero is none; then `stop` may end the wait.
+  /// Timeout means that the command took too long (zero: no limit). Only `stop` ends the wait for a silent runtime.
   virtual Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command, Seconds timeout,
                                        std::stop_token stop = {}) = 0;
   /// These three return a URL at which the runtime serves the stream, once and soon, to a client that upgrades its

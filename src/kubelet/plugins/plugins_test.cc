@@ -492,19 +492,6 @@ class SilentPluginTest : public testing::Test {
   test::StallingProxy proxy_{socket_, folder_.path() + "/plugin.sock"};
 };
 
-TEST_F(SilentPluginTest, PingingChannelFailsItsCallAndConnectsAgain) {
-  const auto stub = v1beta1::DevicePlugin::NewStub(cri::pinging_channel("unix://" + socket_, kQuick));
-  const auto call = [&] {
-    v1beta1::Options options;
-    return cri::call_within(Seconds(20),
-                            [&](auto* context) { return stub->GetDevicePluginOptions(context, {}, &options); });
-  };
-  ASSERT_TRUE(call().ok());
-  proxy_.stall();
-  EXPECT_TRUE(call().is(Reason::kServiceUnavailable));
-  EXPECT_TRUE(test::Eventually{}([&] { return call().ok(); }));
-}
-
 TEST_F(SilentPluginTest, RefusedProbesCountAsAnswers) {
   plugin_.refuse("Probe", grpc::StatusCode::UNIMPLEMENTED);
   grpc::ClientContext stream;

@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstring>
 
+#include "base/cut_off.h"
 #include "base/descriptor.h"
 #include "base/host_port.h"
 #include "base/poll_timeout.h"
@@ -26,6 +27,7 @@ namespace {
 
 constexpr size_t kMaxOutput = 10 * 1024;
 constexpr Seconds kHookHttpTimeout{30};
+constexpr Seconds kHookRetry{1};
 constexpr const char* kHookUserAgent = "kube-lifecycle/1.36";
 
 std::string clipped(std::string text) {
@@ -91,6 +93,30 @@ Result<HttpAnswer> http_get(const net::Url& url, const net::Headers& headers, Du
   return answer;
 }
 
+HandlerOutcome outcome_of(const Result<cri::ExecResult>& result, const api::corev1::ExecAction& action,
+                          Seconds timeout) {
+  if (result.ok()) return {result->exit_code == 0, clipped(result->output + result->error_output)};
+  if (!result.status().is(Reason::kTimeout)) return {false, result.status().message(), true};
+  return {false, fmt::format("command timed out: \"{}\" timed out after {}s", join_texts(action.command, " "),
+                             timeout.count())};
+}
+
+/// Runs the command again whenever the runtime is lost before its answer. Only `limit` and `stop` end that.
+HandlerOutcome run_exec_hook(cri::Runtime& runtime, Clock& clock, const std::string& container_id,
+                             const api::corev1::ExecAction& action, Seconds limit, const std::stop_token& stop) {
+  std::stop_source ends;
+  const auto end = [&] { ends.request_stop(); };
+  const std::stop_callback on_stop(stop, end);
+  // The runtime gets a moment to enforce the limit itself, because it then also kills the command.
+  const auto timer = limit.count() > 0 ? clock.call_after(limit + kHookRetry, end) : nullptr;
+  for (;;) {
+    const auto result = runtime.exec_sync(container_id, action.command, limit, ends.get_token());
+    if (!result.status().is(Reason::kServiceUnavailable) || is_cut_off() ||
+        !clock.sleep_for(kHookRetry, ends.get_token()))
+      return outcome_of(result, action, limit);
+  }
+}
+
 }  // namespace
 
 int resolve_port(const api::IntOrString& port, const api::corev1::Container& container) {
@@ -106,15 +132,7 @@ int resolve_port(const api::IntOrString& port, const api::corev1::Container& con
 
 HandlerOutcome run_exec(cri::Runtime& runtime, const std::string& container_id, const api::corev1::ExecAction& action,
                         Seconds timeout, std::stop_token stop) {
-  auto result = runtime.exec_sync(container_id, action.command, timeout, std::move(stop));
-  if (!result.ok()) {
-    if (result.status().is(Reason::kTimeout)) {
-      return {false, fmt::format("command timed out: \"{}\" timed out after {}s", join_texts(action.command, " "),
-                                 timeout.count())};
-    }
-    return {false, result.status().message(), true};
-  }
-  return {result->exit_code == 0, clipped(result->output + result->error_output)};
+  return outcome_of(runtime.exec_sync(container_id, action.command, timeout, std::move(stop)), action, timeout);
 }
 
 HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api::corev1::Container& container,
@@ -179,7 +197,7 @@ HandlerOutcome run_tcp_socket(const api::corev1::TCPSocketAction& action, const 
 HandlerOutcome run_hook(cri::Runtime& runtime, Clock& clock, const api::corev1::LifecycleHandler& handler,
                         const api::corev1::Container& container, const std::string& container_id,
                         const std::string& host, Seconds limit, const std::stop_token& stop, Duration elapsed) {
-  if (handler.exec) return run_exec(runtime, container_id, *handler.exec, limit, stop);
+  if (handler.exec) return run_exec_hook(runtime, clock, container_id, *handler.exec, limit, stop);
   if (handler.http_get) {
     Duration timeout = limit.count() > 0 ? std::min(limit, kHookHttpTimeout) : kHookHttpTimeout;
     api::corev1::HTTPGetAction request = *handler.http_get;

@@ -1,12 +1,14 @@
 #include "kubelet/probes/probe_manager.h"
 
 #include <fmt/format.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <vector>
 
 #include "api/conditions.h"
 #include "api/containers.h"
+#include "base/descriptor.h"
 #include "base/metrics.h"
 #include "kubelet/images/image_manager.h"
 #include "kubelet/probes/handlers.h"
@@ -167,6 +169,9 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
   } else if (handler.grpc) {
     outcome = run_grpc(*handler.grpc, host, timeout, stop);
   }
+  // A kubelet that has run out of descriptors or memory has not asked the container.
+  if (!handler.exec && !outcome.success && !outcome.answered)
+    outcome.errored = !Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)).valid();
   conclude(key, generation, outcome, clock_->monotonic() - began);
 }
 
