@@ -5,6 +5,7 @@
 #include "api/containers.h"
 #include "api/pod_resources.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/cri/unanswered.h"
 #include "kubelet/spec/priority.h"
 #include "linux/file.h"
 
@@ -21,7 +22,7 @@ bool exceeds(uint64_t used, const Quantity& limit) {
 
 }  // namespace
 
-DiskUse disk_use(NodeServices& node, const Pod& pod, bool everything) {
+Result<DiskUse> disk_use(NodeServices& node, const Pod& pod, bool everything) {
   DiskUse use;
   const bool limited = everything || !api::pod_limits(pod.spec).get(kStorage).is_zero();
   for (const auto& volume : pod.spec.volumes) {
@@ -36,6 +37,7 @@ DiskUse disk_use(NodeServices& node, const Pod& pod, bool everything) {
   const std::string logs =
       pod_log_directory(node.options.pod_logs_dir, metadata.namespace_, metadata.name, metadata.uid);
   const auto running = node.runtime->container_stats({{}, {}, {{std::string(labels::kPodUid), metadata.uid}}});
+  if (cri::is_unanswered(running.status())) return running.status();
   if (!running.ok()) return use;
   for (const cri::ContainerStats& stats : *running) {
     use.containers[stats.name] = stats.writable_layer_bytes + linux::tree_usage(logs + "/" + stats.name).bytes;
@@ -77,7 +79,7 @@ void enforce_disk_limits(NodeServices& node, PodManager& pods) {
     if (pod.status.phase != "Running" || is_critical(pod)) continue;
     const auto worker = pods.find_uid(pod.metadata.uid);
     if (!worker || !worker->occupies()) continue;  // It has been told already, and is ending.
-    auto failure = over_disk_limit(pod, disk_use(node, pod, false));
+    auto failure = over_disk_limit(pod, disk_use(node, pod, false).value_or({}));
     if (!failure) continue;
     node.events->warning(pod, "Evicted", failure->message);
     failure->grace = std::chrono::seconds(0);

@@ -21,8 +21,8 @@ struct DiskUse {
   uint64_t inodes = 0;
 };
 
-/// Without `everything`, only what the pod has a limit for.
-DiskUse disk_use(NodeServices& node, const api::corev1::Pod& pod, bool everything);
+/// Without `everything`, only what the pod has a limit for. Fails if the runtime does not answer.
+Result<DiskUse> disk_use(NodeServices& node, const api::corev1::Pod& pod, bool everything);
 
 /// Which limit the pod is over, or nothing. Pure.
 std::optional<PodFailure> over_disk_limit(const api::corev1::Pod& pod, const DiskUse& use);

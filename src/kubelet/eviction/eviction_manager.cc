@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/cri/unanswered.h"
 #include "kubelet/eviction/disk_limits.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/node/node_status.h"
@@ -48,20 +49,22 @@ Observations EvictionManager::observe() {
   return observations;
 }
 
-Consumer EvictionManager::consumption(std::shared_ptr<const api::corev1::Pod> pod, std::string_view resource) {
+Result<Consumer> EvictionManager::consumption(std::shared_ptr<const api::corev1::Pod> pod, std::string_view resource) {
   Consumer consumer{std::move(pod)};
   if (resource == "ephemeral-storage" || resource == "inodes") {
-    const DiskUse use = disk_use(node_, *consumer.pod, true);
-    if (resource == "inodes") return {consumer.pod, use.inodes};
+    TRY_ASSIGN(const DiskUse use, disk_use(node_, *consumer.pod, true));
+    if (resource == "inodes") return Consumer{consumer.pod, use.inodes};
     consumer.containers = use.containers;
     for (const auto* part : {&use.containers, &use.volumes}) {
       for (const auto& [name, bytes] : *part) consumer.usage += bytes;
     }
     return consumer;
   }
-  if (resource == "memory") {
-    const cri::ContainerFilter own{{}, {}, {{std::string(labels::kPodUid), consumer.pod->metadata.uid}}};
-    for (const cri::ContainerStats& stats : node_.runtime->container_stats(own).value_or({})) {
+  const auto running =
+      node_.runtime->container_stats({{}, {}, {{std::string(labels::kPodUid), consumer.pod->metadata.uid}}});
+  if (cri::is_unanswered(running.status())) return running.status();
+  if (resource == "memory" && running.ok()) {
+    for (const cri::ContainerStats& stats : *running) {
       consumer.containers[stats.name] = stats.memory_working_set_bytes;
       consumer.usage += stats.memory_working_set_bytes;
     }
@@ -94,7 +97,12 @@ bool EvictionManager::check() {
   node_.events->warning(node_reference(node_.options.node_name), "EvictionThresholdMet",
                         fmt::format("Attempting to reclaim {}", resource));
   const bool of_disk = resource == "ephemeral-storage" || resource == "inodes";
-  if (of_disk && (discard_finished_pods() || images_.remove_unused(node_.clock->now()) > 0)) return true;
+  if (of_disk) {
+    if (discard_finished_pods()) return true;
+    const Result<uint64_t> freed = images_.remove_unused(node_.clock->now());
+    if (cri::is_unanswered(freed.status())) return false;
+    if (freed.ok() && *freed > 0) return true;
+  }
   evict(*breach);
   return victim_ != nullptr;
 }
@@ -103,8 +111,14 @@ void EvictionManager::evict(const Breach& breach) {
   const std::string_view resource = resource_of_signal(breach.signal);
   std::vector<Consumer> consumers;
   for (const auto& worker : pods_.workers()) {
-    if (worker->occupies()) consumers.push_back(consumption(worker->allocated(), resource));
+    if (!worker->occupies()) continue;
+    auto consumer = consumption(worker->allocated(), resource);
+    if (!consumer.ok()) return;
+    consumers.push_back(std::move(*consumer));
   }
+  // A slow runtime may have taken minutes, in which the shortage has ended.
+  const std::optional<Breach> current = tracker_.observe(observe(), node_.clock->monotonic());
+  if (!current || resource_of_signal(current->signal) != resource) return;
   const Consumer* const first = first_to_evict(consumers, resource);
   victim_ = first == nullptr ? nullptr : pods_.find_uid(first->pod->metadata.uid);
   if (!victim_) return;

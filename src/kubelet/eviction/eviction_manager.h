@@ -23,7 +23,8 @@ class EvictionManager {
 
  private:
   Observations observe();
-  Consumer consumption(std::shared_ptr<const api::corev1::Pod> pod, std::string_view resource);
+  /// Fails if the runtime does not answer. It could then not stop a victim either.
+  Result<Consumer> consumption(std::shared_ptr<const api::corev1::Pod> pod, std::string_view resource);
   /// Whether an ended pod still had containers, which are now being removed.
   bool discard_finished_pods();
   void evict(const Breach& breach);

@@ -95,8 +95,8 @@ uint64_t ImageCollector::remove(const std::vector<std::string>& ids) {
   return freed;
 }
 
-uint64_t ImageCollector::remove_unused(WallTime now) {
-  if (!look(now).ok()) return 0;
+Result<uint64_t> ImageCollector::remove_unused(WallTime now) {
+  TRY(look(now));
   return remove(choose_images(images_, containers_, ages_, UINT64_MAX, now, options_.image_minimum_gc_age));
 }
 

@@ -30,7 +30,7 @@ class ImageCollector {
   /// threshold, also others, the longest unused first, until it is below the low threshold.
   void collect(WallTime now);
   /// Removes all, as a node under disk pressure does before it evicts pods. Returns the bytes freed.
-  uint64_t remove_unused(WallTime now);
+  Result<uint64_t> remove_unused(WallTime now);
 
  private:
   /// Reads the images and containers, and updates their ages.

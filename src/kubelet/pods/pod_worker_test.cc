@@ -320,7 +320,7 @@ TEST_F(PodWorkerTest, ContainerWaitsForTheImageOfItsVolumeAndMountsIt) {
   EXPECT_TRUE(mounted.read_only);
 
   options_.image_minimum_gc_age = {};
-  ImageCollector(*runtime_, options_, events_, "").remove_unused(clock_->now());
+  EXPECT_TRUE(ImageCollector(*runtime_, options_, events_, "").remove_unused(clock_->now()).ok());
   EXPECT_TRUE(runtime_->image_status("docker.io/library/model:1").ok());
 }
 
