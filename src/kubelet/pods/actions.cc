@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 
 #include "api/pod_resources.h"
 #include "api/restart_rules.h"
@@ -75,10 +76,11 @@ std::optional<PodActions::Kill> replacement(const Container& container, const cr
   return std::nullopt;
 }
 
-/// A container of `sandbox_id`'s era ran: init containers need not run again for it.
-bool initialized_before(const Pod& pod, const RuntimePod& runtime, const RestartRound& round,
-                        const std::string& sandbox_id) {
-  for (const Container& container : pod.spec.containers) {
+/// Whether one of `containers` has run in the sandbox. The init containers before it have then finished, even if the
+/// runtime no longer has them.
+bool any_has_run(std::span<const Container> containers, const RuntimePod& runtime, const RestartRound& round,
+                 const std::string& sandbox_id) {
+  for (const Container& container : containers) {
     const cri::ContainerStatus* status = runtime.latest(container.name);
     if (round.is_outdated(status)) continue;
     if (status != nullptr && status->sandbox_id == sandbox_id && status->state != cri::ContainerState::kCreated)
@@ -155,8 +157,10 @@ void start_ephemeral(const Pod& pod, const RuntimePod& runtime, PodActions& acti
 /// Walks the init containers in order. Returns whether regular containers may run.
 bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const RestartRound& round,
                           const std::string& sandbox_id, const ProbeResults& probes, PodActions& actions) {
-  bool initialized = initialized_before(pod, runtime, round, sandbox_id);
+  bool initialized = any_has_run(pod.spec.containers, runtime, round, sandbox_id);
+  std::span<const Container> later = pod.spec.init_containers;
   for (const Container& container : pod.spec.init_containers) {
+    later = later.subspan(1);
     const cri::ContainerStatus* status = runtime.latest(container.name);
     const bool outdated = round.is_outdated(status);
     bool current = status != nullptr && status->sandbox_id == sandbox_id && !outdated;
@@ -167,7 +171,7 @@ bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const Resta
       if (container.startup_probe && probes.get(status->id, ProbeKind::kStartup) != true) return false;
       continue;
     }
-    if (initialized) continue;
+    if (initialized || any_has_run(later, runtime, round, sandbox_id)) continue;
     if (current && status->state == cri::ContainerState::kExited && status->exit_code == 0) continue;
     const int32_t exit_code = outdated ? 0 : last_exit_code(pod, runtime, container.name).value_or(0);
     if (exit_code != 0 && !should_restart(pod, container, true, exit_code)) {
