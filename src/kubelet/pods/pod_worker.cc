@@ -529,6 +529,11 @@ void PodWorker::sync(const std::shared_ptr<const Pod>& pod) {
       if (auto now = observe(*pod)) report(*now, false);
       return;
     }
+    // A postStart hook may call a pod on another node, whose network policies must know this pod's address.
+    const auto has_hook = [](const Container* each) { return each->lifecycle && each->lifecycle->post_start; };
+    if (actions.create_sandbox && std::ranges::any_of(actions.start, has_hook)) {
+      if (auto now = observe(*pod)) report(*now, false);
+    }
     start_containers(pod, actions, *runtime, prepared);
     acted = true;
   } else if (!refresh_volumes(*pod, runtime->ips())) {
