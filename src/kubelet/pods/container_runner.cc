@@ -13,6 +13,7 @@
 #include "base/stop_delay.h"
 #include "base/text.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/cri/unanswered.h"
 #include "kubelet/pods/user_namespaces.h"
 #include "kubelet/probes/handlers.h"
 #include "kubelet/resources/allocator.h"
@@ -339,7 +340,13 @@ Status kill_container(NodeServices& node, const Pod& pod, const Container* conta
 Status stop_container(NodeServices& node, const std::string& container_id, Seconds grace, const std::stop_token& stop) {
   // The container's hook may have been interrupted, and SIGTERM must not overtake it.
   if (stop.stop_requested()) return Status::timeout("the stop of the container was cancelled");
+  const Duration deadline = node.clock->monotonic() + grace;
   Status status = node.runtime->stop_container(container_id, std::max(grace, kMinimumStopGrace), stop);
+  while (cri::is_unanswered(status) && !is_cut_off() && node.clock->monotonic() < deadline &&
+         node.clock->sleep_for(Seconds(1), stop)) {
+    const auto left = std::chrono::ceil<Seconds>(deadline - node.clock->monotonic());
+    status = node.runtime->stop_container(container_id, std::max(left, kMinimumStopGrace), stop);
+  }
   if (status.ok() || status.is(Reason::kNotFound)) return {};
   if (!stop.stop_requested())
     log::warning("Could not stop container", {{"container", container_id}, {"error", status}});

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/cri/unanswered.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/pods/admission.h"
 #include "kubelet/pods/container_runner.h"
@@ -286,6 +287,11 @@ void PodManager::check_loop(std::stop_token stop) {
   while (node_.clock->sleep_for(events_flow_ ? kCheckWithEvents : kCheckWithoutEvents, stop)) relist();
 }
 
+bool PodManager::is_unwanted_locked(const std::string& uid) const {
+  const bool may_be_static = uid.find('-') == std::string::npos;  // The API's uids have hyphens.
+  return started_ && !workers_.contains(uid) && (knows_static_pods_ || !may_be_static);
+}
+
 void PodManager::relist() {
   const Duration began = node_.clock->monotonic();
   auto sandboxes = node_.runtime->list_sandboxes({});
@@ -322,14 +328,18 @@ void PodManager::relist() {
   for (const std::string& uid : changed) wake(uid);
   for (const std::string& uid : present) {
     std::lock_guard lock(mutex_);
-    if (workers_.contains(uid) || stopped_.stop_requested() || !started_) continue;
+    if (!is_unwanted_locked(uid) || stopped_.stop_requested()) continue;
     if (!orphans_.insert(uid).second) continue;
-    node_.pool.post([this, uid] { end_orphan(uid); });
+    node_.pool.post([this, uid] {
+      end_orphan(uid);
+      const std::lock_guard ended(mutex_);
+      orphans_.erase(uid);
+    });
   }
 }
 
-/// Runs the preStop hook that the container remembers.
-void PodManager::stop_orphan(const RuntimePod& runtime, const cri::ContainerStatus& container) {
+/// Runs the preStop hook that the container remembers. Returns whether the container may be removed.
+bool PodManager::stop_orphan(const RuntimePod& runtime, const cri::ContainerStatus& container) {
   Pod pod;
   pod.metadata.name = labels::value(container.labels, labels::kPodName);
   pod.metadata.namespace_ = labels::value(container.labels, labels::kPodNamespace);
@@ -339,8 +349,9 @@ void PodManager::stop_orphan(const RuntimePod& runtime, const cri::ContainerStat
   auto hook =
       api::decode_json<api::corev1::LifecycleHandler>(labels::value(container.annotations, labels::kPreStopHandler));
   if (hook.ok()) spec.lifecycle.emplace().pre_stop = std::move(*hook);
-  (void)kill_container(node_, pod, &spec, container.id, orphan_grace(container), "Stopping container " + container.name,
-                       runtime.ips(), stopped_.get_token());
+  const Status stopped = kill_container(node_, pod, &spec, container.id, orphan_grace(container),
+                                        "Stopping container " + container.name, runtime.ips(), stopped_.get_token());
+  return StopRecord(node_.options.root_dir, pod.metadata.uid, container.id, *node_.clock).permits_force(stopped);
 }
 
 /// The API has no such pod: it was deleted while this node was not looking.
@@ -349,19 +360,25 @@ void PodManager::end_orphan(const std::string& uid) {
   if (runtime.ok() && worker(uid) == nullptr) {
     log::info("Ending containers of a pod that is gone", {{"uid", uid}});
     const auto isolated = isolate_orphan(node_, *runtime);
+    std::atomic<bool> may_still_run = false;
     TaskGroup group(node_.pool);
     for (const cri::ContainerStatus& container : runtime->containers) {
-      group.post([this, &runtime, &container] {
-        if (container.state == cri::ContainerState::kRunning) stop_orphan(*runtime, container);
-        if (!stopped_.stop_requested()) (void)node_.runtime->remove_container(container.id);
+      if (container.state != cri::ContainerState::kRunning && container.state != cri::ContainerState::kUnknown)
+        continue;
+      group.post([&] {
+        if (!stop_orphan(*runtime, container)) may_still_run = true;
       });
     }
     group.wait();
-    if (stopped_.stop_requested()) return;  // The next kubelet resumes the grace period.
+    // The next relist, or the next kubelet, resumes the grace period.
+    if (may_still_run || stopped_.stop_requested()) return;
     std::vector<std::string> ids;
-    for (const cri::ContainerStatus& container : runtime->containers) ids.push_back(container.id);
+    for (const cri::ContainerStatus& container : runtime->containers) {
+      (void)node_.runtime->remove_container(container.id);
+      ids.push_back(container.id);
+    }
     for (const cri::SandboxStatus& sandbox : runtime->sandboxes) {
-      (void)node_.runtime->stop_sandbox(sandbox.id);
+      if (cri::is_unanswered(node_.runtime->stop_sandbox(sandbox.id))) return;
       (void)node_.runtime->remove_sandbox(sandbox.id);
       ids.push_back(sandbox.id);
       (void)linux::remove_tree(
@@ -377,15 +394,13 @@ void PodManager::end_orphan(const std::string& uid) {
       }
     }
   }
-  std::lock_guard lock(mutex_);
-  orphans_.erase(uid);
 }
 
 void PodManager::remove_leftovers() {
   // Asked after a folder or group was seen: a pod that is just starting has its worker before either.
   const auto is_left_over = [this](const std::string& uid) {
     const std::lock_guard lock(mutex_);
-    return started_ && relisted_at_ && !workers_.contains(uid) && !orphans_.contains(uid) &&
+    return relisted_at_ && is_unwanted_locked(uid) && !orphans_.contains(uid) &&
            std::ranges::none_of(pod_of_, [&](const auto& entry) { return entry.second == uid; });
   };
   for (const std::string& uid : node_.volumes.pods_on_disk()) {

@@ -55,6 +55,8 @@ class PodManager {
   std::shared_ptr<PodWorker> find_uid(const std::string& uid) const;
   std::vector<std::shared_ptr<PodWorker>> workers() const;
   size_t count() const;
+  /// While a manifest cannot be read yet, the static pods of an earlier kubelet are no orphans.
+  void set_knows_static_pods(bool knows) { knows_static_pods_ = knows; }
 
  private:
   void watch_runtime(std::stop_token stop);
@@ -62,7 +64,9 @@ class PodManager {
   void relist();
   void check_loop(std::stop_token stop);
   void end_orphan(const std::string& uid);
-  void stop_orphan(const RuntimePod& runtime, const cri::ContainerStatus& container);
+  /// Whether it is certain that neither the API nor a manifest has this pod.
+  bool is_unwanted_locked(const std::string& uid) const;
+  bool stop_orphan(const RuntimePod& runtime, const cri::ContainerStatus& container);
   std::shared_ptr<PodWorker> worker(const std::string& uid) const;
   /// Fails a pod that this node must not run. Needs the mutex.
   void admit(const api::corev1::Pod& pod, PodWorker& worker);
@@ -81,6 +85,7 @@ class PodManager {
   std::map<std::string, int> seen_states_;     ///< Container or sandbox id to its state at the last relist.
   std::map<std::string, std::string> pod_of_;  ///< Container or sandbox id to pod uid, likewise.
   std::set<std::string> orphans_;              ///< Being ended.
+  std::atomic<bool> knows_static_pods_ = true;
   std::atomic<bool> events_flow_ = false;
   std::atomic<bool> shuts_down_ = false;
   Pressure pressure_;

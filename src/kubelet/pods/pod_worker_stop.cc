@@ -128,6 +128,10 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
       if (!running(container) || turn_of(container.name) != turn) continue;
       group.post([&, i] { results[i] = end(runtime.containers[i]); });
     }
+    group.wait();
+    for (size_t i = 0; i < results.size(); ++i) {
+      if (!results[i].ok() && !records.at(runtime.containers[i].id).permits_force(results[i])) return results[i];
+    }
   }
   // Stopping a sandbox would kill the containers whose grace period is not over.
   if (stop.stop_requested()) return Status::timeout("the stop of the pod was cancelled");

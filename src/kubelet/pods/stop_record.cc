@@ -6,6 +6,7 @@
 
 #include "api/value.h"
 #include "base/log.h"
+#include "kubelet/cri/unanswered.h"
 #include "kubelet/support/pod_files.h"
 #include "linux/file.h"
 
@@ -48,6 +49,10 @@ void StopRecord::finish_hook() const { (void)linux::write_file(folder_ + "/hook-
 bool StopRecord::is_hook_finished() const { return linux::exists(folder_ + "/hook-finished"); }
 
 void StopRecord::remove() const { (void)linux::remove_tree(folder_); }
+
+bool StopRecord::permits_force(const Status& stopped) const {
+  return stopped.ok() || (!cri::is_unanswered(stopped) && remaining() == Seconds(0));
+}
 
 Seconds StopRecord::remaining() const {
   return std::chrono::ceil<Seconds>(std::max(deadline_ - clock_.monotonic(), Duration::zero()));

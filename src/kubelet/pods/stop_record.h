@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/clock.h"
+#include "base/status.h"
 #include "kubelet/pods/status.h"
 
 namespace trireme::kubelet {
@@ -26,6 +27,9 @@ class StopRecord {
   bool is_hook_finished() const;
   Duration elapsed() const { return clock_.monotonic() - began_; }
   Seconds remaining() const;
+  /// Whether the kubelet may go on to what would kill the container, after an attempt to stop it: the container has
+  /// ended, or the runtime has refused and the grace period is over.
+  bool permits_force(const Status& stopped) const;
   /// Why the node ends the container's pod: an eviction, for example.
   const std::optional<PodFailure>& failure() const { return failure_; }
 

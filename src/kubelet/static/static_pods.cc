@@ -2,26 +2,37 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+#include <set>
+
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "kubelet/node/node_status.h"
 #include "kubelet/static/manifest.h"
 #include "linux/file.h"
 #include "linux/folder_events.h"
+#include "linux/open_writers.h"
 
 namespace trireme::kubelet {
 namespace {
 
 constexpr size_t kMostManifestBytes = size_t{3} << 20;
 constexpr std::chrono::seconds kMirrorRetry{2};
+/// An editor removes a file for a moment, and a script may append to it in several steps.
+constexpr std::chrono::seconds kManifestSettleTime{2};
+constexpr std::chrono::milliseconds kUnsettledCheck{500};
 
-std::vector<std::string> manifest_files(const std::string& path) {
-  if (!linux::is_directory(path)) return linux::exists(path) ? std::vector{path} : std::vector<std::string>();
-  std::vector<std::string> files;
-  for (const std::string& name : linux::list_dir(path)) {
+/// A path that does not exist has no manifests. Any other error leaves them unknown.
+Result<std::set<std::string>> manifest_files(const std::string& path) {
+  std::set<std::string> files;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error)) {
+    const std::string name = entry->path().filename();
     const std::string file = fmt::format("{}/{}", path, name);
-    if (!name.starts_with('.') && !name.ends_with('~') && !linux::is_directory(file)) files.push_back(file);
+    if (!name.starts_with('.') && !name.ends_with('~') && !linux::is_directory(file)) files.insert(file);
   }
+  if (error == std::errc::not_a_directory) return std::set{path};
+  if (error && error != std::errc::no_such_file_or_directory) return linux::errno_status("list", path, error.value());
   return files;
 }
 
@@ -68,8 +79,8 @@ void StaticPods::run(const std::stop_token& stop) {
     const auto events =
         linux::FolderEvents::watch({linux::is_directory(path) ? path : path.substr(0, path.rfind('/') + 1)});
     read_manifests();
-    const Duration wait =
-        informer == nullptr || sync_mirrors(*informer) ? node_.options.file_check_frequency : kMirrorRetry;
+    Duration wait = informer == nullptr || sync_mirrors(*informer) ? node_.options.file_check_frequency : kMirrorRetry;
+    if (has_writers_ || !changes_.empty()) wait = kUnsettledCheck;
     if (events.ok()) {
       (*events)->wait(wait, awake);
     } else {
@@ -88,15 +99,45 @@ void StaticPods::complain(const std::string& subject, const Status& problem) {
   }
 }
 
+StaticPods::PodPointer StaticPods::settled(const std::string& file, const PodPointer& found) {
+  const Change seen{found ? found->metadata.uid : "", node_.clock->monotonic()};
+  if (const PodPointer& running = by_file_[file]; running && running->metadata.uid != seen.uid) {
+    Change& change = changes_.try_emplace(file, seen).first->second;
+    if (change.uid != seen.uid) change = seen;
+    if (seen.since - change.since < kManifestSettleTime) return running;
+  }
+  changes_.erase(file);
+  return found;
+}
+
 void StaticPods::read_manifests() {
+  const auto listed = manifest_files(node_.options.static_pod_path);
+  complain("staticPodPath", listed.status());
+  if (!listed.ok()) return manager_.set_knows_static_pods(false);
+  std::set<std::string> files = *listed;
+  for (const auto& [file, pod] : by_file_) files.insert(file);
   std::map<std::string, PodPointer> by_file, wanted;
-  for (const std::string& file : manifest_files(node_.options.static_pod_path)) {
-    const auto text = linux::read_file(file, kMostManifestBytes);
-    auto parsed = text.ok() ? parse_static_pod(*text, file, node_.options.node_name) : text.status();
-    Status problem = parsed.status();
-    const PodPointer pod = parsed.ok() ? std::make_shared<const api::corev1::Pod>(std::move(*parsed)) : by_file_[file];
+  bool knows_all = true;
+  has_writers_ = false;
+  for (const std::string& file : files) {
+    PodPointer pod = by_file_[file];
+    Status problem;
+    if (!listed->contains(file)) {
+      pod = nullptr;
+    } else if (linux::open_for_writing(file) == linux::OpenForWriting::kYes) {
+      has_writers_ = true;
+      knows_all = false;
+    } else if (const auto text = linux::read_file(file, kMostManifestBytes); !text.ok()) {
+      problem = text.status();
+      knows_all = false;
+    } else if (auto parsed = parse_static_pod(*text, file, node_.options.node_name); !parsed.ok()) {
+      problem = parsed.status();
+    } else {
+      pod = std::make_shared<const api::corev1::Pod>(std::move(*parsed));
+    }
+    pod = settled(file, pod);
     if (pod) by_file[file] = pod;
-    if (pod && !wanted.emplace(client::key_of(pod->metadata), pod).second) {
+    if (pod && !wanted.emplace(client::key_of(pod->metadata), pod).second && changes_.empty()) {
       problem = Status::bad_request(fmt::format("ignored, because an earlier file defines pod {}", pod->metadata.name));
     }
     complain(file, problem);
@@ -120,6 +161,7 @@ void StaticPods::read_manifests() {
   }
   by_file_ = std::move(by_file);
   running_ = std::move(wanted);
+  manager_.set_knows_static_pods(knows_all);
 }
 
 bool StaticPods::sync_mirrors(client::Informer<api::corev1::Pod>& pods) {

@@ -13,7 +13,7 @@
 namespace trireme::kubelet {
 
 /// Runs the pods whose manifests are in `staticPodPath`, with or without an API server, and keeps a mirror pod for
-/// each. A manifest that becomes invalid leaves its pod running. One thread.
+/// each. A manifest that is invalid, unreadable or still being written leaves its pod running. One thread.
 class StaticPods {
  public:
   /// Returns after the manifests that exist have been handed to `manager`. The arguments outlive this.
@@ -27,6 +27,8 @@ class StaticPods {
 
   void run(const std::stop_token& stop);
   void read_manifests();
+  /// The pod that is to run for `file`, which now defines `found` or nothing. A change counts once it has settled.
+  PodPointer settled(const std::string& file, const PodPointer& found);
   void complain(const std::string& subject, const Status& problem);
   /// Returns whether all mirrors are as they should be.
   bool sync_mirrors(client::Informer<api::corev1::Pod>& pods);
@@ -39,6 +41,12 @@ class StaticPods {
   std::stop_source nap_;  ///< Ends the wait for changes of the folder.
   // The thread's own:
   std::map<std::string, PodPointer> by_file_;
+  struct Change {
+    std::string uid;  ///< Empty if the file is absent.
+    Duration since;
+  };
+  std::map<std::string, Change> changes_;  ///< By file: those that have not settled.
+  bool has_writers_ = false;
   std::map<std::string, PodPointer> running_;    ///< By "namespace/name".
   std::map<std::string, std::string> problems_;  ///< What was last logged of a file or a mirror.
   std::jthread thread_;
