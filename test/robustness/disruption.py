@@ -7,8 +7,10 @@ import os
 import pathlib
 import random
 import re
+import subprocess
 import sys
 import tarfile
+import tempfile
 import time
 
 from harness import nodes
@@ -20,6 +22,8 @@ from harness.release import make_key, make_release
 from harness.services import ENCRYPTION, blank_machines
 
 COMPACTION_SECONDS = 20 * SLOWDOWN
+STALL_SECONDS = 35  # Longer than every timeout of a probe or ping, and shorter than a node's grace period.
+OUTAGE_SECONDS = 65  # Longer than a node's grace period.
 OTHER_SOFTWARE = """
 nft 'add table inet own; add chain inet own input { type filter hook input priority 0; }; add rule inet own input tcp dport 5432 drop'
 ip route add unreachable 198.51.100.0/24
@@ -44,11 +48,26 @@ def eventually(condition, what):
     assert wait_until(condition, RECOVERY_TIMEOUT, 0.5), f"waited in vain until {what}"
 
 
+@contextlib.contextmanager
+def own_disk():
+    """Temporary folders, and so the machines' files, are on a file system that the test may freeze."""
+    with tempfile.NamedTemporaryFile(prefix="trireme-disk-") as image, tempfile.TemporaryDirectory(prefix="") as folder:
+        image.truncate(40 << 30)
+        subprocess.run(["mke2fs", "-q", "-t", "ext4", image.name], check=True)
+        subprocess.run(["mount", "-o", "loop,noatime", image.name, folder], check=True)
+        tempfile.tempdir = folder
+        try:
+            yield folder
+        finally:
+            tempfile.tempdir = None
+            subprocess.run(["umount", "--lazy", folder], check=True)
+
+
 class Life:
     """The workloads run on `first` and `node`. `first` is the server, or a standby until it is promoted."""
 
-    def __init__(self, switch, services, options):
-        self.switch, self.options = switch, options
+    def __init__(self, switch, services, disk, options):
+        self.switch, self.disk, self.options = switch, disk, options
         self.first, self.node, *self.spares = services
         self.servers = []
         self.folder = switch.machine.folder
@@ -57,7 +76,7 @@ class Life:
                                    [each.machine for each in self.spares], options.seed)
         make_key(self.folder / "key")
         self.flags = ["--allow-cluster-upgrades", f"--upgrade-key-file={self.folder}/key.pub"]
-        self.server_flags = [*self.flags, "--ingress"]
+        self.server_flags = [*self.flags, "--ingress", "--load-balancer-ip-range=192.0.2.100-192.0.2.109"]
         if options.hardened:
             self.server_flags += ["--encryption-provider-config=/etc/trireme/encryption.yaml",
                                   f"--apiserver-cert-extra-sans={switch.machine.address}", f"--etcd-compaction-interval={COMPACTION_SECONDS:.0f}s"]
@@ -179,6 +198,43 @@ class Life:
         self.switch.machine.shell(f"kill -USR1 $(cat {self.folder}/balancer.pid)")
         eventually(lambda: "stalled" in (self.folder / "balancer.log").read_text(), "the balancer has stalled")
 
+    @operation("containerd pauses")
+    def pause_containerd(self):
+        def signal(name):
+            for each in (self.first, self.node):
+                each.machine.run("kill", f"-{name}", (each.data / "containerd/containerd.pid").read_text().strip())
+
+        signal("STOP")
+        try:
+            self.bystander.await_work()
+            time.sleep(STALL_SECONDS)
+        finally:
+            signal("CONT")
+
+    @operation("The disk stalls")
+    def stall_disk(self):
+        # In a session of its own, so that Ctrl-C cannot leave the disk frozen.
+        stall = f'fsfreeze --freeze "$0"; sleep {STALL_SECONDS}; fsfreeze --unfreeze "$0"'
+        assert subprocess.Popen(["sh", "-ec", stall, self.disk], start_new_session=True).wait() == 0
+
+    @operation("A webhook for everything is down")
+    def lose_webhook(self):
+        group = "admissionregistration.k8s.io/v1"
+        rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*/*"]}
+        webhook = {"name": "all.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"], "rules": [rule],
+                   "clientConfig": {"service": {"namespace": "default", "name": "absent"}}}
+        path = f"/apis/{group}/validatingwebhookconfigurations"
+        self.bystander.admin("POST", path, workloads.make(group, "ValidatingWebhookConfiguration", "down", webhooks=[webhook]))
+        time.sleep(OUTAGE_SECONDS)
+        self.bystander.admin("DELETE", f"{path}/down")
+
+    @operation("Reset a node and keep its data")
+    def reset_keeping_data(self):
+        self.bystander.finish_jobs()
+        self.node.stop()
+        self.node.run("reset", "--keep-data")
+        self.node.start()
+
     @operation("Change containerd's configuration")
     def configure_containerd(self):
         folder = self.node.data / "containerd"
@@ -283,7 +339,8 @@ class Life:
         self.await_endpoints()
 
 
-WHOLE_LIFE = """promote age restart_node restart_server kill_node kill_server stall_balancer configure_containerd upgrade failed_upgrade roll_back
+WHOLE_LIFE = """promote age restart_node restart_server kill_node kill_server stall_balancer pause_containerd stall_disk lose_webhook
+    reset_keeping_data configure_containerd upgrade failed_upgrade roll_back
     renew rotate_ca rotate_front_proxy_ca rotate_account_key drop_account_key rotate_encryption_key back_up restore move_to_etcd restart_server join_servers
     rotate_etcd_ca rotate_encryption_key restart_server restore lose_server remove_server move_to_file""".split()
 
@@ -308,8 +365,8 @@ def main():
     exit_on_sigterm()
     names = [name for name in options.operations if options.hardened or name not in ("age", "stall_balancer", "rotate_encryption_key")]
     count = 4 if {"promote", "join_servers"} & set(names) else 2
-    with blank_machines(options.trireme, count, options.systemd) as (switch, services):
-        life = Life(switch, services, options)
+    with own_disk() as disk, blank_machines(options.trireme, count, options.systemd) as (switch, services):
+        life = Life(switch, services, disk, options)
         hosts = HostWatch([each.machine for each in services])
         life.begin(with_standby="promote" in names)
         node = life.bystander.admin("GET", f"/api/v1/nodes/{life.node.machine.name}")

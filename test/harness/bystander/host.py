@@ -29,6 +29,7 @@ LISTED = {
     "a network bridge `tri…`": r"(link|address|route|sysctl) .*\btri[0-9a-f]{8}\b",
     "a `veth…` link for each pod": r"(link|address|route) .*\bveth[0-9a-f]+\b",
     "`flannel.1`": r"(link|address|route|sysctl) .*\bflannel\.1\b",
+    "a link `trireme-svc`": r"(link|address|route|sysctl) .*\btrireme-svc\b",
     "routes for the ranges of pods and services": r"route (unreachable )?10\.(244|96)\.",
     "the address of the cluster DNS on loopback": r"(address lo|route local) 10\.96\.0\.10\b",
     "tables `trireme-…`": r"firewall \w+ trireme-",

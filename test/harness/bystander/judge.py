@@ -5,6 +5,7 @@ import contextlib
 import functools
 import pathlib
 import secrets
+import time
 from collections.abc import Callable, Iterator, Sequence
 
 from ..api import endpoint
@@ -12,7 +13,7 @@ from ..machines import Machine
 from ..processes import SLOWDOWN, storm_seed, wait_until
 from . import traffic, workloads
 from .api_clients import ApiClients
-from .batch import Batch, lines_of
+from .batch import Batch, has_ended, lines_of
 from .host import HostWatch
 from .places import ApiClient, Container, in_cluster_client
 from .record import FAILURES, RECOVERY_TIMEOUT, Cost, Difference, Probe, Record
@@ -42,7 +43,7 @@ class Bystander:
         self.admin = ApiClient(lambda: (switch.pid, *endpoint(kubeconfig()), {}))
         self.incurred: set[Cost] = set()  # The costs that the last action really had.
         self._record = Record()
-        self._containers = [Container(self.folder / name) for name in ("database", "near", "far")]
+        self._containers = [Container(self.folder / name) for name in ("database", "cache", "near", "far")]
         self._journal_lengths = dict.fromkeys(self._containers, 1)
         self._batch = Batch(self._record, self.admin, self.namespace, [each.name for each in nodes], self.folder,
                             storm_seed() if seed is None else seed)
@@ -70,7 +71,8 @@ class Bystander:
         yield
         self._batch.end()
         if self._await_recovery():
-            for verify in (self._batch.verify, self._database.verify, self._clients.verify, self._verify_containers, self._verify_policy):
+            for verify in (self._batch.verify, self._database.verify, self._cache.verify, self._clients.verify, self._verify_containers,
+                           self._verify_policy):
                 try:
                     verify()
                 except FAILURES as error:
@@ -87,8 +89,13 @@ class Bystander:
         for log, goal in [(log, log.lines + lines) for log in self._logs]:
             while (count := log.lines) < goal:
                 if not wait_until(lambda log=log, count=count: log.lines > count, 20 * SLOWDOWN, 0.1):
-                    self._record.note("frozen log", log.pattern)
+                    self._record.note("frozen log", log.pattern, Cost.BLOCKED_OUTPUT)
                     break
+
+    def finish_jobs(self) -> None:
+        """Returns when no Job runs or is about to start: before an action that stops every pod."""
+        self._batch.end()
+        self._await("the Jobs' end", lambda: 2 < time.gmtime().tm_sec < 40 and all(map(has_ended, self.admin.by_name(f"{self._batch.prefix}/jobs").values())))
 
     def restart_pods(self) -> None:
         """Deletes the long-running pods, and returns when their successors run."""
@@ -105,22 +112,24 @@ class Bystander:
             self.admin("POST", workloads.collection_of(each, self.namespace), each)
 
     def _create_workloads(self) -> None:
-        database, near, far = self._containers
+        database, cache, near, far = self._containers
         first, second = self.nodes
         (self.folder / "host").mkdir(parents=True)
         (self.folder / "host/text").write_text(workloads.HOST_TEXT)
         self.admin("POST", "/api/v1/namespaces", workloads.make("v1", "Namespace", self.namespace))
         self._await("the service account", lambda: self.admin("GET", f"/api/v1/namespaces/{self.namespace}/serviceaccounts/default"))
-        self._create(*workloads.for_api_clients(), *workloads.database(first.name, database.journal),
+        self._create(*workloads.for_api_clients(), *workloads.database(first.name, database.journal, workloads.SAVES_EACH_WRITE),
+                     *workloads.database(second.name, cache.journal, workloads.SAVES_AT_SIGTERM),
                      *workloads.web(first.name, near.journal), *workloads.web(second.name, far.journal),
                      workloads.ingress(f"{self.namespace}.test", far.name),
                      workloads.cron_job(first.name, self.folder / "cron", str(self.folder / "host")))
 
     def _start_clients(self) -> None:
-        database, near, far = self._containers
+        database, cache, near, far = self._containers
         ips = {name: each["spec"]["clusterIP"] for name, each in self.admin.by_name(f"/api/v1/namespaces/{self.namespace}/services").items()}
         api_ip = self.admin("GET", "/api/v1/namespaces/default/services/kubernetes")["spec"]["clusterIP"]
         self._database = traffic.Database(self._record, far, database, ips[database.name])
+        self._cache = traffic.Database(self._record, near, cache, ips[cache.name])
         self._clients = ApiClients(self._record, in_cluster_client(far, api_ip), self.namespace)
         self._logs = [traffic.LogReader(self._record, log_folders(node), f"{self.namespace}_{pod.name}-0_*/main/*.log")
                       for node, pod in zip(self.nodes, (near, far))]
@@ -148,7 +157,10 @@ class Bystander:
                   Cost.DNS_OUTAGE, Cost.POD_RESTART),
             probe("request by Ingress", lambda: traffic.request(self.switch.pid, self.nodes[0].address, f"{self.namespace}.test", far),
                   Cost.POD_RESTART),
-            probe("long connection", self._database.write, Cost.POD_RESTART),
+            probe("long connection", self._database.write, Cost.POD_RESTART, Cost.BLOCKED_WRITES),
+            probe("unsaved rows", self._cache.write, Cost.POD_RESTART),
+            *(probe("request by announced address", functools.partial(traffic.request_announced, self.switch, address, pod), Cost.POD_RESTART)
+              for pod, address in self._announce(near, far)),
             probe("denied connection", try_denied, Cost.POD_RESTART, interval=0),
             probe("log reader", lambda: [each.read() for each in self._logs], interval=0.2),
             probe("API write", self._clients.write, *of_api, interval=0.3),
@@ -157,8 +169,20 @@ class Bystander:
         for each in self._probes:
             self._await(each.name, lambda step=each.step: [step() for _ in range(3)])
         self._database.verify()
+        self._cache.verify()
         for each in [self._watcher, *self._probes]:
             each.start()
+
+    def _announce(self, *pods: Container) -> Iterator[tuple[Container, str]]:
+        """Gives each pod an address of `load-balancer-ip-range`. Yields nothing in a cluster without that range."""
+        for pod in pods:
+            self._create(service := workloads.balancer(pod.name))
+            path = f"{workloads.collection_of(service, self.namespace)}/{service['metadata']['name']}"
+            self._await("a balancer's address", lambda path=path: self.admin("GET", path)["status"]["loadBalancer"])
+            address = self.admin("GET", path)["status"]["loadBalancer"]["ingress"][0]["ip"]
+            if address in [each.address for each in self.machines]:
+                return
+            yield pod, address
 
     @staticmethod
     def _await(what: str, condition: Callable[[], object]) -> None:

@@ -25,6 +25,8 @@ class Cost(enum.Enum):
     FAILED_START = "failed start"
     LOST_EXIT = "lost exit code"
     POD_RESTART = "pod restart"
+    BLOCKED_OUTPUT = "blocked output"
+    BLOCKED_WRITES = "blocked writes"
 
 
 @dataclasses.dataclass(frozen=True)

@@ -9,16 +9,17 @@ import socket
 import struct
 from typing import BinaryIO
 
+from ..machines import Machine
 from .places import Container, connect, socket_beside
 from .record import REQUEST_TIMEOUT, Cost, Record
-from .workloads import REDIS_PORT, WEB_PORT
+from .workloads import BALANCER_PORT, REDIS_PORT, WEB_PORT
 
 TOTAL_RETRANSMISSIONS = struct.Struct("100xI")  # of struct tcp_info
 
 
-def request(pid: int | str, address: str, host: str, expected: Container) -> None:
+def request(pid: int | str, address: str, host: str, expected: Container, port: int = WEB_PORT) -> None:
     with contextlib.closing(http.client.HTTPConnection(host)) as call:
-        call.sock = connect(pid, (address, WEB_PORT))
+        call.sock = connect(pid, (address, port))
         # TCP would hide a short gap in the rules.
         if TOTAL_RETRANSMISSIONS.unpack(call.sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, TOTAL_RETRANSMISSIONS.size))[0]:
             raise ConnectionError("the first packet was lost")
@@ -26,6 +27,12 @@ def request(pid: int | str, address: str, host: str, expected: Container) -> Non
         answer = call.getresponse()
         if (body := answer.read().decode()) != f"{expected.name}-0\n":
             raise ConnectionError(f"the answer is {answer.status} {body[:80]}")
+
+
+def request_announced(client: Machine, address: str, expected: Container) -> None:
+    """As a client that has no ARP entry yet."""
+    client.run("ip", "neigh", "flush", "to", address)
+    request(client.pid, address, expected.name, expected, BALANCER_PORT)
 
 
 def resolve(caller: Container, service: str) -> str:

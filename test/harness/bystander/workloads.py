@@ -7,12 +7,14 @@ Object = dict[str, Any]
 GRACEFUL_RESTART = ["preStop", "SIGTERM", "exit", "start"]
 HOST_TEXT = "on-the-host"
 QUIET_NAMES = [f"quiet-{number}" for number in range(5)]
-WEB_PORT, DENIED_PORT, SWITCHED_PORT, REDIS_PORT = 80, 81, 82, 6379
+WEB_PORT, DENIED_PORT, SWITCHED_PORT, REDIS_PORT, BALANCER_PORT = 80, 81, 82, 6379, 8088
 
 # $0 is the journal.
 JOURNALLED = 'echo start >>$0; {} & trap "echo SIGTERM >>$0; kill $!" TERM; wait $!; wait $!; echo exit >>$0'
 REDIS = ("[ -e /data/private ] || (umask 077; mkdir /data/private; echo key >/data/private/key); "
-         "redis-server --protected-mode no --dir /data --save '' --appendonly yes --appendfsync always")
+         "redis-server --protected-mode no --dir /data ")
+SAVES_EACH_WRITE = "--save '' --appendonly yes --appendfsync always"
+SAVES_AT_SIGTERM = "--save 86400 1"
 # 40 KB a second fill the pipes to the runtime within five seconds.
 WEB = (f"hostname >/tmp/index.html; for port in {WEB_PORT} {DENIED_PORT} {SWITCHED_PORT}; do httpd -h /tmp -p $port; done; "
        "while sleep 0.2; do let n++; printf '%d %8000s\\n' $n .; done")
@@ -42,10 +44,12 @@ def server(node: str, journal: pathlib.Path, script: str, image: str, ports: lis
             make("v1", "Service", name, spec={"selector": labels, "ports": [{"name": f"p{port}", "port": port} for port in ports]})]
 
 
-def database(node: str, journal: pathlib.Path) -> list[Object]:
-    objects = server(node, journal, REDIS, "redis", [REDIS_PORT])
+def database(node: str, journal: pathlib.Path, persistence: str) -> list[Object]:
+    objects = server(node, journal, REDIS + persistence, "redis", [REDIS_PORT])
     spec = objects[0]["spec"]
     spec["template"]["spec"]["containers"][0]["volumeMounts"].append({"name": "data", "mountPath": "/data"})
+    spec["template"]["spec"]["containers"][0]["livenessProbe"] = {
+        "exec": {"command": ["true"]}, "periodSeconds": 3, "timeoutSeconds": 10, "failureThreshold": 1}
     spec["volumeClaimTemplates"] = [
         {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "100Mi"}}}}]
     return objects
@@ -55,9 +59,15 @@ def web(node: str, journal: pathlib.Path) -> list[Object]:
     return server(node, journal, WEB, "busybox", [WEB_PORT, DENIED_PORT, SWITCHED_PORT])
 
 
+def balancer(app: str) -> Object:
+    """With a range of addresses, the pod's own node announces this one."""
+    return make("v1", "Service", f"{app}-balancer", spec={"type": "LoadBalancer", "externalTrafficPolicy": "Local", "selector": {"app": app},
+                                                          "ports": [{"port": BALANCER_PORT, "targetPort": WEB_PORT}]})
+
+
 def job_spec(node: str, journal: pathlib.Path, script: str) -> Object:
     return {"backoffLimit": 0,
-            "template": {"spec": pod_spec(node, journal, script) | {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1}}}
+            "template": {"spec": pod_spec(node, journal, script) | {"restartPolicy": "Never"}}}
 
 
 def job(node: str, journal: pathlib.Path, seconds: float) -> Object:
