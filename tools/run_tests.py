@@ -8,6 +8,7 @@ and no process crashed. A test that ctest has killed is not repeated, because no
 Both attempts get the same TRIREME_SEED.
 
 Only failures and the progress are printed; BUILD_DIR/tests.log gets all of ctest's output.
+BUILD_DIR/test-costs.tsv has the duration and CPU time of each test's last run, the dearest first.
 A run in which no test passed fails. With CI=true, so does a skip that test/expected-skips.txt does not list.
 """
 
@@ -32,6 +33,8 @@ PROGRESS_SECONDS = 300  # for a file; a terminal gets one line that changes
 FAILURES_FILE = "failed-tests"
 SKIP_REASON = re.compile(r"(?:^skipped: |: Skipped\n)(.+)", re.MULTILINE)  # of the harness, and of gtest
 EXPECTED_SKIPS = pathlib.Path(__file__).resolve().parent.parent / "test/expected-skips.txt"
+TIMED = pathlib.Path(__file__).resolve().with_name("timed.sh")
+TIMES = re.compile(r"^([\d.,]+)\t([\d.,]+)\t([\d.,]+)\t(.*)$", re.MULTILINE)
 MOST_NAMED = 3  # Tests that the report names for each reason to skip. The log names all.
 MOST_REPEATED = 5  # More time-outs than these are not bad luck.
 MOST_AT_ONCE = 24
@@ -78,13 +81,38 @@ def earlier_failures(build: str) -> set[str]:
     return set(path.read_text(encoding="utf-8").splitlines()) if path.exists() else set()
 
 
+def write_timing_project(build: str, folder: pathlib.Path) -> None:
+    """A ctest project with the build's tests, each behind timed.sh. ctest has no launcher for scripts."""
+    (folder / "times").touch()
+    (folder / "CTestTestfile.cmake").write_text(f"""
+function(add_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 test "" "" "")
+  _add_test("${{name}}" [[{TIMED}]] [[{folder}/times]] "${{name}}" ${{test_UNPARSED_ARGUMENTS}})
+endfunction()
+subdirs([[{os.path.abspath(build)}]])
+""", encoding="utf-8")
+
+
+def record_costs(build: str, times: str) -> None:
+    path = pathlib.Path(build, "test-costs.tsv")
+    earlier = path.read_text(encoding="utf-8").splitlines()[1:] if path.exists() else []
+    costs = {name: (float(cpu), float(seconds)) for cpu, seconds, name in (line.split("\t", 2) for line in earlier)}
+    for *numbers, name in TIMES.findall(times):
+        seconds, user, system = (float(each.replace(",", ".")) for each in numbers)
+        costs[name] = user + system, seconds
+    rows = sorted(((*cost, name) for name, cost in costs.items()), reverse=True)
+    path.write_text("cpu\tseconds\ttest\n" + "".join(f"{cpu:.2f}\t{seconds:.2f}\t{name}\n" for cpu, seconds, name in rows), encoding="utf-8")
+
+
 def ctest(build: str, arguments: list[str]) -> Run:
     with tempfile.TemporaryDirectory(prefix="trireme-ctest-") as folder:
         results = pathlib.Path(folder, "results.xml")
-        command = ["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "--no-label-summary",
+        write_timing_project(build, pathlib.Path(folder))
+        command = ["ctest", "--test-dir", folder, "--output-on-failure", "--no-tests=error", "--no-label-summary",
                    "--test-output-truncation", "middle", "--output-junit", str(results), *arguments]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace") as process:
             summary = follow(process.stdout or (), pathlib.Path(build, "tests.log"))
+        record_costs(build, pathlib.Path(folder, "times").read_text(encoding="utf-8", errors="replace"))
         run = Run(process.returncode, summary)
         failures = earlier_failures(build)
         for case in ElementTree.parse(results).iter("testcase") if results.exists() else ():

@@ -124,6 +124,12 @@ class Repeats(InFolder):
         self.assertIn("not run (needs a lighthouse): absent", done.stdout)
         self.assertEqual(self.run_tests(ci="true").returncode, 1)
 
+    def test_cost_includes_the_tests_children(self):
+        self.check(idle="true", busy="python3 -c 'while __import__(\"time\").process_time() < 1: pass'")
+        cpu, _, name = (self.folder / "test-costs.tsv").read_text(encoding="utf-8").splitlines()[1].split("\t")
+        self.assertEqual(name, "busy")
+        self.assertGreater(float(cpu), 1)
+
     def test_run_with_only_skips_fails(self):
         done = self.check()
         self.assertEqual(done.returncode, 1, done.stdout)
