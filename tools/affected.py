@@ -124,7 +124,7 @@ def main(folder: str, question: str) -> None:
               "programs": [test for test in tests if test.program in programs],
               "others": other_tests(changed, tests, areas)}
     if question == "targets":
-        print(*sorted({"trireme", "kms_plugin", *programs, *(test.program for test in chosen["failed"] if test.program)}), sep="\n")
+        print(*sorted({"trireme", "kms_plugin", "delays", *programs, *(test.program for test in chosen["failed"] if test.program)}), sep="\n")
     else:
         print(*(test.number for test in chosen[question]), sep=",")
 

@@ -69,6 +69,9 @@ class Changes(unittest.TestCase):
         self.assertEqual(shell("changes since passed.snapshot"), ["a", "c", "d", "e"])
         self.assertEqual(shell("changes snapshot >passed.snapshot; changes since passed.snapshot"), [])
         self.assertEqual(shell("git checkout -q a; changes since passed.snapshot"), ["a"])
+        shell("echo 'TEST(A, Old) {}' >a_test.cc; git add .; changes snapshot >passed.snapshot\n"
+              "echo 'TEST_F(A, New) {}' >>a_test.cc; mkdir -p test/scripts/api; touch test/scripts/api/new.test")
+        self.assertEqual(shell("changes new-tests passed.snapshot"), ["A.New|^scripts.api.new$"])
 
 
 if __name__ == "__main__":

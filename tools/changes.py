@@ -4,17 +4,21 @@
     changes.py snapshot           prints the state of the working tree: a hash and a name on each line
     changes.py since SNAPSHOT     prints the changed files; without that file, those since the upstream branch
     changes.py since COMMIT
+    changes.py new-tests BASE     prints a pattern for ctest -R: the changed scripts, and the gtests that BASE lacks
 
 Files count whether git tracks them or not, unless it ignores them. Nothing is written to the repository.
 """
 
 import hashlib
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 State = dict[str, str]  # git's hash of each file
+GTEST = re.compile(r"^TEST(?:_[FP])?\((\w+),\s*(\w+)\)", re.MULTILINE)
+SCRIPT = re.compile(r"test/(scripts/.*)\.test")
 
 
 def git(*arguments: str) -> str:
@@ -53,12 +57,29 @@ def earlier_state(base: str) -> State:
     return {}
 
 
+def new_tests(earlier: State) -> list[str]:
+    """Patterns of their names. Without an earlier state no test counts as new."""
+    patterns = []
+    for name, _ in sorted(working_tree().items() - earlier.items()) if earlier else ():
+        if script := SCRIPT.fullmatch(name):
+            patterns.append(f"^{script[1].replace('/', '.')}$")
+        elif name.endswith("_test.cc"):
+            try:
+                known = GTEST.findall(git("cat-file", "blob", earlier[name]))
+            except (KeyError, subprocess.CalledProcessError):  # A new file, or a version that was never committed.
+                known = []
+            patterns += [".".join(each) for each in GTEST.findall(Path(name).read_text(encoding="utf-8")) if each not in known]
+    return patterns
+
+
 def main(arguments: list[str]) -> None:
     match arguments:
         case ["snapshot"]:
             lines = [f"{digest} {name}" for name, digest in sorted(working_tree().items())]
         case ["since", base]:
             lines = sorted({name for name, _ in working_tree().items() ^ earlier_state(base).items()})
+        case ["new-tests", base]:
+            lines = ["|".join(new_tests(earlier_state(base)))]
         case _:
             sys.exit(__doc__)
     sys.stdout.writelines(f"{line}\n" for line in lines)
