@@ -3,7 +3,7 @@
 
     tidy.py BUILD_DIR FILE...        from the repository's root; BUILD_DIR holds the generated headers
 
-Reading headers takes nearly all of clang-tidy's time, so the files of a folder are checked as one unit. A unit that has
+Reading headers takes nearly all of clang-tidy's time, so the files of a module are checked as one unit. A folder that has
 passed is remembered in ~/.cache/trireme/tidy by a hash of every project file that it includes, the settings and clang-tidy's
 version, and is not checked again.
 """
@@ -76,17 +76,24 @@ def main() -> int:
     settings = "".join(re.findall(r"version \S+", version)) + (ROOT / ".clang-tidy").read_text(encoding="utf-8")
     CACHE.mkdir(parents=True, exist_ok=True)
     marks = {CACHE / fingerprint(files, folders, settings): files for files in units.values()}
-    unknown = [mark for mark in marks if not mark.exists()]
+    modules = collections.defaultdict(list)
+    for mark, files in marks.items():
+        if not mark.exists():
+            modules[files[0].parent.relative_to(ROOT).parts[:2]].append(mark)
 
-    def passes(mark: pathlib.Path) -> bool:
-        if found := findings(marks[mark], folders):
+    def passes(unit: list[pathlib.Path]) -> bool:
+        found = findings([file for mark in unit for file in marks[mark]], folders)
+        if found and len(unit) > 1 and "[clang-diagnostic-error]" in found:  # Private names need differ only within a folder.
+            return passes(unit[:len(unit) // 2]) & passes(unit[len(unit) // 2:])
+        if found:
             print(found, flush=True)
             return False
-        mark.touch()
+        for mark in unit:
+            mark.touch()
         return True
 
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        passed = list(pool.map(passes, unknown))
+        passed = list(pool.map(passes, sorted(modules.values(), key=len, reverse=True)))
     return 0 if all(passed) else 1
 
 
