@@ -37,7 +37,6 @@ namespace {
 
 using Time = std::chrono::steady_clock;
 
-constexpr auto kNodeGrace = std::chrono::seconds(15);
 /// A node that ends after this time is restarted. One that ends earlier has failed to start.
 constexpr auto kHealthyAfter = std::chrono::seconds(10);
 /// The keeper polls the nodes' registry settings, because hosts allow few inotify instances.

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <chrono>
+
 #include "base/result.h"
 #include "cluster/folder.h"
 #include "process/instance_lock.h"
@@ -7,6 +9,9 @@
 /// The keeper is the one process of a cluster that runs on the host. It holds the switch, relays the ports, serves the
 /// image cache, and is the parent of the nodes. A cluster runs exactly as long as its keeper does.
 namespace trireme::cluster {
+
+/// How long a node may take to stop. It gives each of its two stages of pods up to a minute.
+inline constexpr std::chrono::seconds kNodeGrace{140};
 
 /// The body of that process. Returns after SIGTERM, when the nodes have stopped.
 Status run_keeper(const Folder& folder);

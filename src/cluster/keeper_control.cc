@@ -24,7 +24,7 @@ constexpr auto kKeeperTimeout = std::chrono::seconds(60);
 
 /// The keeper answers with one line: "ok", or its error.
 Status read_answer(const Descriptor& socket, const std::string& log) {
-  const timeval timeout{kKeeperTimeout.count(), 0};
+  const timeval timeout{(kNodeGrace + kKeeperTimeout).count(), 0};
   ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   std::string answer(4096, '\0');
   answer.resize(
@@ -40,7 +40,7 @@ Result<process::InstanceLock> take_lock_from_keeper(const Folder& folder, Ending
   for (bool is_last = false;; is_last = true) {
     if (const pid_t keeper = folder.keeper_pid(); keeper != 0) {
       if (ending == Ending::kKill) ::kill(keeper, SIGKILL);
-      linux::terminate_process(keeper, kKeeperTimeout);
+      linux::terminate_process(keeper, kNodeGrace + kKeeperTimeout);
     }
     if (auto lock = process::InstanceLock::take(folder.path); lock.ok() || is_last) return lock;
   }

@@ -23,6 +23,9 @@ int reset(const std::vector<std::string>& words) {
   flags.add("keep-data", &keep_data, "end the pods and undo their network, but keep state, images and volumes");
   bool force = false;
   flags.add("force", &force, "reset a server although the others lose their quorum by that");
+  int grace_period = -1;
+  flags.add("grace-period", &grace_period,
+            "most seconds that a pod gets to stop; 0 kills at once, and -1 leaves each its own");
   bool dry_run = false;
   add_dry_run_flag(flags, dry_run);
   const FlagSet shown = with_only_settings(flags, "config data-dir container-runtime-endpoint");
@@ -38,7 +41,9 @@ int reset(const std::vector<std::string>& words) {
   if (!status.ok()) return exit_code(status);
   const settings::Settings settings = settings::resolve_here(input).settings;
   if (settings.server && !keep_data && !force) status = operations::check_member_may_go(*settings.server);
-  if (status.ok()) status = operations::reset({{settings.machine}, dry_run}, settings, keep_data);
+  std::optional<Seconds> max_grace;
+  if (grace_period >= 0) max_grace = Seconds(grace_period);
+  if (status.ok()) status = operations::reset({{settings.machine}, dry_run}, settings, keep_data, max_grace);
   return exit_code(status);
 }
 

@@ -146,7 +146,8 @@ class KubeletImpl final : public Kubelet {
 
   const std::string& node_name() const override { return options_.node_name; }
   uint16_t port() const override { return server_ ? server_->port() : 0; }
-  void stop_containers() override { stop_containers_for_shutdown(manager_); }
+  void stop_containers() override { stop_containers_for_shutdown(manager_, *clock_); }
+  void stop_pod_workers() override { manager_.stop(); }
   size_t pod_count() const override { return manager_.count(); }
   void set_addresses(std::vector<std::string> addresses) override {
     node_.host_ips.set(addresses);

@@ -51,6 +51,8 @@ class Kubelet {
   /// For a shutdown of the machine: stops all containers, with their hooks and at most a minute of their grace periods.
   /// The pods stay as they are in the API and restart after the boot. The kubelet starts nothing afterwards.
   virtual void stop_containers() = 0;
+  /// The kubelet starts no container afterwards, so that the caller can stop them.
+  virtual void stop_pod_workers() = 0;
   /// Pods known to the node that are not gone yet.
   virtual size_t pod_count() const = 0;
   /// Fails while the runtime has not answered the kubelet for longer than a restart takes. Makes no call. Thread-safe.

@@ -19,6 +19,8 @@ namespace {
 
 constexpr auto kContainersGrace = std::chrono::seconds(5);
 
+bool is_below_first_process = false;  // Written before any thread starts.
+
 /// With version 2, the container's root group can delegate controllers only when it has no process.
 Status leave_root_group() {
   const bool is_in_own_root = exists("/sys/fs/cgroup/cgroup.type") && ::access("/sys/fs/cgroup", W_OK) == 0 &&
@@ -73,6 +75,9 @@ void continue_below_first_process() {
   ::sigprocmask(SIG_BLOCK, &signals, &before);
   if (const pid_t child = ::fork(); child > 0) supervise(child, signals);
   ::sigprocmask(SIG_SETMASK, &before, nullptr);
+  is_below_first_process = true;
 }
+
+bool machine_ends_with_process() { return is_below_first_process; }
 
 }  // namespace trireme::linux

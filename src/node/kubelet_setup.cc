@@ -69,11 +69,17 @@ Status open_way_to_containers(const config::DataFolder& options) {
                : Status();
 }
 
+std::string last_kubelet_root(const config::DataFolder& options) {
+  const std::string text = linux::read_file(folders_file(options)).value_or("");
+  const auto folders = split_list(text, '\n');
+  return folders.empty() ? options.kubelet_folder()
+                         : std::string(folders.front().substr(0, folders.front().rfind('/')));
+}
+
 Status remove_kubelet_folders(const config::DataFolder& options, bool keep_data) {
   const std::string text = linux::read_file(folders_file(options)).value_or("");
   const auto folders = split_list(text, '\n');
-  if (folders.empty()) return {};
-  const std::string root(folders.front().substr(0, folders.front().rfind('/')));
+  const std::string root = last_kubelet_root(options);
   if (root == options.kubelet_folder()) return {};
   for (const std::string_view folder : folders) {
     const std::string path(folder);

@@ -17,6 +17,9 @@ Status prepare_kubelet_folders(const config::DataFolder& options, const kubelet:
 /// file system. This lets all users pass, after closing everything else in that folder to them.
 Status open_way_to_containers(const config::DataFolder& options);
 
+/// The kubelet's root folder at the last start.
+std::string last_kubelet_root(const config::DataFolder& options);
+
 /// Unmounts and deletes what the kubelet has made outside the data folder; with `keep_data` it only unmounts.
 Status remove_kubelet_folders(const config::DataFolder& options, bool keep_data);
 

@@ -20,6 +20,7 @@
 #include "kubelet/kubelet.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
+#include "linux/first_process.h"
 #include "linux/route.h"
 #include "linux/service_manager.h"
 #include "node/dns.h"
@@ -27,6 +28,7 @@
 #include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "node/overlay.h"
+#include "node/pod_shutdown.h"
 #include "node/policy_hooks.h"
 #include "node/usual_places.h"
 #include "overlay/overlay.h"
@@ -40,6 +42,8 @@ namespace {
 
 constexpr auto kReadyPoll = std::chrono::milliseconds(10);
 constexpr auto kPluginPatience = std::chrono::seconds(5);
+/// For each of the two stages of pods. The keeper of a throw-away cluster waits for both.
+constexpr Seconds kMaxGraceAtMachineEnd{60};
 
 /// Null: the node has not said yet.
 const api::corev1::NodeCondition* readiness(const api::corev1::Node& node) {
@@ -114,7 +118,7 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
   if (addresses != machine.addresses) kubelet.node_ip = published_addresses(settings_, addresses);
   TRY(prepare_kubelet_folders(machine, kubelet));
   kubelet::protect_from_oom_killer(kubelet);
-  kubelet.container_runtime_endpoint = endpoint;
+  kubelet.container_runtime_endpoint = endpoint_ = endpoint;
   kubelet.tls_cert_file = identity.serving_certificate_file;
   kubelet.tls_private_key_file = identity.serving_key_file;
   kubelet.client_ca_file = identity.client_ca_file;
@@ -237,8 +241,19 @@ std::string node_step_name(const NodeSettings& node) {
 }
 
 void Node::begin_stop() {
-  if (!kubelet_ || !linux::machine_is_shutting_down()) return;
-  kubelet_->stop_containers();
+  if (!kubelet_) return;
+  const bool ends_machine = linux::machine_ends_with_process() && settings_.runtime.endpoint.empty();
+  if (linux::machine_is_shutting_down()) {
+    kubelet_->stop_containers();
+  } else if (ends_machine || settings_.stop_pods) {
+    kubelet_->stop_pod_workers();
+    PodShutdown shutdown{endpoint_};
+    if (ends_machine) shutdown.max_grace = kMaxGraceAtMachineEnd;
+    if (const Status stopped = shut_down_pods(shutdown); !stopped.ok())
+      log::error("Stopping the pods failed", {{"error", stopped}});
+  } else {
+    return;
+  }
   if (dns_) dns_->end_fallback();
 }
 

@@ -80,8 +80,8 @@ class Node {
   Status check_pressure() const;
   Status check_ready() const;
   Status try_pod(Duration timeout, const std::stop_token& stop);
-  /// If the machine shuts down, stops the containers in order and keeps their pods. The process calls this before it
-  /// stops anything else, because the runtime cannot be reached after the cut-off.
+  /// If the machine ends, or with --stop-pods, stops the containers in order and keeps their pods. The process calls
+  /// this before it stops anything else, because hooks need DNS and the API, and the cut-off ends calls to the runtime.
   void begin_stop();
 
  private:
@@ -89,6 +89,7 @@ class Node {
 
   const NodeSettings settings_;
   std::shared_ptr<Clock> clock_;
+  std::string endpoint_;
   std::shared_ptr<client::RawClient> client_;
   std::unique_ptr<client::InformerFactory> informers_;  ///< Shared by the network modules and the kubelet.
   std::unique_ptr<overlay::Overlay> overlay_;           ///< Null with --network=none.

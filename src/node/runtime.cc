@@ -1,6 +1,5 @@
 #include "node/runtime.h"
 
-#include <thread>
 #include <utility>
 
 #include "base/log.h"
@@ -8,6 +7,7 @@
 #include "kubelet/node/runtime_check.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "node/pod_shutdown.h"
 #include "node/usual_places.h"
 
 namespace trireme::embedded {
@@ -18,7 +18,6 @@ namespace trireme::node {
 namespace {
 
 constexpr auto kContainerdTimeout = std::chrono::seconds(30);
-constexpr auto kListRetry = std::chrono::milliseconds(10);
 
 /// Puts the built-in image among the archives that the kubelet imports.
 Status provide_sandbox_image(const NodeSettings& node) {
@@ -26,18 +25,6 @@ Status provide_sandbox_image(const NodeSettings& node) {
   if (node.runtime.sandbox_image != kBuiltInSandboxImage) return linux::remove_tree(file);
   TRY(linux::make_dirs(node.machine.images_folder()));
   return linux::update_file(file, embedded::pause_image(), 0644);
-}
-
-/// containerd loses its connection to the shim if a container ends by itself during the call, and only its newest
-/// releases then repeat the stop themselves (containerd/containerd#12399).
-Status stop_sandbox(kubelet::cri::Runtime& runtime, const std::string& id) {
-  constexpr int kMaxAttempts = 4;
-  for (int attempt = 1;; ++attempt) {
-    Status status = runtime.stop_sandbox(id);
-    if (status.ok() || attempt == kMaxAttempts || status.message().find("ttrpc: closed") == std::string::npos)
-      return status;
-    std::this_thread::sleep_for(std::chrono::milliseconds(250) * attempt);
-  }
 }
 
 }  // namespace
@@ -85,29 +72,12 @@ Status Runtime::check(const std::stop_token& stop) const {
 void Runtime::stop(bool remove_pods) {
   const std::string endpoint = std::exchange(endpoint_, {});
   if (remove_pods && !endpoint.empty()) {
-    const Status removed = remove_all_pods(endpoint);
+    Status removed = shut_down_pods({endpoint});
+    if (removed.ok()) removed = remove_all_pods(endpoint);
     if (!removed.ok()) log::error("Removing the pods failed", {{"error", removed}});
   }
   if (containerd_ && (remove_pods || !containerd_->has_containers())) containerd_->stop();
   release();
-}
-
-Status remove_all_pods(const std::string& endpoint) {
-  auto runtime = kubelet::cri::grpc_runtime(endpoint);
-  // A containerd that has just started accepts calls before its CRI part can answer them.
-  auto listed = runtime->list_sandboxes({});
-  for (auto waited = kListRetry; !listed.ok() && waited < kContainerdTimeout; waited += kListRetry) {
-    std::this_thread::sleep_for(kListRetry);
-    listed = runtime->list_sandboxes({});
-  }
-  TRY_ASSIGN(auto sandboxes, std::move(listed));
-  Status first;
-  for (const auto& sandbox : sandboxes) {
-    Status status = stop_sandbox(*runtime, sandbox.id);
-    if (status.ok()) status = runtime->remove_sandbox(sandbox.id);
-    if (!status.ok() && first.ok()) first = status.with_context("pod sandbox " + sandbox.id);
-  }
-  return first;
 }
 
 }  // namespace trireme::node

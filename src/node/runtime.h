@@ -39,7 +39,4 @@ class Runtime {
   std::vector<std::string> programs_;  ///< Those that were installed at the start.
 };
 
-/// Stops and removes every pod sandbox that the runtime has.
-Status remove_all_pods(const std::string& endpoint);
-
 }  // namespace trireme::node

@@ -4,13 +4,13 @@
 #include "api/dns_service.h"
 #include "client/client.h"
 #include "linux/file.h"
+#include "node/pod_shutdown.h"
 #include "process/instance_lock.h"
 #include "process/user_access.h"
 #include "settings/resolve.h"
 #include "takeover/convert.h"
 #include "takeover/follow.h"
 #include "takeover/former_service.h"
-#include "takeover/pod_shutdown.h"
 #include "takeover/record.h"
 #include "takeover/takeover.h"
 
@@ -74,7 +74,8 @@ Status check_pods_still_work(const config::DataFolder& data, const Record& recor
   TRY_ASSIGN(const client::Client cluster, connect_with_own_keys(data, record.is_server));
   settings::Input input(settings::Role::kInspect, "");
   TRY(input.read({}).status());
-  for (const api::corev1::Pod& pod : pods_of_node(cluster, settings::resolve_here(input).settings.machine.node_name)) {
+  for (const api::corev1::Pod& pod :
+       node::pods_of_node(cluster, settings::resolve_here(input).settings.machine.node_name)) {
     const auto before = record.before.find("Pod " + client::key_of(pod.metadata));
     if (before != record.before.end() && !before->second.empty() &&
         !api::is_condition_true(pod.status.conditions, api::corev1::kPodReady))

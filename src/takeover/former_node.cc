@@ -21,9 +21,9 @@
 #include "linux/route.h"
 #include "linux/stop_processes.h"
 #include "node/containerd.h"
+#include "node/pod_shutdown.h"
 #include "node/runtime.h"
 #include "node/usual_places.h"
-#include "takeover/pod_shutdown.h"
 #include "takeover/record_ends.h"
 
 namespace trireme::takeover {
@@ -118,8 +118,14 @@ std::vector<pid_t> shims_of(std::string_view socket) {
   return shims;
 }
 
+/// A Job that cannot notice its signal may still finish within its grace period.
+Status shut_down_pods(const std::string& endpoint, const std::vector<api::corev1::Pod>& pods,
+                      const std::string& folder) {
+  return node::shut_down_pods({.endpoint = endpoint, .kubelet_folder = folder, .pods = pods, .waits_for_deaf = true});
+}
+
 Status shut_down_former_pods(const Former& former, const client::Client& cluster) {
-  const std::vector<api::corev1::Pod> pods = pods_of_node(cluster, former.node_name);
+  const std::vector<api::corev1::Pod> pods = node::pods_of_node(cluster, former.node_name);
   TRY(shut_down_pods(former.runtime_endpoint, pods, former.kubelet_folder));
   // The node is down by now, so this must not keep it from starting.
   if (const Status recorded = record_ended_pods(former.runtime_endpoint, pods, cluster); !recorded.ok())

@@ -18,7 +18,7 @@ Status copy_images(const Former& former, const node::NodeSettings& node);
 
 /// Stops kubeadm's control plane: etcd last, so that it has every write. Its kubelet must be stopped.
 Status stop_control_plane_pods(const Former& former);
-/// Stops the pods (pod_shutdown.h), and leaves mounts and packet rules as a reboot would.
+/// Stops the pods (node/pod_shutdown.h), and leaves mounts and packet rules as a reboot would.
 Status stop_former_pods(const Former& former, const client::Client& cluster, const config::DataFolder& data);
 /// Stops the pods of Trireme's stopped node in the same way, which a reset does not.
 Status stop_own_pods(const settings::Settings& settings, const std::vector<api::corev1::Pod>& pods);

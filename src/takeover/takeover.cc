@@ -17,6 +17,7 @@
 #include "join/discovery.h"
 #include "linux/copy.h"
 #include "linux/file.h"
+#include "node/pod_shutdown.h"
 #include "operations/runner.h"
 #include "pki/credentials.h"
 #include "process/instance_lock.h"
@@ -28,7 +29,6 @@
 #include "takeover/former_service.h"
 #include "takeover/old_versions.h"
 #include "takeover/plan.h"
-#include "takeover/pod_shutdown.h"
 #include "takeover/record.h"
 #include "takeover/rehearsal.h"
 
@@ -228,7 +228,7 @@ class Takeover {
     const StoredObject node{"", api::parse_value(*json).value_or({})};
     running_ = cluster;
     // The server's rehearsal has not seen the pods that have started since.
-    for (const api::corev1::Pod& pod : pods_of_node(cluster, former_.node_name))
+    for (const api::corev1::Pod& pod : node::pods_of_node(cluster, former_.node_name))
       inspect_restart({"", api::parse_value(api::encode_json(pod)).value_or({})}, report);
     TRY_ASSIGN(plan_, make_plan(former_, std::nullopt, node.value, {options_.target, options_.settings}, report));
     const std::string from(node.annotation(kVolumesFrom).empty() ? former_.volumes_folder

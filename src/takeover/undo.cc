@@ -9,6 +9,7 @@
 #include "host/host.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
+#include "node/pod_shutdown.h"
 #include "node/usual_places.h"
 #include "operations/runner.h"
 #include "process/instance_lock.h"
@@ -20,7 +21,6 @@
 #include "takeover/former_node.h"
 #include "takeover/former_service.h"
 #include "takeover/objects.h"
-#include "takeover/pod_shutdown.h"
 #include "takeover/record.h"
 #include "takeover/takeover.h"
 
@@ -164,7 +164,7 @@ Result<std::string> return_to_former(const Options& options, const settings::Set
     if (record.phase < Phase::kStarting) TRY(linux::replace_file(data.node_hold_file(), ""));
     record.phase = Phase::kReturning;
     if (const auto cluster = connect_with_own_keys(data, record.is_server); cluster.ok())
-      pods = pods_of_node(*cluster, settings.machine.node_name);
+      pods = node::pods_of_node(*cluster, settings.machine.node_name);
     return write_record(data, record);
   };
   const auto stop = [unit = host::unit_name(!record.is_server)] {

@@ -100,8 +100,8 @@ class Node:
         if self._process:
             crashes.examine_exit(self.name, self._process.poll())
 
-    def reset(self):
-        return self.machine.run(self.trireme, "reset", "--data-dir", self.data_dir, check=False)
+    def reset(self, *flags):
+        return self.machine.run(self.trireme, "reset", "--data-dir", self.data_dir, *flags, check=False)
 
 
 class Cluster:
@@ -210,7 +210,9 @@ class Cluster:
                 node.kill()
             node.examine(self.crashes)
             if node.data_dir.exists() and not failed:
-                done = node.reset()
+                done = node.reset("--grace-period=0")
+                if "unknown flag" in done.stderr:  # The program is of an earlier release.
+                    done = node.reset()
                 if done.returncode != 0:
                     left.append(f"{node.name}: trireme reset: {done.stderr}{done.stdout}")
 

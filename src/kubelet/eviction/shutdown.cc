@@ -6,6 +6,7 @@
 #include "base/thread_name.h"
 #include "kubelet/node/node_status.h"
 #include "kubelet/spec/priority.h"
+#include "kubelet/spec/stop_order.h"
 #include "linux/systemd.h"
 
 namespace trireme::kubelet {
@@ -14,7 +15,8 @@ namespace {
 constexpr std::chrono::milliseconds kShutdownCheck{100};
 constexpr std::chrono::seconds kLogindRetry{30};
 /// systemd gives a service 90 seconds to stop.
-constexpr std::chrono::seconds kLongestGrace{60};
+constexpr Seconds kLongestGrace{60};
+constexpr std::chrono::seconds kLongestShutdown{80};
 /// After the last pod, for its status to reach the API server.
 constexpr std::chrono::seconds kLastStatusWait{1};
 
@@ -49,12 +51,22 @@ void end_pods_for_shutdown(PodManager& pods, const std::vector<ShutdownStage>& s
   }
 }
 
-void stop_containers_for_shutdown(PodManager& pods) {
+void stop_containers_for_shutdown(PodManager& pods, Clock& clock) {
   log::info("The machine shuts down; stopping containers");
   pods.stop();
-  std::vector<std::jthread> stops;
-  for (const auto& worker : pods.workers()) {
-    stops.push_back(named_thread("shutdown", [worker] { worker->stop_containers(kLongestGrace); }));
+  const auto workers = pods.workers();
+  stop_order::Stages stages;
+  for (const auto& worker : workers)
+    stages.add(worker->pod()->metadata.namespace_, stop_order::role_of(*worker->pod()));
+  const Duration deadline = clock.monotonic() + kLongestShutdown;
+  for (const bool is_last : {false, true}) {
+    const Seconds grace =
+        std::clamp(std::chrono::floor<Seconds>(deadline - clock.monotonic()), Seconds(0), kLongestGrace);
+    std::vector<std::jthread> stops;
+    for (const auto& worker : workers) {
+      if (stages.is_last(worker->pod()->metadata.namespace_, stop_order::role_of(*worker->pod())) == is_last)
+        stops.push_back(named_thread("shutdown", [worker, grace] { worker->stop_containers(grace); }));
+    }
   }
 }
 

@@ -17,7 +17,7 @@ void end_pods_for_shutdown(PodManager& pods, const std::vector<ShutdownStage>& s
                            const std::stop_token& stop);
 
 /// See Kubelet::stop_containers.
-void stop_containers_for_shutdown(PodManager& pods);
+void stop_containers_for_shutdown(PodManager& pods, Clock& clock);
 
 /// Delays each shutdown of the machine until the pods have ended; returns at `stop`. `on_change` is called when
 /// `pods.shuts_down()` has changed.

@@ -14,6 +14,7 @@
 #include "kubelet/spec/environment.h"
 #include "kubelet/spec/priority.h"
 #include "kubelet/spec/resources.h"
+#include "kubelet/spec/stop_order.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -502,6 +503,10 @@ Result<cri::ContainerConfig> make_container_config(const ContainerInputs& inputs
     config.annotations[std::string(labels::kPodTerminationGrace)] =
         fmt::to_string(*pod.spec.termination_grace_period_seconds);
   }
+  if (const std::string_view role = stop_order::role_of(pod); !role.empty())
+    config.annotations[stop_order::kRoleAnnotation] = role;
+  if (const size_t turn = stop_order::turn_of(pod, container.name); turn > 0)
+    config.annotations[stop_order::kTurnAnnotation] = fmt::to_string(turn);
   if (container.lifecycle && container.lifecycle->pre_stop) {
     // An orphan is stopped without its pod: its hook is read from here.
     config.annotations[std::string(labels::kPreStopHandler)] = api::encode_json(*container.lifecycle->pre_stop);

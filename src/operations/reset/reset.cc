@@ -18,6 +18,7 @@
 #include "linux/mounts.h"
 #include "linux/process.h"
 #include "linux/route.h"
+#include "linux/stop_processes.h"
 #include "node/containerd.h"
 #include "node/containerd_damage.h"
 #include "node/dns.h"
@@ -27,7 +28,7 @@
 #include "node/node.h"
 #include "node/node_lock.h"
 #include "node/overlay.h"
-#include "node/runtime.h"
+#include "node/pod_shutdown.h"
 #include "node/usual_places.h"
 #include "policy/kernel_table.h"
 #include "process/instance_lock.h"
@@ -38,6 +39,7 @@ namespace trireme::operations {
 namespace {
 
 constexpr auto kContainerdTimeout = std::chrono::seconds(30);
+constexpr Seconds kGraceWithoutRuntime{30};
 
 /// The runtime that the settings name, or the flags of a join; empty for the node's own containerd.
 std::string given_endpoint(const settings::Settings& settings) {
@@ -48,9 +50,27 @@ std::string given_endpoint(const settings::Settings& settings) {
   return settings::resolve(joined, {}, {}).settings.node.value_or(node::NodeSettings()).runtime.endpoint;
 }
 
+/// For containers that their runtime cannot stop.
+void signal_containers(const config::DataFolder& data, std::optional<Seconds> max_grace) {
+  if (const std::vector<pid_t> shims = node::running_shims(data.containerd_folder()); !shims.empty())
+    linux::ask_to_stop(linux::children_of(shims), max_grace.value_or(kGraceWithoutRuntime));
+}
+
+Status stop_and_remove_pods(const config::DataFolder& data, const std::string& endpoint,
+                            std::optional<Seconds> max_grace) {
+  node::PodShutdown shutdown{endpoint, node::last_kubelet_root(data)};
+  if (max_grace) shutdown.max_grace = *max_grace;
+  if (Status stopped = max_grace == Seconds(0) ? Status() : node::shut_down_pods(shutdown); !stopped.ok()) {
+    if (stopped.is(Reason::kTimeout) || stopped.is(Reason::kServiceUnavailable)) return stopped;
+    fmt::print("Warning: not all pods have stopped in order: {}\n", stopped.message());
+    signal_containers(data, max_grace);
+  }
+  return node::remove_all_pods(endpoint);
+}
+
 /// Removes the pods through containerd, so that sandboxes, addresses and port rules are undone by those who made them.
-Status remove_pods(const config::DataFolder& options, const std::string& endpoint) {
-  if (!endpoint.empty()) return node::remove_all_pods(endpoint);
+Status remove_pods(const config::DataFolder& options, const std::string& endpoint, std::optional<Seconds> max_grace) {
+  if (!endpoint.empty()) return stop_and_remove_pods(options, endpoint, max_grace);
   if (!linux::exists(options.containerd_folder() + "/root")) return {};
   // With the network plugin that has made them.
   TRY_ASSIGN(node::ContainerdOptions containerd_options, node::last_containerd_options(options.containerd_folder()));
@@ -63,9 +83,18 @@ Status remove_pods(const config::DataFolder& options, const std::string& endpoin
   }
   TRY_ASSIGN(auto containerd, node::Containerd::start(containerd_options));
   Status status = containerd->wait_ready(kContainerdTimeout);
-  if (status.ok()) status = node::remove_all_pods(containerd->endpoint());
-  containerd->stop();
+  if (status.ok()) status = stop_and_remove_pods(options, containerd->endpoint(), max_grace);
+  if (status.ok()) containerd->stop();
   return status;
+}
+
+/// Whether `failure` is only the lack of an answer from a runtime that may still stop its pods in order.
+bool is_runtime_silent(const config::DataFolder& data, const Status& failure) {
+  const std::string folder = data.containerd_folder();
+  if (node::has_damaged_database(folder)) return false;
+  return failure.is(Reason::kTimeout) ||
+         (failure.is(Reason::kServiceUnavailable) && node::running_containerd(folder) != 0 &&
+          !node::running_shims(folder).empty());
 }
 
 Status remove_network(const settings::Settings& settings) {
@@ -174,7 +203,8 @@ Status verify_reset(const config::DataFolder& data, const std::vector<std::strin
 
 }  // namespace
 
-Status reset(const Runner& runner, const settings::Settings& settings, bool keep_data) {
+Status reset(const Runner& runner, const settings::Settings& settings, bool keep_data,
+             std::optional<Seconds> max_grace) {
   const config::DataFolder& data = runner.host.data;
   const bool is_empty = linux::is_directory(data.data_dir) && ::access(data.data_dir.c_str(), R_OK) == 0 &&
                         linux::list_dir(data.data_dir).empty();
@@ -197,7 +227,14 @@ Status reset(const Runner& runner, const settings::Settings& settings, bool keep
             .verify = [&] { return verify_reset(data, foreign, keep_data); },
             .progress = Progress::kAlwaysTimed};
   plan.steps.push_back({"pods", [&] {
-                          pods = remove_pods(data, given_endpoint(settings));
+                          pods = remove_pods(data, given_endpoint(settings), max_grace);
+                          if (!max_grace && is_runtime_silent(data, pods)) {
+                            return Status::timeout(
+                                fmt::format("the container runtime does not answer, so the pods were not killed: {}. "
+                                            "Repeat the command later, or with --grace-period=SECONDS",
+                                            pods.message()));
+                          }
+                          if (!pods.ok()) signal_containers(data, max_grace);
                           // Such a containerd knows no pods, and its next start replaces the database.
                           if (node::has_damaged_database(data.containerd_folder())) pods = {};
                           return Status();
