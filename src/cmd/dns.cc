@@ -2,11 +2,13 @@
 
 #include <memory>
 
+#include "base/log.h"
 #include "client/informer_factory.h"
 #include "cmd/commands.h"
 #include "linux/file.h"
 #include "process/component.h"
 #include "process/connect.h"
+#include "proxy/yielder.h"
 
 namespace trireme::cmd {
 
@@ -38,6 +40,7 @@ int dns(const std::vector<std::string>& words) {
   }
   std::unique_ptr<client::InformerFactory> informers;
   std::unique_ptr<node::NodeDns> running;
+  Result<std::jthread> yielder = std::jthread();
   Status status = process::run_until_signal([&](const std::stop_token&) -> Status {
     if (!fallback) {
       TRY_ASSIGN(auto raw, process::connect_by_kubeconfig(options.kubeconfig, "trireme-dns"));
@@ -45,6 +48,10 @@ int dns(const std::vector<std::string>& words) {
     }
     TRY_ASSIGN(running, node::NodeDns::start(dns_options, informers.get(), real_clock()));
     if (informers) informers->start();
+    // The fallback runs exactly while the node's announcer does not.
+    if (fallback) yielder = proxy::yield_announced_addresses();
+    if (!yielder.ok())
+      log::warning("This node keeps its load balancer addresses until it starts", {{"error", yielder.status()}});
     // A full disk does not keep names from being served.
     if (!ready_file.empty()) static_cast<void>(linux::write_file(ready_file, ""));
     return {};

@@ -35,6 +35,7 @@
 #include "policy/kernel_table.h"
 #include "policy/recent_drops.h"
 #include "proxy/announcer.h"
+#include "proxy/layer2.h"
 #include "proxy/proxy.h"
 
 namespace trireme::node {
@@ -75,6 +76,8 @@ std::shared_ptr<linux::nft::Journal> restore_saved_rules(const config::DataFolde
   return journal;
 }
 
+std::string link_settings_file(const config::DataFolder& data) { return data.network_folder() + "/links.before"; }
+
 std::string networks_file(const config::DataFolder& options) { return options.network_folder() + "/networks"; }
 
 Status remember_networks(const config::DataFolder& options, const std::vector<std::string>& networks) {
@@ -94,6 +97,10 @@ std::vector<std::string> remembered_networks(const config::DataFolder& options) 
   const std::string text = linux::read_file(networks_file(options)).value_or("");
   const auto lines = split_list(text, '\n');
   return {lines.begin(), lines.end()};
+}
+
+Status withdraw_announced_addresses(const config::DataFolder& data) {
+  return proxy::remove_layer2(link_settings_file(data));
 }
 
 Node::Node(NodeSettings settings, std::shared_ptr<Clock> clock)
@@ -141,9 +148,11 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
     events_ = std::make_shared<client::EventBroadcaster>(client::Client(client_), clock_);
     TRY_ASSIGN(auto applier, proxy::nft_applier(journal));
     TRY_ASSIGN(proxy_, proxy::Proxy::start(*settings_.proxy, {*informers_, clock_, std::move(applier), events_}));
-    TRY_ASSIGN(announcer_, proxy::Announcer::start(settings_.machine.node_name, {*informers_, clock_, events_}));
+    TRY_ASSIGN(announcer_, proxy::Announcer::start(settings_.machine.node_name,
+                                                   {*informers_, clock_, events_, link_settings_file(machine)}));
   } else {
     journal->forget(proxy::table_of(false).name);
+    TRY(withdraw_announced_addresses(machine));
     TRY(remove_node_proxy(machine.network));
   }
   auto& services = informers_->informer<api::corev1::Service>();
@@ -264,6 +273,10 @@ Node::~Node() {
   host_ports_.reset();
   kubelet_.reset();
   announcer_.reset();
+  // The rules would lead to pods that have ended, and no fallback would yield the addresses.
+  if (const Status withdrawn = settings_.stop_pods ? withdraw_announced_addresses(settings_.machine) : Status();
+      !withdrawn.ok())
+    log::warning("Cannot withdraw load balancer addresses", {{"error", withdrawn}});
   proxy_.reset();
   overlay_.reset();
   policies_.reset();

@@ -108,6 +108,9 @@ Result<std::unique_ptr<linux::NetlinkMonitor>> prepare_network(const NodeSetting
 /// What the user reads about a node's start: "node NAME Ready", unless somebody else makes it Ready.
 std::string node_step_name(const NodeSettings& node);
 
+/// Removes the load balancer addresses that a stopped node still announces, and restores its links' settings.
+Status withdraw_announced_addresses(const config::DataFolder& data);
+
 /// The ranges of addresses that this machine's network was ever set up for, in this data folder: what `reset` undoes.
 std::vector<std::string> remembered_networks(const config::DataFolder& options);
 

@@ -30,6 +30,7 @@ constexpr Duration kRetry = std::chrono::seconds(5);
 /// What is said to nobody in particular gets lost easily: it is said again, this long after.
 constexpr Duration kTellAgain = std::chrono::seconds(1);
 constexpr int kTellings = 4;
+constexpr std::string_view kApiAddressService = "kube-system/trireme-api";  // machine/api_address.cc creates it.
 
 class RunningAnnouncer final : public Announcer {
  public:
@@ -53,7 +54,7 @@ class RunningAnnouncer final : public Announcer {
     if (thread_.joinable()) thread_.join();
   }
 
-  Status begin() {
+  Status begin(const std::string& settings_file) {
     services_ = &informers_.informer<Service>();
     slices_ = &informers_.informer<EndpointSlice>();
     on_change<Service>(*services_, [](const Service* before, const Service* after) {
@@ -64,7 +65,7 @@ class RunningAnnouncer final : public Announcer {
       return service && api::is_announced(*service) && service->spec.external_traffic_policy == "Local";
     });
     informers_.start();
-    TRY_ASSIGN(kernel_, Layer2::open());
+    TRY_ASSIGN(kernel_, Layer2::open(settings_file));
     thread_ = named_thread("announcer", [this](const std::stop_token& stop) { run(stop); });
     return {};
   }
@@ -128,9 +129,17 @@ class RunningAnnouncer final : public Announcer {
       if (stop.stop_requested() || !follow_nodes(stop)) break;
       wait = step();
     }
+    withdraw_api_address();
+  }
+
+  void withdraw_api_address() {
+    const auto is_api_address = [this](const IpAddress& address) {
+      return plan_.all.at(address) == kApiAddressService;
+    };
+    if (std::erase_if(plan_.ours, is_api_address) == 0) return;
     std::vector<IpAddress> none;
-    if (Status status = kernel_->apply(keys_of(plan_.all), {}, none); !status.ok()) {
-      log::warning("Cannot withdraw load balancer addresses", {{"error", status}});
+    if (Status status = kernel_->apply(keys_of(plan_.all), plan_.ours, none); !status.ok()) {
+      log::warning("Cannot withdraw the api-address", {{"error", status}});
     }
   }
 
@@ -233,8 +242,9 @@ class RunningAnnouncer final : public Announcer {
 }  // namespace
 
 Result<std::unique_ptr<Announcer>> Announcer::start(std::string node_name, AnnouncerDependencies dependencies) {
+  const std::string settings_file = dependencies.settings_file;
   auto announcer = std::make_unique<RunningAnnouncer>(std::move(node_name), std::move(dependencies));
-  TRY(announcer->begin());
+  TRY(announcer->begin(settings_file));
   return std::unique_ptr<Announcer>(std::move(announcer));
 }
 

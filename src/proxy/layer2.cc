@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "linux/tell_neighbours.h"
@@ -19,11 +20,6 @@ using linux::Netlink;
 
 Status unless_absent(Status status) { return status.is(Reason::kNotFound) ? Status() : status; }
 
-std::vector<Neighbour> ours_of(std::vector<Neighbour> proxies) {
-  std::erase_if(proxies, [](const Neighbour& each) { return each.protocol != kServiceRoute; });
-  return proxies;
-}
-
 Neighbour entry(int link, const IpAddress& address) {
   Neighbour out;
   out.link = link;
@@ -35,9 +31,21 @@ Neighbour entry(int link, const IpAddress& address) {
 
 }  // namespace
 
-Result<Layer2> Layer2::open() {
+Result<std::vector<Neighbour>> announced_entries(Netlink& netlink) {
+  TRY_ASSIGN(auto proxies, netlink.proxies());
+  std::erase_if(proxies, [](const Neighbour& each) { return each.protocol != kServiceRoute; });
+  return proxies;
+}
+
+Result<Layer2> Layer2::open(std::string settings_file) {
   TRY_ASSIGN(Netlink netlink, Netlink::open());
-  return Layer2(std::move(netlink));
+  Layer2 opened(std::move(netlink));
+  const std::string saved = linux::read_file(settings_file).value_or("");
+  for (const std::string_view line : split_list(saved, '\n')) {
+    if (const auto words = split(line, ' '); words.size() == 2) opened.before_.emplace(words[0], words[1]);
+  }
+  opened.settings_file_ = std::move(settings_file);
+  return opened;
 }
 
 Result<std::map<IpAddress, Link>> Layer2::links_for(const std::set<IpAddress>& addresses, Status& missing) {
@@ -76,26 +84,32 @@ Result<std::map<IpAddress, Link>> Layer2::links_for(const std::set<IpAddress>& a
 }
 
 /// By default the kernel answers IPv6's only when it is told to, and IPv4's after up to 0.8 seconds.
-Status Layer2::prepare(const Link& link, bool ipv6) {
-  auto& before = before_[{link.index, ipv6}];
-  if (!before.empty()) return {};
-  std::map<std::string, std::string> wanted = {
-      {fmt::format("/proc/sys/net/{}/neigh/{}/proxy_delay", ipv6 ? "ipv6" : "ipv4", link.name), "0\n"}};
-  if (ipv6) wanted[fmt::format("/proc/sys/net/ipv6/conf/{}/proxy_ndp", link.name)] = "1\n";
-  for (const auto& [path, value] : wanted) {
-    TRY_ASSIGN(std::string now, linux::read_file(path));
-    if (now != value) TRY(linux::write_existing(path, value));
-    before.emplace_back(path, std::move(now));
+Status Layer2::keep_settings() {
+  std::map<std::string, std::string> wanted;
+  for (const auto& [address, link] : held_) {
+    wanted.emplace(fmt::format("/proc/sys/net/{}/neigh/{}/proxy_delay", address.is_ipv6() ? "ipv6" : "ipv4", link.name),
+                   "0");
+    if (address.is_ipv6()) wanted.emplace(fmt::format("/proc/sys/net/ipv6/conf/{}/proxy_ndp", link.name), "1");
   }
-  return {};
-}
-
-void Layer2::restore(int link, bool ipv6) {
-  const auto at = before_.find({link, ipv6});
-  if (at == before_.end()) return;
-  // A link that is gone has taken its settings along.
-  for (const auto& [path, value] : at->second) (void)linux::write_existing(path, value);
-  before_.erase(at);
+  const auto saved = before_;
+  for (const auto& [path, value] : saved) {
+    if (wanted.contains(path)) continue;
+    static_cast<void>(linux::write_existing(path, value));  // A link that was deleted has taken its settings along.
+    before_.erase(path);
+  }
+  Status first;
+  for (const auto& [path, value] : wanted) {
+    const auto now = linux::read_file(path);
+    if (now.ok() && trimmed(*now) == value) continue;
+    if (now.ok()) before_.emplace(path, trimmed(*now));
+    if (Status written = linux::write_existing(path, value); first.ok()) first = std::move(written);
+  }
+  if (before_ == saved || settings_file_.empty()) return first;
+  std::string text;
+  for (const auto& [path, value] : before_) text += fmt::format("{} {}\n", path, value);
+  // A full disk must not keep an address from being announced.
+  static_cast<void>(linux::write_file(settings_file_, text));
+  return first;
 }
 
 Status Layer2::route(const std::set<IpAddress>& all) {
@@ -115,11 +129,11 @@ Status Layer2::apply(const std::set<IpAddress>& all, const std::set<IpAddress>& 
   Status missing;
   TRY_ASSIGN(const auto links, links_for(ours, missing));
   note(std::move(missing));
-  TRY_ASSIGN(auto standing, netlink_.proxies());
-  standing = ours_of(std::move(standing));
+  TRY_ASSIGN(auto standing, announced_entries(netlink_));
+  held_ = links;
+  note(keep_settings());
   for (const auto& [address, link] : links) {
     const Neighbour wanted = entry(link.index, address);
-    note(prepare(link, address.is_ipv6()));
     const auto there = std::ranges::find_if(standing, [&, &host = address, &on = link](const Neighbour& each) {
       return each.address == host && each.link == on.index;
     });
@@ -132,12 +146,6 @@ Status Layer2::apply(const std::set<IpAddress>& all, const std::set<IpAddress>& 
     note(std::move(status));
   }
   for (const Neighbour& each : standing) note(unless_absent(netlink_.delete_neighbour(each)));
-  for (const auto& [address, link] : std::exchange(held_, links)) {
-    const bool used = std::ranges::any_of(held_, [&, &host = address, &on = link](const auto& each) {
-      return each.second.index == on.index && each.first.family == host.family;
-    });
-    if (!used) restore(link.index, address.is_ipv6());
-  }
   return first;
 }
 
@@ -152,11 +160,10 @@ Status Layer2::tell(const std::vector<IpAddress>& addresses) {
   return first;
 }
 
-Status remove_layer2() {
-  TRY_ASSIGN(Netlink netlink, Netlink::open());
-  TRY_ASSIGN(const auto standing, netlink.proxies());
-  for (const Neighbour& each : ours_of(standing)) TRY(unless_absent(netlink.delete_neighbour(each)));
-  return keep_host_routes({});
+Status remove_layer2(const std::string& settings_file) {
+  TRY_ASSIGN(Layer2 layer2, Layer2::open(settings_file));
+  std::vector<IpAddress> none;
+  return layer2.apply({}, {}, none);
 }
 
 }  // namespace trireme::proxy

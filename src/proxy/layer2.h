@@ -17,7 +17,8 @@ namespace trireme::proxy {
 /// thread; for one thread.
 class Layer2 {
  public:
-  static Result<Layer2> open();
+  /// `settings_file` keeps the former values of the links' settings for later processes; it may be empty.
+  static Result<Layer2> open(std::string settings_file = {});
 
   /// Makes `all` addresses reachable from this machine itself (by a route that leads nowhere, which only what is not
   /// translated takes), and has the kernel answer for those of them that are `ours`, each on the link whose network it
@@ -31,17 +32,19 @@ class Layer2 {
   explicit Layer2(linux::Netlink netlink) : netlink_(std::move(netlink)) {}
   /// Without those that there is no link for: `missing` is set.
   Result<std::map<IpAddress, linux::Link>> links_for(const std::set<IpAddress>& addresses, Status& missing);
-  Status prepare(const linux::Link& link, bool ipv6);
-  void restore(int link, bool ipv6);
+  Status keep_settings();
   Status route(const std::set<IpAddress>& all);
 
   linux::Netlink netlink_;
   std::map<IpAddress, linux::Link> held_;
-  /// By link and family: settings of the kernel, as they were before.
-  std::map<std::pair<int, bool>, std::vector<std::pair<std::string, std::string>>> before_;
+  std::string settings_file_;
+  std::map<std::string, std::string> before_;  ///< The former values of changed settings, by their paths.
 };
 
-/// Removes all entries that a Layer2 has left in this network namespace.
-Status remove_layer2();
+/// The proxy entries that a Layer2 has made in this network namespace.
+Result<std::vector<linux::Neighbour>> announced_entries(linux::Netlink& netlink);
+
+/// Removes them, and restores the settings of `settings_file`.
+Status remove_layer2(const std::string& settings_file = {});
 
 }  // namespace trireme::proxy

@@ -109,6 +109,7 @@ Status remove_network(const settings::Settings& settings) {
     TRY(node::release_usual_places(options));
     return linux::delete_link(network.bridge);
   }
+  TRY(node::withdraw_announced_addresses(options));
   TRY(proxy::remove_proxy_rules());
   TRY(node::remove_node_dns(options.dns_folder()));
   TRY(node::remove_node_overlay(options));
