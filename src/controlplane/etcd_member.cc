@@ -17,6 +17,7 @@
 #include "linux/file.h"
 #include "linux/process.h"
 #include "linux/reserve_file.h"
+#include "linux/survivors.h"
 #include "net/x509.h"
 #include "pki/pki.h"
 #include "process/instance_lock.h"
@@ -116,6 +117,12 @@ bool log_other_learner(EtcdMembers& members, const std::stop_token& stop) {
                   learner->label()),
       {{"learner", join_texts(learner->peer_urls, ",")}});
   return true;
+}
+
+/// etcd reads the flags of the initial cluster only while it has no data.
+std::string lasting_flags(std::vector<std::string> words) {
+  std::erase_if(words, [](const std::string& word) { return word.starts_with("--initial-cluster"); });
+  return join_texts(words, " ");
 }
 
 /// The process id of the etcd that runs on `folder`, 0 when none does.
@@ -267,14 +274,18 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--log-level=warn"};
   if (own.drops_others) words_.emplace_back("--force-new-cluster");
   identity_ = linux::read_file(identity_file(own.folder)).value_or("");
-  pid_ = running_member(own.folder);
-  const std::string listens = "--listen-peer-urls=" + options_.peer_url();
-  // One that an earlier run has left at another address is of no use.
-  if (pid_ != 0 && std::ranges::count(linux::command_line_of(pid_), listens) == 0)
-    linux::terminate_process(std::exchange(pid_, 0), kStopGrace);
   trusted_ = linux::read_file(own.files.authority).value_or("");
-  if (pid_ != 0 && linux::read_file(trusted_file(own.folder)).value_or(trusted_) != trusted_)
-    linux::terminate_process(std::exchange(pid_, 0), kStopGrace);
+  pid_ = running_member(own.folder);
+  if (pid_ != 0) {
+    // One that an earlier run has left at another address, or with other CAs, is of no use.
+    const bool is_useless =
+        std::ranges::count(linux::command_line_of(pid_), "--listen-peer-urls=" + own.peer_url()) == 0 ||
+        linux::read_file(trusted_file(own.folder)).value_or(trusted_) != trusted_;
+    // A program that does not even print its version must not replace one that runs.
+    if (is_useless || (linux::KeptProcess(linux::kKeptEtcd, own.folder).needs_renewal(pid_, lasting_flags(words_)) &&
+                       linux::run_program({"etcd", "--version"}, {.timeout = kStartTimeout}).ok()))
+      TRY(linux::end_for_renewal("etcd", std::exchange(pid_, 0), kStartTimeout));
+  }
   if (pid_ == 0) TRY(launch());
   const pid_t first = pid_;
   keeper_ = std::make_unique<linux::ProcessKeeper>("etcd", own.folder + "/etcd.log", clock_, [this]() -> Result<pid_t> {
@@ -318,6 +329,7 @@ Status EtcdMember::launch() {
   TRY_ASSIGN(const linux::ChildProcess child,
              linux::ChildProcess::spawn({words_, {}, options_.folder + "/etcd.log", /*new_session=*/true}));
   pid_ = child.pid();
+  linux::KeptProcess(linux::kKeptEtcd, options_.folder).record(pid_, lasting_flags(words_));
   // Without the file, the next start finds it by its name.
   static_cast<void>(linux::replace_file(options_.folder + "/etcd.pid", fmt::format("{}\n", pid_), 0644));
   return {};

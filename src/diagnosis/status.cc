@@ -16,6 +16,7 @@
 #include "host/journal.h"
 #include "join/membership.h"
 #include "linux/file.h"
+#include "linux/survivors.h"
 #include "pki/certificates.h"
 
 namespace trireme::diagnosis {
@@ -53,6 +54,18 @@ void add_certificates(StatusReport& report, const std::string& data_dir, WallTim
     report.problems.push_back(fmt::format("{} has expired: {}", first->name, pki::remedy_for(*first)));
 }
 
+void add_due_restarts(StatusReport& report, const std::string& data_dir, pid_t service, std::string_view unit) {
+  for (const linux::Survivor& survivor : linux::kSurvivors) {
+    if (survivor.folder.empty()) continue;
+    const std::vector<std::string> outdated =
+        linux::KeptProcess(survivor, fmt::format("{}/{}", data_dir, survivor.folder)).outdated(service);
+    if (outdated.empty()) continue;
+    report.problems.push_back(fmt::format(
+        "{0} still runs with its earlier {1}: `systemctl restart {2}` renews it, provided that the installed {0} works",
+        survivor.name, join_texts(outdated, ", "), unit));
+  }
+}
+
 /// False when this machine has no installation that the user may read.
 bool add_machine(StatusReport& report, const settings::Settings& settings, WallTime now) {
   if (const Status readable = config::check_folder_readable(settings.machine.data_dir); !readable.ok()) {
@@ -79,9 +92,12 @@ bool add_machine(StatusReport& report, const settings::Settings& settings, WallT
   if (const auto entry = host::Journal::abandoned(settings.machine))
     report.problems.push_back(entry->text() + ": repeat it with the same arguments");
   if (pid == 0 && cause.ok()) report.problems.push_back("the last start has failed: " + *cause);
-  if (pid == 0)
-    report.problems.push_back(
-        fmt::format("Trireme does not run here: systemctl start {}", membership.ok() ? "trireme-node" : "trireme"));
+  const char* unit = membership.ok() ? "trireme-node" : "trireme";
+  if (pid == 0) {
+    report.problems.push_back(fmt::format("Trireme does not run here: systemctl start {}", unit));
+  } else {
+    add_due_restarts(report, settings.machine.data_dir, pid, unit);
+  }
   if (settings.server && start.ok()) add_server(report, *settings.server, *start);
   add_certificates(report, settings.machine.data_dir, now);
   return true;

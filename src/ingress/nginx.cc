@@ -10,18 +10,26 @@
 #include <cerrno>
 #include <filesystem>
 #include <thread>
+#include <utility>
 
+#include "base/cut_off.h"
 #include "base/hash.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "base/wait_until.h"
 #include "ingress/nginx_text.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "linux/socket_handover.h"
+#include "linux/stop_processes.h"
+#include "linux/survivors.h"
 
 namespace trireme::ingress {
 namespace {
 
 constexpr auto kStopGrace = std::chrono::seconds(5);
+constexpr auto kRenewalTimeout = std::chrono::seconds(30);
+constexpr auto kWorkersOverlap = std::chrono::milliseconds(100);  // As at a reload.
 
 /// Debian's folder is not on everybody's PATH.
 std::optional<std::string> program() { return linux::find_program("nginx", {"/usr/sbin", "/usr/local/sbin"}); }
@@ -56,9 +64,33 @@ bool is_master_in(const std::string& folder, pid_t pid) {
   return pid != 0 && is_nginx(pid) && std::ranges::any_of(linux::command_line_of(pid), names_folder);
 }
 
-bool runs_installed_program(pid_t pid) {
-  std::error_code error;
-  return std::filesystem::equivalent(fmt::format("/proc/{}/exe", pid), program().value_or(""), error);
+/// The masters and workers of `folder`, except those of `master`. They are known by their standard output.
+std::vector<pid_t> replaced_processes(const std::string& folder, pid_t master) {
+  if (!linux::exists(folder + "/error.log")) return {};
+  std::vector<pid_t> processes = linux::all_processes();
+  std::erase_if(processes, [&](pid_t pid) {
+    std::error_code error;
+    return !is_nginx(pid) || ::getpgid(pid) == master ||
+           !std::filesystem::equivalent(fmt::format("/proc/{}/fd/1", pid), folder + "/error.log", error);
+  });
+  return processes;
+}
+
+/// The workers finish their requests. The master is killed, because at an orderly end it would delete the pid file and
+/// the Unix sockets, which its successor uses.
+void retire(pid_t master) {
+  ::kill(master, SIGKILL);
+  ::kill(-master, SIGQUIT);
+  linux::terminate_process(master, Duration::zero());
+}
+
+Result<pid_t> launch_master(const std::string& folder, const std::vector<Descriptor>& listeners) {
+  linux::SpawnOptions options{
+      .arguments = command(folder, folder + "/nginx.conf"), .log_file = folder + "/error.log", .new_session = true};
+  std::string numbers;
+  for (const Descriptor& listener : listeners) numbers += fmt::format("{};", listener.get());
+  if (!numbers.empty()) options.environment = {{"NGINX", numbers}};
+  return linux::spawn_with_sockets(options, listeners);
 }
 
 Status make_workers_folder(const std::string& path, const std::string& user) {
@@ -98,6 +130,7 @@ Result<std::string> Nginx::stream_module() {
 void Nginx::end_leftover(const std::string& folder) {
   (void)linux::remove_tree(workers_folder(folder));
   const pid_t pid = linux::read_pid_file(folder + "/nginx.pid");
+  for (const pid_t replaced : replaced_processes(folder, pid)) linux::terminate_process(replaced, kStopGrace);
   if (pid == 0) return;
   if (!linux::executable_of(pid)) return end_workers(pid);  // killed
   if (is_master_in(folder, pid)) linux::terminate_process(pid, kStopGrace);
@@ -110,8 +143,7 @@ Result<std::unique_ptr<Nginx>> Nginx::create(std::string folder, const std::stri
   }
   const std::string listen_file = folder + "/listen";
   const pid_t left = linux::read_pid_file(folder + "/nginx.pid");
-  const bool takes_over = is_master_in(folder, left) && runs_installed_program(left) &&
-                          linux::read_file(listen_file).value_or("") == listen;
+  const bool takes_over = is_master_in(folder, left) && linux::read_file(listen_file).value_or("") == listen;
   if (!takes_over) {
     end_leftover(folder);
     TRY(linux::write_file(listen_file, listen));
@@ -122,9 +154,46 @@ Result<std::unique_ptr<Nginx>> Nginx::create(std::string folder, const std::stri
   if (takes_over) {
     const std::lock_guard lock(nginx->mutex_);
     nginx->pid_ = left;
-    nginx->keeper_->watch(left);
+    // A renewal that was interrupted has left two masters.
+    for (const pid_t pid : replaced_processes(nginx->folder_, left)) {
+      if (::getpgid(pid) == pid) retire(pid);
+    }
+    if (linux::KeptProcess(linux::kKeptNginx, nginx->folder_).needs_renewal(left)) {
+      if (const Status renewed = nginx->renew(); !renewed.ok())
+        log::warning("Cannot renew nginx", {{"error", renewed}});
+    }
+    nginx->keeper_->watch(nginx->pid_);
   }
   return nginx;
+}
+
+/// nginx's own upgrade by SIGUSR2 would pass on the old master's limits and environment.
+Status Nginx::renew() {
+  TRY_ASSIGN(const std::string configuration, linux::read_file(folder_ + "/nginx.conf", SIZE_MAX));
+  TRY(check(configuration));
+  auto listeners = linux::copy_listeners(pid_);
+  if (!listeners.ok()) {
+    log::warning("The ingress closes its ports while nginx restarts", {{"error", listeners.status()}});
+    TRY(linux::end_for_renewal("nginx", pid_, kStopGrace));
+    pid_ = 0;  // The first configuration starts the next one.
+    return {};
+  }
+  TRY(write_generation(linux::exists(marker(true))));
+  TRY_ASSIGN(const pid_t successor, launch_master(folder_, *listeners));
+  const std::string pid_file = folder_ + "/nginx.pid";
+  const auto serves = [&] {
+    return linux::read_pid_file(pid_file) == successor && !linux::children_of({successor}).empty();
+  };
+  wait_until([&] { return serves() || !linux::executable_of(successor) || is_cut_off(); }, kRenewalTimeout);
+  if (!serves()) {
+    retire(successor);
+    TRY(linux::update_file(pid_file, fmt::format("{}\n", pid_), 0644));
+    return Status::unavailable(fmt::format("the new one has not started; its log is {}/error.log", folder_));
+  }
+  linux::KeptProcess(linux::kKeptNginx, folder_).record(successor);
+  std::this_thread::sleep_for(kWorkersOverlap);
+  retire(std::exchange(pid_, successor));
+  return {};
 }
 
 Nginx::Nginx(std::string folder, std::shared_ptr<Clock> clock)
@@ -138,7 +207,7 @@ Nginx::Nginx(std::string folder, std::shared_ptr<Clock> clock)
 Nginx::~Nginx() {
   keeper_.reset();  // first: it could be about to start another
   if (!leaves_running_ && pid_ != 0 && is_nginx(pid_)) linux::terminate_process(pid_, kStopGrace);
-  if (!leaves_running_) (void)linux::remove_tree(workers_folder(folder_));
+  if (!leaves_running_) end_leftover(folder_);
 }
 
 Status Nginx::check_running() const {
@@ -165,12 +234,8 @@ Status Nginx::spawn() {
   for (const std::string& name : linux::list_dir(workers_folder(folder_))) {
     if (name.ends_with(".sock")) TRY(linux::remove_tree(fmt::format("{}/{}", workers_folder(folder_), name)));
   }
-  linux::SpawnOptions options;
-  options.arguments = command(folder_, folder_ + "/nginx.conf");
-  options.log_file = folder_ + "/error.log";
-  options.new_session = true;
-  TRY_ASSIGN(const auto process, linux::ChildProcess::spawn(options));
-  pid_ = process.pid();
+  TRY_ASSIGN(pid_, launch_master(folder_, {}));
+  linux::KeptProcess(linux::kKeptNginx, folder_).record(pid_);
   return {};
 }
 

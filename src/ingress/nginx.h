@@ -19,7 +19,8 @@ namespace trireme::ingress {
 class Nginx {
  public:
   /// `folder` must exist. Takes over the nginx that an earlier process left there, if that one was started with the
-  /// same `listen` text and its program has not been upgraded; else it is ended. NotFound when nginx is not installed.
+  /// same `listen` text; else it is ended. An outdated one (linux/survivors.h) passes its sockets to a new one, and
+  /// stays if that does not start. NotFound when nginx is not installed.
   static Result<std::unique_ptr<Nginx>> create(std::string folder, const std::string& listen,
                                                std::shared_ptr<Clock> clock);
   /// Ends nginx, unless `leave_running` was called.
@@ -51,6 +52,7 @@ class Nginx {
  private:
   Nginx(std::string folder, std::shared_ptr<Clock> clock);
   Status spawn();
+  Status renew();
   std::string marker(bool second) const;
   Status write_generation(bool second) const;
 

@@ -29,6 +29,7 @@
 #include "base/wakeup.h"
 #include "linux/file.h"
 #include "linux/service_manager.h"
+#include "linux/socket_handover.h"
 
 extern char** environ;
 
@@ -135,6 +136,11 @@ struct Pipe {
 }  // namespace
 
 Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
+  TRY_ASSIGN(const pid_t pid, spawn_with_sockets(options, {}));
+  return ChildProcess(pid);
+}
+
+Result<pid_t> spawn_with_sockets(const SpawnOptions& options, const std::vector<Descriptor>& sockets) {
   std::vector<std::string> arguments = options.arguments;
   auto program = find_program(arguments.at(0));
   if (!program) return Status::not_found(fmt::format("program {} not found on PATH", arguments[0]));
@@ -170,6 +176,7 @@ Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
       ::dup2(log, STDERR_FILENO);
     }
     keep_only_standard_streams();
+    for (const Descriptor& socket : sockets) ::fcntl(socket.get(), F_SETFD, 0);
     ::execve(program->c_str(), argument_pointers.data(), environment_pointers.data());
     int error = errno;
     [[maybe_unused]] ssize_t written = ::write(failure.write_end, &error, sizeof error);
@@ -188,7 +195,7 @@ Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
     errno = error;
     return system_error("start " + *program);
   }
-  return ChildProcess(pid);
+  return pid;
 }
 
 bool ChildProcess::running() {

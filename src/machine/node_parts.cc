@@ -129,7 +129,8 @@ health::Outcome NodeParts::check_node() const {
     if (!runtime_->check({}).ok()) return {};  // The part "runtime" has the cause.
     return {std::move(answers), std::nullopt,
             settings_.runtime.endpoint.empty()
-                ? fmt::format("Restart Trireme, which replaces a containerd that hangs. Its log is {}/containerd.log",
+                ? fmt::format("Check the disk and {0}/containerd.log. If containerd hangs for good, `kill -KILL $(cat "
+                              "{0}/containerd.pid)` restarts it, and containers keep running",
                               settings_.machine.containerd_folder())
                 : "Restart the runtime"};
   }

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <linux/capability.h>
-#include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -10,6 +9,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
@@ -25,6 +25,7 @@
 #include "linux/file.h"
 #include "linux/log_tail.h"
 #include "linux/process.h"
+#include "linux/survivors.h"
 #include "node/cni_state.h"
 #include "node/containerd_damage.h"
 #include "node/usual_places.h"
@@ -33,7 +34,6 @@ namespace trireme::node {
 namespace {
 
 constexpr auto kStopGrace = std::chrono::seconds(10);
-constexpr auto kGreetingTimeout = std::chrono::seconds(15);
 constexpr std::string_view kOomScoreAdjustment = "-999";  // as containerd's own unit has it
 
 /// containerd's last line is "containerd: CAUSE" when it refuses to start. Returns ": CAUSE", or nothing.
@@ -110,25 +110,11 @@ std::string imports_setting(const ContainerdOptions& options) {
   return fmt::format("imports = [{}]  # {:08x}", join_texts(patterns, ", "), fnv1a_32(contents));
 }
 
-/// A digest of what a containerd keeps from its start besides its configuration: its program, the proxy variables and
-/// the machine's CAs.
-uint32_t environment_digest(const std::string& version_line) {
-  std::string text = version_line;
-  for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy",
-                           "SSL_CERT_FILE", "SSL_CERT_DIR"}) {
-    if (const char* value = std::getenv(name)) text += fmt::format("{}={}\n", name, value);
-  }
-  for (const char* bundle :
-       {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"})
-    text += linux::read_file(bundle).value_or("");
-  return fnv1a_32(text);
-}
-
 std::string configuration(const ContainerdOptions& options, const std::string& socket,
                           const std::string& version_line) {
   return fmt::format(
       R"(# Written by trireme at every start; changes are lost.
-# Digest of the program, proxy variables and CAs: {environment:08x}
+# Digest of the program's version: {version:08x}
 version = 2
 {imports}
 root = {root}
@@ -163,7 +149,7 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
   [plugins."io.containerd.grpc.v1.cri".registry]
     config_path = {registries}
 {logins})",
-      fmt::arg("environment", environment_digest(version_line)), fmt::arg("imports", imports_setting(options)),
+      fmt::arg("version", fnv1a_32(version_line)), fmt::arg("imports", imports_setting(options)),
       fmt::arg("other_runtimes", other_runtimes()), fmt::arg("root", toml_string(options.folder + "/root")),
       fmt::arg("programs", toml_string(options.folder + "/opt")),
       fmt::arg("state", toml_string(options.folder + "/state")), fmt::arg("socket", toml_string(socket)),
@@ -193,18 +179,6 @@ Descriptor connect_to_containerd(const std::string& socket) {
   return client;
 }
 
-/// A gRPC server sends its HTTP/2 settings on each new connection; the kernel accepts one for a hung process, too.
-bool containerd_hangs(const std::string& socket, const std::stop_token& stop) {
-  constexpr std::chrono::milliseconds kStep{20};
-  Descriptor connection;
-  for (Duration waited{}; waited < kGreetingTimeout; waited += kStep) {
-    if (!connection.valid()) connection = connect_to_containerd(socket);
-    pollfd greeting{connection.get(), POLLIN, 0};
-    if (stop.stop_requested() || ::poll(&greeting, 1, static_cast<int>(kStep.count())) > 0) return false;
-  }
-  return true;
-}
-
 }  // namespace
 
 Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
@@ -219,6 +193,7 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
   };
   ContainerdOptions options;
   options.folder = folder;
+  options.only_removes_pods = true;
   options.cni_config_folder = setting("conf_dir");
   options.cni_program_folder = setting("bin_dir") + setting("bin_dirs");  // The file has one of them.
   options.sandbox_image = setting("sandbox_image");
@@ -263,6 +238,12 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
   containerd->leases_folder_ = options.cni_leases_folder;
   TRY(check_containerd_folder(options.folder));
   TRY(linux::make_dirs(options.folder, 0711));
+  if (containerd->pid_ != 0) {
+    ::kill(containerd->pid_, SIGCONT);  // A suspended containerd would block the start for good.
+    if (options.only_removes_pods && linux::exists(socket) &&
+        last_containerd_options(options.folder).value_or({}).cni_config_folder == options.cni_config_folder)
+      return containerd;
+  }
   TRY(write_hosts_files(options.registries, options.folder + "/registries"));
   const auto version = linux::run_program({"containerd", "--version"}, {.timeout = std::chrono::seconds(10)});
   const std::string wanted = configuration(options, socket, version.ok() ? *version : "");
@@ -270,14 +251,10 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
     // A program that does not even print its version must not replace one that runs.
     const bool has_changed =
         version.ok() && (linux::read_file(containerd->configuration_file_).value_or("") != wanted ||
-                         was_edited_since_launch(containerd->configuration_file_, containerd->pid_file_));
-    if (!has_changed && !containerd_hangs(socket, stop)) return containerd;
-    if (stop.stop_requested()) return containerd;
-    if (!has_changed) {
-      log::warning("Replacing containerd, which does not answer", {{"log", containerd->log_file_}});
-      linux::terminate_process(containerd->pid_, Duration::zero());
-    }
-    containerd->stop();
+                         was_edited_since_launch(containerd->configuration_file_, containerd->pid_file_) ||
+                         linux::KeptProcess(linux::kKeptContainerd, options.folder).needs_renewal(containerd->pid_));
+    if (!has_changed || stop.stop_requested()) return containerd;
+    TRY(linux::end_for_renewal("containerd", containerd->pid_, kStopGrace));
   }
   TRY(linux::update_file(containerd->configuration_file_, wanted, 0600));  // It may hold logins.
   remove_torn_cni_files(kCniResultsFolder, options.cni_leases_folder);
@@ -307,6 +284,7 @@ Status Containerd::launch() {
              linux::ChildProcess::spawn(
                  {{"containerd", "--config", configuration_file_}, {}, log_file_, /*new_session=*/true}));
   pid_ = child.pid();
+  linux::KeptProcess(linux::kKeptContainerd, folder_).record(pid_);
   // Under its shims the containers outlive it, but nothing can be started or stopped without it: it is the last to go.
   (void)linux::write_existing(fmt::format("/proc/{}/oom_score_adj", pid_), kOomScoreAdjustment);
   // On a full disk the next start finds it by its name.
@@ -320,7 +298,9 @@ Status Containerd::wait_ready(Duration timeout, const std::stop_token& stop) {
     if (stop.stop_requested()) return Status::timeout("stopped before containerd answered");
     bool alive = linux::executable_of(pid_).has_value();
     if (!alive || std::chrono::steady_clock::now() > deadline) {
-      if (alive) return Status::unavailable("containerd does not answer; its log is " + log_file_);
+      if (alive)
+        return Status::unavailable(fmt::format(
+            "containerd does not answer; its log is {}. If it hangs for good, run `kill -KILL {}`", log_file_, pid_));
       ::waitpid(std::exchange(pid_, 0), nullptr, WNOHANG);
       return Status::unavailable(
           fmt::format("containerd ended at its start{}; its log is {}", cause_in_log(log_file_), log_file_));

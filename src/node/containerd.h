@@ -24,13 +24,14 @@ struct ContainerdOptions {
   std::vector<std::string> drop_in_folders;
   std::string sandbox_image;
   Registries registries;
+  bool only_removes_pods = false;  ///< A running containerd will do, unless it has another network.
 };
 
 /// A containerd of the cluster's own, with a configuration fitted to this machine. It runs in a session of its own, so
 /// that Ctrl-C does not reach it; one that an earlier `trireme up` of this folder left running is taken over.
 class Containerd {
  public:
-  /// Replaces a running containerd only if it hangs, or if something has changed that it reads only at its start.
+  /// Replaces a running containerd only if something has changed that it gets only at its start, and never kills it.
   static Result<std::unique_ptr<Containerd>> start(const ContainerdOptions& options, const std::stop_token& stop = {});
 
   std::string endpoint() const { return "unix://" + socket_; }

@@ -84,19 +84,20 @@ TEST_F(ContainerdTest, OutlivesTheNodeWhileItHasContainers) {
   EXPECT_THAT(running(), SizeIs(1));
 }
 
-TEST_F(ContainerdTest, ItsConfigurationChangesWithItsVersionAndTheProxy) {
-  const auto written = [&] {
-    Containerd::start({.folder = options_.containerd_folder()}).value()->stop();
-    return linux::read_file(options_.containerd_folder() + "/config.toml").value();
+TEST_F(ContainerdTest, IsReplacedForAnotherVersionOrProxyButNotForSilence) {
+  const auto started = [&] {
+    EXPECT_TRUE(Containerd::start({.folder = options_.containerd_folder()}).ok());
+    EXPECT_THAT(running(), SizeIs(1));
+    return running();
   };
   install("");
-  const std::string first = written();
-  EXPECT_EQ(written(), first);
+  const std::vector<pid_t> first = started();
+  EXPECT_EQ(started(), first);
   install("", "1.6.21");
-  const std::string upgraded = written();
+  const std::vector<pid_t> upgraded = started();
   EXPECT_NE(upgraded, first);
   ::setenv("NO_PROXY", "registry.test", /*replace=*/1);
-  EXPECT_NE(written(), upgraded);
+  EXPECT_NE(started(), upgraded);
   ::unsetenv("NO_PROXY");
 }
 
