@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/text.h"
+#include "base/word_list.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
 #include "linux/nat_tables.h"
@@ -36,6 +38,50 @@ bool is_needed(const Forwarding& forwarding, const NodeNetworkOptions& options) 
   return std::ranges::any_of(options.networks, [&](const std::string& network) {
     return (network.find(':') != std::string::npos) == forwarding.ipv6;
   });
+}
+
+/// In the network's folder: a line for each link whose accept_ra the node has raised from 1 to 2.
+constexpr const char* kRaisedLinksFile = "/accept_ra.raised";
+
+std::string ipv6_sysctl(std::string_view link, std::string_view name) {
+  return fmt::format("/proc/sys/net/ipv6/conf/{}/{}", link, name);
+}
+
+bool has_ipv6_setting(std::string_view link, std::string_view name, std::string_view value) {
+  return trimmed(linux::read_file(ipv6_sysctl(link, name)).value_or("")) == value;
+}
+
+Status set_accept_ra(std::string_view link, std::string_view value) {
+  const Status written = linux::write_existing(ipv6_sysctl(link, "accept_ra"), value);
+  return written.is(Reason::kNotFound) ? Status() : written;  // The link was deleted meanwhile.
+}
+
+/// When forwarding begins, the kernel deletes the routes of router advertisements, except on links with accept_ra=2.
+/// The links of pods and the default for new links are skipped, because a pod must not become the host's router.
+Status keep_router_advertisements(const NodeNetworkOptions& options) {
+  const std::string file = options.folder + kRaisedLinksFile;
+  std::string raised = linux::read_file(file).value_or("");
+  for (const std::string& link : linux::list_dir("/proc/sys/net/ipv6/conf")) {
+    if (is_among("all default lo", link) || link == options.bridge || link.starts_with("veth")) continue;
+    if (!has_ipv6_setting(link, "accept_ra", "1") || !has_ipv6_setting(link, "forwarding", "0")) continue;
+    if (std::ranges::count(split(raised, '\n'), link) == 0) raised += link + "\n";
+    TRY(linux::update_file(file, raised, 0644));
+    TRY(set_accept_ra(link, "2\n"));
+  }
+  return {};
+}
+
+Status restore_accept_ra(const NodeNetworkOptions& options) {
+  const std::string raised = linux::read_file(options.folder + kRaisedLinksFile).value_or("");
+  for (const std::string_view link : split_list(raised, '\n')) {
+    if (has_ipv6_setting(link, "accept_ra", "2")) TRY(set_accept_ra(link, "1\n"));
+  }
+  return {};
+}
+
+Status enable_forwarding(const Forwarding& forwarding, const NodeNetworkOptions& options) {
+  if (forwarding.ipv6) TRY(keep_router_advertisements(options));
+  return linux::write_existing(forwarding.sysctl, "1\n");
 }
 
 /// The words of every line of iptables' nat table; none where there is no iptables.
@@ -117,7 +163,7 @@ Status set_up_node_network(const NodeNetworkOptions& options) {
       TRY_ASSIGN(const std::string before, linux::read_file(each.sysctl));
       TRY(linux::replace_file(remembered, before, 0644));
     }
-    TRY(linux::write_existing(each.sysctl, "1\n"));
+    TRY(enable_forwarding(each, options));
   }
   for (const std::string& network : options.networks) TRY(linux::add_unreachable_route(network));
   return {};
@@ -127,7 +173,7 @@ Status restore_forwarding(const NodeNetworkOptions& options) {
   for (const Forwarding& each : kForwarding) {
     if (!is_needed(each, options) || !linux::read_file(each.sysctl).value_or("").starts_with('0')) continue;
     log::warning("Another program has switched forwarding off; switching it on again", {{"sysctl", each.sysctl}});
-    TRY(linux::write_existing(each.sysctl, "1\n"));
+    TRY(enable_forwarding(each, options));
   }
   return {};
 }
@@ -154,6 +200,7 @@ Status remove_node_network(const NodeNetworkOptions& options) {
     const auto before = linux::read_file(options.folder + each.remembered);
     if (before.ok()) TRY(linux::write_existing(each.sysctl, *before));
   }
+  TRY(restore_accept_ra(options));
   return linux::restore_bridge_filter(options.folder + "/bridge_filter.before");
 }
 
