@@ -13,7 +13,7 @@
 namespace trireme::backup {
 
 Status prepare_start(const config::DataFolder& folder, std::vector<std::string> etcd, const OpenState& open_state,
-                     const Clock& clock, const std::string& encryption_config) {
+                     const Clock& clock, const std::string& encryption_config, std::vector<std::string> files) {
   if (linux::exists(folder.restore_mark())) {
     const std::string file = linux::read_file(folder.restore_mark()).value_or("FILE");
     return Status::unavailable(
@@ -24,7 +24,7 @@ Status prepare_start(const config::DataFolder& folder, std::vector<std::string> 
   // A cluster that does not start would be worse than an upgrade without a way back.
   const Status saved = new_to_etcd ? Status() : snapshot_before_upgrade(folder, open_state, clock);
   if (!saved.ok()) log::error("The state before this upgrade could not be saved", {{"error", saved}});
-  config::LastStart start = config::this_start(folder, std::move(etcd));
+  config::LastStart start = config::this_start(std::move(files), std::move(etcd));
   if (!encryption_config.empty()) {
     start.encryption_config = std::filesystem::absolute(encryption_config).lexically_normal().string();
   }

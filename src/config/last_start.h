@@ -30,8 +30,7 @@ Status write_last_start(const std::string& path, const LastStart& start);
 /// The value of --etcd-prefix among LastStart::etcd; empty when it is not there or the default.
 std::string etcd_prefix_of(const std::vector<std::string>& etcd);
 
-/// This process's own command line, its version, and the files that its flags name or that it reads by default for
-/// `folder`. `etcd` as in LastStart.
-LastStart this_start(const DataFolder& folder, std::vector<std::string> etcd);
+/// This process's own command line and version. `files` and `etcd` as in LastStart.
+LastStart this_start(std::vector<std::string> files, std::vector<std::string> etcd);
 
 }  // namespace trireme::config

@@ -265,7 +265,8 @@ class InProcessControlPlane final : public ControlPlane {
     standbys_ = std::make_shared<StandbySource>(
         folder, open, [this](const std::string& url) { return announce_standby(url); }, clock_);
     TRY(standbys_->check_not_replaced());
-    TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, settings_.api.security.encryption_config));
+    TRY(backup::prepare_start(folder, std::move(etcd), open, *clock_, settings_.api.security.encryption_config,
+                              settings_.named_files));
     open_state_ = std::move(open);
     settings.at_interval = [this] {
       server_names_.refresh();

@@ -39,6 +39,7 @@ struct ServerSettings {
   controllers::ControllerOptions controller_options;
   backup::SnapshotOptions snapshots;
   std::vector<std::string> renewed_kubeconfigs;  ///< See pki/foreign_kubeconfig.h.
+  std::vector<std::string> named_files;          ///< For backups; see config/named_files.h.
 };
 
 }  // namespace trireme::controlplane

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "config/named_files.h"
 #include "controllers/servicelb/balancer_addresses.h"
 #include "settings/components.h"
 #include "settings/declarations.h"
@@ -183,6 +184,7 @@ Resolved resolve(const Input& input, const Host& host, const Records& records) {
   in.check(check_role(in, machine));
   if (in.role == Role::kApiServer || (in.role != Role::kJoin && !records.membership)) {
     auto& server = settings.server.emplace(server_settings(in, machine));
+    if (in.role != Role::kInspect) server.named_files = config::named_files(bound.flags);
     if (server.store.etcd || !values.invitation.address.empty())
       server.security = in.take(controlplane::security_digests(bound.flags, BoundValues().flags));
   }
