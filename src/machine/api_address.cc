@@ -1,8 +1,10 @@
 #include "machine/api_address.h"
 
 #include <fmt/format.h>
+#include <sys/socket.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <set>
 #include <utility>
 
@@ -11,6 +13,11 @@
 #include "api/value.h"
 #include "client/get_or_create.h"
 #include "client/retry.h"
+#include "join/discovery.h"
+#include "linux/file.h"
+#include "linux/reach.h"
+#include "linux/service_manager.h"
+#include "pki/credentials.h"
 
 namespace trireme::machine {
 namespace {
@@ -35,7 +42,44 @@ bool is_on_node(const Endpoint& endpoint, const std::string& node) {
   return endpoint.node_name && *endpoint.node_name == node;
 }
 
+/// A refused connection counts, because it also comes from a machine that has the address.
+bool is_address_in_use(const std::string& address, uint16_t port) {
+  constexpr Duration kTimeout = std::chrono::milliseconds(2500);  // The kernel sends three ARP requests in this time.
+  const std::optional<IpAddress> parsed = IpAddress::parse(address);
+  if (!parsed) return false;
+  const int error = linux::connect_once({}, SOCK_STREAM, *parsed, port, kTimeout).error;
+  return error == 0 || error == ECONNREFUSED;
+}
+
+Status check_may_claim(const std::string& address, const ApiAddress::Server& own) {
+  if (!is_address_in_use(address, own.port)) return {};
+  TRY_ASSIGN(const std::string authority, linux::read_file(own.authority_file));
+  if (join::is_api_server(pki::server_address(address, own.port), authority)) return {};
+  return {Reason::kConflict,
+          fmt::format("another cluster or machine answers at the api-address {}, so this cluster does not announce it",
+                      address)};
+}
+
 }  // namespace
+
+Status check_may_found_cluster(const settings::Settings& settings) {
+  const config::Machine& machine = settings.machine;
+  const std::string& address = settings.addons.api_address;
+  if (address.empty() || !settings.server) return {};
+  const std::string verdict_file = machine.data_dir + "/api-address-in-use";
+  const controlplane::StoreSettings& store = settings.server->store;
+  // An external etcd may hold the cluster that answers. `ApiAddress` checks that later.
+  const bool may_have_cluster = linux::exists(machine.last_start_file()) || linux::exists(machine.kubeconfig_file()) ||
+                                linux::exists(machine.control_plane_file()) || (store.etcd && !store.is_own_etcd);
+  if (may_have_cluster) return {};
+  bool is_stored = linux::read_file(verdict_file).value_or("") == address;
+  if (!is_stored && !is_address_in_use(address, settings.server->api.port)) return {};
+  if (!is_stored && linux::runs_as_service()) is_stored = linux::replace_file(verdict_file, address).ok();
+  return {Reason::kConflict,
+          fmt::format("another cluster or machine has answered at the api-address {}, so no new cluster is founded. To "
+                      "join that cluster, set join, token and ca-hash. Otherwise choose a free address{}",
+                      address, is_stored ? ", or free this one and delete " + verdict_file : "")};
+}
 
 ApiAddress::ApiAddress(std::string address, client::Client admin, std::function<void()> wake,
                        std::shared_ptr<Clock> clock)
@@ -77,6 +121,7 @@ Status ApiAddress::keep_service(const Server& own) {
   if (has_claimed_ && !present.empty() && present != address_)
     return Status::bad_request(
         fmt::format("another server has the api-address {}, and this one {}", present, address_));
+  if (present != address_) TRY(check_may_claim(address_, own));
   if (present != address_ || !api::is_announced(service)) {
     api::Value patch;
     patch["status"]["loadBalancer"]["ingress"] =

@@ -242,7 +242,7 @@ class Server {
     parts_.add(
         {.name = PartName::kApiAddress,
          .after = {PartName::kDnsService},
-         .remedy = "Give all servers the same api-address, and let them write the service kube-system/trireme-api",
+         .remedy = "Give all servers the same free api-address, and let them write the service kube-system/trireme-api",
          .reconcile = [this](const std::stop_token&) { return keep_api_address(); },
          .check =
              [this](const std::stop_token&) {
@@ -269,7 +269,8 @@ class Server {
     if (!api_address_)
       api_address_.emplace(
           settings_.addons.api_address, plane_->admin(), [this] { parts_.wake(PartName::kApiAddress); }, clock_);
-    return api_address_->reconcile({machine_.node_name, identity_.advertise_address(), plane_->port()});
+    return api_address_->reconcile(
+        {machine_.node_name, identity_.advertise_address(), plane_->port(), machine_.pki_folder() + "/ca.crt"});
   }
 
   /// The start has just made the certificates, so the first attempt only begins to watch them.
@@ -384,6 +385,7 @@ Status run_claimed_server(const settings::Input& input, settings::Settings setti
     settings.server.value().snapshots.schedule.clear();
   }
   const controlplane::ServerSettings& own = settings.server.value();
+  TRY(check_may_found_cluster(settings));
   TRY(controlplane::check_security_before_first_start(own));
   const StopDelay delay(own.api.security.shutdown_delay + own.api.security.watch_drain_period);
   Server server(settings, own, rehearsal, stop);
