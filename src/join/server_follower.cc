@@ -35,6 +35,16 @@ std::vector<std::string> known_servers(const std::string& joined_by, const Serve
   return all.empty() ? first : all;
 }
 
+std::vector<std::string> next_servers(std::vector<std::string> used, const std::vector<std::string>& wanted,
+                                      const ServerProbe& answers) {
+  const auto is_wanted = [&](const std::string& url) { return std::ranges::count(wanted, url) > 0; };
+  if (std::ranges::all_of(used, is_wanted) || std::ranges::any_of(wanted, answers)) return wanted;
+  for (const std::string& url : wanted) {
+    if (std::ranges::count(used, url) == 0) used.push_back(url);
+  }
+  return used;
+}
+
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice) {
   std::vector<std::string> urls;
   if (slice.ports.empty() || !slice.ports.front().port) return urls;
@@ -47,8 +57,14 @@ std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slic
   return urls;
 }
 
-ServerFollower::ServerFollower(std::string joined_by, Ask ask, Use use, std::shared_ptr<Clock> clock)
-    : joined_by_(std::move(joined_by)), ask_(std::move(ask)), use_(std::move(use)), clock_(std::move(clock)) {
+ServerFollower::ServerFollower(std::string joined_by, std::vector<std::string> stored, Ask ask, ServerProbe answers,
+                               Use use, std::shared_ptr<Clock> clock)
+    : joined_by_(std::move(joined_by)),
+      stored_(std::move(stored)),
+      ask_(std::move(ask)),
+      answers_(std::move(answers)),
+      use_(std::move(use)),
+      clock_(std::move(clock)) {
   thread_ = named_thread("api-servers", [this](const std::stop_token& stop) { run(stop); });
 }
 
@@ -64,6 +80,10 @@ void ServerFollower::stop() {
 }
 
 void ServerFollower::run(const std::stop_token& stop) {
+  std::vector<std::string> initial = stored_;
+  std::erase(initial, joined_by_);
+  initial.insert(initial.begin(), joined_by_);
+  const auto answers = [&](const std::string& url) { return !stop.stop_requested() && answers_(url); };
   std::vector<std::string> used;
   std::vector<std::string> live;
   while (true) {
@@ -79,7 +99,8 @@ void ServerFollower::run(const std::stop_token& stop) {
       if (!clock_->sleep_for(kAskAgain, stop)) return;
       facts = ask_();
     }
-    std::vector<std::string> known = known_servers(joined_by_, facts->servers, live);
+    std::vector<std::string> known =
+        next_servers(used.empty() ? initial : used, known_servers(joined_by_, facts->servers, live), answers);
     if (known == used) continue;
     use_(known);
     used = std::move(known);

@@ -23,6 +23,14 @@ namespace trireme::join {
 std::vector<std::string> known_servers(const std::string& joined_by, const ServerList& listed,
                                        const std::vector<std::string>& live);
 
+/// Whether an API server of the cluster answers at the URL.
+using ServerProbe = std::function<bool(const std::string& url)>;
+
+/// The list that follows `used`. It loses an address only after one of `wanted` has answered, because a server may
+/// advertise an address that this machine cannot reach. Until then it has the addresses of both.
+std::vector<std::string> next_servers(std::vector<std::string> used, const std::vector<std::string>& wanted,
+                                      const ServerProbe& answers);
+
 /// "https://192.0.2.1:6443" of each endpoint, without those on loopback, which other machines cannot reach.
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice);
 
@@ -32,8 +40,9 @@ class ServerFollower {
  public:
   using Ask = std::function<Result<ClusterFacts>()>;
   using Use = std::function<void(const std::vector<std::string>& servers)>;
-  /// `use` is called on the follower's thread, once for each new list.
-  ServerFollower(std::string joined_by, Ask ask, Use use, std::shared_ptr<Clock> clock);
+  /// `use` is called on the follower's thread, once for each new list. `stored` is the list of the last run.
+  ServerFollower(std::string joined_by, std::vector<std::string> stored, Ask ask, ServerProbe answers, Use use,
+                 std::shared_ptr<Clock> clock);
   ~ServerFollower() { stop(); }
 
   /// Takes note and returns.
@@ -44,7 +53,9 @@ class ServerFollower {
   void run(const std::stop_token& stop);
 
   const std::string joined_by_;
+  const std::vector<std::string> stored_;
   const Ask ask_;
+  const ServerProbe answers_;
   const Use use_;
   const std::shared_ptr<Clock> clock_;
   std::mutex mutex_;

@@ -51,7 +51,7 @@ TEST(ServerFollowerTest, UsesEachNewListOnce) {
   std::promise<Strings> second;
   int calls = 0;
   ServerFollower follower(
-      a, [&]() -> Result<ClusterFacts> { return ClusterFacts(); },
+      a, {}, [&]() -> Result<ClusterFacts> { return ClusterFacts(); }, [](const std::string&) { return true; },
       [&](const Strings& servers) { (++calls == 1 ? first : second).set_value(servers); }, real_clock());
   follower.endpoints_changed({a, b});
   EXPECT_EQ(first.get_future().get(), (Strings{a, b}));
@@ -60,6 +60,25 @@ TEST(ServerFollowerTest, UsesEachNewListOnce) {
   EXPECT_EQ(second.get_future().get(), (Strings{a}));
   follower.stop();
   EXPECT_EQ(calls, 2);
+}
+
+TEST(NextServers, LoseAnAddressOnlyAfterAnotherHasAnswered) {
+  const auto answers = [](const std::string& url) { return url == "near"; };
+  EXPECT_EQ(next_servers({"old"}, {"far"}, answers), (Strings{"old", "far"}));
+  EXPECT_EQ(next_servers({"old", "far"}, {"far"}, answers), (Strings{"old", "far"}));
+  EXPECT_EQ(next_servers({"old", "far"}, {"far", "near"}, answers), (Strings{"far", "near"}));
+  EXPECT_EQ(next_servers({"old"}, {"old", "far"}, nullptr), (Strings{"old", "far"})) << "a growing list needs no probe";
+}
+
+TEST(ServerFollowerTest, KeepsStoredAddressesWhileTheAdvertisedOneIsUnreachable) {
+  ClusterFacts facts;
+  facts.servers = {.active = {"private"}, .former = {"joined", "second"}};
+  std::promise<Strings> used;
+  ServerFollower follower(
+      "joined", {"second", "joined"}, [&]() -> Result<ClusterFacts> { return facts; },
+      [](const std::string&) { return false; }, [&](const Strings& servers) { used.set_value(servers); }, real_clock());
+  follower.endpoints_changed({"private"});
+  EXPECT_EQ(used.get_future().get(), (Strings{"joined", "second", "private"}));
 }
 
 }  // namespace

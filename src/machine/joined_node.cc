@@ -40,6 +40,7 @@ namespace {
 
 constexpr auto kFirstReadyTimeout = std::chrono::seconds(60);
 constexpr auto kAgainReadyTimeout = std::chrono::seconds(20);
+constexpr auto kServerProbeTimeout = std::chrono::seconds(4);
 constexpr auto kServingTimeout = std::chrono::seconds(10);
 constexpr auto kTwinRequestTimeout = std::chrono::seconds(5);
 constexpr auto kStandbyCheck = std::chrono::seconds(4);
@@ -287,7 +288,10 @@ class JoinedNode {
   /// The cluster's API servers come and go; the next start begins with those that were known last.
   void follow_servers(node::Node& node) {
     servers_ = std::make_unique<join::ServerFollower>(
-        membership_.server, [this] { return join::ask_facts(*certificates_); },
+        membership_.server, membership_.known_servers, [this] { return join::ask_facts(*certificates_); },
+        [this](const std::string& url) {
+          return join::is_known_server(url, linux::read_file(pki("ca.crt")).value_or(""), kServerProbeTimeout);
+        },
         [this](const std::vector<std::string>& servers) {
           membership_.server = servers.front();
           membership_.known_servers = servers;
