@@ -8,10 +8,12 @@
 #include "api/time.h"
 #include "api/value.h"
 #include "base/environment.h"
+#include "base/word_list.h"
 #include "cluster/contexts.h"
 #include "cluster/images.h"
 #include "cluster/logs.h"
 #include "cluster/operations.h"
+#include "cluster/owner.h"
 #include "cluster/request.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -218,6 +220,19 @@ constexpr Action kActions[] = {
      [](const Request& request) { return no_answer(export_logs(request.cluster, item_at(request.arguments, 0))); }},
 };
 
+/// Every action that is not listed here counts as a change.
+constexpr std::string_view kReadingActions = "credentials logs export-logs";
+
+Status check_owner_of_default(const Request& request) {
+  if (!request.has_default_name || is_among(kReadingActions, request.action)) return {};
+  TRY_ASSIGN(const Folder folder, Folder::of(request.cluster));
+  const Spec spec = folder.last_spec();
+  if (spec.nodes.empty() || belongs_to_caller(spec)) return {};
+  return {Reason::kForbidden,
+          fmt::format("the cluster \"{0}\" belongs to the user {1}; to change it anyway, add --name {0}", folder.name,
+                      owner_name(spec))};
+}
+
 }  // namespace
 
 Result<Answer> perform(const Request& request) {
@@ -229,6 +244,7 @@ Result<Answer> perform(const Request& request) {
           fmt::format("the cluster \"{}\" has the context {}, not {}; use `trireme cluster` for it", request.cluster,
                       context, request.context));
   }
+  TRY(check_owner_of_default(request));
   return action->run(request);
 }
 

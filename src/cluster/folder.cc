@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "base/wait_until.h"
+#include "cluster/owner.h"
 #include "config/machine.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -108,6 +109,11 @@ std::vector<Folder> Folder::all() {
 }
 
 Status Folder::exists_already() const {
+  // Without sudo, a user cannot read whose a cluster with nodes is.
+  if (!belongs_to_caller(last_spec()))
+    return {Reason::kAlreadyExists, fmt::format("the cluster \"{}\" exists already; choose another name. `trireme "
+                                                "cluster list` shows if it is another user's",
+                                                name)};
   return {Reason::kAlreadyExists,
           fmt::format("the cluster \"{0}\" exists already; `trireme cluster delete {0}` removes it", name)};
 }

@@ -11,6 +11,7 @@
 #include "cluster/kind_config.h"
 #include "cluster/node_command.h"
 #include "cluster/node_root.h"
+#include "cluster/owner.h"
 #include "cluster/preflight.h"
 #include "cluster/startup.h"
 #include "host/account.h"
@@ -283,6 +284,10 @@ Status Cluster::unpublish(const std::vector<uint16_t>& host_ports) {
 Status Cluster::check_owns(const Snapshot& snapshot, std::string_view remedy) const {
   if (!linux::exists(snapshot.state.spec_file())) return {};
   TRY_ASSIGN(const Spec saved, snapshot.state.read_spec());
+  // A snapshot outlives its cluster, whose name another user may have taken since.
+  if (saved.kubeconfig_owner != spec_.kubeconfig_owner && !belongs_to_caller(saved))
+    return {Reason::kConflict,
+            fmt::format("the snapshot \"{}\" belongs to the user {}; {}", snapshot.name, owner_name(saved), remedy)};
   const bool has_name = !saved.saved_from.empty();
   if (has_name ? saved.saved_from == folder_.name : saved.context == spec_.context) return {};
   return {Reason::kConflict, fmt::format("the snapshot \"{}\" is of the cluster {}\"{}\", not of \"{}\"; {}",

@@ -17,8 +17,9 @@ struct Request {
   std::string snapshot = {};
   std::vector<std::string> nodes = {};
   std::vector<std::string> arguments = {};
-  std::string option = {};  ///< A variant of the action, such as "retain".
-  int input = -1;           ///< The descriptor of an archive.
+  std::string option = {};        ///< A variant of the action, such as "retain".
+  int input = -1;                 ///< The descriptor of an archive.
+  bool has_default_name = false;  ///< The user named no cluster, so the request must not change another user's.
 };
 
 using Answer = std::vector<std::string>;

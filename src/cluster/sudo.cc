@@ -38,6 +38,7 @@ std::string encode_request(const Request& request, bool is_public) {
                              {"arguments", to_array(request.arguments)},
                              {"environment", to_array(environment)}};
   for (const auto& [key, member] : kRequestTexts) encoded[key] = request.*member;
+  if (request.has_default_name) encoded["defaultName"] = true;
   return api::to_json(encoded);
 }
 
@@ -118,6 +119,7 @@ Status serve_request(const Words& words) {
   Request request{
       .nodes = texts_at(encoded, "nodes"), .arguments = texts_at(encoded, "arguments"), .input = STDIN_FILENO};
   for (const auto& [key, member] : kRequestTexts) request.*member = encoded.text_at({key});
+  request.has_default_name = encoded.find("defaultName") != nullptr;
   const Result<Answer> answer = perform(request);
   if (!words.empty()) return answer.status();
   const Value printed =

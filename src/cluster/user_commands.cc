@@ -10,6 +10,7 @@
 #include "cluster/contexts.h"
 #include "cluster/kind_config.h"
 #include "cluster/node_command.h"
+#include "cluster/owner.h"
 #include "linux/file.h"
 
 namespace trireme::cluster {
@@ -126,7 +127,7 @@ Result<Spec> delete_with_context(const Request& request, const std::vector<std::
   return spec;
 }
 
-bool ListedCluster::is_own() const { return may_write_kubeconfig(spec) || !is_roots(name); }
+bool ListedCluster::is_own() const { return belongs_to_caller(spec) || (::geteuid() != 0 && !is_roots(name)); }
 
 Result<std::vector<ListedCluster>> list_clusters() {
   TRY_ASSIGN(const Answer answer, ask_all_owners({"list"}, "."));

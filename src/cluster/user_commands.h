@@ -38,7 +38,7 @@ struct ListedCluster {
   std::string running_nodes;
   Spec spec;
 
-  /// Whether this user has created it, or is root.
+  /// Whether this user has created it, or is root without sudo.
   bool is_own() const;
 };
 

@@ -5,6 +5,7 @@
 
 #include "cluster/image_source.h"
 #include "cluster/keeper.h"
+#include "cluster/owner.h"
 #include "cluster/user_commands.h"
 #include "cmd/cluster_verbs.h"
 #include "cmd/commands.h"
@@ -27,7 +28,8 @@ cluster::Request cluster_request(const char* action, const ClusterFlags& flags, 
           .cluster = cluster_name(flags),
           .nodes = flags.node.empty() ? Words() : Words{flags.node},
           .arguments = std::move(arguments),
-          .option = option};
+          .option = option,
+          .has_default_name = flags.name.empty()};
 }
 
 /// Prints a line for each text of the answer.
@@ -38,13 +40,25 @@ Status print_answer(const Result<cluster::Answer>& answer, std::string_view befo
 }
 
 Status list_clusters(const ClusterFlags& flags, const Words&) {
-  process::Table table({"NAME", "STATE", "NODES", "CONTEXT", "API", "PORTS"});
   TRY_ASSIGN(const auto clusters, cluster::list_clusters());
+  const uid_t caller = host::Account::of_caller().uid;
+  const bool shows_owner = flags.output == "json" || std::ranges::any_of(clusters, [&](const auto& each) {
+                             return each.spec.kubeconfig_owner != caller;
+                           });
+  Words columns = {"NAME", "STATE", "NODES", "CONTEXT", "API", "PORTS"};
+  if (shows_owner) columns.emplace_back("OWNER");
+  process::Table table(std::move(columns));
   for (const auto& [name, state, running, spec] : clusters) {
     api::Value::Array ports;
     for (const cluster::Port& port : spec.ports) ports.emplace_back(port.to_string());
-    table.add({name, state, spec.no_node ? "none" : fmt::format("{}/{}", running, spec.nodes.size()), spec.context,
-               spec.api.listener(), ports});
+    api::Value::Array row = {name,
+                             state,
+                             spec.no_node ? "none" : fmt::format("{}/{}", running, spec.nodes.size()),
+                             spec.context,
+                             spec.api.listener(),
+                             ports};
+    if (shows_owner) row.emplace_back(cluster::owner_name(spec));
+    table.add(std::move(row));
   }
   if (table.empty() && flags.output != "json") {
     fmt::print(stderr, "There is no cluster in {}.\n", cluster::roots_clusters_folder());
@@ -62,9 +76,9 @@ Status set_running(const ClusterFlags& flags, bool runs) {
   return {};
 }
 
-Status delete_cluster(const std::string& name) {
-  TRY(cluster::delete_with_context({"delete", name}).status());
-  fmt::print("The cluster {} is deleted.\n", name);
+Status delete_cluster(const cluster::Request& request) {
+  TRY(cluster::delete_with_context(request).status());
+  fmt::print("The cluster {} is deleted.\n", request.cluster);
   return {};
 }
 
@@ -73,7 +87,7 @@ Status delete_own_clusters() {
   for (const cluster::ListedCluster& each : clusters) {
     if (!each.is_own()) {
       fmt::print(stderr, "The cluster {} stays, because another user has created it.\n", each.name);
-    } else if (const Status deleted = delete_cluster(each.name); !deleted.is(Reason::kNotFound)) {
+    } else if (const Status deleted = delete_cluster({"delete", each.name}); !deleted.is(Reason::kNotFound)) {
       TRY(deleted);
     }
   }
@@ -83,7 +97,7 @@ Status delete_own_clusters() {
 Status delete_clusters(const ClusterFlags& flags, const Words&) {
   if (flags.all)
     return flags.name.empty() ? delete_own_clusters() : Status::bad_request("name a cluster, or give --all");
-  Status deleted = delete_cluster(cluster_name(flags));
+  Status deleted = delete_cluster(cluster_request("delete", flags));
   if (!deleted.is(Reason::kNotFound)) return deleted;
   if (flags.name.empty() && !cluster::list_clusters().value_or({}).empty())
     return Status::not_found(fmt::format("{}. Name the cluster to delete, or give --all", deleted.message()));
@@ -146,7 +160,10 @@ Status unload_all(const ClusterFlags& flags, const Words& images) {
 }
 
 Status save_snapshot(const ClusterFlags& flags, const Words& names) {
-  TRY(cluster::restart_with_context({.action = "snapshot", .cluster = cluster_name(flags), .snapshot = names.front()}));
+  TRY(cluster::restart_with_context({.action = "snapshot",
+                                     .cluster = cluster_name(flags),
+                                     .snapshot = names.front(),
+                                     .has_default_name = flags.name.empty()}));
   fmt::print("The cluster {} is saved as {}.\n", cluster_name(flags), names.front());
   return {};
 }
@@ -155,7 +172,8 @@ Status reset_to_snapshot(const ClusterFlags& flags, const Words& names) {
   TRY(cluster::restart_with_context({.action = "reset",
                                      .cluster = cluster_name(flags),
                                      .snapshot = names.front(),
-                                     .option = flags.name.empty() ? "" : "named"}));
+                                     .option = flags.name.empty() ? "" : "named",
+                                     .has_default_name = flags.name.empty()}));
   fmt::print("The cluster {} is reset to {}.\n", cluster_name(flags), names.front());
   return {};
 }

@@ -90,6 +90,8 @@ Status run_kind(Words words) {
   });
   const KindVerb* verb = found == kind_verbs().end() ? nullptr : &*found;
   KindFlags given{.name = std::string(environment_value("KIND_CLUSTER_NAME"))};
+  if (KindFlags typed = given; verb != nullptr && is_listed("name", verb->flags))
+    given.has_default_name = kind_flags(verb, typed).parse(words).ok() && typed.name.empty();
   // `create` takes the name in the file first.
   if (given.name.empty() && verb != nullptr && verb->name != "create cluster") given.name = "kind";
   FlagSet flags = kind_flags(verb, given);

@@ -29,8 +29,9 @@ constexpr std::string_view kKindPlatform = "linux/arm64";
 constexpr std::string_view kKindPlatform = "linux/amd64";
 #endif
 
-cluster::Request kind_request(const char* action, const std::string& name) {
-  return {.action = action, .cluster = name, .context = cluster::kind_context(name)};
+cluster::Request kind_request(const char* action, const std::string& name, bool has_default_name = false) {
+  return {
+      .action = action, .cluster = name, .context = cluster::kind_context(name), .has_default_name = has_default_name};
 }
 
 /// As Go prints a list with %q.
@@ -64,7 +65,7 @@ Status kind_create(const KindFlags& flags, const Words&) {
   fmt::print(stderr, "Creating cluster \"{}\" ...\n", name);
   const auto made =
       cluster::create_with_context({.action = "create", .cluster = name, .option = flags.retain ? "retain" : ""}, spec);
-  if (!made.ok() && made.status().message() == cluster::Folder{name}.exists_already().message())
+  if (!made.ok() && made.status().message().starts_with(fmt::format("the cluster \"{}\" exists already", name)))
     return {Reason::kAlreadyExists, fmt::format("node(s) already exist for a cluster with the name \"{}\"", name)};
   TRY(made.status());
   cluster::warn_of_kubeconfig(*made, /*was_named=*/!flags.kubeconfig.empty());
@@ -78,8 +79,9 @@ Status kind_create(const KindFlags& flags, const Words&) {
 /// As in kind, a cluster that does not exist counts as deleted.
 Status kind_delete_named(const std::string& name, const KindFlags& flags) {
   if (!cluster::check_name(name).ok()) return {};
-  const auto spec = cluster::delete_with_context(
-      kind_request("delete", name), flags.kubeconfig.empty() ? client::kubeconfig_paths() : Words{flags.kubeconfig});
+  const auto spec =
+      cluster::delete_with_context(kind_request("delete", name, flags.has_default_name),
+                                   flags.kubeconfig.empty() ? client::kubeconfig_paths() : Words{flags.kubeconfig});
   if (spec.ok()) fmt::print(stderr, "Deleted nodes: {}\n", go_quoted(node_names_of(*spec)));
   if (spec.status().is(Reason::kNotFound)) return {};
   return spec.status().with_context(fmt::format("failed to delete cluster \"{}\"", name));
@@ -187,7 +189,7 @@ Status kind_load(const KindFlags& flags, const Words& names) {
   for (const std::string& name : names) {
     TRY_ASSIGN(sources.emplace_back(), find(name));
   }
-  cluster::Request request = kind_request("load", flags.name);
+  cluster::Request request = kind_request("load", flags.name, flags.has_default_name);
   request.nodes = flags.nodes;
   for (const cluster::ImageSource& source : sources) {
     const auto images = source.load(request);

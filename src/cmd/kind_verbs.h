@@ -21,6 +21,7 @@ struct KindFlags {
   std::vector<std::string> nodes;
   Duration wait{};
   int verbosity = 0;
+  bool has_default_name = false;  ///< Neither --name nor KIND_CLUSTER_NAME was given to a verb that takes them.
   bool retain = false;
   bool internal = false;
   bool all = false;
