@@ -131,13 +131,8 @@ Status read_key(const std::string& key, const std::string& text, ControllerSetti
   if (key == "use-proxy-protocol") return read_switch(text, out.proxy_protocol);
   if (key == "enable-ssl-passthrough") return read_switch(text, out.passthrough);
   if (key == "enable-external-names") return read_switch(text, out.external_names);
-  if (key == "use-forwarded-headers" || key == "enable-real-ip") {
-    bool is_on = false;
-    TRY(read_switch(text, is_on));
-    out.forwarded_headers |= is_on;
-    if (key == "use-forwarded-headers") out.has_proxy_chain = is_on;
-    return {};
-  }
+  if (key == "use-forwarded-headers") return read_switch(text, out.forwarded_headers);
+  if (key == "enable-real-ip") return read_switch(text, out.real_ip);
   return Status::not_found("Trireme's ingress has no such setting");
 }
 
@@ -167,9 +162,9 @@ ControllerSettings read_controller_settings(const std::map<std::string, std::str
   if (const Status checked = check_annotations(out.authentication); !checked.ok())
     out.guards.push_back(fmt::format("global-auth-url ({})", checked.message()));
   // Without named proxies, the header would let every client past the source ranges.
-  out.has_proxy_chain = out.has_proxy_chain && out.proxy_protocol && !out.proxy_ranges.empty();
-  // As in ingress-nginx, every address is a proxy's unless the ranges are named.
-  if ((out.proxy_protocol || out.forwarded_headers) && out.proxy_ranges.empty())
+  out.has_proxy_chain = out.forwarded_headers && out.proxy_protocol && !out.proxy_ranges.empty();
+  // Every address is a proxy's unless the ranges are named.
+  if ((out.proxy_protocol || out.forwarded_headers || out.real_ip) && out.proxy_ranges.empty())
     out.proxy_ranges = {"0.0.0.0/0", "::/0"};
   return out;
 }

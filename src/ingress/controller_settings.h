@@ -43,7 +43,8 @@ struct ControllerSettings {
   std::string tls_ciphers;
   bool proxy_protocol = false;
   bool forwarded_headers = false;         ///< The headers of `proxy_ranges` are believed.
-  std::vector<std::string> proxy_ranges;  ///< Not empty if one of the two above is set.
+  bool real_ip = false;                   ///< Only their header with the client's address is believed.
+  std::vector<std::string> proxy_ranges;  ///< Not empty if one of the three above is set.
   std::string forwarded_for_header = "X-Forwarded-For";
   /// The PROXY protocol may name one of `proxy_ranges`, whose header then names the client.
   bool has_proxy_chain = false;

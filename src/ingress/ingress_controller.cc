@@ -327,7 +327,8 @@ class IngressControllerImpl final : public IngressController {
     inputs.stream_problem = stream_module_.status().message();
     if (stream_module_.ok()) settings.stream_module = *stream_module_;
     // nginx takes the client's address from the PROXY protocol, which passthrough needs, or from a header.
-    if (inputs.settings.passthrough && !inputs.settings.proxy_protocol && !settings.trusted_proxies.empty()) {
+    if (inputs.settings.passthrough && !inputs.settings.proxy_protocol &&
+        (inputs.settings.real_ip || !settings.trusted_proxies.empty())) {
       inputs.settings.passthrough = false;
       inputs.settings.ignored["enable-ssl-passthrough"] = "behind a proxy it needs use-proxy-protocol";
     }

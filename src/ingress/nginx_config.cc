@@ -163,9 +163,11 @@ class ConfigWriter {
       out.line("real_ip_header proxy_protocol; set_real_ip_from unix:;");
       for (const std::string& range : controller.proxy_protocol ? controller.proxy_ranges : std::vector<std::string>())
         out.line("set_real_ip_from {};", range);
-    } else if (!settings_.trusted_proxies.empty()) {
+    } else if (controller.real_ip || !settings_.trusted_proxies.empty()) {
       out.line("real_ip_header {}; real_ip_recursive on;", controller.forwarded_for_header);
       for (const std::string& range : settings_.trusted_proxies) out.line("set_real_ip_from {};", range);
+      for (const std::string& range : controller.real_ip ? controller.proxy_ranges : std::vector<std::string>())
+        out.line("set_real_ip_from {};", range);
     }
     if (settings_.trusted_proxies.empty()) return;
     out.line(R"x(map "$from_proxy $http_x_forwarded_host" $client_host {{ default $http_host; "~^1 ([^, ]+)" $1; }})x");

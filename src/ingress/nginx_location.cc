@@ -173,6 +173,10 @@ LocationWriter::Headers LocationWriter::usual_headers(const VirtualServer* serve
   set_header(headers, "X-Forwarded-Proto", scheme());
   for (const char* name : {"X-Forwarded-Scheme", "X-Scheme"})
     set_header(headers, name, "");  // Some frameworks prefer these.
+  // ingress-nginx overwrites these, so backends take them for what the proxy in front has sent.
+  set_header(headers, "X-Original-Forwarded-For",
+             "$http_" + replace_all(lowered(settings_.controller.forwarded_for_header), "-", "_"));
+  set_header(headers, "X-Original-Forwarded-Host", "$http_x_forwarded_host");
   set_header(headers, "X-Request-ID", "$request_id");
   set_header(headers, "X-Forwarded-Port", has_proxies ? "$client_port" : "$own_port");
   set_header(headers, "Upgrade", "$http_upgrade");

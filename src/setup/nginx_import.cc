@@ -169,9 +169,15 @@ class NginxReader {
       out_.guards.push_back({guard.substr(0, blank), guard.substr(blank + 2, guard.size() - blank - 3)});
     }
     for (const auto& [key, reason] : read.ignored) out_.guards.push_back({key, reason});
-    if (read.proxy_protocol && read.forwarded_headers && !out_.settings.contains("proxy-real-ip-cidr"))
+    const auto ranges = out_.settings.find("proxy-real-ip-cidr");
+    if (ranges != out_.settings.end() && !split_list(ranges->second).empty()) return;
+    if (read.proxy_protocol && read.forwarded_headers) {
       add(out_.guards, "proxy-real-ip-cidr",
           "without it, the client's address is the PROXY protocol's, and never that of X-Forwarded-For");
+    } else if (!read.proxy_ranges.empty() ||
+               std::ranges::any_of(read.ports, &ingress::PortService::accepts_proxy_protocol)) {
+      out_.settings["proxy-real-ip-cidr"] = "0.0.0.0/0";  // ingress-nginx's default, unlike Trireme's, has no IPv6.
+    }
   }
 
   /// "tcp-services.22" for "tcp-22".
