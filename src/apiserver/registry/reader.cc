@@ -157,7 +157,8 @@ Result<ResourceCache::Snapshot> Reader::read_store(const api::ResourceInfo& reso
   std::vector<CachedPointer> objects;
   objects.reserve(range.entries.size());
   for (store::KeyValue& entry : range.entries) {
-    TRY_ASSIGN(const api::Object object, decode_stored(resource, entry));
+    TRY_ASSIGN(api::Object object, decode_stored(resource, entry));
+    cache->refine(object);
     objects.push_back(std::make_shared<const CachedObject>(std::move(entry.key), entry.mod_revision, object));
   }
   return ResourceCache::Snapshot{ObjectTree::of_sorted(std::move(objects)), revision};
