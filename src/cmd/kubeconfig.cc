@@ -6,6 +6,7 @@
 #include "cmd/commands.h"
 #include "cmd/help.h"
 #include "config/folder_access.h"
+#include "host/account.h"
 #include "linux/file.h"
 #include "linux/user_file.h"
 #include "pki/user_kubeconfig.h"
@@ -21,7 +22,9 @@ Status save_user_kubeconfig(const std::string& file, std::string_view text, cons
   if (std::filesystem::equivalent(file, admin_file, error)) return linux::replace_file(file, text);
   if (std::filesystem::is_regular_file(file, error) && ::chmod(file.c_str(), 0600) != 0)
     return linux::errno_status("chmod", file, errno);
-  return linux::overwrite_text_file(file, text);
+  const auto write = [&] { return linux::overwrite_text_file(file, text); };
+  // Under sudo a new file is the caller's, unless only root can create it.
+  return !linux::exists(file) && host::Account::of_caller().with_file_rights(write).ok() ? Status() : write();
 }
 
 Status write_kubeconfig(const std::vector<std::string>& words) {
