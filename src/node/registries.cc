@@ -22,6 +22,24 @@ std::string authority_of(std::string_view url) {
   return std::string(url.substr(0, url.find('/')));
 }
 
+constexpr const char* kHubServer = "registry-1.docker.io";
+
+/// Whether k3s and containerd use plain HTTP without being told: on loopback, with a port other than 443.
+bool defaults_to_http(const std::string& authority) {
+  static const RE2 kLoopback(R"((localhost|127(\.\d+){3}|\[::1\]):\d+)");
+  return RE2::FullMatch(authority, kLoopback) && !authority.ends_with(":443");
+}
+
+/// The URL that k3s makes of an endpoint or of an image's host.
+std::string endpoint_url(const std::string& endpoint) {
+  const std::string authority = authority_of(endpoint);
+  std::string url = endpoint;
+  if (url.find("://") == std::string::npos) url.insert(0, defaults_to_http(authority) ? "http://" : "https://");
+  if (authority == "docker.io") url.replace(url.find("://") + 3, authority.size(), kHubServer);
+  while (url.ends_with('/')) url.pop_back();
+  return url;
+}
+
 std::string scalar_text(const api::Value& value) {
   return value.is_string() || value.is_null() ? std::string(value.string_or_empty()) : api::to_json(value);
 }
@@ -53,9 +71,7 @@ Status read_mirror(const std::string& host, const api::Value& mirror, Registries
     for (const api::Value& endpoint : value.is_array() ? value.as_array() : api::Value::Array()) {
       const std::string url(endpoint.string_or_empty());
       if (authority_of(url).empty()) return Status::bad_request("expected a list of URLs");
-      std::string& full =
-          out.mirrors.emplace_back(host, url.find("://") == std::string::npos ? "https://" + url : url).second;
-      while (full.ends_with('/')) full.pop_back();
+      const std::string& full = out.mirrors.emplace_back(host, endpoint_url(url)).second;
       if (full.find('/', full.find("://") + 3) != std::string::npos && !full.ends_with("/v2"))
         out.whole_urls.insert(full);
     }
@@ -94,7 +110,10 @@ Status read_access(const std::string& host, const api::Value& config, Registries
 }
 
 std::string tls_lines(const Registries& registries, const std::string& host, std::string_view indent) {
+  const bool is_hub = host == "docker.io" || host == kHubServer;
   auto found = registries.access.find(host);
+  if (found == registries.access.end() && is_hub)
+    found = registries.access.find(host == kHubServer ? "docker.io" : kHubServer);
   if (found == registries.access.end()) found = registries.access.find("*");
   if (found == registries.access.end()) return {};
   const RegistryAccess& access = found->second;
@@ -107,28 +126,50 @@ std::string tls_lines(const Registries& registries, const std::string& host, std
   return text;
 }
 
+/// Puts HTTPS before each plain URL on loopback that has TLS settings, the host's own included. The containerd of k3s
+/// tries both by itself, but 1.6 does not.
+std::vector<std::string> with_https_attempts(const Registries& registries, const std::string& host,
+                                             const std::vector<std::string>& mirrors) {
+  std::vector<std::string> urls;
+  const auto add_attempt = [&](const std::string& url) {
+    const std::string authority = authority_of(url);
+    if (!url.starts_with("http://") || !defaults_to_http(authority) || tls_lines(registries, authority, "").empty())
+      return;
+    std::string secure = replace_all(url, "http://", "https://");
+    if (std::ranges::count(mirrors, secure) + std::ranges::count(urls, secure) == 0) urls.push_back(std::move(secure));
+  };
+  for (const std::string& url : mirrors) {
+    add_attempt(url);
+    urls.push_back(url);
+  }
+  add_attempt(endpoint_url(host));
+  return urls;
+}
+
 std::string hosts_file_text(const Registries& registries, const std::string& host,
                             const std::vector<std::string>& mirrors) {
   std::string text;
-  if (host != "*")
-    text =
-        fmt::format("server = {}\n", toml_string("https://" + (host == "docker.io" ? "registry-1.docker.io" : host)));
+  if (host != "*") text = fmt::format("server = {}\n", toml_string(endpoint_url(host)));
   text += tls_lines(registries, host, "");
   for (const std::string& url : mirrors) {
     text += fmt::format("\n[host.{}]\n  capabilities = [\"pull\", \"resolve\"]\n", toml_string(url));
     // containerd appends /v2 to a path that does not end with it.
-    if (registries.whole_urls.contains(url) || (url.find("/v2/") != std::string::npos && !url.ends_with("/v2/")))
+    if (registries.whole_urls.contains(url) ||
+        registries.whole_urls.contains(replace_all(url, "https://", "http://")) ||
+        (url.find("/v2/") != std::string::npos && !url.ends_with("/v2/")))
       text += "  override_path = true\n";
     text += tls_lines(registries, authority_of(url), "  ");
   }
   return mirrors.empty() ? text + "\n[host]\n" : text;  // containerd 1.6 needs the table.
 }
 
-/// Whether `write_hosts_files` wrote the text. Earlier releases wrote one mirror and no comment.
+/// Whether `write_hosts_files` wrote the text. Earlier releases wrote one mirror, no comment, and HTTPS for every
+/// server.
 bool is_generated_hosts_file(const std::string& host, std::string_view text) {
   if (text.starts_with(kGeneratedComment)) return true;
   const std::vector<std::string_view> between_quotes = split(text, '"');
-  return between_quotes.size() > 3 && text == hosts_file_text({}, host, {std::string(between_quotes[3])});
+  return between_quotes.size() > 3 && text == replace_all(hosts_file_text({}, host, {std::string(between_quotes[3])}),
+                                                          "server = \"http:", "server = \"https:");
 }
 
 }  // namespace
@@ -179,8 +220,10 @@ Status write_hosts_files(const Registries& registries, const std::string& folder
   }
   for (const auto& [host, urls] : mirrors) {
     TRY(linux::make_dirs(folder_of(host)));
-    TRY(linux::update_file(folder_of(host) + "/hosts.toml",
-                           std::string(kGeneratedComment) + hosts_file_text(registries, host, urls), 0644));
+    TRY(linux::update_file(
+        folder_of(host) + "/hosts.toml",
+        std::string(kGeneratedComment) + hosts_file_text(registries, host, with_https_attempts(registries, host, urls)),
+        0644));
   }
   return {};
 }
