@@ -35,7 +35,7 @@ std::vector<RunningMachine> running_machines() {
   constexpr std::string_view kJoinedFlag = "--data-dir=";
   std::vector<RunningMachine> machines;
   for (const pid_t pid : linux::all_processes()) {
-    if (linux::read_file(fmt::format("/proc/{}/comm", pid)).value_or("") != "trireme\n") continue;
+    if (!linux::read_file(fmt::format("/proc/{}/comm", pid)).value_or("").starts_with("trireme")) continue;
     const std::vector<std::string> args = linux::command_line_of(pid);
     if (args.size() < 2 || (args[1] != "up" && args[1] != "server" && args[1] != "join")) continue;
     RunningMachine machine{pid, args[1], {args.begin() + 2, args.end()}};

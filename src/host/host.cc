@@ -1,10 +1,13 @@
 #include "host/host.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/file.h>
 
 #include <charconv>
 #include <filesystem>
 
+#include "base/descriptor.h"
 #include "base/json_string.h"
 #include "base/text.h"
 #include "linux/file.h"
@@ -23,8 +26,20 @@ Role Host::role() const {
 }
 
 pid_t Host::running_process() const {
-  const pid_t pid = linux::read_pid_file(data.data_dir + "/lock");
-  return pid != 0 && linux::executable_of(pid).value_or("").ends_with("trireme") ? pid : 0;
+  const std::string file = data.data_dir + "/lock";  // process/instance_lock.h
+  const Descriptor lock(::open(file.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!lock.valid() || ::flock(lock.get(), LOCK_SH | LOCK_NB) == 0) return 0;
+  // The holder may run in a container, whose process ids mean other processes here.
+  const pid_t pid = linux::read_pid_file(file);
+  const std::string descriptors = fmt::format("/proc/{}/fd/", pid);
+  for (const std::string& name : linux::list_dir(descriptors)) {
+    std::error_code error;
+    // The name is compared first, because another descriptor may lead to a disk that hangs.
+    if (std::filesystem::read_symlink(descriptors + name, error).filename() == "lock" &&
+        std::filesystem::equivalent(descriptors + name, file, error))
+      return pid;
+  }
+  return 0;
 }
 
 pid_t Host::process_of(const std::string& program) const {
