@@ -33,10 +33,11 @@ constexpr VerbHelp kTakeoverVerbs[] = {
      "trireme takeover kubeadm [flags]\n\nExperimental: back up first. Replaces "
      "this machine's kubeadm installation.",
      "accept accept-differences accept-losses timeout first-server set output"},
-    {"undo", "trireme takeover undo [flags]\n\nReturns this machine to the former installation.", ""},
+    {"undo", "trireme takeover undo [flags]\n\nReturns this machine to the former installation.",
+     "accept accept-losses output"},
     {"finish",
      "trireme takeover finish [flags]\n\nRemoves the former installation. The takeover cannot be undone afterwards.",
-     ""},
+     "accept accept-losses output"},
 };
 
 FlagSet takeover_flags(takeover::Options& options, std::string& output) {
