@@ -98,7 +98,7 @@ admission::Attributes Writer::attributes_of(const WriteRequest& request, admissi
   attributes.subresource = request.subresource;
   attributes.ns = request.ns;
   attributes.name = request.name;
-  attributes.named_in_url = !request.name.empty();
+  attributes.named_in_url = !request.name.empty() && !request.of_collection;
   attributes.user = &request.user;
   attributes.dry_run = request.dry_run;
   attributes.patch = request.patch;

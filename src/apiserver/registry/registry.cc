@@ -384,6 +384,7 @@ void Registry::remove_collection(const Context& context, const api::ResourceInfo
     TRY_ASSIGN(Selection selection,
                Selection::parse(resource, request.ns, context->query, cache->prefix(), context->custom));
     TRY_ASSIGN(auto selected, reader_.select(resource, selection));
+    request.of_collection = true;
     ListPage page;
     for (const CachedPointer& object : selected) {
       request.ns = object->metadata().namespace_;

@@ -43,7 +43,8 @@ struct WriteRequest {
   std::map<std::string, std::string>* annotations = nullptr;
   const admission::View* view = nullptr;
   bool patch = false;
-  api::Level level = {};  ///< Decides which fields a manager can own.
+  api::Level level = {};       ///< Decides which fields a manager can own.
+  bool of_collection = false;  ///< The request deletes a collection, so `name` is not from the URL.
 
   store::WriteNote note() const {
     return {user.impersonator ? user.impersonator->name + " as " + user.name : user.name, subresource == "status"};

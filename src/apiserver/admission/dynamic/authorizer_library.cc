@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "apiserver/admission/dynamic/matcher.h"
 #include "apiserver/authn/service_account.h"
 
 namespace trireme::apiserver::admission {
@@ -51,7 +52,7 @@ class Question final : public Opaque {
     next->asked_.resource = request_.resource->resource;
     next->asked_.subresource = request_.subresource;
     next->asked_.namespace_ = request_.ns;
-    next->asked_.name = request_.name;
+    next->asked_.name = request_name(request_);
     return some(cel::LazyMapPointer(next));
   }
 

@@ -36,7 +36,7 @@ bool rule_matches(const registration::NamedRuleWithOperations& named, const api:
   return names_requested(named, attributes) && names(rule.api_groups, resource.group) &&
          names(rule.api_versions, resource.version) && (!rule.scope || *rule.scope != other_scope) &&
          names(named.rule_with_operations.operations, operation_name(attributes.operation)) &&
-         (named.resource_names.empty() || std::ranges::count(named.resource_names, attributes.name) > 0);
+         (named.resource_names.empty() || std::ranges::count(named.resource_names, request_name(attributes)) > 0);
 }
 
 /// All served versions of the request's resource.
@@ -124,6 +124,11 @@ std::string_view operation_name(Operation operation) {
   constexpr std::array kNames = {registration::kCreate, registration::kUpdate, registration::kDelete,
                                  registration::kConnect};
   return kNames.at(static_cast<size_t>(operation));
+}
+
+std::string_view request_name(const Attributes& attributes) {
+  if (attributes.operation == Operation::kDelete && !attributes.named_in_url) return {};
+  return attributes.name;
 }
 
 bool is_about_namespace(const Attributes& attributes) {

@@ -51,6 +51,8 @@ bool is_exempt(const Attributes& attributes);
 
 /// "CREATE", "UPDATE", "DELETE" or "CONNECT".
 std::string_view operation_name(Operation operation);
+/// The name that webhooks and policies see. As in upstream, it is empty in the deletion of a collection.
+std::string_view request_name(const Attributes& attributes);
 bool is_about_namespace(const Attributes& attributes);
 
 }  // namespace trireme::apiserver::admission

@@ -43,7 +43,7 @@ api::Object admission_request(const Attributes& attributes, const api::ResourceI
   request.resource = resource_name(version);
   request.request_resource = resource_name(*attributes.resource);
   request.sub_resource = request.request_sub_resource = attributes.subresource;
-  request.name = attributes.name;
+  request.name = request_name(attributes);
   request.namespace_ = is_about_namespace(attributes) ? attributes.name : attributes.ns;
   request.operation = operation_name(attributes.operation);
   request.user_info = authn::to_api(*attributes.user);
