@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "api/value.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "client/retry.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/pods.h"
 
 namespace trireme::controllers {
@@ -20,6 +22,10 @@ constexpr std::string_view kReadyByZone = "ready-by-zone";
 constexpr std::string_view kUnreadyByZone = "unready-by-zone";
 /// A key that no node can have.
 constexpr const char* kAllUnready = "/unready";
+/// As upstream has. A write that waits for a webhook then holds up only its own node.
+constexpr int kNodeWorkers = 8;
+/// A stale taint evicts pods, so a refused write is repeated soon.
+constexpr client::RateLimit kNodeRetries{.maximum = std::chrono::seconds(10)};
 
 void index_by_zone(client::Informer<Node>& nodes, std::string_view index, bool ready) {
   nodes.add_index(std::string(index), [ready](const Node& node) -> std::vector<std::string> {
@@ -48,7 +54,7 @@ bool is_silent(const Node& node) { return ready_heartbeat(node) && ready_status(
 }  // namespace
 
 NodeLifecycleController::NodeLifecycleController(const ControllerContext& context)
-    : Controller(context, "node-lifecycle-controller"),
+    : Controller(context, "node-lifecycle-controller", kNodeWorkers, kNodeRetries),
       nodes_(context.informers->informer<Node>()),
       leases_(context.informers->informer<Lease>(node_leases())),
       pods_(context.informers->informer<Pod>()),
@@ -105,6 +111,15 @@ Duration NodeLifecycleController::silence_left(const Node& node) {
   const auto [entry, fresh] = known_.try_emplace(node.metadata.name);
   if (fresh) entry->second.heard = now;
   return entry->second.heard + grace - now;
+}
+
+Result<bool> NodeLifecycleController::has_unseen_renewal(const std::string& node) {
+  const std::string ns = node_leases().ns;
+  const auto cached = leases_.get(ns, node);
+  // The manager's role may list these leases, but not get them.
+  TRY_ASSIGN(const auto live, (shared_client().list<Lease, api::coordinationv1::LeaseList>(
+                                  ns, {.field_selector = "metadata.name=" + node})));
+  return !live.items.empty() && (!cached || cached->spec.renew_time != live.items.front().spec.renew_time);
 }
 
 std::map<std::string, ZoneHealth> NodeLifecycleController::zones() const {
@@ -217,27 +232,38 @@ Result<Outcome> NodeLifecycleController::reconcile(const std::string& key) {
 }
 
 Result<Outcome> NodeLifecycleController::sync(const NodePointer& node) {
+  const std::string& name = node->metadata.name;
+  FirstFailure failure;
+  bool is_lost = is_silent(*node);
   Duration next = silence_left(*node);
   if (next <= Duration::zero()) {
     Node changed = *node;
     if (mark_unknown(changed, clock().now())) {
-      // The change comes back as an event, and the taints follow from it.
-      const auto written = client().update_status(changed);
-      if (written.status().is(Reason::kNotFound)) return Outcome::done();
-      if (!written.ok()) return written.status();
-      return Outcome::done();
+      TRY_ASSIGN(const bool is_renewed, has_unseen_renewal(name));
+      if (is_renewed) heard_from(name);
+      next = silence_left(*node);
+      if (next <= Duration::zero()) {
+        // The change comes back as an event, and the taints follow from it.
+        const Status written = client().update_status(changed).status();
+        if (written.ok() || written.is(Reason::kNotFound)) return Outcome::done();
+        // The node may just have reported, or it could not write either.
+        if (written.is(Reason::kConflict) || written.is(Reason::kTimeout) || written.is(Reason::kServiceUnavailable))
+          return written;
+        failure.note(written);
+        is_lost = is_silent(changed);
+      }
     }
-    next = Duration::zero();
   }
   note_readiness(node);
+  // The pods are first, because a write to the Node may wait for a webhook.
+  if (is_lost) failure.note(mark_pods_not_ready(name));
   const bool ready = ready_status(*node) == v1::kConditionTrue;
   Duration wait{};
   const bool execute = !ready && ready_heartbeat(*node) && may_evict(*node, wait);
-  TRY(write_taints(node, execute));
-  TRY(write_labels(node));
-  if (is_silent(*node)) TRY(mark_pods_not_ready(node->metadata.name));
+  failure.note(write_taints(node, execute));
+  failure.note(write_labels(node));
   if (wait > Duration::zero() && (next <= Duration::zero() || wait < next)) next = wait;
-  return Outcome::again_after(next);
+  return end_of_pass(*this, name, failure.status(), next);
 }
 
 void NodeLifecycleController::print_metrics(std::string& out) const {

@@ -32,6 +32,8 @@ class NodeLifecycleController final : public Controller, public metrics::Source 
   void forget(const std::string& node);
   /// How long until the node must be called silent; zero or less when it must.
   Duration silence_left(const api::corev1::Node& node);
+  /// Whether the server has a renewal of the node's lease that the cache lacks.
+  Result<bool> has_unseen_renewal(const std::string& node);
   std::map<std::string, ZoneHealth> zones() const;
   void note_readiness(const NodePointer& node);
   /// When `node` changes or goes: what may be evicted depends on how many nodes of the zone, and of the cluster, are
