@@ -7,10 +7,12 @@
 
 #include "api/codec.h"
 #include "api/volumes.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "client/csi_names.h"
 #include "controllers/persistentvolume/persistent_volume_binder.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/nodes.h"
 
 namespace trireme::controllers {
@@ -280,17 +282,22 @@ Result<Outcome> AttachDetachController::reconcile(const std::string& key) {
   }
 
   // The node must not start to use what is about to go: it is told first.
-  if (node) TRY(show_attached(*node, attached, wanted));
+  FirstFailure failure;
+  if (node) failure.note(show_attached(*node, attached, wanted));
+  if (!failure.status().ok()) to_detach.clear();
   for (const auto& [each, forced_by] : to_detach) {
     const Status removed = client().remove<Attachment>("", each->metadata.name);
-    if (!removed.ok() && !removed.is(Reason::kNotFound)) return removed;
+    if (!removed.ok() && !removed.is(Reason::kNotFound)) {
+      failure.note(removed);
+      continue;
+    }
     if (removed.ok() && !forced_by.empty()) forced_.add({std::string(forced_by)});
     unwanted_since_.erase(each->metadata.name);
   }
   for (const auto& [name, entry] : wanted) {
-    if (node && !present.contains(name)) TRY(attach(key, name, entry));
+    if (node && !present.contains(name)) failure.note(attach(key, name, entry));
   }
-  return again > Duration::zero() ? Outcome::again_after(again) : Outcome::done();
+  return end_of_pass(*this, key, failure.status(), again);
 }
 
 void AttachDetachController::print_metrics(std::string& out) const {

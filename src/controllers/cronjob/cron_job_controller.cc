@@ -7,8 +7,10 @@
 
 #include "api/status_convert.h"
 #include "api/validation/equal.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "controllers/cronjob/cron_times.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/jobs.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/statuses.h"
@@ -92,20 +94,17 @@ Result<Outcome> CronJobController::reconcile(const std::string& key) {
   CronJob cron_job = *known;
   const std::vector<JobPointer> jobs = jobs_.by_index(kByController, cron_job.metadata.uid);
   forget_old_jobs(cron_job, jobs);
-  Result<Outcome> outcome = Outcome::done();
-  if (Status followed = follow_jobs(cron_job, jobs); !followed.ok()) {
-    outcome = std::move(followed);
-  } else if (!cron_job.metadata.deletion_timestamp) {
-    outcome = follow_schedule(cron_job);
-  }
+  FirstFailure failure;
+  failure.note(follow_jobs(cron_job, jobs));  // A job that cannot be read still counts as active.
+  const Result<Outcome> outcome = cron_job.metadata.deletion_timestamp ? Outcome::done() : follow_schedule(cron_job);
   if (!api::validation::semantic_equal(known->status, cron_job.status)) {
     auto written = client().update_status(cron_job);
     if (written.status().is(Reason::kNotFound)) return Outcome::done();
-    TRY(written.status());
-    newest_.wrote(std::move(*written));
+    failure.note(written.status());
+    if (written.ok()) newest_.wrote(std::move(*written));
   }
-  if (!outcome.ok() && namespace_is_ending(outcome.status())) return Outcome::done();
-  return outcome;
+  if (!outcome.ok() && !namespace_is_ending(outcome.status())) failure.note(outcome.status());
+  return end_of_pass(*this, key, failure.status(), outcome.ok() ? outcome->requeue_after : Duration::zero());
 }
 
 // Jobs that were made
@@ -223,9 +222,9 @@ Result<Outcome> CronJobController::follow_schedule(CronJob& cron_job) {
     events_.warning(cron_job, "TooManyMissedTimes",
                     "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");
   }
-  if (due->at) TRY(start_job(cron_job, *due->at));
+  const Status started = due->at ? start_job(cron_job, *due->at) : Status();
   const auto wait = until_next(cron_job, *schedule, now);
-  return wait ? Outcome::again_after(*wait) : Outcome::done();
+  return end_of_pass(*this, client::key_of(cron_job.metadata), started, wait.value_or(Duration::zero()));
 }
 
 bool CronJobController::has_room_for_job(const CronJob& cron_job) {
@@ -282,6 +281,7 @@ Status CronJobController::start_job(CronJob& cron_job, WallTime scheduled) {
 }
 
 Status CronJobController::replace_active(CronJob& cron_job) {
+  FirstFailure failure;
   const auto active = cron_job.status.active;
   for (const ObjectReference& each : active) {
     const Result<Job> job = client().get<Job>(each.namespace_, each.name);
@@ -291,11 +291,10 @@ Status CronJobController::replace_active(CronJob& cron_job) {
     }
     if (!job.ok()) {
       events_.warning(cron_job, "FailedGet", "Get job: " + job.status().message());
-      return job.status();
     }
-    TRY(delete_job(cron_job, *job));
+    failure.note(job.ok() ? delete_job(cron_job, *job) : job.status());
   }
-  return {};
+  return failure.status();
 }
 
 }  // namespace trireme::controllers

@@ -7,9 +7,11 @@
 
 #include "api/node_matching.h"
 #include "api/value.h"
+#include "base/first_failure.h"
 #include "controllers/daemonset/plan.h"
 #include "controllers/history/revisions.h"
 #include "controllers/runtime/batches.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/status_writes.h"
 #include "controllers/support/statuses.h"
@@ -72,6 +74,7 @@ class DaemonSetController::Pass {
   RevisionPointer current_;
   std::string hash_;
   std::optional<Duration> look_again_;
+  FirstFailure failure_;
 };
 
 Result<Outcome> DaemonSetController::Pass::run() {
@@ -95,21 +98,22 @@ Result<Outcome> DaemonSetController::Pass::run() {
   if (failure.ok() && quiet) failure = carry_out(plan_update(set_, places_, hash_, now_));
   const Counts counts = count_status(set_, places_, hash_, now_);
   if (counts.look_again) look_again_in(*counts.look_again);
-  TRY(write_status_unless_equal(client_, controller_.sets_.get(client::key_of(set_.metadata)), set_, counts.status));
-  if (!failure.ok()) {
-    if (namespace_is_ending(failure)) return Outcome::done();
-    return failure;
-  }
-  TRY(clean_up());
-  return look_again_ ? Outcome::again_after(*look_again_) : Outcome::done();
+  const std::string key = client::key_of(set_.metadata);
+  const Status written = write_status_unless_equal(client_, controller_.sets_.get(key), set_, counts.status);
+  if (written.is(Reason::kConflict)) return written;  // The newer set may need other revisions.
+  if (namespace_is_ending(failure)) return Outcome::done();
+  failure_.note(failure);
+  failure_.note(written);
+  failure_.note(clean_up());
+  return end_of_pass(controller_, key, failure_.status(), look_again_.value_or(Duration::zero()));
 }
 
 Status DaemonSetController::Pass::find_places() {
   const auto& metadata = set_.metadata;
-  TRY_ASSIGN(const auto mine,
-             claim_objects<Pod>(client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(),
-                                selector_of(set_), owned_or_orphaned(controller_.pods_, metadata, selector_of(set_)),
-                                [&] { return confirm_alive(client_, set_); }));
+  TRY_ASSIGN(const auto mine, claim_objects<Pod>(
+                                  client_, client::reference_to(set_), metadata.deletion_timestamp.has_value(),
+                                  selector_of(set_), owned_or_orphaned(controller_.pods_, metadata, selector_of(set_)),
+                                  [&] { return confirm_alive(client_, set_); }, &failure_));
   std::map<std::string, std::vector<PodPointer>> by_node;
   for (const PodPointer& pod : mine) {
     // One that has ended and is being deleted keeps nothing from coming in its place.
@@ -214,7 +218,8 @@ Status DaemonSetController::Pass::carry_out(Plan plan) {
     // The writes' own events bring the set back for the rest.
   }
   TaskPool* const pool = controller_.context().batch_pool();
-  BatchResult made = slow_start(plan.create.size(), pool, [&](size_t i) { return create_on(plan.create[i]); });
+  BatchResult made = slow_start(
+      plan.create.size(), pool, [&](size_t i) { return create_on(plan.create[i]); }, kToleratedRefusals);
   BatchResult gone = run_batch(plan.remove.size(), pool, [&](size_t i) { return remove(*plan.remove[i]); });
   return made.failure.ok() ? std::move(gone.failure) : std::move(made.failure);
 }

@@ -6,9 +6,11 @@
 
 #include "api/conditions.h"
 #include "api/validation/equal.h"
+#include "base/first_failure.h"
 #include "controllers/deployment/progress.h"
 #include "controllers/deployment/revisions.h"
 #include "controllers/deployment/rollout.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/statuses.h"
 #include "controllers/support/template_hash.h"
@@ -28,6 +30,9 @@ class DeploymentController::Pass {
   Result<Outcome> run();
 
  private:
+  Result<Outcome> sync();
+  /// Keeps a failed write for the end of the pass. It is returned instead if it shows that the cache is stale.
+  Status put_off(const Status& written);
   Result<Outcome> refuse_empty_selector();
   Status claim();
   Status mark_pause();
@@ -41,7 +46,7 @@ class DeploymentController::Pass {
   Status sync_revision(bool make);
   Status make_current(int64_t revision);
   Status sync_current(int64_t revision);
-  /// Returns whether a size was changed.
+  /// Returns whether a size was changed, or is yet to be changed after a failed write.
   Result<bool> resize(const std::vector<Resize>& plan);
   Result<bool> resize(const SetPointer& set, int32_t replicas);
   Status clean_up();
@@ -58,9 +63,21 @@ class DeploymentController::Pass {
   Deployment deployment_;
   Sets sets_;
   const WallTime now_;
+  FirstFailure failure_;
 };
 
 Result<Outcome> DeploymentController::Pass::run() {
+  TRY_ASSIGN(const Outcome outcome, sync());
+  return end_of_pass(controller_, client::key_of(deployment_.metadata), failure_.status(), outcome.requeue_after);
+}
+
+Status DeploymentController::Pass::put_off(const Status& written) {
+  if (written.is(Reason::kConflict) || written.is(Reason::kNotFound)) return written;
+  failure_.note(written);
+  return {};
+}
+
+Result<Outcome> DeploymentController::Pass::sync() {
   const auto& spec = deployment_.spec;
   if (!spec.selector || (spec.selector->match_labels.empty() && spec.selector->match_expressions.empty())) {
     return refuse_empty_selector();
@@ -96,10 +113,10 @@ Result<Outcome> DeploymentController::Pass::refuse_empty_selector() {
 Status DeploymentController::Pass::claim() {
   TRY_ASSIGN(const api::LabelSelector selector, api::LabelSelector::from(*deployment_.spec.selector));
   const auto& metadata = deployment_.metadata;
-  TRY_ASSIGN(auto mine, claim_objects<ReplicaSet>(client_, client::reference_to(deployment_),
-                                                  metadata.deletion_timestamp.has_value(), selector,
-                                                  owned_or_orphaned(controller_.sets_, metadata, selector),
-                                                  [&] { return confirm_alive(client_, deployment_); }));
+  TRY_ASSIGN(auto mine, claim_objects<ReplicaSet>(
+                            client_, client::reference_to(deployment_), metadata.deletion_timestamp.has_value(),
+                            selector, owned_or_orphaned(controller_.sets_, metadata, selector),
+                            [&] { return confirm_alive(client_, deployment_); }, &failure_));
   sets_ = sort_out(deployment_, std::move(mine));
   return {};
 }
@@ -276,8 +293,10 @@ Result<bool> DeploymentController::Pass::resize(const SetPointer& set, int32_t r
   const bool annotated = annotate_replicas(deployment_, wanted);
   if (before == replicas && !annotated) return false;
   wanted.spec.replicas = replicas;
-  TRY_ASSIGN(ReplicaSet written, client_.update(wanted));
-  auto fresh = std::make_shared<const ReplicaSet>(std::move(written));
+  Result<ReplicaSet> written = client_.update(wanted);
+  TRY(put_off(written.status()));
+  if (!written.ok()) return true;
+  auto fresh = std::make_shared<const ReplicaSet>(std::move(*written));
   if (sets_.current == set) {
     sets_.current = fresh;
   } else {
@@ -295,7 +314,7 @@ Status DeploymentController::Pass::clean_up() {
     client::DeleteOptions options;
     options.uid = set->metadata.uid;
     const Status gone = client_.remove<ReplicaSet>(set->metadata.namespace_, set->metadata.name, options);
-    if (!gone.ok() && !gone.is(Reason::kNotFound)) return gone;
+    if (!gone.is(Reason::kNotFound)) TRY(put_off(gone));
   }
   return {};
 }
@@ -324,7 +343,7 @@ void DeploymentController::Pass::progress(std::string_view status, std::string_v
 Status DeploymentController::Pass::update_status() {
   Result<Deployment> written = client_.update_status(deployment_);
   if (written.status().is(Reason::kNotFound)) return {};
-  if (!written.ok()) return written.status();
+  if (!written.ok()) return put_off(written.status());
   controller_.own_writes_.wrote(client::key_of(written->metadata), written->metadata.resource_version);
   deployment_ = std::move(*written);
   return {};

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/volumes.h"
+#include "base/first_failure.h"
 #include "controllers/persistentvolume/persistent_volume_binder.h"
 #include "controllers/support/statuses.h"
 
@@ -79,6 +80,7 @@ void EphemeralVolumeController::print_metrics(std::string& out) const {
 Result<Outcome> EphemeralVolumeController::reconcile(const std::string& key) {
   const PodPointer pod = pods_.get(key);
   if (!pod || !wants_claims(*pod)) return Outcome::done();
+  FirstFailure failure;
   for (const Volume& volume : pod->spec.volumes) {
     if (!volume.volume_source.ephemeral) continue;
     const Status status = ensure_claim(*pod, volume);
@@ -86,8 +88,9 @@ Result<Outcome> EphemeralVolumeController::reconcile(const std::string& key) {
     if (!status.is(Reason::kAlreadyExists)) {
       events_.warning(*pod, "FailedBinding", fmt::format("ephemeral volume {}: {}", volume.name, status.message()));
     }
-    return status;
+    failure.note(status);
   }
+  TRY(failure.status());
   return Outcome::done();
 }
 

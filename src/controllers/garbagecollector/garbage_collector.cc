@@ -8,6 +8,7 @@
 
 #include "api/value.h"
 #include "api/version_number.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "controllers/support/ownership.h"
 
@@ -434,9 +435,11 @@ Status GarbageCollector::orphan(const Observed& owner) {
     return {};
   }
   TRY_ASSIGN(const std::vector<Observed> unseen, unseen_dependents(owner, /*only_new_kinds=*/false));
-  for (const Observed& dependent : unseen) TRY(edit(dependent, let_go));
+  FirstFailure failure;
+  for (const Observed& dependent : unseen) failure.note(edit(dependent, let_go));
   // A watch that has just caught up was not listed.
-  for (const Observed& dependent : graph_.dependents(uid)) TRY(edit(dependent, let_go));
+  for (const Observed& dependent : graph_.dependents(uid)) failure.note(edit(dependent, let_go));
+  TRY(failure.status());
   return edit(owner,
               [](ObjectMeta& metadata) { return drop_finalizer(metadata, api::metav1::kFinalizerOrphanDependents); });
 }

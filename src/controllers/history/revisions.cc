@@ -7,6 +7,7 @@
 #include "api/object.h"
 #include "api/validation/equal.h"
 #include "api/value.h"
+#include "base/first_failure.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/template_hash.h"
 
@@ -168,13 +169,14 @@ Status truncate(client::Client& client, const std::vector<RevisionPointer>& revi
     if (!live.contains(each->metadata.name)) old.push_back(each);
   }
   const size_t keep = static_cast<size_t>(std::max(limit, 0));
+  FirstFailure failure;
   for (size_t i = 0; i + keep < old.size(); ++i) {
     client::DeleteOptions options;
     options.uid = old[i]->metadata.uid;
     const Status gone = client.remove<ControllerRevision>(old[i]->metadata.namespace_, old[i]->metadata.name, options);
-    if (!gone.ok() && !gone.is(Reason::kNotFound) && !gone.is(Reason::kConflict)) return gone;
+    if (!gone.is(Reason::kNotFound) && !gone.is(Reason::kConflict)) failure.note(gone);
   }
-  return {};
+  return failure.status();
 }
 
 }  // namespace trireme::controllers::history

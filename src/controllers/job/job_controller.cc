@@ -4,9 +4,11 @@
 #include <atomic>
 
 #include "api/validation/equal.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "controllers/job/policies.h"
 #include "controllers/runtime/batches.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/jobs.h"
 #include "controllers/support/key_kind.h"
 #include "controllers/support/ownership.h"
@@ -151,6 +153,7 @@ Result<Outcome> JobController::sync_job(const Job& job, JobMemory& memory, JobMe
   JobStatus& status = sync.job.status;
   Changes changes{static_cast<int32_t>(sync.active.size()), {}};
   std::optional<Duration> wait = sync.deadline_in;
+  FirstFailure failure;
   std::string_view turned;  // the event of a suspension or its end
   if (sync.ending) {
     if (!sync.active.empty()) action = JobMetrics::Action::kPodsDeleted;
@@ -166,7 +169,7 @@ Result<Outcome> JobController::sync_job(const Job& job, JobMemory& memory, JobMe
         action = JobMetrics::Action::kPodsDeleted;
         changes = delete_pods(sync, memory, plan.remove, /*uncounted=*/true);
       } else {
-        TRY(track_again(sync, memory));
+        failure.note(track_again(sync, memory));
         if (plan.create > 0) {
           action = JobMetrics::Action::kPodsCreated;
           changes = create_pods(sync, memory, plan);
@@ -195,11 +198,11 @@ Result<Outcome> JobController::sync_job(const Job& job, JobMemory& memory, JobMe
   status.terminating = sync.terminating;
   const Status tracked = track(sync, memory, job.status);
   if (tracked.is(Reason::kNotFound)) return Outcome::done();
-  TRY(tracked);
-  if (turned == "Suspended") events_.normal(job, turned, "Job suspended");
-  if (turned == "Resumed") events_.normal(job, turned, "Job resumed");
-  if (!changes.failure.ok() && !namespace_is_ending(changes.failure)) return changes.failure;
-  return wait ? Outcome::again_after(*wait) : Outcome::done();
+  failure.note(tracked);
+  if (tracked.ok() && turned == "Suspended") events_.normal(job, turned, "Job suspended");
+  if (tracked.ok() && turned == "Resumed") events_.normal(job, turned, "Job resumed");
+  if (!namespace_is_ending(changes.failure)) failure.note(changes.failure);
+  return end_of_pass(*this, client::key_of(job.metadata), failure.status(), wait.value_or(Duration::zero()));
 }
 
 // Pods
@@ -259,6 +262,7 @@ Status JobController::release(const Job& job, const Pod& pod) {
 }
 
 Status JobController::track_again(const JobSync& sync, JobMemory& memory) {
+  FirstFailure failure;
   for (const JobPod& pod : sync.pods) {
     if (pod.tracked || !is_active(pod)) continue;
     const Result<Pod> changed = patch(*pod.pod, tracking_patch(*pod.pod, true));
@@ -266,10 +270,10 @@ Status JobController::track_again(const JobSync& sync, JobMemory& memory) {
       memory.tracked_again(changed->metadata.uid);
       memory.wrote(*changed);
     } else if (!changed.status().is(Reason::kNotFound) && !changed.status().is(Reason::kInvalid)) {
-      return changed.status();
+      failure.note(changed.status());
     }
   }
-  return {};
+  return failure.status();
 }
 
 Status JobController::remove_finalizer(const Pod& pod) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/value.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "controllers/support/key_kind.h"
 
@@ -347,16 +348,17 @@ Status LocalPathProvisioner::tidy(const Node& node) {
       enqueue(kClaimKey(client::key_of(claim->metadata)));
     }
   }
+  FirstFailure failure;
   for (const auto& [key, value] : node.metadata.annotations) {
     if (!is_removal(key)) continue;
     const VolumePointer volume = volumes_.get("", volume_of(key));
     if (!volume || !to_be_deleted(*volume)) {
-      TRY(annotate_node(node.metadata.name, key, {}));
+      failure.note(annotate_node(node.metadata.name, key, {}));
     } else if (value == api::kLocalPathRemoved) {
       enqueue(kVolumeKey(volume->metadata.name));
     }
   }
-  return {};
+  return failure.status();
 }
 
 Status LocalPathProvisioner::annotate_node(const std::string& node, const std::string& key, const std::string& value) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/conditions.h"
+#include "base/first_failure.h"
 #include "controllers/namespace/namespace_content.h"
 
 namespace trireme::controllers {
@@ -58,13 +59,15 @@ Result<Outcome> NamespaceController::reconcile(const std::string& key) {
 
   const ContentReport report = delete_content(client().raw(), key);
   // Also when all is gone: a finalizer of somebody else's may keep the namespace, and what it tells.
+  FirstFailure failure;
   if (update_conditions(ns.status, report, clock().now())) {
-    TRY_ASSIGN(ns, client().update_status(ns));
+    Result<Namespace> written = client().update_status(ns);
+    failure.note(written.status());
+    if (written.ok()) ns = std::move(*written);
   }
-  if (report.empty()) {
-    TRY(finalize(std::move(ns)));
-    return Outcome::done();
-  }
+  if (report.empty()) failure.note(finalize(std::move(ns)));
+  TRY(failure.status());
+  if (report.empty()) return Outcome::done();
   if (!report.discovery_failure.ok()) return report.discovery_failure;
   if (!report.deletion_failures.empty()) return Status::internal(report.deletion_failures.front());
   return Outcome::again_after(report.look_again.value_or(Duration::zero()) / 2 + std::chrono::seconds(1));

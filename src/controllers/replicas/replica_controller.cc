@@ -4,6 +4,8 @@
 
 #include "api/types/appsv1.h"
 #include "api/validation/equal.h"
+#include "base/first_failure.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/pods.h"
 
@@ -119,18 +121,19 @@ Result<Outcome> ReplicaController<T>::reconcile(const std::string& key) {
            owner.selector.matches(pod->metadata.labels);
   });
   const auto confirm = [&] { return confirm_alive(this->client(), *object); };
+  FirstFailure failure;
   TRY_ASSIGN(const std::vector<PodPointer> active,
-             manager_.claim(owner, std::move(candidates), cache_version, confirm));
+             manager_.claim(owner, std::move(candidates), cache_version, confirm, &failure));
   ReplicaManager::Scaling scaling;
   if (!owner.deleting) scaling = manager_.scale(owner, active, refused, [&] { return related(*object); });
   if (!is_present(owners_, *object)) manager_.forget(object->metadata.uid);
   ReplicaCounts counts = count_replicas(owner, active, this->clock().now());
   counts.terminating = static_cast<int32_t>(terminating);
-  TRY(write_status(*object, counts, scaling));
-  if (!scaling.failure.ok()) return scaling.failure;
-  if (!scaling.look_again && !counts.next_available) return Outcome::done();
-  return Outcome::again_after(
-      std::min(scaling.look_again.value_or(Duration::max()), counts.next_available.value_or(Duration::max())));
+  failure.note(write_status(*object, counts, scaling));
+  failure.note(scaling.failure);
+  const Duration next =
+      std::min(scaling.look_again.value_or(Duration::max()), counts.next_available.value_or(Duration::max()));
+  return end_of_pass(*this, key, failure.status(), next == Duration::max() ? Duration::zero() : next);
 }
 
 template <typename T>

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "api/names.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "controllers/runtime/batches.h"
 #include "controllers/support/ownership.h"
@@ -138,10 +139,12 @@ ReplicaCounts count_replicas(const ReplicaOwner& owner, std::span<const PodPoint
 }
 
 Result<std::vector<PodPointer>> ReplicaManager::claim(const ReplicaOwner& owner, std::vector<PodPointer> candidates,
-                                                      uint64_t cache_version, const std::function<Status()>& confirm) {
+                                                      uint64_t cache_version, const std::function<Status()>& confirm,
+                                                      FirstFailure* releases) {
   std::vector<PodPointer> active = recent_.apply(owner.reference.uid, std::move(candidates), cache_version);
   std::erase_if(active, [](const PodPointer& pod) { return !is_active(*pod); });
-  return claim_objects<Pod>(client_, owner.reference, owner.deleting, owner.selector, std::move(active), confirm);
+  return claim_objects<Pod>(client_, owner.reference, owner.deleting, owner.selector, std::move(active), confirm,
+                            releases);
 }
 
 ReplicaManager::Scaling ReplicaManager::scale(const ReplicaOwner& owner, const std::vector<PodPointer>& active,

@@ -10,6 +10,7 @@
 #include "api/selectors.h"
 #include "api/types/corev1.h"
 #include "base/clock.h"
+#include "base/first_failure.h"
 #include "base/metrics.h"
 #include "client/event_recorder.h"
 #include "controllers/replicas/refusals.h"
@@ -68,7 +69,8 @@ class ReplicaManager {
   /// Of `candidates` (everything that might concern the owner) those that are its own and active, after adopting and
   /// releasing. `confirm` asks the server once, before the first adoption, whether the owner still lives as known.
   Result<std::vector<PodPointer>> claim(const ReplicaOwner& owner, std::vector<PodPointer> candidates,
-                                        uint64_t cache_version, const std::function<Status()>& confirm);
+                                        uint64_t cache_version, const std::function<Status()>& confirm,
+                                        FirstFailure* releases = nullptr);
 
   struct Scaling {
     std::string failure_reason;  ///< "FailedCreate", "FailedDelete", or empty.

@@ -4,6 +4,7 @@
 
 #include "api/node_matching.h"
 #include "api/resource_claims.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "controllers/support/disruption.h"
 #include "controllers/support/pods.h"
@@ -93,6 +94,7 @@ Result<Outcome> DeviceTaintController::reconcile(const std::string& key) {
   const auto due = claim && claim->status.allocation ? eviction_time(*claim->status.allocation) : std::nullopt;
   if (!due) return Outcome::done();
   if (const Duration left = *due - clock().now(); left > Duration::zero()) return Outcome::again_after(left);
+  FirstFailure failure;
   for (const auto& consumer : claim->status.reserved_for) {
     const PodPointer pod = pods_.get(claim->metadata.namespace_, consumer.name);
     if (!pod || pod->metadata.uid != consumer.uid || pod->spec.node_name.empty() || pod->metadata.deletion_timestamp)
@@ -102,8 +104,9 @@ Result<Outcome> DeviceTaintController::reconcile(const std::string& key) {
     const Status evicted = disrupt(
         client(), *pod, {"DeletionByDeviceTaintManager", "Device Taint manager: deleting due to NoExecute taint"},
         clock().now());
-    if (!evicted.is(Reason::kNotFound)) TRY(evicted);
+    if (!evicted.is(Reason::kNotFound)) failure.note(evicted);
   }
+  TRY(failure.status());
   return Outcome::done();
 }
 

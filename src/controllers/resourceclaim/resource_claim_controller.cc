@@ -7,6 +7,7 @@
 #include "api/name_prefix.h"
 #include "api/resource_claims.h"
 #include "api/volumes.h"
+#include "base/first_failure.h"
 #include "controllers/support/finalizers.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/pods.h"
@@ -107,6 +108,7 @@ Result<Outcome> ResourceClaimController::reconcile(const std::string& key) {
 
 Status ResourceClaimController::sync_pod(const Pod& pod) {
   Pod named = pod;
+  FirstFailure failure;
   for (const auto& entry : pod.spec.resource_claims) {
     const auto name = api::resource_claim_name(pod, entry);
     if (name && name->empty()) continue;
@@ -116,22 +118,23 @@ Status ResourceClaimController::sync_pod(const Pod& pod) {
     if (usable && claim->status.allocation && !pod.spec.node_name.empty() && !api::is_reserved_for(*claim, pod)) {
       Claim reserved = *claim;
       api::reserve_for(reserved, pod);
-      TRY(client().update_status(reserved).status());
+      failure.note(client().update_status(reserved).status());
     }
     if (claim || !entry.resource_claim_template_name) continue;
     const auto created = ensure_claim(pod, entry);
     if (!created.ok()) {
       events_.warning(pod, "FailedResourceClaimCreation",
                       fmt::format("PodResourceClaim {}: {}", entry.name, created.status().message()));
-      return created.status();
+      failure.note(created.status());
+      continue;
     }
     auto& statuses = named.status.resource_claim_statuses;
     std::erase_if(statuses, [&](const auto& status) { return status.name == entry.name; });
     statuses.emplace_back().name = entry.name;
     statuses.back().resource_claim_name = *created;
   }
-  if (claim_keys(named) == claim_keys(pod)) return {};
-  return client().update_status(named).status();
+  if (claim_keys(named) != claim_keys(pod)) failure.note(client().update_status(named).status());
+  return failure.status();
 }
 
 Result<std::vector<api::resourcev1::ResourceClaim>> ResourceClaimController::possible_claims(const Pod& pod,

@@ -35,15 +35,15 @@ BatchResult run_batch(size_t count, TaskPool* pool, const std::function<Status(s
   return result;
 }
 
-BatchResult slow_start(size_t count, TaskPool* pool, const std::function<Status(size_t)>& call) {
+BatchResult slow_start(size_t count, TaskPool* pool, const std::function<Status(size_t)>& call, size_t tolerated) {
   BatchResult total;
   size_t begun = 0;
-  for (size_t size = 1; begun < count && total.failure.ok(); size *= 2) {
+  for (size_t size = 1; begun < count && begun - total.succeeded <= tolerated; size *= 2) {
     const size_t now = std::min(size, count - begun);
     BatchResult batch = run_batch(now, pool, [&](size_t i) { return call(begun + i); });
     begun += now;
     total.succeeded += batch.succeeded;
-    total.failure = std::move(batch.failure);
+    if (total.failure.ok()) total.failure = std::move(batch.failure);
   }
   return total;
 }

@@ -20,6 +20,10 @@ BatchResult run_batch(size_t count, TaskPool* pool, const std::function<Status(s
 
 /// The same in batches of 1, 2, 4, …, that end with the first batch in which a call failed. A quota that refuses
 /// thousands of pods costs a few requests then.
-BatchResult slow_start(size_t count, TaskPool* pool, const std::function<Status(size_t)>& call);
+/// With `tolerated`, the batches continue until more calls than that have failed.
+BatchResult slow_start(size_t count, TaskPool* pool, const std::function<Status(size_t)>& call, size_t tolerated = 0);
+
+/// For pods that differ by their node or ordinal, so that the refusal of one says little about the next.
+inline constexpr size_t kToleratedRefusals = 8;
 
 }  // namespace trireme::controllers

@@ -6,9 +6,11 @@
 #include <span>
 
 #include "api/codec.h"
+#include "base/first_failure.h"
 #include "controllers/history/revisions.h"
 #include "controllers/runtime/batches.h"
 #include "controllers/statefulset/plan.h"
+#include "controllers/support/end_of_pass.h"
 #include "controllers/support/ownership.h"
 #include "controllers/support/status_writes.h"
 #include "controllers/support/statuses.h"
@@ -84,12 +86,15 @@ Result<Outcome> StatefulSetController::Pass::run() {
   TRY(find_revisions());
   Plan next = plan(set_, members_, update_->metadata.name, now_);
   fit_to_backlog(next);
-  const Status failure = follow(next);
-  if (namespace_is_ending(failure)) return Outcome::done();
-  TRY(write_status(current_->metadata.name, update_->metadata.name));
-  TRY(clean_up());
-  if (!failure.ok()) return failure;
-  return next.look_again ? Outcome::again_after(*next.look_again) : Outcome::done();
+  FirstFailure failure;
+  failure.note(follow(next));
+  if (namespace_is_ending(failure.status())) return Outcome::done();
+  const Status written = write_status(current_->metadata.name, update_->metadata.name);
+  if (written.is(Reason::kConflict)) return written;  // The newer set may need other revisions.
+  failure.note(written);
+  failure.note(clean_up());
+  return end_of_pass(controller_, client::key_of(set_.metadata), failure.status(),
+                     next.look_again.value_or(Duration::zero()));
 }
 
 void StatefulSetController::Pass::fit_to_backlog(Plan& next) {
@@ -122,7 +127,9 @@ Status StatefulSetController::Pass::follow(const Plan& next) {
 Status StatefulSetController::Pass::take_all(std::span<const Step> steps) {
   if (set_.spec.pod_management_policy == api::appsv1::kParallelPodManagement) {
     TaskPool* const pool = controller_.context().batch_pool();
-    return slow_start(steps.size(), pool, [&](size_t i) { return take(steps[i]); }).failure;
+    return slow_start(
+               steps.size(), pool, [&](size_t i) { return take(steps[i]); }, kToleratedRefusals)
+        .failure;
   }
   // What follows must not happen before this has.
   for (const Step& step : steps) TRY(take(step));
@@ -130,10 +137,11 @@ Status StatefulSetController::Pass::take_all(std::span<const Step> steps) {
 }
 
 Status StatefulSetController::Pass::leave_claims() {
+  FirstFailure failure;
   for (const PodPointer& pod : members_.condemned) {
-    TRY(see_to_claims(*ordinal_of(set_, pod->metadata.name), pod.get()).status());
+    failure.note(see_to_claims(*ordinal_of(set_, pod->metadata.name), pod.get()).status());
   }
-  return {};
+  return failure.status();
 }
 
 Status StatefulSetController::Pass::claim() {
@@ -207,6 +215,7 @@ void StatefulSetController::Pass::tell(std::string_view verb, const std::string&
 
 auto StatefulSetController::Pass::see_to_claims(int32_t ordinal, const Pod* pod) -> Result<Claims> {
   Claims outcome = Claims::kReady;
+  FirstFailure failure;
   const std::string name = pod_name(set_, ordinal);
   const bool waiting = !pod || (in_range(set_, ordinal) && pod->status.phase == api::corev1::kPodPending);
   for (const PersistentVolumeClaim& wanted : make_claims(set_, ordinal)) {
@@ -218,7 +227,7 @@ auto StatefulSetController::Pass::see_to_claims(int32_t ordinal, const Pod* pod)
       const Status made = client_.create(fresh).status();
       if (made.is(Reason::kAlreadyExists)) continue;  // the cache is behind
       tell("create", name, made, wanted.metadata.name);
-      TRY(made);
+      failure.note(made);
       continue;
     }
     if (present->metadata.deletion_timestamp) {
@@ -228,9 +237,10 @@ auto StatefulSetController::Pass::see_to_claims(int32_t ordinal, const Pod* pod)
     if (!pod && is_stale(*present, name, pod)) return Claims::kStale;
     PersistentVolumeClaim changed = *present;
     if (!apply_retention(set_, pod, ordinal, changed)) continue;
-    TRY(client_.update(changed).status());
+    failure.note(client_.update(changed).status());
     outcome = Claims::kCorrected;
   }
+  TRY(failure.status());
   return outcome;
 }
 

@@ -11,6 +11,7 @@
 #include "api/selectors.h"
 #include "api/types/corev1.h"
 #include "api/value.h"
+#include "base/first_failure.h"
 #include "client/client.h"
 #include "controllers/support/pods.h"
 
@@ -93,13 +94,15 @@ Status confirm_alive(client::Client& client, const T& owner) {
 }
 
 /// Of `candidates` those that are the owner's, after adopting and releasing. `confirm` is asked once, before the first
-/// adoption. Everything is tried; the last failure is returned.
+/// adoption. Everything is tried; the last failure is returned. With `releases`, a failed release is noted there
+/// instead, because it does not change which objects are the owner's.
 template <typename T>
 Result<std::vector<std::shared_ptr<const T>>> claim_objects(client::Client& client,
                                                             const api::corev1::ObjectReference& owner, bool deleting,
                                                             const api::LabelSelector& selector,
                                                             std::vector<std::shared_ptr<const T>> candidates,
-                                                            const std::function<Status()>& confirm) {
+                                                            const std::function<Status()>& confirm,
+                                                            FirstFailure* releases = nullptr) {
   std::vector<std::shared_ptr<const T>> mine;
   Status failure;
   std::optional<Status> confirmed;
@@ -121,7 +124,11 @@ Result<std::vector<std::shared_ptr<const T>>> claim_objects(client::Client& clie
         break;
       }
       case Claim::kRelease:
-        if (Status status = release(client, owner.uid, *object); !status.ok()) failure = std::move(status);
+        if (Status status = release(client, owner.uid, *object); releases != nullptr) {
+          releases->note(status);
+        } else if (!status.ok()) {
+          failure = std::move(status);
+        }
         break;
     }
   }
