@@ -279,6 +279,7 @@ DaemonSetController::DaemonSetController(const ControllerContext& context)
       events_(context.events->recorder("daemonset-controller")),
       finder_(sets_, selector_of, [this](std::string key) { enqueue(std::move(key)); }) {
   index_by_controller(pods_);
+  index_by_node(pods_);
   index_by_controller(revisions_);
   sets_.add_handler([this](const auto& before, const auto& after) {
     if (!after) fences_.forget(before->metadata.uid);
@@ -298,6 +299,10 @@ DaemonSetController::DaemonSetController(const ControllerContext& context)
 /// Only the sets for which something changes: there are many nodes, and they report every few seconds.
 void DaemonSetController::on_node(const NodePointer& before, const NodePointer& after) {
   if (before && after && !may_differ(*before, *after)) return;
+  if (!before) {
+    // An earlier Node of this name may have left pods that this one must not have.
+    for (const PodPointer& pod : pods_.by_index(kPodsByNode, after->metadata.name)) finder_.owner_of(pod->metadata);
+  }
   for (const SetPointer& set : sets_.list()) {
     const auto selects = [&](const NodePointer& node) {
       return node && api::matches_required_node_affinity(set->spec.template_.spec, *node);

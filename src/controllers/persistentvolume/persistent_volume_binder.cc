@@ -122,8 +122,9 @@ PersistentVolumeBinder::PersistentVolumeBinder(const ControllerContext& context)
       enqueue_claim(claim->metadata);
     }
   });
-  classes_.add_handler([this](const ClassPointer&, const ClassPointer& after) {
-    if (after) enqueue_claims_of_class(after->metadata.name, api::is_default_class(*after));
+  classes_.add_handler([this](const ClassPointer& before, const ClassPointer& after) {
+    // Without its class, a claim no longer waits for its first consumer.
+    enqueue_claims_of_class((after ? after : before)->metadata.name, after && api::is_default_class(*after));
   });
   // What an unbound claim waits for changes with its pods.
   pods_.add_handler([this](const PodPointer& before, const PodPointer& after) {
