@@ -208,6 +208,8 @@ Result<Outcome> DisruptionController::sync_budget(const std::string& key) {
   condition.observed_generation = closed.status.observed_generation;
   const bool told = api::set_condition(closed.status.conditions, std::move(condition), clock().now());
   if (told || budget->status.disruptions_allowed != 0) TRY(write(std::move(closed)));
+  // No event tells when a server that has failed answers again.
+  if (outcome.status().code() >= 500 || outcome.status().is(Reason::kTooManyRequests)) return outcome;
   return Outcome::done();
 }
 

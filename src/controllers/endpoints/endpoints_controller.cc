@@ -137,6 +137,10 @@ Result<Outcome> EndpointsController::reconcile(const std::string& key) {
     return Outcome::again_after(WriteFence::kLookAgain);
   if (!service) {
     if (present && present->metadata.annotations.contains(kLeaderAnnotation)) return Outcome::done();
+    // The service may have been recreated, with Endpoints that a user has written.
+    const Status live = client().get<Service>(ns, name).status();
+    if (live.ok()) return Outcome::done();
+    if (!live.is(Reason::kNotFound)) return live;
     // Also what the cache does not show yet: nobody would come back for it.
     client::DeleteOptions options;
     if (present) options.uid = present->metadata.uid;

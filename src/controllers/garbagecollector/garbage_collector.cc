@@ -25,6 +25,8 @@ constexpr Duration kUnseenDelay = std::chrono::seconds(1);
 constexpr Duration kFirstListTime = std::chrono::seconds(5);
 // An owner that lets its dependents go waits no longer than this for a kind that the server cannot list.
 constexpr Duration kListPatience = std::chrono::seconds(30);
+// Further owners wait until the kind can be listed.
+constexpr size_t kMaxOrphanedUnseen = 10'000;
 
 bool has_verb(const api::ResourceInfo& resource, std::string_view verb) {
   return std::ranges::find(resource.verbs, verb) != resource.verbs.end();
@@ -280,6 +282,7 @@ std::optional<GarbageCollector::Presence> GarbageCollector::known(const ObjectMe
     if (orphans_dependents(*owner->metadata)) return Presence::kOrphaning;
     return deletes_dependents(*owner->metadata) ? Presence::kWaiting : Presence::kSolid;
   }
+  if (const std::lock_guard lock(mutex_); orphaned_unseen_.contains(reference.uid)) return Presence::kOrphaning;
   for (const std::string_view ns : {std::string_view(), std::string_view(dependent.namespace_)}) {
     const std::string owner =
         coordinates(group_of(reference.api_version), reference.kind, ns, reference.name, reference.uid);
@@ -419,7 +422,8 @@ bool GarbageCollector::is_given_up(size_t resource, const Status& listed, const 
   Failures& failures = failing_.emplace(resource, Failures{now, now}).first->second;
   // Two failures far apart do not make a row.
   if (now - std::exchange(failures.last, now) > 2 * kListPatience) failures.first = now;
-  if (now - failures.first < kListPatience) return false;
+  if (now - failures.first < kListPatience || orphaned_unseen_.size() >= kMaxOrphanedUnseen) return false;
+  if (orphans_dependents(*owner.metadata)) orphaned_unseen_.insert(owner.metadata->uid);
   log::warning("Orphaning without the dependents of a kind that cannot be listed",
                {{"resource", followed_[resource].resource->resource}, {"error", listed}});
   return true;

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -98,6 +99,8 @@ class GarbageCollector final : public Controller, public metrics::Source {
     Duration last;
   };
   std::map<size_t, Failures> failing_;  ///< By index in `followed_`: lists that failed in a row, and when.
+  /// UIDs of owners that went while a kind could not be listed. Dependents that appear later are orphaned, too.
+  std::set<std::string> orphaned_unseen_;
   std::mutex discovery_mutex_;
   std::atomic<bool> is_discovery_due_ = true;
   CustomKinds custom_;

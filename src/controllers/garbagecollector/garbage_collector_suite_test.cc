@@ -422,6 +422,21 @@ TEST_F(GarbageCollectorSuite, AKindThatCannotBeListedHoldsUpNoOrphansForEver) {
   EXPECT_TRUE(maps.get("default", "orphan")->metadata.owner_references.empty());
 }
 
+TEST_F(GarbageCollectorSuite, DependentsThatCouldNotBeListedAreOrphanedLater) {
+  define_widgets({"v1"});
+  make_widget("kept", R"(,"ownerReferences":[)" + api::encode_json(reference(create(map("root")))) + "]");
+  widgets_broken_ = true;
+  run("garbagecollector");
+  Watched<ConfigMap> maps(raw());
+  ASSERT_EQ(remove_map("root", "Orphan").to_string(), "OK");
+  ASSERT_TRUE(advance_until(maps, std::chrono::seconds(10), [&] { return !maps.get("default", "root"); }));
+  widgets_broken_ = false;
+  const auto widget = [&] { return send("GET", std::string(kWidgets) + "/kept"); };
+  ASSERT_TRUE(advance_until(maps, std::chrono::seconds(10),
+                            [&] { return widget().body.find("\"root\"") == std::string::npos; }));
+  EXPECT_EQ(widget().status, 200);
+}
+
 TEST_F(GarbageCollectorSuite, WhatHadNoCollectorOnceIsOrphanedWithoutAWord) {
   run("replicationcontroller,garbagecollector");
   Watched<Pod> pods(raw());

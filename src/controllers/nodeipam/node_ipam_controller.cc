@@ -124,8 +124,25 @@ void NodeIpamController::print_metrics(std::string& out) const {
         [](const CidrPool& pool) { return static_cast<double>(pool.taken()) / static_cast<double>(pool.size()); });
 }
 
+Status NodeIpamController::resolve_failed_write(const std::string& name) {
+  if (!unconfirmed_.contains(name)) return {};
+  const auto live = client().get<Node>({}, name);
+  if (!live.status().is(Reason::kNotFound)) TRY(live.status());
+  if (live.ok()) note(*live);
+  std::vector<std::string> unused = std::move(unconfirmed_.extract(name).mapped());
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [node, ranges] : held_) {
+      for (const std::string& range : ranges) std::erase(unused, range);
+    }
+  }
+  release(unused);
+  return {};
+}
+
 Result<Outcome> NodeIpamController::reconcile(const std::string& key) {
   if (pools_.empty()) return Outcome::done();
+  TRY(resolve_failed_write(key));
   const auto node = nodes_.get(key);
   if (!node || node->metadata.deletion_timestamp || !node->spec.pod_cidrs.empty()) return Outcome::done();
   {
@@ -149,20 +166,11 @@ Result<Outcome> NodeIpamController::reconcile(const std::string& key) {
     return Outcome::done();
   }
   // An answer may get lost after the write: what the server shows decides who has the ranges.
-  const Status& status = patched.status();
-  const auto now = client().get<Node>({}, key);
-  if (now.ok() && !now->spec.pod_cidrs.empty()) {
-    note(*now);
-    std::vector<std::string> unused;
-    for (const std::string& range : ranges) {
-      if (std::ranges::find(now->spec.pod_cidrs, range) == now->spec.pod_cidrs.end()) unused.push_back(range);
-    }
-    release(unused);
-    return Outcome::done();
-  }
-  release(ranges);
-  if (status.is(Reason::kNotFound)) return Outcome::done();
-  return status;
+  unconfirmed_[key] = ranges;
+  TRY(resolve_failed_write(key));
+  const std::lock_guard lock(mutex_);
+  if (held_.contains(key) || patched.status().is(Reason::kNotFound)) return Outcome::done();
+  return patched.status();
 }
 
 }  // namespace trireme::controllers

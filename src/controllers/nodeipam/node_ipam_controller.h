@@ -27,6 +27,8 @@ class NodeIpamController final : public Controller, public metrics::Source {
   /// One range of every pool, or nothing when a pool has none left.
   std::vector<std::string> allocate();
   void release(const std::vector<std::string>& ranges);
+  /// Asks the server what became of a failed write to the node, and releases the ranges that no node has.
+  Status resolve_failed_write(const std::string& name);
 
   client::Informer<api::corev1::Node>& nodes_;
   client::EventRecorder events_;
@@ -35,6 +37,8 @@ class NodeIpamController final : public Controller, public metrics::Source {
   mutable std::mutex mutex_;
   std::vector<CidrPool> pools_;
   std::map<std::string, std::vector<std::string>> held_;  ///< By node: what was seen in its spec.
+  /// By node: the ranges of a write whose outcome is unknown. Only the worker uses it.
+  std::map<std::string, std::vector<std::string>> unconfirmed_;
 };
 
 }  // namespace trireme::controllers
