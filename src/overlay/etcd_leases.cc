@@ -236,6 +236,7 @@ class EtcdLeases final : public LeaseSource {
       if (batch.events.empty()) continue;
       const Status read = refresh(revision);
       if (!read.ok()) log::warning("The leases in etcd cannot be read", {{"error", read}});
+      TRY(read);
     }
   }
 

@@ -61,7 +61,8 @@ class KubeLeases final : public LeaseSource {
 
   Result<std::optional<Lease>> acquire(const NetworkConfig& config, const Lease& mine) override {
     const auto node = nodes_.get("", options_.node_name);
-    if (!node) return std::optional<Lease>();
+    // While the first list is being stored, the routes to the nodes that it still lacks would be deleted.
+    if (!node || nodes_.version() == 0) return std::optional<Lease>();
     const NodeSubnets subnets = subnets_of(*node);
     Lease lease = mine;
     lease.name = options_.node_name;
@@ -79,7 +80,7 @@ class KubeLeases final : public LeaseSource {
     const bool complete =
         (!config.enable_ipv4 || !lease.subnet.empty()) && (!config.enable_ipv6 || !lease.ipv6_subnet.empty());
     if (!complete) return std::optional<Lease>();
-    TRY(announce(*node, config, lease));
+    announced_ = announce(*node, config, lease);
     lease.backend_type = to_string(config.backend);
     lease.vni = config.vni;
     return std::optional<Lease>(std::move(lease));
@@ -107,6 +108,7 @@ class KubeLeases final : public LeaseSource {
   }
 
   Status complete() override {
+    TRY(announced_);
     if (!options_.set_node_network_unavailable) return {};
     const auto node = nodes_.get("", options_.node_name);
     if (!node) return {};
@@ -168,6 +170,7 @@ class KubeLeases final : public LeaseSource {
   const std::shared_ptr<Clock> clock_;
   client::Informer<Node>& nodes_;
   const std::shared_ptr<Hook> hook_ = std::make_shared<Hook>();
+  Status announced_;                  ///< `complete` reports it, because the routes to other nodes do not depend on it.
   std::set<std::string> unreadable_;  ///< Complaints that were logged.
 };
 

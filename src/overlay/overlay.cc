@@ -176,10 +176,12 @@ class RunningOverlay final : public Overlay {
     Status status = applier.apply(plan, input);
     watch(input, applier.device_links());
     const uint32_t mtu = pod_mtu(*config_, input.external.mtu);
+    const Status forwarded = let_forwarded_pass();
+    // Each of these tells that the one before it is done.
     TRY(masquerade(input.own));
     TRY(write_files(input.own, mtu));
     TRY(leases_->complete());
-    TRY(let_forwarded_pass());
+    TRY(forwarded);
     TRY(status);
     return true;
   }
