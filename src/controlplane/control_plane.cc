@@ -278,7 +278,7 @@ class InProcessControlPlane final : public ControlPlane {
   /// A server that was only cut off while its standby was promoted must not go on beside it.
   void stop_if_replaced() const {
     const Status status = standbys_->check_not_replaced();
-    if (status.ok()) return;
+    if (!status.is(Reason::kConflict)) return;  // Another failure says nothing about the standby.
     log::error("Stopping this server", {{"reason", status}});
     ::kill(::getpid(), SIGTERM);
   }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <utility>
 
@@ -245,6 +246,9 @@ Status EtcdMember::begin(const std::stop_token& stop) {
   const EtcdMemberOptions& own = options_;
   const std::string advertised = own.advertised_url();
   TRY(linux::make_dirs(own.folder, 0700));
+  // Joining removes this machine's earlier member, so a folder that cannot be read must not count as lost.
+  if (const std::string data = own.folder + "/data/member"; ::access(data.c_str(), F_OK) != 0 && errno != ENOENT)
+    return linux::errno_status("read", data, errno);
   const bool joins = !exists(own.folder) && !own.join.empty();
   std::string initial = own.name + "=" + options_.peer_url();
   if (joins) TRY(join_others(initial, stop));
@@ -274,7 +278,7 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--log-level=warn"};
   if (own.drops_others) words_.emplace_back("--force-new-cluster");
   identity_ = linux::read_file(identity_file(own.folder)).value_or("");
-  trusted_ = linux::read_file(own.files.authority).value_or("");
+  TRY_ASSIGN(trusted_, linux::read_file(own.files.authority));
   pid_ = running_member(own.folder);
   if (pid_ != 0) {
     // One that an earlier run has left at another address, or with other CAs, is of no use.
