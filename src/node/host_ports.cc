@@ -9,6 +9,7 @@
 
 #include "api/value.h"
 #include "base/base64.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "kubelet/cri/runtime.h"
@@ -114,21 +115,22 @@ Status restore_rules(cri::Runtime& runtime, const std::string& program_folder, c
   // An older saved firewall has rules of sandboxes that are gone, which would take their successors' traffic.
   bool is_intact =
       std::ranges::all_of(calls, [&](const PortmapCall& call) { return installed.contains(call.sandbox_id); });
+  FirstFailure failure;
   for (const auto& [id, network] : installed) {
     TRY_ASSIGN(const std::vector<cri::Sandbox> found, runtime.list_sandboxes({.id = id}));
     if (network != "trireme" || !found.empty()) continue;
     is_intact = false;
-    TRY(run_portmap(program_folder, "DEL", {.sandbox_id = id, .interface = "eth0", .input = kDeletionInput}));
+    failure.note(run_portmap(program_folder, "DEL", {.sandbox_id = id, .interface = "eth0", .input = kDeletionInput}));
   }
   if (is_intact) return {};
   log::info("Restoring the iptables rules of host ports", {{"pods", static_cast<int64_t>(calls.size())}});
   for (const PortmapCall& call : calls) {
     if (stop.stop_requested()) break;
-    TRY(run_portmap(program_folder, "ADD", call));
+    failure.note(run_portmap(program_folder, "ADD", call));
     // The runtime stops a sandbox before it removes the rules, so this catches a removal that the call has overtaken.
-    if (!is_ready(runtime, call.sandbox_id).value_or(true)) TRY(run_portmap(program_folder, "DEL", call));
+    if (!is_ready(runtime, call.sandbox_id).value_or(true)) failure.note(run_portmap(program_folder, "DEL", call));
   }
-  return {};
+  return failure.status();
 }
 
 }  // namespace

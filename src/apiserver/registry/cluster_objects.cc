@@ -232,6 +232,7 @@ Status ClusterObjects::ensure_service_cidr() {
 }
 
 Status ClusterObjects::ensure_kubernetes() {
+  const auto servers = addresses();  // This renews the server's lease, which must not wait for the other writes.
   const std::string cluster_ip = services_->first_ip();
   auto service = writer_.storage().get(api::resource_of<corev1::Service>(), "default", kService);
   if (service.ok() && (*service)->object().as<corev1::Service>()->spec.cluster_ip != cluster_ip) {
@@ -248,8 +249,8 @@ Status ClusterObjects::ensure_kubernetes() {
     stored.spec.ports.resize(1);
     stored.spec.ports[0].target_port = wanted.spec.ports[0].target_port;
   }));
-  TRY_ASSIGN(const std::vector<std::string> servers, addresses());
-  return servers.empty() ? Status() : lead_to(servers);
+  TRY(servers.status());
+  return servers->empty() ? Status() : lead_to(*servers);
 }
 
 Status ClusterObjects::lead_to(const std::vector<std::string>& servers) {

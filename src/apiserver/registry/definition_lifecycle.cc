@@ -9,6 +9,7 @@
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
 #include "apiserver/authn/server_itself.h"
+#include "base/first_failure.h"
 #include "base/log.h"
 
 namespace trireme::apiserver::extensions {
@@ -147,6 +148,7 @@ Status Lifecycle::clean_up(Writer& writer, const std::string& name) {
     if (!objects.empty()) TRY(note(true, "InstanceDeletionInProgress", "CustomResource deletion is in progress"));
     api::metav1::DeleteOptions options;
     options.propagation_policy = api::metav1::kDeletePropagationBackground;
+    FirstFailure failure;
     for (const CachedPointer& object : objects) {
       if (object->metadata().deletion_timestamp) continue;  // its finalizers' owners have been told
       const WriteRequest each{.resource = resource,
@@ -156,9 +158,11 @@ Status Lifecycle::clean_up(Writer& writer, const std::string& name) {
                               .user = authn::server_itself(),
                               .custom = CustomVersionPointer(definition, definition->storage)};
       auto removed = writer.remove(each, options);
-      if (removed.ok() || removed.status().is(Reason::kNotFound)) continue;
-      TRY(note(true, "InstanceDeletionFailed", "could not issue all deletes: " + removed.status().message()));
-      return removed.status();
+      if (!removed.status().is(Reason::kNotFound)) failure.note(removed.status());
+    }
+    if (!failure.status().ok()) {
+      TRY(note(true, "InstanceDeletionFailed", "could not issue all deletes: " + failure.status().message()));
+      return failure.status();
     }
     TRY_ASSIGN(objects, caches_->list(resource));
     if (!objects.empty()) return {};
