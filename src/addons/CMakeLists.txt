@@ -1,2 +1,5 @@
 trireme_module(addons SMALL DEPS trireme_client trireme_linux trireme_net trireme_api)
 trireme_embed(trireme_addons helm_definitions "${CMAKE_CURRENT_SOURCE_DIR}/helm_definitions.yaml")
+if(TARGET addons_test)
+  target_link_libraries(addons_test PRIVATE trireme_apiserver trireme_store trireme_test_support)
+endif()

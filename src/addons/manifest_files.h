@@ -13,6 +13,7 @@ namespace trireme::addons {
 struct ManifestFolder {
   std::vector<std::string> folders;  ///< The folder itself and those below it.
   std::vector<std::string> files;    ///< Relative to the folder, in the order of their names.
+  Status incomplete;                 ///< Why a folder could not be listed.
 };
 /// Files that end in .yaml, .yml or .json. Hidden ones are left out, and so is NAME if NAME.skip exists.
 ManifestFolder list_manifests(const std::string& folder);

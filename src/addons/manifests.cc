@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "addons/manifest_files.h"
 #include "base/doubling.h"
@@ -12,6 +13,7 @@
 #include "client/discovery.h"
 #include "linux/file.h"
 #include "linux/folder_events.h"
+#include "linux/open_writers.h"
 #include "net/digest.h"
 
 namespace trireme::addons {
@@ -62,6 +64,16 @@ ConfigMap empty_record(const std::string& file) {
   return record;
 }
 
+/// Where the file system cannot tell about writers, only the settle time protects.
+Result<std::string> read_closed_file(const std::string& path) {
+  const auto is_open = [&] { return linux::open_for_writing(path) == linux::OpenForWriting::kYes; };
+  if (!is_open()) {
+    auto text = linux::read_file(path, kLargestManifest);
+    if (!is_open()) return text;
+  }
+  return Status::unavailable("a process has the file open for writing");
+}
+
 }  // namespace
 
 Result<Value> apply_object(client::RawClient& client, const Value& object) {
@@ -89,9 +101,7 @@ Result<Value> apply_object(client::RawClient& client, const Value& object) {
 Manifests::Manifests(std::string folder, std::shared_ptr<client::RawClient> client, client::EventRecorder events,
                      std::function<Status()> need_helm)
     : folder_(std::move(folder)),
-      client_(std::move(client)),
-      events_(std::move(events)),
-      need_helm_(std::move(need_helm)),
+      applier_(folder_, std::move(client), std::move(events), std::move(need_helm)),
       thread_(named_thread("manifests", [this](const std::stop_token& stop) { run(stop); })) {}
 
 Status Manifests::check() const {
@@ -120,26 +130,57 @@ void Manifests::run(const std::stop_token& stop) {
       real_clock()->sleep_for(kLongestManifestRetry, stop);
       continue;
     }
-    read_files(list_manifests(folder_).files);
-    for (auto& [name, file] : files_) {
-      if (!file.applied && !stop.stop_requested()) sync_file(name, file, stop);
-    }
-    const bool complete = watched.ok() && std::ranges::all_of(files_, [](const auto& entry) {
-                            return entry.second.applied || !entry.second.objects.ok();
-                          });
-    const auto outcome = changes->wait(complete ? Duration(std::chrono::hours(24)) : retry, stop);
+    const ManifestApplier::Remainder left = applier_.pass(real_clock()->monotonic(), stop);
+    const Duration pause = watched.ok() && !left.retries ? Duration(std::chrono::hours(24)) : retry;
+    const auto outcome = changes->wait(std::min(pause, left.settles_in.value_or(pause)), stop);
     retry =
         outcome == linux::FolderEvents::Outcome::kChanged ? kFirstManifestRetry : doubled(retry, kLongestManifestRetry);
   }
 }
 
-void Manifests::read_files(const std::vector<std::string>& names) {
-  std::erase_if(files_, [&](const auto& entry) { return std::ranges::count(names, entry.first) == 0; });
-  for (const std::string& name : names) {
-    const auto text = linux::read_file(folder_ + "/" + name, kLargestManifest);
-    const std::string digest = net::sha256_hex(text.ok() ? *text : text.status().message());
-    if (files_[name].digest == digest) continue;
-    File& file = files_[name] = {digest, text.ok() ? parse_manifest(*text) : text.status()};
+ManifestApplier::ManifestApplier(std::string folder, std::shared_ptr<client::RawClient> client,
+                                 client::EventRecorder events, std::function<Status()> need_helm)
+    : folder_(std::move(folder)),
+      client_(std::move(client)),
+      events_(std::move(events)),
+      need_helm_(std::move(need_helm)) {}
+
+ManifestApplier::Remainder ManifestApplier::pass(Duration now, const std::stop_token& stop) {
+  read_at_ = now;
+  read_files();
+  remainder_ = {.retries = !unlisted_.ok()};
+  for (auto& [name, file] : files_) {
+    if (!file.unread.ok()) {
+      remainder_.retries = true;
+      if (await_settling(file.changed_at)) continue;  // Only a lasting obstacle is reported.
+    }
+    if ((!file.applied || !file.unread.ok()) && !stop.stop_requested()) sync_file(name, file, stop);
+  }
+  return remainder_;
+}
+
+bool ManifestApplier::await_settling(Duration changed_at) {
+  const Duration left = changed_at + kSettleTime - read_at_;
+  if (left <= Duration::zero()) return false;
+  remainder_.settles_in = std::min(remainder_.settles_in.value_or(left), left);
+  return true;
+}
+
+void ManifestApplier::read_files() {
+  const ManifestFolder listed = list_manifests(folder_);
+  unlisted_ = listed.incomplete;
+  const auto is_gone = [&](const auto& entry) { return std::ranges::count(listed.files, entry.first) == 0; };
+  if (unlisted_.ok() && std::erase_if(files_, is_gone) > 0) changed_at_ = read_at_;
+  for (const std::string& name : listed.files) {
+    const auto text = read_closed_file(folder_ + "/" + name);
+    File& file = files_[name];
+    if (std::exchange(file.unread, text.status()).ok() != text.ok()) changed_at_ = file.changed_at = read_at_;
+    if (!text.ok()) continue;
+    const std::string digest = net::sha256_hex(*text);
+    if (file.digest == digest) continue;
+    file = {digest, parse_manifest(*text)};
+    file.lines = std::ranges::count(*text, '\n');
+    changed_at_ = file.changed_at = read_at_;
     if (!file.objects.ok()) continue;
     // Both identities are kept, because a file does not tell whether a kind has namespaces.
     for (const Value& object : *file.objects)
@@ -152,10 +193,11 @@ void Manifests::read_files(const std::vector<std::string>& names) {
 }
 
 /// An object that has moved to another file stays; so does every object while some file cannot be read.
-Status Manifests::delete_left_out(const std::string& name, const Value& entry) {
+Status ManifestApplier::delete_left_out(const std::string& name, const Value& entry) {
+  TRY(unlisted_.with_context("no object is deleted"));
   const std::string identity = identity_of(entry, entry.text_at({"metadata", "namespace"}));
   for (const auto& [other, file] : files_) {
-    if (!file.objects.ok())
+    if (!file.unread.ok() || !file.objects.ok())
       return Status::bad_request(fmt::format("no object is deleted while {} cannot be read", other));
     if (other != name && file.identities.contains(identity)) return {};
   }
@@ -172,12 +214,19 @@ Status Manifests::delete_left_out(const std::string& name, const Value& entry) {
   return deleted.is(Reason::kNotFound) || deleted.is(Reason::kConflict) ? Status() : deleted;
 }
 
-Status Manifests::apply_file(const std::string& name, File& file, ConfigMap& record, const std::stop_token& stop) {
+Result<ManifestApplier::Progress> ManifestApplier::apply_file(const std::string& name, File& file, ConfigMap& record,
+                                                              const std::stop_token& stop) {
+  TRY(file.unread);
   TRY(file.objects.status());
   // An editor empties a file before it writes it, which must not delete the objects.
-  if (file.objects->empty()) return {};
-  if (std::ranges::any_of(*file.objects, is_helm_object)) TRY(need_helm_());
-  Status failure;
+  if (file.objects->empty()) return Progress::kApplied;
+  // A document that is cut short may be valid, and applying it would remove its other fields.
+  const std::string recorded = record.data.get("lines");
+  int64_t lines_before = 0;
+  std::from_chars(recorded.data(), recorded.data() + recorded.size(), lines_before);
+  if (file.lines < lines_before && await_settling(file.changed_at)) return Progress::kSettling;
+  record.data["lines"] = std::to_string(file.lines);
+  Status failure = std::ranges::any_of(*file.objects, is_helm_object) ? need_helm_() : Status();
   Value::Array entries;
   std::set<std::string, std::less<>> uids;
   for (const Value& object : *file.objects) {
@@ -188,34 +237,49 @@ Status Manifests::apply_file(const std::string& name, File& file, ConfigMap& rec
           fmt::format("{} {}", object.text_at({"kind"}), object.text_at({"metadata", "name"})));
     if (stored.ok() && uids.emplace(stored->text_at({"metadata", "uid"})).second) entries.push_back(entry_of(*stored));
   }
+  // An object that was not applied may be one of the record, or the successor of one.
+  const bool may_delete = failure.ok();
+  Progress progress = Progress::kApplied;
   const Value before = api::parse_value(record.data.get("objects")).value_or({});
   for (const Value& entry : before.is_array() ? before.as_array() : Value::Array()) {
     if (uids.contains(entry.text_at({"metadata", "uid"}))) continue;
-    if (failure.ok()) failure = delete_left_out(name, entry);
-    if (!failure.ok()) entries.push_back(entry);
+    if (await_settling(changed_at_)) {
+      progress = Progress::kSettling;
+    } else if (may_delete) {
+      const Status deleted = delete_left_out(name, entry);
+      if (deleted.ok()) continue;
+      if (failure.ok()) failure = deleted;
+    }
+    entries.push_back(entry);
   }
   record.data["objects"] = api::to_json(entries);
-  return failure;
+  TRY(failure);
+  return progress;
 }
 
-void Manifests::sync_file(const std::string& name, File& file, const std::stop_token& stop) {
+void ManifestApplier::sync_file(const std::string& name, File& file, const std::stop_token& stop) {
   ConfigMap record = empty_record(name);
   auto stored = client_.get<ConfigMap>(record.metadata.namespace_, record.metadata.name);
   if (stored.status().is(Reason::kNotFound)) stored = client_.create(record);
-  if (!stored.ok())
+  if (!stored.ok()) {
+    remainder_.retries = true;
     return log::warning("A manifest cannot be applied yet", {{"file", name}, {"error", stored.status()}});
+  }
   record = *stored;
-  Status status = apply_file(name, file, record, stop);
+  const Result<Progress> progress = apply_file(name, file, record, stop);
+  Status status = progress.status();
   if (record.data != stored->data) {
     const Status recorded = client_.update(record).status();
     if (status.ok()) status = recorded;
   }
   if (status.ok()) {
+    if (*progress == Progress::kSettling) return;
     events_.normal(record, "AppliedManifest", fmt::format("Applied {} objects of {}", file.objects->size(), name));
     file.applied = true;
     file.objects = std::vector<Value>();
     return;
   }
+  if (file.objects.ok()) remainder_.retries = true;
   // A kind or a namespace may come from a later file, or need a moment until it is served.
   const bool may_pass = status.is(Reason::kNotFound) && file.objects.ok() && ++file.failures < 3;
   if (may_pass || stop.stop_requested() || std::exchange(file.reported, status.message()) == status.message()) return;
