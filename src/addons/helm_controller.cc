@@ -221,7 +221,8 @@ Status HelmController::reset_interrupted(const api::Value& chart, const std::sto
           .value_or({});
   const std::string_view state = release.text_at({"info", "status"});
   const bool is_first = release.find("version") != nullptr && *release.find("version") == api::Value(1);
-  if (!state.starts_with("pending") && !(phase == "Installing" && state == "failed" && is_first)) return {};
+  const bool was_interrupted = phase == "Installing" && !failure_of(key_of_chart(chart)).is_unreported;
+  if (!state.starts_with("pending") && !(was_interrupted && state == "failed" && is_first)) return {};
   return helm(chart, {is_first ? "uninstall" : "rollback", namespace_argument(chart), "--", name}, stop).status();
 }
 
@@ -282,12 +283,15 @@ Status HelmController::reconcile(const std::string& key, const std::stop_token& 
   const std::string digest = plan.ok() ? plan->digest : plan.status().message();
   if (plan.ok() && plan->reads_objects) queue_.add_after(key, kReferenceRefresh);
   const std::string_view phase = chart.text_at({"status", "phase"});
+  // A read without an answer says nothing about the release. After `Failed`, helm would upgrade it and run its hooks.
+  if (phase == "Deployed" && (plan.status().code() >= 500 || plan.status().is(Reason::kTooManyRequests)))
+    return plan.status();
   if (plan.ok() && chart.text_at({"status", "digest"}) == digest &&
       (phase == "Deployed" || (phase == "Failed" && !plan->retries)))
     return {};
   // The write of the status brings the chart back at once, so the pause after a failure is kept here.
   Failure& failure = failure_of(key);
-  if (failure.digest != digest) failure = {digest, kFirstHelmRetry, {}};
+  if (failure.digest != digest) failure = {digest, kFirstHelmRetry, {}, failure.is_unreported};
   if (const Duration left = failure.next_try - clock_->monotonic(); left > Duration::zero()) {
     queue_.add_after(key, left);
     return {};
@@ -301,7 +305,9 @@ Status HelmController::reconcile(const std::string& key, const std::stop_token& 
     failure.next_try = clock_->monotonic() + failure.pause;
     queue_.add_after(key, std::exchange(failure.pause, doubled(failure.pause, kLongestHelmRetry)));
   }
-  return report(chart, plan.ok() ? digest : "", result);
+  Status reported = report(chart, plan.ok() ? digest : "", result);
+  if (!result.ok()) failure.is_unreported = !reported.ok();
+  return reported;
 }
 
 }  // namespace trireme::addons

@@ -45,6 +45,7 @@ class HelmController {
     std::string digest;
     Duration pause{};
     Duration next_try{};
+    bool is_unreported = false;  ///< The run has ended, but the status may still say Installing.
   };
 
   void run(const std::stop_token& stop);
