@@ -625,11 +625,13 @@ Status find_refused(Inputs& inputs, const std::function<Status(const Plan&)>& ch
   claimed.insert(claimed.end(), whole.guarded.begin(), whole.guarded.end());
   for (const auto& ingress : claimed) inputs.refused[name_of(*ingress)] = "it has not been checked yet";
   TRY(check(make_plan(inputs)));
+  Status unchecked;  // A check that could not run, as on a full disk, says nothing about an Ingress.
   const std::function<void(std::span<const IngressPointer>)> admit = [&](std::span<const IngressPointer> some) {
-    if (some.empty()) return;
+    if (some.empty() || !unchecked.ok()) return;
     for (const auto& ingress : some) inputs.refused.erase(name_of(*ingress));
     const Status status = check(make_plan(inputs));
     if (status.ok()) return;
+    if (!status.is(Reason::kBadRequest)) unchecked = status;
     for (const auto& ingress : some) inputs.refused[name_of(*ingress)] = status.message();
     if (some.size() == 1) return;
     admit(some.first(some.size() / 2));
@@ -647,7 +649,7 @@ Status find_refused(Inputs& inputs, const std::function<Status(const Plan&)>& ch
                                               [&](const auto& ingress) { return !before.contains(name_of(*ingress)); });
   admit({claimed.begin(), suspects});
   admit({suspects, claimed.end()});
-  return {};
+  return unchecked;
 }
 
 bool valid_host(std::string_view host) {

@@ -313,6 +313,10 @@ TEST_F(Planning, WhatIsRefusedIsFoundAndTheRestIsServed) {
   EXPECT_EQ(inputs_.refused, expected);
   EXPECT_LE(checks, 5) << "the same as before are looked at first";
   EXPECT_FALSE(find_refused(inputs_, [](const Plan&) { return Status::bad_request("disk full"); }).ok());
+  const auto without_room = [](const Plan& some) {
+    return some.claimed.empty() ? Status() : Status::internal("disk full");
+  };
+  EXPECT_TRUE(find_refused(inputs_, without_room).is(Reason::kInternalError));
 }
 
 TEST(Paths, AreNoLongerThanNginxReads) {
