@@ -104,6 +104,9 @@ class RefusalSuite : public ControllersSuite {
 
 constexpr RefusalCase kConfirmingReads[] = {
     {"SilentNode", "nodelifecycle", "GET /leases n1", "PUT /status", "$READY_POD"},
+    {"NodeWhoseLeaseMayBeRefused", "nodelifecycle", "PUT /nodes/n1", "PUT /pods/web/status",
+     R"($READY_POD; POST /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases {
+          metadata: {name: n1}, spec: {renewTime: "2020-01-01T00:00:00.000000Z"}})"},
     {"PodWithoutNode", "podgc", "GET /nodes/gone", "DELETE /pods/web",
      "POST $CORE/pods {metadata: {name: web}, spec: {nodeName: gone, $CONTAINERS}}"},
     {"DependentWithoutOwner", "garbagecollector", "GET /secrets/gone", "DELETE /configmaps/owned",

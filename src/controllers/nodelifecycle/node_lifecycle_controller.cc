@@ -51,6 +51,14 @@ bool has_execute_taint(const Node& node) {
 /// which of its pods are: those on the host's network are without a network plugin, too.
 bool is_silent(const Node& node) { return ready_heartbeat(node) && ready_status(node) == v1::kConditionUnknown; }
 
+/// Whether no lease was renewed well after that of `node`, as when a webhook refuses them all.
+bool have_all_leases_stalled(client::Informer<Lease>& leases, const std::string& node, Duration margin) {
+  const auto own = leases.get(node_leases().ns, node);
+  if (!own || !own->spec.renew_time) return false;
+  const api::MicroTime later(own->spec.renew_time->wall() + margin);
+  return std::ranges::none_of(leases.list(), [&](const auto& each) { return each->spec.renew_time > later; });
+}
+
 }  // namespace
 
 NodeLifecycleController::NodeLifecycleController(const ControllerContext& context)
@@ -249,6 +257,10 @@ Result<Outcome> NodeLifecycleController::sync(const NodePointer& node) {
         // The node may just have reported, or it could not write either.
         if (written.is(Reason::kConflict) || written.is(Reason::kTimeout) || written.is(Reason::kServiceUnavailable))
           return written;
+        if (have_all_leases_stalled(leases_, name, context().options.node_monitor_grace_period / 2)) {
+          heard_from(name);  // Its silence is unknown, so its grace period begins again.
+          return written;
+        }
         failure.note(written);
         is_lost = is_silent(changed);
       }
