@@ -16,7 +16,7 @@ BUILD=(g++ cmake ninja-build ccache mold pkg-config git python3 protobuf-compile
   libjemalloc-dev libtomlplusplus-dev libgtest-dev libgmock-dev libbenchmark-dev npm)
 # Beast and Asio; the first of these that the release has.
 BUILD_ANY=(libboost1.83-dev libboost1.81-dev)
-RUN=(tzdata containerd runc containernetworking-plugins iproute2 nftables iptables kmod ca-certificates openssl curl redis-tools nginx-light
+RUN=(tzdata containerd runc containernetworking-plugins iproute2 nftables iptables ca-certificates openssl curl redis-tools nginx-light
   kubernetes-client)
 # With a compiler, for the one small program of the images.
 IMAGES=(gcc libc6-dev umoci skopeo python3)
@@ -45,7 +45,7 @@ declare -A SIGNS=(
 # The same for optional packages that other vendors also supply.
 declare -A OPTIONAL_SIGNS=(
   [npm]=npm [kubernetes-client]=kubectl [nginx-light]=nginx [etcd-server]=etcd [etcd-client]=etcdctl [docker.io]=dockerd [docker-cli]=docker
-  [podman]=podman [skopeo]=skopeo [umoci]=umoci [ccache]=ccache [mold]=mold [git]=git [jq]=jq [sudo]=sudo [kmod]=modprobe [nftables]=nft
+  [podman]=podman [skopeo]=skopeo [umoci]=umoci [ccache]=ccache [mold]=mold [git]=git [jq]=jq [sudo]=sudo [nftables]=nft
 )
 # The services that packages enable, as PACKAGE:UNIT.
 SERVICES=(containerd:containerd etcd-server:etcd docker.io:docker docker.io:docker.socket nginx:nginx)

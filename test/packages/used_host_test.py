@@ -40,7 +40,7 @@ class UsedHost(unittest.TestCase):
         self.environment = {**os.environ, "APT_CONFIG": f"{self.root}/apt.conf", "DPKG_ADMINDIR": f"{self.root}/var/lib/dpkg"}
         # The host has every package that the script names, until a test offers it instead.
         self.installed = {name: {} for name in re.findall(r"[a-z][a-z0-9+.-]+", SCRIPT.read_text())}
-        self.offer("kmod")
+        self.offer("tzdata")
 
     def program(self, path, text=""):
         (self.root / path).write_text(f"#!/bin/sh\n{text}\n")
@@ -60,7 +60,7 @@ class UsedHost(unittest.TestCase):
     def packages(self):
         return set(subprocess.check_output(["dpkg-query", "-Wf", "${Package} ${Version} ${db:Status-Status}\n"], env=self.environment, text=True).splitlines())
 
-    def install(self, *groups, changes=("kmod",), code=0):
+    def install(self, *groups, changes=("tzdata",), code=0):
         (self.root / "var/lib/dpkg/status").write_text("\n".join(control(name, **each, Status="install ok installed") for name, each in self.installed.items()))
         for name in self.installed:
             (self.root / f"var/lib/dpkg/info/{name}.list").touch()
@@ -94,7 +94,7 @@ class UsedHost(unittest.TestCase):
         self.offer("libssl3", Version="2")
         self.offer("libssl-dev", Depends="libssl3 (= 2)")
         self.installed["libssl3"] = {}
-        self.assertIn("They needed updates of: libssl3", self.install("build", changes=("kmod", "libssl-dev", "libssl3")))
+        self.assertIn("They needed updates of: libssl3", self.install("build", changes=("tzdata", "libssl-dev", "libssl3")))
 
     def test_the_hosts_boost_is_used(self):
         self.offer("libboost1.83-dev", Conflicts="libboost1.81-dev")
@@ -117,7 +117,7 @@ class UsedHost(unittest.TestCase):
 
     def test_only_new_services_are_disabled(self):
         self.offer("etcd-server")
-        self.install("main", changes=("kmod", "etcd-server"))
+        self.install("main", changes=("tzdata", "etcd-server"))
         self.assertEqual((self.root / "disabled").read_text(), "etcd\n")
 
 
