@@ -1,6 +1,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include <algorithm>
+#include <mutex>
 #include <utility>
 
 #include "base/cut_off.h"
@@ -21,6 +22,7 @@ constexpr minutes kPullTimeout{60};   // a pull without progress is the runtime'
 constexpr Seconds kStopMargin{60};    // on top of a container's grace period
 constexpr Seconds kExecMargin{1};     // on top of a command's timeout
 constexpr Seconds kPromptExec{2};
+constexpr Seconds kSilentAfter{8};
 constexpr std::chrono::years kNoDeadline{1};
 
 template <typename Plain, typename Items>
@@ -31,28 +33,54 @@ std::vector<Plain> plain_list(const Items& items) {
   return result;
 }
 
+/// It sends no pings, because a missed one would cancel every call to a runtime that has only paused.
+struct RuntimeConnection {
+  explicit RuntimeConnection(const std::string& endpoint) : channel(local_channel(endpoint)) {}
+
+  const std::shared_ptr<grpc::Channel> channel;
+  const std::unique_ptr<wire::RuntimeService::Stub> runtime = wire::RuntimeService::NewStub(channel);
+  const std::unique_ptr<wire::ImageService::Stub> images = wire::ImageService::NewStub(channel);
+  const std::unique_ptr<events::Events::Stub> exits = events::Events::NewStub(channel);
+  std::stop_source abandoned;  ///< Cancels its calls and streams.
+};
+
 class GrpcRuntime final : public Runtime {
  public:
   GrpcRuntime(const std::string& endpoint, CallObserver observer)
-      : channel_(local_channel(endpoint)), observer_(std::move(observer)) {
-    runtime_ = wire::RuntimeService::NewStub(channel_);
-    images_ = wire::ImageService::NewStub(channel_);
-    events_ = events::Events::NewStub(channel_);
-  }
+      : endpoint_(endpoint),
+        observer_(std::move(observer)),
+        connection_(std::make_shared<RuntimeConnection>(endpoint)) {}
 
   Result<VersionInfo> version() override {
     wire::VersionRequest request;
     request.set_version("v1");
     TRY_ASSIGN(auto response, call<wire::VersionResponse>("version", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->Version(context, request, out);
+                 return connection()->runtime->Version(context, request, out);
                }));
     return VersionInfo{response.runtime_name(), response.runtime_version()};
   }
 
   Result<std::vector<RuntimeCondition>> status() override {
-    TRY_ASSIGN(const auto response, call<wire::StatusResponse>("status", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->Status(context, {}, out);
-               }));
+    const auto ask = [this](RuntimeConnection& over, Duration timeout, bool awaits_connection = false) {
+      return call<wire::StatusResponse>("status", timeout, [&](auto* context, auto* out) {
+        context->set_wait_for_ready(awaits_connection);
+        return over.runtime->Status(context, {}, out);
+      });
+    };
+    const auto used = connection();
+    auto answer = ask(*used, kSilentAfter);
+    if (answer.status().is(Reason::kTimeout)) {
+      // A connection is given up only if it stays silent between two answers on a new one, as behind a hung proxy.
+      const auto fresh = std::make_shared<RuntimeConnection>(endpoint_);
+      answer = ask(*fresh, kCallTimeout, /*awaits_connection=*/true);
+      if (answer.ok() && ask(*used, kSilentAfter).status().is(Reason::kTimeout) && ask(*fresh, kPromptExec).ok()) {
+        std::unique_lock lock(mutex_);
+        connection_ = fresh;
+        lock.unlock();
+        used->abandoned.request_stop();
+      }
+    }
+    TRY_ASSIGN(const auto response, std::move(answer));
     std::vector<RuntimeCondition> result;
     for (const wire::RuntimeCondition& condition : response.status().conditions()) {
       result.push_back({condition.type(), condition.status(), condition.reason(), condition.message()});
@@ -64,12 +92,12 @@ class GrpcRuntime final : public Runtime {
     wire::StatusRequest request;
     request.set_verbose(true);
     TRY_ASSIGN(auto status, call<wire::StatusResponse>("status", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->Status(context, request, out);
+                 return connection()->runtime->Status(context, request, out);
                }));
     RuntimeFeatures features = from_wire(status);
     const auto config = call<wire::RuntimeConfigResponse>(
         "runtime_config", kCallTimeout,
-        [&](auto* context, auto* out) { return runtime_->RuntimeConfig(context, {}, out); });
+        [&](auto* context, auto* out) { return connection()->runtime->RuntimeConfig(context, {}, out); });
     if (config.ok() && config->has_linux()) features.systemd_cgroups = config->linux().cgroup_driver() == wire::SYSTEMD;
     return features;
   }
@@ -77,9 +105,11 @@ class GrpcRuntime final : public Runtime {
   Status set_pod_cidr(const std::string& ranges) override {
     wire::UpdateRuntimeConfigRequest request;
     request.mutable_runtime_config()->mutable_network_config()->set_pod_cidr(ranges);
-    return call<wire::UpdateRuntimeConfigResponse>(
-               "update_runtime_config", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->UpdateRuntimeConfig(context, request, out); })
+    return call<wire::UpdateRuntimeConfigResponse>("update_runtime_config", kCallTimeout,
+                                                   [&](auto* context, auto* out) {
+                                                     return connection()->runtime->UpdateRuntimeConfig(context, request,
+                                                                                                       out);
+                                                   })
         .status();
   }
 
@@ -88,9 +118,11 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     request.set_location(file);
     request.set_timeout(timeout.count());
-    return call<wire::CheckpointContainerResponse>(
-               "checkpoint_container", timeout.count() > 0 ? timeout : kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->CheckpointContainer(context, request, out); })
+    return call<wire::CheckpointContainerResponse>("checkpoint_container", timeout.count() > 0 ? timeout : kCallTimeout,
+                                                   [&](auto* context, auto* out) {
+                                                     return connection()->runtime->CheckpointContainer(context, request,
+                                                                                                       out);
+                                                   })
         .status();
   }
 
@@ -100,7 +132,7 @@ class GrpcRuntime final : public Runtime {
     request.set_runtime_handler(config.runtime_handler);
     TRY_ASSIGN(auto response,
                call<wire::RunPodSandboxResponse>("run_podsandbox", 2 * kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->RunPodSandbox(context, request, out);
+                 return connection()->runtime->RunPodSandbox(context, request, out);
                }));
     return response.pod_sandbox_id();
   }
@@ -110,7 +142,7 @@ class GrpcRuntime final : public Runtime {
     request.set_pod_sandbox_id(id);
     return call<wire::StopPodSandboxResponse>(
                "stop_podsandbox", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->StopPodSandbox(context, request, out); })
+               [&](auto* context, auto* out) { return connection()->runtime->StopPodSandbox(context, request, out); })
         .status();
   }
 
@@ -119,7 +151,7 @@ class GrpcRuntime final : public Runtime {
     request.set_pod_sandbox_id(id);
     return call<wire::RemovePodSandboxResponse>(
                "remove_podsandbox", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->RemovePodSandbox(context, request, out); })
+               [&](auto* context, auto* out) { return connection()->runtime->RemovePodSandbox(context, request, out); })
         .status();
   }
 
@@ -128,7 +160,7 @@ class GrpcRuntime final : public Runtime {
     request.set_pod_sandbox_id(id);
     TRY_ASSIGN(auto response,
                call<wire::PodSandboxStatusResponse>("podsandbox_status", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->PodSandboxStatus(context, request, out);
+                 return connection()->runtime->PodSandboxStatus(context, request, out);
                }));
     return from_wire(response.status());
   }
@@ -139,7 +171,7 @@ class GrpcRuntime final : public Runtime {
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
     TRY_ASSIGN(auto response,
                call<wire::ListPodSandboxResponse>("list_podsandbox", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->ListPodSandbox(context, request, out);
+                 return connection()->runtime->ListPodSandbox(context, request, out);
                }));
     return plain_list<Sandbox>(response.items());
   }
@@ -152,7 +184,7 @@ class GrpcRuntime final : public Runtime {
     to_wire(sandbox, request.mutable_sandbox_config());
     TRY_ASSIGN(auto response,
                call<wire::CreateContainerResponse>("create_container", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->CreateContainer(context, request, out);
+                 return connection()->runtime->CreateContainer(context, request, out);
                }));
     return response.container_id();
   }
@@ -162,7 +194,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     return call<wire::StartContainerResponse>(
                "start_container", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->StartContainer(context, request, out); })
+               [&](auto* context, auto* out) { return connection()->runtime->StartContainer(context, request, out); })
         .status();
   }
 
@@ -174,7 +206,7 @@ class GrpcRuntime final : public Runtime {
                                              [&](auto* context, auto* out) {
                                                const std::stop_callback cancel(stop,
                                                                                [context] { context->TryCancel(); });
-                                               return runtime_->StopContainer(context, request, out);
+                                               return connection()->runtime->StopContainer(context, request, out);
                                              })
         .status();
   }
@@ -183,9 +215,11 @@ class GrpcRuntime final : public Runtime {
     wire::UpdateContainerResourcesRequest request;
     request.set_container_id(id);
     to_wire(resources, request.mutable_linux());
-    return call<wire::UpdateContainerResourcesResponse>(
-               "update_container", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->UpdateContainerResources(context, request, out); })
+    return call<wire::UpdateContainerResourcesResponse>("update_container", kCallTimeout,
+                                                        [&](auto* context, auto* out) {
+                                                          return connection()->runtime->UpdateContainerResources(
+                                                              context, request, out);
+                                                        })
         .status();
   }
 
@@ -194,7 +228,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     return call<wire::RemoveContainerResponse>(
                "remove_container", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->RemoveContainer(context, request, out); })
+               [&](auto* context, auto* out) { return connection()->runtime->RemoveContainer(context, request, out); })
         .status();
   }
 
@@ -203,7 +237,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     TRY_ASSIGN(auto response,
                call<wire::ContainerStatusResponse>("container_status", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->ContainerStatus(context, request, out);
+                 return connection()->runtime->ContainerStatus(context, request, out);
                }));
     return from_wire(response.status());
   }
@@ -215,7 +249,7 @@ class GrpcRuntime final : public Runtime {
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
     TRY_ASSIGN(auto response,
                call<wire::ListContainersResponse>("list_containers", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->ListContainers(context, request, out);
+                 return connection()->runtime->ListContainers(context, request, out);
                }));
     return plain_list<Container>(response.containers());
   }
@@ -223,9 +257,11 @@ class GrpcRuntime final : public Runtime {
   Status reopen_log(const std::string& id) override {
     wire::ReopenContainerLogRequest request;
     request.set_container_id(id);
-    return call<wire::ReopenContainerLogResponse>(
-               "reopen_container_log", kCallTimeout,
-               [&](auto* context, auto* out) { return runtime_->ReopenContainerLog(context, request, out); })
+    return call<wire::ReopenContainerLogResponse>("reopen_container_log", kCallTimeout,
+                                                  [&](auto* context, auto* out) {
+                                                    return connection()->runtime->ReopenContainerLog(context, request,
+                                                                                                     out);
+                                                  })
         .status();
   }
 
@@ -255,7 +291,7 @@ class GrpcRuntime final : public Runtime {
     for (const std::string& word : command) request.add_cmd(word);
     set_streams(streams, request);
     TRY_ASSIGN(auto response, call<wire::ExecResponse>("exec", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->Exec(context, request, out);
+                 return connection()->runtime->Exec(context, request, out);
                }));
     return response.url();
   }
@@ -265,7 +301,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     set_streams(streams, request);
     TRY_ASSIGN(auto response, call<wire::AttachResponse>("attach", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->Attach(context, request, out);
+                 return connection()->runtime->Attach(context, request, out);
                }));
     return response.url();
   }
@@ -276,7 +312,7 @@ class GrpcRuntime final : public Runtime {
     for (const int32_t port : ports) request.add_port(port);
     TRY_ASSIGN(auto response,
                call<wire::PortForwardResponse>("port_forward", kCallTimeout, [&](auto* context, auto* out) {
-                 return runtime_->PortForward(context, request, out);
+                 return connection()->runtime->PortForward(context, request, out);
                }));
     return response.url();
   }
@@ -288,7 +324,7 @@ class GrpcRuntime final : public Runtime {
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
     TRY_ASSIGN(auto response, call<wire::ListContainerStatsResponse>(
                                   "list_container_stats", kCallTimeout, [&](auto* context, auto* out) {
-                                    return runtime_->ListContainerStats(context, request, out);
+                                    return connection()->runtime->ListContainerStats(context, request, out);
                                   }));
     return from_wire(response);
   }
@@ -296,7 +332,7 @@ class GrpcRuntime final : public Runtime {
   Result<std::vector<Image>> list_images() override {
     TRY_ASSIGN(auto response,
                call<wire::ListImagesResponse>("list_images", kCallTimeout, [&](auto* context, auto* out) {
-                 return images_->ListImages(context, {}, out);
+                 return connection()->images->ListImages(context, {}, out);
                }));
     return plain_list<Image>(response.images());
   }
@@ -306,7 +342,7 @@ class GrpcRuntime final : public Runtime {
     request.mutable_image()->set_image(image);
     TRY_ASSIGN(auto response,
                call<wire::ImageStatusResponse>("image_status", kCallTimeout, [&](auto* context, auto* out) {
-                 return images_->ImageStatus(context, request, out);
+                 return connection()->images->ImageStatus(context, request, out);
                }));
     if (!response.has_image()) return Status::not_found("image \"" + image + "\" is not present");
     return from_wire(response.image());
@@ -320,7 +356,7 @@ class GrpcRuntime final : public Runtime {
     if (sandbox != nullptr) to_wire(*sandbox, request.mutable_sandbox_config());
     TRY_ASSIGN(auto response, call<wire::PullImageResponse>("pull_image", kPullTimeout, [&](auto* context, auto* out) {
                  std::stop_callback cancel(stop, [context] { context->TryCancel(); });
-                 return images_->PullImage(context, request, out);
+                 return connection()->images->PullImage(context, request, out);
                }));
     return response.image_ref();
   }
@@ -330,14 +366,14 @@ class GrpcRuntime final : public Runtime {
     request.mutable_image()->set_image(image);
     return call<wire::RemoveImageResponse>(
                "remove_image", kCallTimeout,
-               [&](auto* context, auto* out) { return images_->RemoveImage(context, request, out); })
+               [&](auto* context, auto* out) { return connection()->images->RemoveImage(context, request, out); })
         .status();
   }
 
   Result<std::vector<FilesystemUsage>> image_filesystems() override {
     TRY_ASSIGN(auto response,
                call<wire::ImageFsInfoResponse>("image_fs_info", kCallTimeout, [&](auto* context, auto* out) {
-                 return images_->ImageFsInfo(context, {}, out);
+                 return connection()->images->ImageFsInfo(context, {}, out);
                }));
     std::vector<FilesystemUsage> result;
     for (const wire::FilesystemUsage& usage : response.image_filesystems()) {
@@ -359,8 +395,10 @@ class GrpcRuntime final : public Runtime {
   Result<Response> call(const char* operation, Duration timeout, Invoke invoke) {
     Response response;
     const auto began = std::chrono::steady_clock::now();
-    const Status status =
-        call_within(timeout, [&](grpc::ClientContext* context) { return invoke(context, &response); });
+    const Status status = call_within(timeout, [&](grpc::ClientContext* context) {
+      const std::stop_callback abandon(connection()->abandoned.get_token(), [context] { context->TryCancel(); });
+      return invoke(context, &response);
+    });
     if (observer_) observer_(operation, std::chrono::steady_clock::now() - began, status.ok());
     if (status.ok()) return response;
     // containerd 1 gives this answer without a code while it starts.
@@ -376,7 +414,7 @@ class GrpcRuntime final : public Runtime {
     const std::stop_callback cancel(stop, [&] { context.TryCancel(); });
     grpc::CompletionQueue queue;
     grpc::Status status;
-    const auto pending = runtime_->AsyncExecSync(&context, request, &queue);
+    const auto pending = connection()->runtime->AsyncExecSync(&context, request, &queue);
     pending->Finish(&response, &status, &status);
     void* tag = nullptr;
     bool ok = false;
@@ -408,7 +446,7 @@ class GrpcRuntime final : public Runtime {
     const auto began = std::chrono::steady_clock::now();
     const Status status = call_within(kCallTimeout, [&](grpc::ClientContext* context) {
       const std::stop_callback cancel(stop, [context] { context->TryCancel(); });
-      return runtime_->ExecSync(context, request, &response);
+      return connection()->runtime->ExecSync(context, request, &response);
     });
     return !is_unanswered(status) && std::chrono::steady_clock::now() - began < kPromptExec;
   }
@@ -416,12 +454,14 @@ class GrpcRuntime final : public Runtime {
   /// containerd's own event stream, which every version has (CRI's came with 1.7).
   Status watch_containerd(std::stop_token stop, const std::function<void()>& on_open,
                           const std::function<void(const std::string&)>& on_change) {
+    const auto used = connection();
     grpc::ClientContext context;
+    const std::stop_callback abandon(used->abandoned.get_token(), [&] { context.TryCancel(); });
     std::stop_callback cancel(stop, [&] { context.TryCancel(); });
     events::SubscribeRequest request;
     request.add_filters("namespace==k8s.io,topic==\"/tasks/exit\"");
     request.add_filters("namespace==k8s.io,topic==\"/tasks/oom\"");
-    auto stream = events_->Subscribe(&context, request);
+    auto stream = used->exits->Subscribe(&context, request);
     on_open();
     events::Envelope envelope;
     while (stream->Read(&envelope)) {
@@ -432,9 +472,11 @@ class GrpcRuntime final : public Runtime {
 
   Status watch_cri(std::stop_token stop, const std::function<void()>& on_open,
                    const std::function<void(const std::string&)>& on_change) {
+    const auto used = connection();
     grpc::ClientContext context;
+    const std::stop_callback abandon(used->abandoned.get_token(), [&] { context.TryCancel(); });
     std::stop_callback cancel(stop, [&] { context.TryCancel(); });
-    auto stream = runtime_->GetContainerEvents(&context, {});
+    auto stream = used->runtime->GetContainerEvents(&context, {});
     on_open();
     wire::ContainerEventResponse event;
     while (stream->Read(&event)) {
@@ -455,12 +497,15 @@ class GrpcRuntime final : public Runtime {
     return stop.stop_requested() ? Status() : status_of(status);
   }
 
-  /// It sends no pings, because a missed one would cancel every call to a runtime that has only paused.
-  std::shared_ptr<grpc::Channel> channel_;
+  std::shared_ptr<RuntimeConnection> connection() const {
+    const std::lock_guard lock(mutex_);
+    return connection_;
+  }
+
+  const std::string endpoint_;
   const CallObserver observer_;
-  std::unique_ptr<wire::RuntimeService::Stub> runtime_;
-  std::unique_ptr<wire::ImageService::Stub> images_;
-  std::unique_ptr<events::Events::Stub> events_;
+  mutable std::mutex mutex_;  ///< Guards `connection_`.
+  std::shared_ptr<RuntimeConnection> connection_;
 };
 
 }  // namespace
