@@ -8,6 +8,8 @@ import signal
 
 SANITIZER = r"(?:ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+:\d+: runtime error: "
 FATAL = r"Fatal signal"
+# Each match has one of these. Looking for them first spares the slow pattern a script's disk images.
+KEYWORDS = ("Sanitizer", "runtime error", FATAL)
 SIGNALS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP, signal.SIGSYS)
 LINES_SHOWN = 30
 LARGEST_LOG = 256 << 20
@@ -29,7 +31,7 @@ class Crashes:
         return "\n".join(f"CRASH in {place}:\n{report}" for place, report in self._reports.items())
 
     def examine_text(self, place, text):
-        if found := self._pattern.search(text):
+        if any(word in text for word in KEYWORDS) and (found := self._pattern.search(text)):
             lines = text[text.rfind("\n", 0, found.start()) + 1:].splitlines()
             self._reports.setdefault(place, "\n".join(lines[:LINES_SHOWN]))
 
