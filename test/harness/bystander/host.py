@@ -35,6 +35,7 @@ LISTED = {
     "tables `trireme-…`": r"firewall \w+ trireme-",
     "the chain `TRIREME-FWD`": r"firewall ip6? filter (.*TRIREME-FWD|: table|FORWARD: (chain|type .* policy accept))",
     "IPv4 forwarding": r"sysctl net/ipv4/(ip_forward|conf/\w+/forwarding|conf/all/accept_redirects):",
+    "`proxy_delay` and `proxy_ndp`": r"sysctl net/(ipv[46]/neigh/eth0/proxy_delay|ipv6/conf/eth0/proxy_ndp):",
     "`br_netfilter`": r"sysctl net/bridge/bridge-nf-call-ip6?tables:",
     "connection tracking": r"sysctl net/netfilter/nf_conntrack_(max|buckets|tcp_timeout_(established|close_wait)):",
     "mounts of pods": r"mount (\S+/(data|trireme)/(kubelet|containerd)|/var/lib/kubelet|/run/netns/cni-)",
