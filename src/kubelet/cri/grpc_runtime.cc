@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <mutex>
+#include <type_traits>
 #include <utility>
 
 #include "base/cut_off.h"
@@ -16,13 +17,14 @@ namespace trireme::kubelet::cri {
 namespace {
 
 using std::chrono::minutes;
+using RuntimeStub = wire::RuntimeService::Stub;
+using ImageStub = wire::ImageService::Stub;
 
 constexpr Seconds kCallTimeout{120};  // upstream's --runtime-request-timeout
 constexpr minutes kPullTimeout{60};   // a pull without progress is the runtime's to notice
 constexpr Seconds kStopMargin{60};    // on top of a container's grace period
 constexpr Seconds kExecMargin{1};     // on top of a command's timeout
 constexpr Seconds kPromptExec{2};
-constexpr Seconds kSilentAfter{8};
 constexpr std::chrono::years kNoDeadline{1};
 
 template <typename Plain, typename Items>
@@ -37,43 +39,66 @@ std::vector<Plain> plain_list(const Items& items) {
 struct RuntimeConnection {
   explicit RuntimeConnection(const std::string& endpoint) : channel(local_channel(endpoint)) {}
 
+  template <typename Stub>
+  Stub& stub() const {
+    if constexpr (std::is_same_v<Stub, ImageStub>) {
+      return *images;
+    } else {
+      return *runtime;
+    }
+  }
+
   const std::shared_ptr<grpc::Channel> channel;
-  const std::unique_ptr<wire::RuntimeService::Stub> runtime = wire::RuntimeService::NewStub(channel);
-  const std::unique_ptr<wire::ImageService::Stub> images = wire::ImageService::NewStub(channel);
+  const std::unique_ptr<RuntimeStub> runtime = wire::RuntimeService::NewStub(channel);
+  const std::unique_ptr<ImageStub> images = wire::ImageService::NewStub(channel);
   const std::unique_ptr<events::Events::Stub> exits = events::Events::NewStub(channel);
   std::stop_source abandoned;  ///< Cancels its calls and streams.
 };
 
+/// While it exists, `stop` and the abandonment of the connection cancel the call or stream of `context`.
+class Cancellation {
+ public:
+  Cancellation(grpc::ClientContext& context, const RuntimeConnection& over, const std::stop_token& stop)
+      : abandoned_(over.abandoned.get_token(), Cancel{&context}), stopped_(stop, Cancel{&context}) {}
+
+ private:
+  struct Cancel {
+    void operator()() const { context->TryCancel(); }
+    grpc::ClientContext* context;
+  };
+  std::stop_callback<Cancel> abandoned_;
+  std::stop_callback<Cancel> stopped_;
+};
+
 class GrpcRuntime final : public Runtime {
  public:
-  GrpcRuntime(const std::string& endpoint, CallObserver observer)
+  GrpcRuntime(const std::string& endpoint, CallObserver observer, Duration silent_after)
       : endpoint_(endpoint),
         observer_(std::move(observer)),
+        silent_after_(silent_after),
         connection_(std::make_shared<RuntimeConnection>(endpoint)) {}
 
   Result<VersionInfo> version() override {
     wire::VersionRequest request;
     request.set_version("v1");
-    TRY_ASSIGN(auto response, call<wire::VersionResponse>("version", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->Version(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("version", kCallTimeout, &RuntimeStub::Version, request));
     return VersionInfo{response.runtime_name(), response.runtime_version()};
   }
 
   Result<std::vector<RuntimeCondition>> status() override {
     const auto ask = [this](RuntimeConnection& over, Duration timeout, bool awaits_connection = false) {
-      return call<wire::StatusResponse>("status", timeout, [&](auto* context, auto* out) {
+      return call_over<wire::StatusResponse>(over, "status", timeout, {}, [&](auto* context, auto* out) {
         context->set_wait_for_ready(awaits_connection);
         return over.runtime->Status(context, {}, out);
       });
     };
     const auto used = connection();
-    auto answer = ask(*used, kSilentAfter);
+    auto answer = ask(*used, silent_after_);
     if (answer.status().is(Reason::kTimeout)) {
       // A connection is given up only if it stays silent between two answers on a new one, as behind a hung proxy.
       const auto fresh = std::make_shared<RuntimeConnection>(endpoint_);
       answer = ask(*fresh, kCallTimeout, /*awaits_connection=*/true);
-      if (answer.ok() && ask(*used, kSilentAfter).status().is(Reason::kTimeout) && ask(*fresh, kPromptExec).ok()) {
+      if (answer.ok() && ask(*used, silent_after_).status().is(Reason::kTimeout) && ask(*fresh, kPromptExec).ok()) {
         std::unique_lock lock(mutex_);
         connection_ = fresh;
         lock.unlock();
@@ -91,13 +116,9 @@ class GrpcRuntime final : public Runtime {
   Result<RuntimeFeatures> features() override {
     wire::StatusRequest request;
     request.set_verbose(true);
-    TRY_ASSIGN(auto status, call<wire::StatusResponse>("status", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->Status(context, request, out);
-               }));
+    TRY_ASSIGN(auto status, call("status", kCallTimeout, &RuntimeStub::Status, request));
     RuntimeFeatures features = from_wire(status);
-    const auto config = call<wire::RuntimeConfigResponse>(
-        "runtime_config", kCallTimeout,
-        [&](auto* context, auto* out) { return connection()->runtime->RuntimeConfig(context, {}, out); });
+    const auto config = call("runtime_config", kCallTimeout, &RuntimeStub::RuntimeConfig, {});
     if (config.ok() && config->has_linux()) features.systemd_cgroups = config->linux().cgroup_driver() == wire::SYSTEMD;
     return features;
   }
@@ -105,12 +126,7 @@ class GrpcRuntime final : public Runtime {
   Status set_pod_cidr(const std::string& ranges) override {
     wire::UpdateRuntimeConfigRequest request;
     request.mutable_runtime_config()->mutable_network_config()->set_pod_cidr(ranges);
-    return call<wire::UpdateRuntimeConfigResponse>("update_runtime_config", kCallTimeout,
-                                                   [&](auto* context, auto* out) {
-                                                     return connection()->runtime->UpdateRuntimeConfig(context, request,
-                                                                                                       out);
-                                                   })
-        .status();
+    return call("update_runtime_config", kCallTimeout, &RuntimeStub::UpdateRuntimeConfig, request).status();
   }
 
   Status checkpoint_container(const std::string& id, const std::string& file, Seconds timeout) override {
@@ -118,11 +134,8 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     request.set_location(file);
     request.set_timeout(timeout.count());
-    return call<wire::CheckpointContainerResponse>("checkpoint_container", timeout.count() > 0 ? timeout : kCallTimeout,
-                                                   [&](auto* context, auto* out) {
-                                                     return connection()->runtime->CheckpointContainer(context, request,
-                                                                                                       out);
-                                                   })
+    return call("checkpoint_container", timeout.count() > 0 ? timeout : kCallTimeout, &RuntimeStub::CheckpointContainer,
+                request)
         .status();
   }
 
@@ -130,38 +143,26 @@ class GrpcRuntime final : public Runtime {
     wire::RunPodSandboxRequest request;
     to_wire(config, request.mutable_config());
     request.set_runtime_handler(config.runtime_handler);
-    TRY_ASSIGN(auto response,
-               call<wire::RunPodSandboxResponse>("run_podsandbox", 2 * kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->RunPodSandbox(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("run_podsandbox", 2 * kCallTimeout, &RuntimeStub::RunPodSandbox, request));
     return response.pod_sandbox_id();
   }
 
   Status stop_sandbox(const std::string& id) override {
     wire::StopPodSandboxRequest request;
     request.set_pod_sandbox_id(id);
-    return call<wire::StopPodSandboxResponse>(
-               "stop_podsandbox", kCallTimeout,
-               [&](auto* context, auto* out) { return connection()->runtime->StopPodSandbox(context, request, out); })
-        .status();
+    return call("stop_podsandbox", kCallTimeout, &RuntimeStub::StopPodSandbox, request).status();
   }
 
   Status remove_sandbox(const std::string& id) override {
     wire::RemovePodSandboxRequest request;
     request.set_pod_sandbox_id(id);
-    return call<wire::RemovePodSandboxResponse>(
-               "remove_podsandbox", kCallTimeout,
-               [&](auto* context, auto* out) { return connection()->runtime->RemovePodSandbox(context, request, out); })
-        .status();
+    return call("remove_podsandbox", kCallTimeout, &RuntimeStub::RemovePodSandbox, request).status();
   }
 
   Result<SandboxStatus> sandbox_status(const std::string& id) override {
     wire::PodSandboxStatusRequest request;
     request.set_pod_sandbox_id(id);
-    TRY_ASSIGN(auto response,
-               call<wire::PodSandboxStatusResponse>("podsandbox_status", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->PodSandboxStatus(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("podsandbox_status", kCallTimeout, &RuntimeStub::PodSandboxStatus, request));
     return from_wire(response.status());
   }
 
@@ -169,10 +170,7 @@ class GrpcRuntime final : public Runtime {
     wire::ListPodSandboxRequest request;
     request.mutable_filter()->set_id(filter.id);
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
-    TRY_ASSIGN(auto response,
-               call<wire::ListPodSandboxResponse>("list_podsandbox", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->ListPodSandbox(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("list_podsandbox", kCallTimeout, &RuntimeStub::ListPodSandbox, request));
     return plain_list<Sandbox>(response.items());
   }
 
@@ -182,63 +180,40 @@ class GrpcRuntime final : public Runtime {
     request.set_pod_sandbox_id(sandbox_id);
     to_wire(config, request.mutable_config());
     to_wire(sandbox, request.mutable_sandbox_config());
-    TRY_ASSIGN(auto response,
-               call<wire::CreateContainerResponse>("create_container", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->CreateContainer(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("create_container", kCallTimeout, &RuntimeStub::CreateContainer, request));
     return response.container_id();
   }
 
   Status start_container(const std::string& id) override {
     wire::StartContainerRequest request;
     request.set_container_id(id);
-    return call<wire::StartContainerResponse>(
-               "start_container", kCallTimeout,
-               [&](auto* context, auto* out) { return connection()->runtime->StartContainer(context, request, out); })
-        .status();
+    return call("start_container", kCallTimeout, &RuntimeStub::StartContainer, request).status();
   }
 
   Status stop_container(const std::string& id, Seconds grace, std::stop_token stop) override {
     wire::StopContainerRequest request;
     request.set_container_id(id);
     request.set_timeout(grace.count());
-    return call<wire::StopContainerResponse>("stop_container", grace + kStopMargin,
-                                             [&](auto* context, auto* out) {
-                                               const std::stop_callback cancel(stop,
-                                                                               [context] { context->TryCancel(); });
-                                               return connection()->runtime->StopContainer(context, request, out);
-                                             })
-        .status();
+    return call("stop_container", grace + kStopMargin, &RuntimeStub::StopContainer, request, stop).status();
   }
 
   Status update_container(const std::string& id, const Resources& resources) override {
     wire::UpdateContainerResourcesRequest request;
     request.set_container_id(id);
     to_wire(resources, request.mutable_linux());
-    return call<wire::UpdateContainerResourcesResponse>("update_container", kCallTimeout,
-                                                        [&](auto* context, auto* out) {
-                                                          return connection()->runtime->UpdateContainerResources(
-                                                              context, request, out);
-                                                        })
-        .status();
+    return call("update_container", kCallTimeout, &RuntimeStub::UpdateContainerResources, request).status();
   }
 
   Status remove_container(const std::string& id) override {
     wire::RemoveContainerRequest request;
     request.set_container_id(id);
-    return call<wire::RemoveContainerResponse>(
-               "remove_container", kCallTimeout,
-               [&](auto* context, auto* out) { return connection()->runtime->RemoveContainer(context, request, out); })
-        .status();
+    return call("remove_container", kCallTimeout, &RuntimeStub::RemoveContainer, request).status();
   }
 
   Result<ContainerStatus> container_status(const std::string& id) override {
     wire::ContainerStatusRequest request;
     request.set_container_id(id);
-    TRY_ASSIGN(auto response,
-               call<wire::ContainerStatusResponse>("container_status", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->ContainerStatus(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("container_status", kCallTimeout, &RuntimeStub::ContainerStatus, request));
     return from_wire(response.status());
   }
 
@@ -247,22 +222,14 @@ class GrpcRuntime final : public Runtime {
     request.mutable_filter()->set_id(filter.id);
     request.mutable_filter()->set_pod_sandbox_id(filter.sandbox_id);
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
-    TRY_ASSIGN(auto response,
-               call<wire::ListContainersResponse>("list_containers", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->ListContainers(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("list_containers", kCallTimeout, &RuntimeStub::ListContainers, request));
     return plain_list<Container>(response.containers());
   }
 
   Status reopen_log(const std::string& id) override {
     wire::ReopenContainerLogRequest request;
     request.set_container_id(id);
-    return call<wire::ReopenContainerLogResponse>("reopen_container_log", kCallTimeout,
-                                                  [&](auto* context, auto* out) {
-                                                    return connection()->runtime->ReopenContainerLog(context, request,
-                                                                                                     out);
-                                                  })
-        .status();
+    return call("reopen_container_log", kCallTimeout, &RuntimeStub::ReopenContainerLog, request).status();
   }
 
   Result<ExecResult> exec_sync(const std::string& id, const std::vector<std::string>& command, Seconds timeout,
@@ -273,8 +240,9 @@ class GrpcRuntime final : public Runtime {
     request.set_timeout(timeout.count());
     bool has_stalled = false;
     const auto attempt = [&] {
-      return call<wire::ExecSyncResponse>("exec_sync", kNoDeadline, [&](auto* context, auto* out) {
-        return await_command(*context, request, *out, stop, has_stalled);
+      const auto used = connection();
+      return call_over<wire::ExecSyncResponse>(*used, "exec_sync", kNoDeadline, stop, [&](auto* context, auto* out) {
+        return await_command(*used, *context, request, *out, stop, has_stalled);
       });
     };
     auto response = attempt();
@@ -290,9 +258,7 @@ class GrpcRuntime final : public Runtime {
     request.set_container_id(id);
     for (const std::string& word : command) request.add_cmd(word);
     set_streams(streams, request);
-    TRY_ASSIGN(auto response, call<wire::ExecResponse>("exec", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->Exec(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("exec", kCallTimeout, &RuntimeStub::Exec, request));
     return response.url();
   }
 
@@ -300,9 +266,7 @@ class GrpcRuntime final : public Runtime {
     wire::AttachRequest request;
     request.set_container_id(id);
     set_streams(streams, request);
-    TRY_ASSIGN(auto response, call<wire::AttachResponse>("attach", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->Attach(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("attach", kCallTimeout, &RuntimeStub::Attach, request));
     return response.url();
   }
 
@@ -310,10 +274,7 @@ class GrpcRuntime final : public Runtime {
     wire::PortForwardRequest request;
     request.set_pod_sandbox_id(sandbox_id);
     for (const int32_t port : ports) request.add_port(port);
-    TRY_ASSIGN(auto response,
-               call<wire::PortForwardResponse>("port_forward", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->runtime->PortForward(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("port_forward", kCallTimeout, &RuntimeStub::PortForward, request));
     return response.url();
   }
 
@@ -322,28 +283,19 @@ class GrpcRuntime final : public Runtime {
     request.mutable_filter()->set_id(filter.id);
     request.mutable_filter()->set_pod_sandbox_id(filter.sandbox_id);
     for (const auto& [key, value] : filter.labels) (*request.mutable_filter()->mutable_label_selector())[key] = value;
-    TRY_ASSIGN(auto response, call<wire::ListContainerStatsResponse>(
-                                  "list_container_stats", kCallTimeout, [&](auto* context, auto* out) {
-                                    return connection()->runtime->ListContainerStats(context, request, out);
-                                  }));
+    TRY_ASSIGN(auto response, call("list_container_stats", kCallTimeout, &RuntimeStub::ListContainerStats, request));
     return from_wire(response);
   }
 
   Result<std::vector<Image>> list_images() override {
-    TRY_ASSIGN(auto response,
-               call<wire::ListImagesResponse>("list_images", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->images->ListImages(context, {}, out);
-               }));
+    TRY_ASSIGN(auto response, call("list_images", kCallTimeout, &ImageStub::ListImages, {}));
     return plain_list<Image>(response.images());
   }
 
   Result<Image> image_status(const std::string& image) override {
     wire::ImageStatusRequest request;
     request.mutable_image()->set_image(image);
-    TRY_ASSIGN(auto response,
-               call<wire::ImageStatusResponse>("image_status", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->images->ImageStatus(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("image_status", kCallTimeout, &ImageStub::ImageStatus, request));
     if (!response.has_image()) return Status::not_found("image \"" + image + "\" is not present");
     return from_wire(response.image());
   }
@@ -354,27 +306,18 @@ class GrpcRuntime final : public Runtime {
     request.mutable_image()->set_image(image);
     if (auth != nullptr) to_wire(*auth, request.mutable_auth());
     if (sandbox != nullptr) to_wire(*sandbox, request.mutable_sandbox_config());
-    TRY_ASSIGN(auto response, call<wire::PullImageResponse>("pull_image", kPullTimeout, [&](auto* context, auto* out) {
-                 std::stop_callback cancel(stop, [context] { context->TryCancel(); });
-                 return connection()->images->PullImage(context, request, out);
-               }));
+    TRY_ASSIGN(auto response, call("pull_image", kPullTimeout, &ImageStub::PullImage, request, stop));
     return response.image_ref();
   }
 
   Status remove_image(const std::string& image) override {
     wire::RemoveImageRequest request;
     request.mutable_image()->set_image(image);
-    return call<wire::RemoveImageResponse>(
-               "remove_image", kCallTimeout,
-               [&](auto* context, auto* out) { return connection()->images->RemoveImage(context, request, out); })
-        .status();
+    return call("remove_image", kCallTimeout, &ImageStub::RemoveImage, request).status();
   }
 
   Result<std::vector<FilesystemUsage>> image_filesystems() override {
-    TRY_ASSIGN(auto response,
-               call<wire::ImageFsInfoResponse>("image_fs_info", kCallTimeout, [&](auto* context, auto* out) {
-                 return connection()->images->ImageFsInfo(context, {}, out);
-               }));
+    TRY_ASSIGN(auto response, call("image_fs_info", kCallTimeout, &ImageStub::ImageFsInfo, {}));
     std::vector<FilesystemUsage> result;
     for (const wire::FilesystemUsage& usage : response.image_filesystems()) {
       result.push_back({usage.fs_id().mountpoint(), usage.used_bytes().value(), usage.inodes_used().value()});
@@ -390,13 +333,25 @@ class GrpcRuntime final : public Runtime {
   }
 
  private:
-  /// One call: `invoke(context, response)` makes it.
+  /// Calls `method` over the current connection.
+  template <typename Stub, typename Request, typename Response>
+  Result<Response> call(const char* operation, Duration timeout,
+                        grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                        const std::type_identity_t<Request>& request, const std::stop_token& stop = {}) {
+    const auto used = connection();
+    return call_over<Response>(*used, operation, timeout, stop, [&](auto* context, auto* out) {
+      return (used->stub<Stub>().*method)(context, request, out);
+    });
+  }
+
+  /// `invoke(context, response)` makes the call, and must use the connection `over`.
   template <typename Response, typename Invoke>
-  Result<Response> call(const char* operation, Duration timeout, Invoke invoke) {
+  Result<Response> call_over(const RuntimeConnection& over, const char* operation, Duration timeout,
+                             const std::stop_token& stop, Invoke invoke) {
     Response response;
     const auto began = std::chrono::steady_clock::now();
     const Status status = call_within(timeout, [&](grpc::ClientContext* context) {
-      const std::stop_callback abandon(connection()->abandoned.get_token(), [context] { context->TryCancel(); });
+      const Cancellation cancellation(*context, over, stop);
       return invoke(context, &response);
     });
     if (observer_) observer_(operation, std::chrono::steady_clock::now() - began, status.ok());
@@ -409,12 +364,12 @@ class GrpcRuntime final : public Runtime {
   /// Waits for ExecSync, for as long as the runtime stalls. containerd also withholds its answer after a timeout while
   /// a child of the command holds the output open. So a command has timed out too if the runtime has promptly served
   /// other calls for that container before and after a whole timeout.
-  grpc::Status await_command(grpc::ClientContext& context, const wire::ExecSyncRequest& request,
-                             wire::ExecSyncResponse& response, const std::stop_token& stop, bool& has_stalled) {
-    const std::stop_callback cancel(stop, [&] { context.TryCancel(); });
+  static grpc::Status await_command(const RuntimeConnection& over, grpc::ClientContext& context,
+                                    const wire::ExecSyncRequest& request, wire::ExecSyncResponse& response,
+                                    const std::stop_token& stop, bool& has_stalled) {
     grpc::CompletionQueue queue;
     grpc::Status status;
-    const auto pending = connection()->runtime->AsyncExecSync(&context, request, &queue);
+    const auto pending = over.runtime->AsyncExecSync(&context, request, &queue);
     pending->Finish(&response, &status, &status);
     void* tag = nullptr;
     bool ok = false;
@@ -425,7 +380,7 @@ class GrpcRuntime final : public Runtime {
       return queue.AsyncNext(&tag, &ok, until) != grpc::CompletionQueue::TIMEOUT;
     };
     while (request.timeout() > 0 && prompt_answers < 2 && !ends_in_time()) {
-      prompt_answers = executes_promptly(request.container_id(), stop) ? prompt_answers + 1 : 0;
+      prompt_answers = executes_promptly(over, request.container_id(), stop) ? prompt_answers + 1 : 0;
       has_stalled = has_stalled || prompt_answers == 0;
     }
     if (prompt_answers == 2) context.TryCancel();
@@ -438,15 +393,15 @@ class GrpcRuntime final : public Runtime {
   }
 
   /// Asks for a program that cannot exist. The refusal has passed the runtime, its disk, the shim and runc.
-  bool executes_promptly(const std::string& id, const std::stop_token& stop) {
+  static bool executes_promptly(const RuntimeConnection& over, const std::string& id, const std::stop_token& stop) {
     wire::ExecSyncRequest request;
     request.set_container_id(id);
     request.add_cmd("/dev/null/trireme-checks-the-runtime");
     wire::ExecSyncResponse response;
     const auto began = std::chrono::steady_clock::now();
     const Status status = call_within(kCallTimeout, [&](grpc::ClientContext* context) {
-      const std::stop_callback cancel(stop, [context] { context->TryCancel(); });
-      return connection()->runtime->ExecSync(context, request, &response);
+      const Cancellation cancellation(*context, over, stop);
+      return over.runtime->ExecSync(context, request, &response);
     });
     return !is_unanswered(status) && std::chrono::steady_clock::now() - began < kPromptExec;
   }
@@ -456,8 +411,7 @@ class GrpcRuntime final : public Runtime {
                           const std::function<void(const std::string&)>& on_change) {
     const auto used = connection();
     grpc::ClientContext context;
-    const std::stop_callback abandon(used->abandoned.get_token(), [&] { context.TryCancel(); });
-    std::stop_callback cancel(stop, [&] { context.TryCancel(); });
+    const Cancellation cancellation(context, *used, stop);
     events::SubscribeRequest request;
     request.add_filters("namespace==k8s.io,topic==\"/tasks/exit\"");
     request.add_filters("namespace==k8s.io,topic==\"/tasks/oom\"");
@@ -474,8 +428,7 @@ class GrpcRuntime final : public Runtime {
                    const std::function<void(const std::string&)>& on_change) {
     const auto used = connection();
     grpc::ClientContext context;
-    const std::stop_callback abandon(used->abandoned.get_token(), [&] { context.TryCancel(); });
-    std::stop_callback cancel(stop, [&] { context.TryCancel(); });
+    const Cancellation cancellation(context, *used, stop);
     auto stream = used->runtime->GetContainerEvents(&context, {});
     on_open();
     wire::ContainerEventResponse event;
@@ -504,14 +457,15 @@ class GrpcRuntime final : public Runtime {
 
   const std::string endpoint_;
   const CallObserver observer_;
+  const Duration silent_after_;
   mutable std::mutex mutex_;  ///< Guards `connection_`.
   std::shared_ptr<RuntimeConnection> connection_;
 };
 
 }  // namespace
 
-std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint, CallObserver observer) {
-  return std::make_shared<GrpcRuntime>(endpoint, std::move(observer));
+std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint, CallObserver observer, Duration silent_after) {
+  return std::make_shared<GrpcRuntime>(endpoint, std::move(observer), silent_after);
 }
 
 }  // namespace trireme::kubelet::cri

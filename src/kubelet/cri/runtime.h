@@ -78,6 +78,9 @@ class Runtime {
 using CallObserver = std::function<void(const char* operation, Duration took, bool ok)>;
 
 /// The runtime behind a CRI v1 socket ("unix:///run/containerd/containerd.sock"). Connects lazily and reconnects.
-std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint, CallObserver observer = {});
+/// When `status` has no answer within `silent_after` but a new connection has, that one replaces the old one, whose
+/// calls then fail as unanswered.
+std::shared_ptr<Runtime> grpc_runtime(const std::string& endpoint, CallObserver observer = {},
+                                      Duration silent_after = Seconds(8));
 
 }  // namespace trireme::kubelet::cri
