@@ -3,11 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <filesystem>
-#include <set>
 
 #include "api/yaml.h"
 #include "linux/file.h"
+#include "linux/read_folder.h"
 
 namespace trireme::addons {
 namespace {
@@ -17,12 +16,9 @@ constexpr int kDeepestFolder = 8;  // Links may form a cycle.
 void add_folder(const std::string& root, const std::string& relative, int depth, ManifestFolder& out) {
   const std::string folder = root + "/" + relative;
   out.folders.push_back(folder);
-  std::set<std::string> names;
-  std::error_code error;
-  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end; entry.increment(error))
-    names.insert(entry->path().filename().string());
-  if (error) out.incomplete = linux::errno_status("list", folder, error.value());
-  for (const std::string& name : names) {
+  auto names = linux::read_folder(folder);
+  if (!names.ok()) out.incomplete = names.status();
+  for (const std::string& name : std::move(names).value_or({})) {
     const std::string path = folder + name;
     if (name.starts_with('.') || linux::exists(path + ".skip")) continue;
     if (linux::is_directory(path)) {

@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "base/descriptor.h"
+#include "linux/read_folder.h"
 #include "linux/write_all.h"
 
 namespace trireme::linux {
@@ -157,17 +158,23 @@ bool is_on_overlay(const std::string& path) {
   return ::statfs(path.c_str(), &info) == 0 && info.f_type == OVERLAYFS_SUPER_MAGIC;
 }
 
-std::vector<std::string> list_dir(const std::string& path) {
+Result<std::vector<std::string>> read_folder(const std::string& path) {
+  const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path.c_str()), &::closedir);
+  if (!directory) return errno_status("list", path, errno);
   std::vector<std::string> names;
-  std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path.c_str()), &::closedir);
-  if (!directory) return names;
-  while (const dirent* entry = ::readdir(directory.get())) {
-    std::string_view name = entry->d_name;
+  while (true) {
+    errno = 0;  // Only errno tells a failure from the end of the folder.
+    const dirent* entry = ::readdir(directory.get());
+    if (entry == nullptr) break;
+    const std::string_view name = entry->d_name;
     if (name != "." && name != "..") names.emplace_back(name);
   }
+  if (errno != 0) return errno_status("list", path, errno);
   std::sort(names.begin(), names.end());
   return names;
 }
+
+std::vector<std::string> list_dir(const std::string& path) { return read_folder(path).value_or({}); }
 
 Status remove_tree(const std::string& path) {
   if (!exists(path)) return {};

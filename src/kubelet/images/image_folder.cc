@@ -1,6 +1,5 @@
 #include "kubelet/images/image_folder.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -10,18 +9,17 @@
 #include <cerrno>
 #include <charconv>
 #include <chrono>
-#include <csignal>
 #include <set>
 #include <sstream>
 #include <utility>
 
 #include "base/cut_off.h"
-#include "base/descriptor.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/wait_until.h"
 #include "kubelet/images/archive_name.h"
 #include "linux/file.h"
+#include "linux/open_writers.h"
 #include "linux/process.h"
 
 namespace trireme::kubelet {
@@ -39,13 +37,6 @@ bool is_compressed(std::string_view name) {
 
 bool is_archive(std::string_view name) {
   return !name.starts_with('.') && (name.ends_with(".tar") || is_compressed(name));
-}
-
-/// The kernel refuses a read lease on a file that is open for writing.
-bool is_being_written(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  ::fcntl(file.get(), F_SETSIG, SIGURG);  // A broken lease would end this process with SIGIO.
-  return ::fcntl(file.get(), F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
 }
 
 /// Waits until the runtime is as it will soon be.
@@ -110,7 +101,8 @@ void ImageFolder::import_new_archives() {
       const std::lock_guard lock(mutex_);
       return known.contains(name) && known.at(name).same_file(*now);
     };
-    if (!is_in(archives_) && !is_in(failed_) && !is_being_written(folder_ + "/" + name)) import_archive(name);
+    if (is_in(archives_) || is_in(failed_)) continue;
+    if (linux::open_for_writing(folder_ + "/" + name) != linux::OpenForWriting::kYes) import_archive(name);
   }
 }
 

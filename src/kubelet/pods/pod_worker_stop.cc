@@ -9,6 +9,7 @@
 #include "kubelet/pods/pod_worker.h"
 #include "kubelet/resources/resource_claims.h"
 #include "kubelet/spec/resources.h"
+#include "kubelet/spec/stop_order.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "net/either_stop.h"
@@ -83,13 +84,6 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
   auto running = [](const cri::ContainerStatus& container) {
     return container.state == cri::ContainerState::kRunning || container.state == cri::ContainerState::kUnknown;
   };
-  const auto& inits = pod.spec.init_containers;
-  auto turn_of = [&](const std::string& name) -> size_t {
-    for (size_t i = 0; i < inits.size(); ++i) {
-      if (inits[i].name == name && is_restartable_init(inits[i])) return inits.size() - i;
-    }
-    return 0;
-  };
   const Duration began = node_.clock->monotonic();
   std::vector<Status> results(runtime.containers.size());
   std::map<std::string, StopRecord> records;  // By container id, as `sidecar_hooks`.
@@ -108,7 +102,7 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
   };
   std::map<std::string, TaskGroup> sidecar_hooks;
   for (const cri::ContainerStatus& container : runtime.containers) {
-    if (running(container) && turn_of(container.name) > 0)
+    if (running(container) && stop_order::turn_of(pod, container.name) > 0)
       sidecar_hooks.try_emplace(container.id, node_.pool).first->second.post([&] { run_hook(container); });
   }
   const auto end = [&](const cri::ContainerStatus& container) {
@@ -121,11 +115,11 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
     being_stopped_.erase(container.id);
     return status;
   };
-  for (size_t turn = 0; turn <= inits.size(); ++turn) {
+  for (size_t turn = 0; turn <= pod.spec.init_containers.size(); ++turn) {
     TaskGroup group(node_.pool);
     for (size_t i = 0; i < runtime.containers.size(); ++i) {
       const cri::ContainerStatus& container = runtime.containers[i];
-      if (!running(container) || turn_of(container.name) != turn) continue;
+      if (!running(container) || stop_order::turn_of(pod, container.name) != turn) continue;
       group.post([&, i] { results[i] = end(runtime.containers[i]); });
     }
     group.wait();

@@ -12,6 +12,7 @@
 #include "linux/file.h"
 #include "linux/folder_events.h"
 #include "linux/open_writers.h"
+#include "linux/read_folder.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -24,15 +25,14 @@ constexpr std::chrono::milliseconds kUnsettledCheck{500};
 
 /// A path that does not exist has no manifests. Any other error leaves them unknown.
 Result<std::set<std::string>> manifest_files(const std::string& path) {
+  if (std::error_code error; std::filesystem::is_regular_file(path, error)) return std::set{path};
+  auto names = linux::read_folder(path);
+  if (!names.status().is(Reason::kNotFound)) TRY(names.status());
   std::set<std::string> files;
-  std::error_code error;
-  for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error)) {
-    const std::string name = entry->path().filename();
+  for (const std::string& name : std::move(names).value_or({})) {
     const std::string file = fmt::format("{}/{}", path, name);
     if (!name.starts_with('.') && !name.ends_with('~') && !linux::is_directory(file)) files.insert(file);
   }
-  if (error == std::errc::not_a_directory) return std::set{path};
-  if (error && error != std::errc::no_such_file_or_directory) return linux::errno_status("list", path, error.value());
   return files;
 }
 
