@@ -42,7 +42,9 @@ class Gate final : public net::Transport {
   Result<net::Response> round_trip(const net::Request& request, std::stop_token stop) override {
     const bool deletion = request.method == "DELETE";
     if (deletion) deletions_.wait(Deletions::kWait);
-    if ((closed && request.path().ends_with("/binding")) || (deletion && deletions_ == Deletions::kFail)) {
+    const bool marks_victim = request.body.find(api::corev1::kDisruptionTarget) != std::string::npos;
+    if ((closed && request.path().ends_with("/binding")) || (deletion && deletions_ == Deletions::kFail) ||
+        (marks_victim && refuses_marks)) {
       ++refused;
       return Status::unavailable("the gate is closed");
     }
@@ -56,6 +58,7 @@ class Gate final : public net::Transport {
     return inner_->open(request, stop);
   }
   std::atomic<bool> closed = false;
+  std::atomic<bool> refuses_marks = false;
   std::atomic<int> refused = 0;
 
  private:
@@ -351,6 +354,20 @@ TEST_F(SchedulerSuite, PreemptsAgainWhenADeletionFailed) {
   ASSERT_TRUE(eventually([&] { return clock_->next_due() == seconds(1); })) << "only the back-off is waited for";
   EXPECT_EQ(gate_->refused, 1);
   gate_->have_deletions(Gate::Deletions::kPass);
+  clock_->advance(seconds(1));
+  ASSERT_TRUE(until([&] { return pod("low")->metadata.deletion_timestamp.has_value(); }));
+}
+
+TEST_F(SchedulerSuite, DeletesNoVictimBeforeItsConditionIsWritten) {
+  create_node(make_node("n1"));
+  start_scheduler();
+  create_pod("low", asking("{cpu: 3}", ", priority: 1"));
+  ASSERT_TRUE(bound("low"));
+  gate_->refuses_marks = true;
+  create_pod("high", asking("{cpu: 3}", ", priority: 100"));
+  ASSERT_TRUE(eventually([&] { return gate_->refused == 1 && clock_->next_due() == seconds(1); }));
+  EXPECT_FALSE(client_->get<Pod>("default", "low")->metadata.deletion_timestamp);
+  gate_->refuses_marks = false;
   clock_->advance(seconds(1));
   ASSERT_TRUE(until([&] { return pod("low")->metadata.deletion_timestamp.has_value(); }));
 }

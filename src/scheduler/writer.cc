@@ -125,7 +125,7 @@ void Writer::write_report(const Pod& pod, const Failure& failure) {
   } else {
     fields += ",\"nominatedNodeName\":null";
   }
-  patch_status(pod, std::move(fields));
+  patch_status(pod, fields);
 }
 
 void Writer::nominate(const Pod& pod, const std::string& node) {
@@ -137,14 +137,18 @@ void Writer::clear_nomination(PodPointer pod) {
   post(uid, [this, pod] { patch_status(*pod, "\"nominatedNodeName\":null"); });
 }
 
-void Writer::patch_status(const Pod& pod, std::string fields) {
+Status Writer::try_patch_status(const Pod& pod, const std::string& fields) {
   // The UID keeps the patch from a pod that was made anew under the name.
   std::string body = fmt::format(R"({{"metadata":{{"uid":"{}"}},"status":{{{}}}}})", pod.metadata.uid, fields);
   const auto written = client_.patch<Pod>(pod.metadata.namespace_, pod.metadata.name,
                                           client::PatchType::kStrategicMerge, std::move(body), "status");
-  if (written.ok() || written.status().is(Reason::kNotFound) || written.status().is(Reason::kConflict)) return;
-  log::warning("Cannot write a pod's scheduling condition",
-               {{"pod", client::key_of(pod.metadata)}, {"error", written.status()}});
+  return written.status().is(Reason::kNotFound) || written.status().is(Reason::kConflict) ? Status() : written.status();
+}
+
+void Writer::patch_status(const Pod& pod, const std::string& fields) {
+  if (const Status written = try_patch_status(pod, fields); !written.ok())
+    log::warning("Cannot write a pod's scheduling condition",
+                 {{"pod", client::key_of(pod.metadata)}, {"error", written}});
 }
 
 void Writer::preempt(PodPointer victim, PodPointer preemptor, std::string node, Task failed) {
@@ -169,10 +173,11 @@ Status Writer::write_preempt(const Pod& victim, const std::string& scheduler) {
   if (!told || told->status != api::corev1::kConditionTrue ||
       told->reason != api::corev1::kPodReasonPreemptionByScheduler) {
     const std::string message = scheduler + ": preempting to accommodate a higher priority pod";
-    patch_status(victim,
-                 fmt::format("\"conditions\":[{}]",
-                             condition_json(victim, api::corev1::kDisruptionTarget, api::corev1::kConditionTrue,
-                                            api::corev1::kPodReasonPreemptionByScheduler, message, clock_->now())));
+    // Without the condition, a Job's pod failure policy would count the deletion as the pod's own failure.
+    TRY(try_patch_status(
+        victim, fmt::format("\"conditions\":[{}]",
+                            condition_json(victim, api::corev1::kDisruptionTarget, api::corev1::kConditionTrue,
+                                           api::corev1::kPodReasonPreemptionByScheduler, message, clock_->now()))));
   }
   client::DeleteOptions options;
   options.uid = victim.metadata.uid;

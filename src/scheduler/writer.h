@@ -64,7 +64,10 @@ class Writer {
   Status write_preempt(const api::corev1::Pod& victim, const std::string& scheduler);
   /// Events are signed with the name that the pod's profile has.
   client::ActionRecorder recorder_for(const api::corev1::Pod& pod) const;
-  void patch_status(const api::corev1::Pod& pod, std::string fields);
+  /// OK if the pod is gone or was recreated.
+  Status try_patch_status(const api::corev1::Pod& pod, const std::string& fields);
+  /// Logs a failure.
+  void patch_status(const api::corev1::Pod& pod, const std::string& fields);
 
   client::Client client_;
   const std::shared_ptr<client::EventBroadcaster> events_;
