@@ -3,50 +3,12 @@
 #include "api/yaml.h"
 #include "base/text.h"
 #include "controllers/testing/suite.h"
+#include "support/refusing_transport.h"
 
 namespace trireme::controllers {
 namespace {
 
-/// Records requests as "METHOD TARGET BODY", and fails those that match a pattern. A pattern lists texts
-/// that the request contains, separated by spaces.
-class RefusingTransport final : public net::Transport {
- public:
-  explicit RefusingTransport(std::shared_ptr<net::Transport> next) : next_(std::move(next)) {}
-
-  Result<net::Response> round_trip(const net::Request& request, std::stop_token stop) override {
-    {
-      const std::lock_guard lock(mutex_);
-      requests_.push_back(request.method + " " + request.target + " " + request.body);
-      if (matches(requests_.back(), refused_)) return Status::internal("refused by the test");
-    }
-    return next_->round_trip(request, stop);
-  }
-  Result<std::unique_ptr<net::ResponseStream>> open(const net::Request& request, std::stop_token stop) override {
-    return next_->open(request, stop);
-  }
-  bool local() const override { return next_->local(); }
-
-  void refuse(std::string pattern) {
-    const std::lock_guard lock(mutex_);
-    refused_ = std::move(pattern);
-  }
-  std::ptrdiff_t count(std::string_view pattern) {
-    const std::lock_guard lock(mutex_);
-    return std::ranges::count_if(requests_, [&](const std::string& each) { return matches(each, pattern); });
-  }
-
- private:
-  static bool matches(std::string_view request, std::string_view pattern) {
-    return !pattern.empty() && std::ranges::all_of(split_list(pattern, ' '), [&](std::string_view part) {
-      return request.find(part) != std::string_view::npos;
-    });
-  }
-
-  const std::shared_ptr<net::Transport> next_;
-  std::mutex mutex_;
-  std::string refused_;
-  std::vector<std::string> requests_;
-};
+using test::RefusingTransport;
 
 struct RefusalCase {
   const char* name;
@@ -74,6 +36,8 @@ class RefusalSuite : public ControllersSuite {
                             status: {phase: Running, conditions: [{type: Ready, status: "True"}]}})"},
         {"$CORE", "/api/v1/namespaces/default"},
         {"$APPS", "/apis/apps/v1/namespaces/default"},
+        {"$BATCH", "/apis/batch/v1/namespaces/default"},
+        {"$JOB", "template: {spec: {restartPolicy: Never, $CONTAINERS}}"},
         {"$TEMPLATE", "selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {$CONTAINERS}}"},
         {"$CONTAINERS", "containers: [{name: c, image: i}]"},
         {"$CLAIM", "accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}"},
@@ -140,6 +104,20 @@ constexpr RefusalCase kConfirmingReads[] = {
     {"PodWithoutJob", "job", "GET /jobs/gone", "PATCH /pods/web",
      R"(POST $CORE/pods {spec: {$CONTAINERS}, metadata: {name: web, finalizers: [batch.kubernetes.io/job-tracking],
           ownerReferences: [{apiVersion: batch/v1, kind: Job, name: gone, uid: u, controller: true}]}})"},
+    {"ResourceClaimWithoutPod", "resource-claim-controller", "GET /pods/gone", "/resourceclaims/gpu/status",
+     R"(POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims {metadata: {name: gpu}, spec: {}};
+        PUT /apis/resource.k8s.io/v1/namespaces/default/resourceclaims/gpu/status {metadata: {name: gpu}, spec: {},
+          status: {allocation: {}, reservedFor: [{resource: pods, name: gone, uid: u}]}})"},
+    {"CronJobWithoutItsJob", "cronjob", "GET /jobs/gone", "/cronjobs/nightly/status",
+     R"(POST $BATCH/cronjobs {metadata: {name: nightly},
+          spec: {schedule: "@yearly", suspend: true, jobTemplate: {spec: {$JOB}}}};
+        PUT $BATCH/cronjobs/nightly/status {metadata: {name: nightly},
+          status: {active: [{kind: Job, namespace: default, name: gone, uid: u}]}})"},
+    {"ExpiredJob", "ttl-after-finished", "GET /jobs/old", "DELETE /jobs/old",
+     R"(POST $BATCH/jobs {metadata: {name: old}, spec: {ttlSecondsAfterFinished: 1, $JOB}};
+        PUT $BATCH/jobs/old/status {metadata: {name: old}, status: {startTime: "2020-01-01T00:00:00Z", conditions: [
+          {type: FailureTarget, status: "True"},
+          {type: Failed, status: "True", lastTransitionTime: "2020-01-01T00:00:00Z"}]}})"},
 };
 
 class ConfirmingRead : public RefusalSuite, public ::testing::WithParamInterface<RefusalCase> {};

@@ -121,6 +121,17 @@ TEST_F(EtcdMemberTest, OneJoinsAnotherGetsAVoteAndLeaves) {
   EXPECT_EQ(members(urls_.at("a")).list()->size(), 1U);
 }
 
+TEST_F(EtcdMemberTest, AMemberWithUnreadableDataIsNotReplaced) {
+  const auto first = EtcdMember::start(options("a"), clock_).value();
+  const EtcdMemberOptions unreadable = options("b", {urls_.at("a")});
+  ASSERT_TRUE(linux::make_dirs(unreadable.folder).ok());
+  ASSERT_EQ(::symlink("data", (unreadable.folder + "/data").c_str()), 0);
+
+  const Status started = EtcdMember::start(unreadable, clock_).status();
+  EXPECT_TRUE(started.message().starts_with("read " + unreadable.folder + "/data/member")) << started.to_string();
+  EXPECT_EQ(members(urls_.at("a")).list()->size(), 1U);
+}
+
 TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
   EtcdMemberOptions small = options("a");
   small.quota = 8 << 20;

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "support/hollow_kubelet.h"
 #include "support/virtual_clock.h"
@@ -122,6 +123,30 @@ TEST_F(UnknownOutcomeTest, NoPodIsEvictedWithoutTheRuntimesFigures) {
     expect_spared({"app"});
   }
   expect_end_after_recovery();
+}
+
+TEST_F(UnknownOutcomeTest, ImagesFoldersAndLogsStayWithoutTheListOfContainers) {
+  const std::string uid = "0a1b2c3d-0000-0000-0000-000000000000";
+  const std::string folders[] = {root_.path() + "/pods/" + uid, options_.pod_logs_dir + "/default_former_" + uid};
+  kubelet_.reset();
+  for (const std::string& folder : folders) ASSERT_TRUE(linux::make_dirs(folder).ok());
+  options_.image_minimum_gc_age = options_.image_maximum_gc_age = Seconds(1);
+  fail_calls("list_containers");
+  restart();
+  const auto count_kept = [&] {
+    return std::ranges::count_if(folders, linux::exists) + std::ssize(runtime_->list_images().value());
+  };
+  // The housekeeper looks at leftovers every minute, and at images every five.
+  const auto within_half_an_hour = [&](const std::function<bool()>& holds) {
+    for (int round = 0; round < 180 && !holds(); ++round) {
+      time_->advance(Seconds(10));
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    }
+    return holds();
+  };
+  EXPECT_FALSE(within_half_an_hour([&] { return count_kept() < 3; }));
+  runtime_->set_fault({});
+  EXPECT_TRUE(soon([&] { return within_half_an_hour([&] { return count_kept() == 0; }); }));
 }
 
 TEST_F(UnknownOutcomeTest, ARemovedInitContainerDoesNotRunAgainBesideTheNext) {

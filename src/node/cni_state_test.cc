@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <filesystem>
+
 #include "linux/file.h"
 #include "support/temp_folder.h"
 
@@ -25,6 +27,19 @@ TEST(CniState, OnlyTornFilesAreRemoved) {
   remove_torn_cni_files(results, folder.path() + "/leases");
   EXPECT_THAT(linux::list_dir(results), testing::ElementsAre("whole"));
   EXPECT_THAT(linux::list_dir(leases), testing::ElementsAre("10.244.0.2", "lock"));
+}
+
+TEST(CniState, UnreadableFilesStay) {
+  const test::TempFolder folder;
+  const std::string results = folder.path() + "/results";
+  const std::string leases = folder.path() + "/leases/trireme";
+  ASSERT_TRUE(linux::make_dirs(results).ok() && linux::make_dirs(leases).ok());
+  // Not even root can read a link to itself.
+  for (const std::string& path : {results + "/pod", leases + "/10.244.0.2"})
+    std::filesystem::create_symlink(path, path);
+  remove_torn_cni_files(results, folder.path() + "/leases");
+  EXPECT_THAT(linux::list_dir(results), testing::ElementsAre("pod"));
+  EXPECT_THAT(linux::list_dir(leases), testing::ElementsAre("10.244.0.2"));
 }
 
 }  // namespace

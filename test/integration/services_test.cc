@@ -2,10 +2,15 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <set>
 #include <thread>
 
+#include "api/codec.h"
+#include "api/types/corev1.h"
 #include "integration/support/test_api_server.h"
+#include "store/forwarding_store.h"
+#include "support/in_process_api.h"
 
 namespace trireme {
 namespace {
@@ -60,6 +65,36 @@ TEST(Services, RefuseWhatIsTakenOrOutOfRange) {
   ASSERT_EQ(server.post(kServices, service("c", R"("clusterIP":"10.96.5.5")")).status, 201);
   server.restart();
   EXPECT_EQ(server.post(kServices, service("d", R"("clusterIP":"10.96.5.5")")).status, 422);
+}
+
+class UnlistableServices final : public store::ForwardingStore {
+ public:
+  using ForwardingStore::ForwardingStore;
+  Result<store::RangeResult> range(std::string_view start, std::string_view end,
+                                   const store::RangeOptions& options) override {
+    if (fails && start.starts_with("/registry/services/specs/"))
+      return Status::unavailable("the store does not answer");
+    return ForwardingStore::range(start, end, options);
+  }
+  std::atomic<bool> fails = true;
+};
+
+TEST(Services, KeepTheirAddressesWhileTheyCannotBeListed) {
+  TestApiServer first;
+  ASSERT_EQ(first.post(kServices, service("a", R"("clusterIP":"10.96.5.5")")).status, 201);
+  first.clock().advance(std::chrono::hours(1));
+  const auto unlistable = std::make_shared<UnlistableServices>(first.store_pointer());
+  apiserver::Options options;
+  options.store = unlistable;
+  options.clock = first.clock_pointer();
+  const auto second = apiserver::ApiServer::create(std::move(options)).value();
+  const auto rival = api::decode_json<api::corev1::Service>(service("b", R"("clusterIP":"10.96.5.5")")).value();
+  client::Client client(test::connect(*second));
+
+  EXPECT_GE(client.create_in("default", rival).status().code(), 500);
+  EXPECT_EQ(first.get("/apis/networking.k8s.io/v1/ipaddresses/10.96.5.5").status, 200);
+  unlistable->fails = false;
+  EXPECT_TRUE(client.create_in("default", rival).status().is(Reason::kInvalid));
 }
 
 TEST(Services, WithoutAddresses) {

@@ -246,6 +246,7 @@ Result<ContainerStatus> HollowRuntime::container_status(const std::string& id) {
 }
 
 Result<std::vector<Container>> HollowRuntime::list_containers(const ContainerFilter& filter) {
+  TRY(fault("list_containers"));
   std::lock_guard lock(mutex_);
   std::vector<Container> result;
   for (const auto& [id, entry] : containers_) {

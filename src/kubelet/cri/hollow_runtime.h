@@ -29,7 +29,7 @@ class HollowRuntime final : public Runtime {
   /// Images on the node.
   void add_image(const std::string& name);
   /// Called before `operation` ("run_sandbox", "create_container", "start_container", "stop_container", "exec_sync",
-  /// "pull_image", "status", "container_stats"); a failure is its answer.
+  /// "pull_image", "status", "list_containers", "container_stats"); a failure is its answer.
   void set_fault(std::function<Status(const std::string& operation)> fault);
   /// What was asked for, in order: "run_sandbox" (or "run_sandbox:gvisor"), "create:main", "start:main", "stop:main",
   /// "pull:redis".

@@ -16,6 +16,7 @@
 #include "net/server.h"
 #include "net/transport.h"
 #include "support/in_process_api.h"
+#include "support/refusing_transport.h"
 #include "support/temp_folder.h"
 
 namespace trireme::kubelet {
@@ -31,7 +32,8 @@ class VolumesTest : public testing::Test {
     char name[] = "/tmp/trireme-volumes-XXXXXX";
     folder_ = ::mkdtemp(name);
     server_ = test::start_api_server();
-    raw_ = test::connect(*server_);
+    wire_ = std::make_shared<test::RefusingTransport>(net::in_process_transport(*server_, {}));
+    raw_ = std::make_shared<client::RawClient>(wire_, "test");
   }
   ~VolumesTest() override { (void)linux::remove_tree(folder_); }
 
@@ -52,6 +54,7 @@ class VolumesTest : public testing::Test {
   const test::TempFolder records_;
   std::string folder_;
   std::unique_ptr<apiserver::ApiServer> server_;
+  std::shared_ptr<test::RefusingTransport> wire_;
   std::shared_ptr<client::RawClient> raw_;
   TaskPool pool_{2};
 };
@@ -143,7 +146,9 @@ TEST_F(VolumesTest, AnOldOrderDeletesNothingThatIsToBeKept) {
   order("given-up", "Delete", "Released");
   order("rescued", "Retain", "Released");
   order("in-use-again", "Delete", "Bound");
+  order("unanswered", "Delete", "Released");
   order("unknown", "", "");
+  wire_->refuse("GET /persistentvolumes/unanswered");
   ASSERT_TRUE(client.create(node).ok());
 
   client::InformerFactory informers(raw_, real_clock());
@@ -154,7 +159,7 @@ TEST_F(VolumesTest, AnOldOrderDeletesNothingThatIsToBeKept) {
   LocalPaths paths = paths_of("n1");
   paths.follow(nodes);
   pool_.shut_down();
-  EXPECT_EQ(linux::list_dir(folder_), (std::vector<std::string>{"in-use-again", "rescued", "unknown"}));
+  EXPECT_EQ(linux::list_dir(folder_), (std::vector<std::string>{"in-use-again", "rescued", "unanswered", "unknown"}));
   const auto answered = client.get<api::corev1::Node>("", "n1");
   ASSERT_TRUE(answered.ok());
   for (const auto& [key, value] : answered->metadata.annotations) {
