@@ -95,7 +95,11 @@ std::optional<std::string> find_helm() {
 
 Result<std::vector<api::Value>> helm_kinds() { return parse_manifest(embedded::helm_definitions()); }
 
-bool has_own_helm_kinds(client::RawClient& client) { return is_own_definition(client).value_or(false); }
+Result<bool> has_own_helm_kinds(client::RawClient& client) {
+  Result<bool> is_own = is_own_definition(client);
+  if (is_own.status().is(Reason::kNotFound)) return false;
+  return is_own;
+}
 
 Status define_helm_kinds(client::RawClient& client) {
   const Result<bool> is_own = is_own_definition(client);

@@ -20,7 +20,7 @@ namespace trireme::addons {
 /// Applies the definitions of HelmChart and HelmChartConfig. Conflict if another controller's are there.
 Status define_helm_kinds(client::RawClient& client);
 /// Whether `define_helm_kinds` has run in this cluster.
-bool has_own_helm_kinds(client::RawClient& client);
+Result<bool> has_own_helm_kinds(client::RawClient& client);
 
 /// The path of the program.
 std::optional<std::string> find_helm();

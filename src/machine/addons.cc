@@ -11,16 +11,28 @@ Addons::Addons(const settings::Settings& settings, controlplane::ControlPlane& c
       transport_(control_plane.transport("system:trireme-addons", {"system:masters"})),
       client_(std::make_shared<client::RawClient>(transport_, "trireme-addons", /*protobuf=*/false)),
       events_(events),
-      clock_(std::move(clock)) {
-  if (settings.addons.helm_controller || addons::has_own_helm_kinds(*client_)) {
-    if (const Status started = start_helm(); !started.ok())
-      log::error("The Helm controller has not started", {{"error", started}});
-  }
+      clock_(std::move(clock)),
+      is_helm_enabled_(settings.addons.helm_controller) {
+  helm_failure_ = start_helm_if_used();
+  if (!helm_failure_.ok()) log::error("The Helm controller has not started", {{"error", helm_failure_}});
   manifests_.emplace(settings.addons.manifests_folder, client_, events_.recorder("trireme-manifests"),
                      [this] { return start_helm(); });
 }
 
+Status Addons::check() {
+  if (!helm_failure_.ok()) helm_failure_ = start_helm_if_used();
+  TRY(helm_failure_.with_context("the Helm controller has not started"));
+  return manifests_ ? manifests_->check() : Status();
+}
+
+Status Addons::start_helm_if_used() {
+  if (is_helm_enabled_) return start_helm();
+  TRY_ASSIGN(const bool is_used, addons::has_own_helm_kinds(*client_));
+  return is_used ? start_helm() : Status();
+}
+
 Status Addons::start_helm() {
+  const std::lock_guard lock(helm_mutex_);
   if (helm_is_started_) return {};
   const Status defined = addons::define_helm_kinds(*client_);
   if (defined.is(Reason::kConflict)) return {};  // That controller installs the charts.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <optional>
 
 #include "addons/helm_controller.h"
@@ -18,9 +19,11 @@ class Addons {
   Addons(const settings::Settings& settings, controlplane::ControlPlane& control_plane,
          client::EventBroadcaster& events, std::shared_ptr<Clock> clock);
 
-  Status check() const { return manifests_ ? manifests_->check() : Status(); }
+  /// Also repeats a failed start of the Helm controller.
+  Status check();
 
  private:
+  Status start_helm_if_used();
   Status start_helm();
 
   const config::DataFolder folder_;
@@ -29,6 +32,9 @@ class Addons {
   const std::shared_ptr<client::RawClient> client_;
   client::EventBroadcaster& events_;
   const std::shared_ptr<Clock> clock_;
+  const bool is_helm_enabled_;
+  Status helm_failure_;
+  std::mutex helm_mutex_;  ///< Guards the start, which the thread of the manifests also asks for.
   bool helm_is_started_ = false;
   std::optional<addons::HelmController> helm_;
   std::optional<controlplane::Elected> helm_leader_;  ///< Of several servers, one runs helm.

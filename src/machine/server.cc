@@ -164,11 +164,12 @@ class Server {
                       return is_lost ? keep_ingress_class() : Status();
                     }});
     // A service of the manifests must not take the address of DNS.
-    parts_.add({.name = PartName::kAddOns,
-                .after = {PartName::kDnsService, PartName::kIngressClass},
-                .remedy = "Check that the folder of manifests can be read",
-                .reconcile = [this](const std::stop_token&) { return start_addons(); },
-                .check = [this](const std::stop_token&) { return addons_->check(); }});
+    parts_.add(
+        {.name = PartName::kAddOns,
+         .after = {PartName::kDnsService, PartName::kIngressClass},
+         .remedy = "Check that the folder of manifests can be read, and let the server write the Helm definitions",
+         .reconcile = [this](const std::stop_token&) { return start_addons(); },
+         .check = [this](const std::stop_token&) { return addons_->check(); }});
   }
 
   /// A check recreates only a deleted object, so that servers with different settings do not undo each other's changes.
