@@ -29,12 +29,17 @@ Status check_may_move(const Spec& spec) {
       "network, so delete that cluster first");
 }
 
+/// For commands that discard the nodes' state. Only what pods write to mounted folders outlives them.
+Ending ending_before_discard(const Spec& spec) {
+  return std::ranges::all_of(spec.all_mounts(), &Mount::is_read_only) ? Ending::kKill : Ending::kGraceful;
+}
+
 /// The caller holds the lock of the cluster.
 Status remove_cluster(const Folder& folder, bool keeps_logs) {
   // A full disk must not prevent the removal.
   if (!linux::exists(folder.unfinished_file())) static_cast<void>(linux::write_file(folder.unfinished_file(), ""));
   TRY(set_start_at_boot(folder, false));
-  TRY_ASSIGN(const auto no_keeper, end_keeper(folder, Ending::kKill));
+  TRY_ASSIGN(const auto no_keeper, end_keeper(folder, ending_before_discard(folder.last_spec())));
   if (keeps_logs) ::rename(folder.logs_folder().c_str(), folder.failed_logs_folder().c_str());
   // From here on a keeper fails at its start. A repeated removal still needs the spec, for the name of the context.
   ::rename(folder.state().spec_file().c_str(), folder.unfinished_file().c_str());
@@ -332,7 +337,7 @@ Status Cluster::reset(const Snapshot& snapshot) {
   TRY(check_may_start(spec));
   TRY(check_may_move(spec));
   const bool was_running = folder_.keeper_pid() != 0;
-  TRY(end_keeper(folder_, Ending::kKill).status());
+  TRY(end_keeper(folder_, ending_before_discard(spec_)).status());
   const Status copied = copy_state(snapshot.state, folder_.state(), spec);
   snapshots = Descriptor();
   if (copied.ok()) spec_ = std::move(spec);
