@@ -422,4 +422,10 @@ void EtcdMember::stop() {
   pid_ = 0;
 }
 
+void EtcdMember::release() {
+  keeper_.reset();  // Its thread writes `pid_`.
+  pid_ = 0;
+  stop();
+}
+
 }  // namespace trireme::controlplane

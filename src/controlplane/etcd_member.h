@@ -82,6 +82,8 @@ class EtcdMember {
   bool others_have_quorum(const std::stop_token& stop) const;
   /// Ends it.
   void stop();
+  /// Stops minding it, and leaves it running for the next start to take over.
+  void release();
 
  private:
   Status join_others(std::string& initial, const std::stop_token& stop);

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "base/descriptor.h"
+#include "base/text.h"
 #include "linux/process.h"
 
 namespace trireme::linux {
@@ -59,6 +60,20 @@ bool machine_is_shutting_down() {
   const auto state =
       run_program({"systemctl", "show", "--property=SystemState", "--value"}, {.timeout = std::chrono::seconds(10)});
   return state.ok() && state->starts_with("stopping");
+}
+
+bool service_is_restarting() {
+  if (!runs_as_service()) return false;
+  const RunOptions brief{.timeout = std::chrono::seconds(2)};
+  const std::string jobs = run_program({"systemctl", "list-jobs", "--no-legend", "--full"}, brief).value_or("");
+  for (const std::string_view line : split_list(jobs, '\n')) {
+    const std::vector<std::string_view> job = split_list(line, ' ');  // Its id, unit, type and state.
+    if (job.size() < 3 || job[2] != "restart") continue;
+    const auto main_pid =
+        run_program({"systemctl", "show", "--property=MainPID", "--value", "--", std::string(job[1])}, brief);
+    if (main_pid.ok() && trimmed(*main_pid) == std::to_string(::getpid())) return true;
+  }
+  return false;
 }
 
 }  // namespace trireme::linux

@@ -25,4 +25,7 @@ bool runs_as_service();
 /// Whether systemd is shutting the machine down. False for a process that does not run as a service.
 bool machine_is_shutting_down();
 
+/// Whether systemd is stopping this process's service in order to start it again. False if that is unknown.
+bool service_is_restarting();
+
 }  // namespace trireme::linux

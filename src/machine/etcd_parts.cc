@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "linux/copy.h"
+#include "linux/service_manager.h"
 #include "net/client_connection.h"
 
 namespace trireme::machine {
@@ -30,6 +31,10 @@ EtcdParts::EtcdParts(const controlplane::ServerSettings& server, std::shared_ptr
       survey_(server.store.member.files),
       roster_(controlplane::read_roster(server.machine).value_or({})),
       others_(server.store.member.files) {}
+
+EtcdParts::~EtcdParts() {
+  if (is_working_ && roster_.members.size() > 1 && linux::service_is_restarting()) member_->release();
+}
 
 Status EtcdParts::start(Supervision& supervision, const std::stop_token& stop) {
   TRY(controlplane::ensure_etcd_certificates(server_.machine, *clock_));
@@ -74,6 +79,7 @@ health::Outcome EtcdParts::keep_member(const std::stop_token& stop) {
   if (!std::exchange(has_tried_, true)) successor = find_successor(stop);
   if (successor) TRY(join_successor(*successor));
   const Status status = member_->reconcile(stop);
+  if (!stop.stop_requested()) is_working_ = status.ok();
   if (!successor && (!status.ok() || clock_->monotonic() >= next_look_) && (successor = find_successor(stop))) {
     if (status.ok()) {
       return {Status::unavailable(successor->label() + " was restored or recovered, so two clusters run side by side"),

@@ -18,6 +18,8 @@ class EtcdParts {
  public:
   /// `server` must outlive the object.
   EtcdParts(const controlplane::ServerSettings& server, std::shared_ptr<Clock> clock);
+  /// Ends the member, unless the service is restarting: then a working member keeps voting for the other servers.
+  ~EtcdParts();
 
   /// Starts this machine's member, if it has one, and waits until it or another one has a quorum.
   Status start(Supervision& supervision, const std::stop_token& stop);
@@ -46,6 +48,7 @@ class EtcdParts {
   controlplane::EtcdSurvey others_;
   bool has_tried_ = false;
   bool has_worked_ = false;
+  bool is_working_ = false;  ///< At the last complete check.
   bool is_stopping_ = false;
   Duration next_look_{};  ///< For a successor, while the member works.
 };
