@@ -10,6 +10,7 @@ for fixed in /var/log /var/lib/kubelet; do
   mkdir -p "$fixed"
   mount -t tmpfs tmpfs "$fixed"
 done
+"$(dirname "$0")/../../harness/own_kernel_settings.sh"
 for host in docker.io registry.k8s.io; do
   mkdir -p "$folder/registries/$host"
   printf 'server = "https://%s"\n[host."http://127.0.0.1:5000"]\n  capabilities = ["pull", "resolve"]\n' "$host" >"$folder/registries/$host/hosts.toml"

@@ -74,6 +74,7 @@ class Host:
             pid = int(pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0])
         self.machine.pid = pid
         self.run("systemctl is-system-running --wait")
+        self.machine.run("sh", input=(ROOT / "test/harness/own_kernel_settings.sh").read_text())  # The machine has its own /root and /opt.
 
     def run(self, script, check=True, **options):
         return self.machine.run("env", "-i", f"PATH={PATH}", "HOME=/root", "bash", "-ec", script, check=check, **options)
