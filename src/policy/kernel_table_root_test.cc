@@ -15,6 +15,7 @@
 #include "policy/testing/host.h"
 #include "policy/testing/naive.h"
 #include "policy/testing/objects.h"
+#include "support/eventually.h"
 #include "support/net_namespace.h"
 #include "support/sctp.h"
 
@@ -191,6 +192,8 @@ TEST_F(KernelTableRootTest, TheNodeReachesItsPods) {
 TEST_F(KernelTableRootTest, AddressesOfTheLinkLeadPastNoPolicy) {
   hosts_["web"].run([] { ip("-6 addr add fe80::a/64 dev eth0 nodad"); });
   const std::vector<Host::Target> web{{"fe80::a%eth0", 80, false}, {"fe80::a%eth0", 80, true}};
+  // The kernel activates link-local addresses in the background.
+  ASSERT_TRUE(test::Eventually{}([&] { return hosts_["db"].reach(web, kPatience) == std::vector{true, true}; }));
   policy("a/deny", "{podSelector: {matchLabels: {app: web}}, policyTypes: [Ingress]}");
   EXPECT_THAT(hosts_["db"].reach(web, kPatience), Each(true)) << "a bridge without pods is none of its business";
 
