@@ -18,7 +18,9 @@ if [ ! -d "$root" ]; then
   echo "Making a Debian $release in $root" >&2
   rm -rf "$root.new"
   mkdir -p "$root.new"
-  mmdebstrap --quiet --variant=apt --include=git,ca-certificates --dpkgopt=force-unsafe-io "$release" "$root.new" >&2
+  # A machine whose mirror is a snapshot has told its own apt to accept an old index.
+  age=$(apt-config dump Acquire::Check-Valid-Until)
+  mmdebstrap --quiet --variant=apt --include=git,ca-certificates --dpkgopt=force-unsafe-io ${age:+"--aptopt=$age"} "$release" "$root.new" >&2
   mv "$root.new" "$root"
 fi
 rsync --archive --no-owner --no-group --delete --exclude=/build ./ "$root/trireme/"
