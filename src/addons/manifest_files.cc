@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 
 #include "api/yaml.h"
 #include "linux/file.h"
@@ -21,10 +22,13 @@ void add_folder(const std::string& root, const std::string& relative, int depth,
   for (const std::string& name : std::move(names).value_or({})) {
     const std::string path = folder + name;
     if (name.starts_with('.') || linux::exists(path + ".skip")) continue;
-    if (linux::is_directory(path)) {
+    std::error_code error;
+    if (std::filesystem::is_directory(path, error)) {
       if (depth < kDeepestFolder) add_folder(root, relative + name + "/", depth + 1, out);
     } else if (name.ends_with(".yaml") || name.ends_with(".yml") || name.ends_with(".json")) {
       out.files.push_back(relative + name);
+    } else if (error) {  // A link may lead to a folder whose disk is not mounted.
+      out.incomplete = linux::errno_status("list", path, error.value());
     }
   }
 }

@@ -119,5 +119,16 @@ TEST_F(ManifestsTest, NothingIsDeletedWhileAFileOrTheFolderCannotBeRead) {
   EXPECT_EQ(second(), original_);
 }
 
+TEST_F(ManifestsTest, NothingIsDeletedWhileALinkedFolderIsAway) {
+  const test::TempFolder disk;
+  std::filesystem::create_symlink(disk.path() + "/git", path("git"));
+  open("a.yaml") << kFirst;
+  EXPECT_TRUE(run_for(3600).retries);
+  EXPECT_EQ(second(), original_);
+  std::filesystem::create_directory(disk.path() + "/git");
+  run_for(60);
+  EXPECT_EQ(second(), "deleted");
+}
+
 }  // namespace
 }  // namespace trireme::addons
