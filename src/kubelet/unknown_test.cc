@@ -184,5 +184,40 @@ TEST_F(UnknownOutcomeTest, AStaticPodEndsOnlyIfItsManifestStaysAbsent) {
   EXPECT_TRUE(in_time([&] { return !is_running("app"); }));
 }
 
+TEST_F(UnknownOutcomeTest, AnUnusableManifestKeepsItsStaticPodThroughARestart) {
+  run_static("app");
+  const std::string mirror = client_.get<Pod>("default", "app-n1")->metadata.uid;
+  ASSERT_TRUE(linux::replace_file(file_of("app"), "spec: [").ok());
+  restart();
+  run_static("a");
+  std::filesystem::remove(file_of("app"));
+  std::filesystem::create_symlink("nowhere", file_of("app"));
+  restart();
+  run_static("b");
+  expect_no_stop();
+  EXPECT_EQ(client_.get<Pod>("default", "app-n1").value_or({}).metadata.uid, mirror);
+
+  kubelet_.reset();
+  std::filesystem::remove(file_of("app"));
+  restart();
+  EXPECT_TRUE(in_time([&] { return !is_running("app"); }));
+}
+
+TEST_F(UnknownOutcomeTest, StaticPodsStayWhileTheirLinkedFolderIsAway) {
+  run_static("app");
+  const std::string mirror = client_.get<Pod>("default", "app-n1")->metadata.uid;
+  const std::string disk = root_.path() + "/disk";
+  kubelet_.reset();
+  std::filesystem::rename(options_.static_pod_path, disk + ".away");
+  std::filesystem::create_symlink(disk, options_.static_pod_path);
+  restart();
+  ASSERT_TRUE(reports("staticPodPath: list"));
+  std::filesystem::rename(disk + ".away", disk);
+  ASSERT_TRUE(linux::write_file(file_of("a"), manifest_of("a")).ok());
+  EXPECT_TRUE(in_time([&] { return is_running("a"); }));
+  expect_no_stop();
+  EXPECT_EQ(client_.get<Pod>("default", "app-n1").value_or({}).metadata.uid, mirror);
+}
+
 }  // namespace
 }  // namespace trireme::kubelet

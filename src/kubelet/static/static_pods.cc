@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <set>
+#include <utility>
 
 #include "base/log.h"
 #include "base/thread_name.h"
@@ -23,11 +24,12 @@ constexpr std::chrono::seconds kMirrorRetry{2};
 constexpr std::chrono::seconds kManifestSettleTime{2};
 constexpr std::chrono::milliseconds kUnsettledCheck{500};
 
-/// A path that does not exist has no manifests. Any other error leaves them unknown.
+/// A path that does not exist has no manifests. Any other error leaves them unknown, and so does a link
+/// whose target is away.
 Result<std::set<std::string>> manifest_files(const std::string& path) {
   if (std::error_code error; std::filesystem::is_regular_file(path, error)) return std::set{path};
   auto names = linux::read_folder(path);
-  if (!names.status().is(Reason::kNotFound)) TRY(names.status());
+  if (!names.status().is(Reason::kNotFound) || linux::exists(path)) TRY(names.status());
   std::set<std::string> files;
   for (const std::string& name : std::move(names).value_or({})) {
     const std::string file = fmt::format("{}/{}", path, name);
@@ -42,7 +44,9 @@ std::string mirrored_uid(const api::corev1::Pod& pod) {
 
 }  // namespace
 
-StaticPods::StaticPods(NodeServices& node, PodManager& manager) : node_(node), manager_(manager) {
+StaticPods::StaticPods(NodeServices& node, PodManager& manager)
+    : node_(node), manager_(manager), saved_(node.options.root_dir, "static-manifest.json") {
+  read_saved_manifests();
   read_manifests();
   thread_ = named_thread("static-pods", [this](const std::stop_token& stop) { run(stop); });
 }
@@ -110,17 +114,39 @@ StaticPods::PodPointer StaticPods::settled(const std::string& file, const PodPoi
   return found;
 }
 
+void StaticPods::read_saved_manifests() {
+  std::map<std::string, int64_t> newest;  // By file, because a replaced pod may still have been ending.
+  for (const auto& [uid, saved] : saved_.read_all()) {
+    const std::string file(saved.text_at({"file"}));
+    auto pod = parse_static_pod(saved.text_at({"text"}), file, node_.options.node_name);
+    if (!pod.ok() || integer_of(saved, "time") < newest[file]) continue;
+    newest[file] = integer_of(saved, "time");
+    earlier_[file] = std::make_shared<const api::corev1::Pod>(std::move(*pod));
+  }
+}
+
+void StaticPods::save_manifest(const api::corev1::Pod& pod, const std::string& file, const std::string& text) {
+  const int64_t now = api::Time(node_.clock->now()).unix_seconds();
+  if (const Status saved =
+          saved_.write(pod.metadata.uid, api::Value::Map{{"file", file}, {"text", text}, {"time", now}});
+      !saved.ok())
+    log::warning("Cannot save a copy of a static pod's manifest", {{"file", file}, {"error", saved}});
+}
+
 void StaticPods::read_manifests() {
   const auto listed = manifest_files(node_.options.static_pod_path);
   complain("staticPodPath", listed.status());
   if (!listed.ok()) return manager_.set_knows_static_pods(false);
+  is_listed_ = true;
+  std::map<std::string, PodPointer> earlier = std::exchange(earlier_, {});
+  std::map<std::string, std::pair<std::string, std::string>> sources;  // By uid: the file and its text.
   std::set<std::string> files = *listed;
   for (const auto& [file, pod] : by_file_) files.insert(file);
   std::map<std::string, PodPointer> by_file, wanted;
   bool knows_all = true;
   has_writers_ = false;
   for (const std::string& file : files) {
-    PodPointer pod = by_file_[file];
+    PodPointer pod = by_file_[file] ? by_file_[file] : earlier[file];
     Status problem;
     if (!listed->contains(file)) {
       pod = nullptr;
@@ -134,6 +160,7 @@ void StaticPods::read_manifests() {
       problem = parsed.status();
     } else {
       pod = std::make_shared<const api::corev1::Pod>(std::move(*parsed));
+      sources[pod->metadata.uid] = {file, *text};
     }
     pod = settled(file, pod);
     if (pod) by_file[file] = pod;
@@ -157,6 +184,9 @@ void StaticPods::read_manifests() {
       continue;
     }
     if (is_new) manager_.on_pod(before, entry->second);
+    // After the pod has its worker, because its folder would count as a leftover before.
+    if (const auto source = sources.find(entry->second->metadata.uid); is_new && source != sources.end())
+      save_manifest(*entry->second, source->second.first, source->second.second);
     ++entry;
   }
   by_file_ = std::move(by_file);
@@ -165,6 +195,7 @@ void StaticPods::read_manifests() {
 }
 
 bool StaticPods::sync_mirrors(client::Informer<api::corev1::Pod>& pods) {
+  if (!is_listed_) return false;
   bool complete = true;
   for (const PodPointer& mirror : pods.list()) {
     if (mirrored_uid(*mirror).empty()) continue;
