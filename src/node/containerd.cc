@@ -168,6 +168,17 @@ bool was_edited_since_launch(const std::string& file, const std::string& pid_fil
   return !error && std::filesystem::last_write_time(file, error) > launched;
 }
 
+/// Lets containerd read `wanted` and its imports, without starting it.
+Status check_configuration(const std::string& file, const std::string& wanted) {
+  // An unchanged file needs no copy, so that a renewal works on a full disk.
+  const std::string checked = linux::read_file(file).value_or("") == wanted ? file : file + ".next";
+  TRY(linux::update_file(checked, wanted, 0600));
+  const auto dump = linux::run_program({"containerd", "--config", checked, "config", "dump"},
+                                       {.timeout = std::chrono::seconds(30), .quote_arguments = false});
+  if (checked != file) ::unlink(checked.c_str());
+  return dump.status();
+}
+
 /// Invalid if nothing listens.
 Descriptor connect_to_containerd(const std::string& socket) {
   sockaddr_un address{};
@@ -254,6 +265,13 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
                          was_edited_since_launch(containerd->configuration_file_, containerd->pid_file_) ||
                          linux::KeptProcess(linux::kKeptContainerd, options.folder).needs_renewal(containerd->pid_));
     if (!has_changed || stop.stop_requested()) return containerd;
+    if (const Status valid = check_configuration(containerd->configuration_file_, wanted); !valid.ok()) {
+      containerd->refusal_ = Status::bad_request(
+          fmt::format("containerd keeps its earlier configuration until this is fixed and Trireme is restarted: {}",
+                      valid.message()));
+      log::error("containerd is not renewed", {{"error", containerd->refusal_}});
+      return containerd;
+    }
     TRY(linux::end_for_renewal("containerd", containerd->pid_, kStopGrace));
   }
   TRY(linux::update_file(containerd->configuration_file_, wanted, 0600));  // It may hold logins.
@@ -323,7 +341,7 @@ void Containerd::keep(std::shared_ptr<Clock> clock) {
 
 Status Containerd::check(const std::stop_token& stop) const {
   const auto accepts = [&] { return stop.stop_requested() || connect_to_containerd(socket_).valid(); };
-  if (wait_until(accepts, std::chrono::seconds(5), std::chrono::milliseconds(100))) return {};
+  if (wait_until(accepts, std::chrono::seconds(5), std::chrono::milliseconds(100))) return refusal_;
   if (has_damaged_database(folder_)) return Status::unavailable("containerd's database is damaged: restart Trireme");
   return Status::unavailable(fmt::format("containerd has ended{}; its log is {}", cause_in_log(log_file_), log_file_));
 }

@@ -32,6 +32,7 @@ struct ContainerdOptions {
 class Containerd {
  public:
   /// Replaces a running containerd only if something has changed that it gets only at its start, and never kills it.
+  /// It also stays if the new one refuses its configuration, which `check` then reports.
   static Result<std::unique_ptr<Containerd>> start(const ContainerdOptions& options, const std::stop_token& stop = {});
 
   std::string endpoint() const { return "unix://" + socket_; }
@@ -57,7 +58,8 @@ class Containerd {
   std::string log_file_;
   std::string pid_file_;
   std::string tasks_folder_;
-  pid_t pid_ = 0;  ///< The keeper's, once there is one.
+  Status refusal_;  ///< Why a running containerd was not replaced.
+  pid_t pid_ = 0;   ///< The keeper's, once there is one.
   std::unique_ptr<linux::ProcessKeeper> keeper_;
 };
 

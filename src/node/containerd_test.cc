@@ -36,7 +36,7 @@ class ContainerdTest : public ::testing::Test {
   /// `before`: a line of shell that it begins with.
   void install(const std::string& before, const std::string& version = "1.6.20~ds1") const {
     const std::string program = "#!/bin/sh\n[ $1 = --version ] && exec echo containerd example.com/v2 " + version +
-                                " abc\n" + before + "\nexec tail -f \"$2\"\n";
+                                " abc\n[ \"$4\" = dump ] && exit\n" + before + "\nexec tail -f \"$2\"\n";
     ASSERT_TRUE(linux::write_file(folder_ + "/bin/containerd", program, 0755).ok());
   }
   std::vector<pid_t> running() const {
