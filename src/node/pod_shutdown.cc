@@ -20,6 +20,7 @@
 #include "kubelet/probes/handlers.h"
 #include "kubelet/spec/stop_order.h"
 #include "linux/mounts.h"
+#include "linux/service_manager.h"
 #include "linux/stop_processes.h"
 
 namespace trireme::node {
@@ -32,7 +33,8 @@ using api::corev1::Pod;
 
 constexpr Seconds kDefaultGrace{30};
 constexpr Seconds kRuntimeStartTimeout{60};
-constexpr Seconds kMinimumGrace{2};  // Even after a preStop hook has taken all.
+constexpr Seconds kRuntimeMargin{120};  // For the runtime's calls after the grace periods.
+constexpr Seconds kMinimumGrace{2};     // Even after a preStop hook has taken all.
 
 /// containerd loses its connection to the shim if a container ends by itself during the call, and only its newest
 /// releases then repeat the stop themselves (containerd/containerd#12399).
@@ -57,6 +59,12 @@ int64_t noted_number(const cri::Container& container, std::string_view annotatio
   const std::string noted = labels::value(container.annotations, annotation);
   std::from_chars(noted.data(), noted.data() + noted.size(), otherwise);
   return otherwise;
+}
+
+/// Upstream's kubelet, too, notes the hook and the grace period on the container.
+Seconds grace_of(const cri::Container& container, const PodShutdown& shutdown) {
+  return std::min(Seconds(noted_number(container, labels::kPodTerminationGrace, kDefaultGrace.count())),
+                  shutdown.max_grace);
 }
 
 /// An HTTP hook may name its port.
@@ -143,10 +151,8 @@ class PodStopper {
            processes_.discards_sigterm(container.id) && is_stopped_by_sigterm(shutdown_.endpoint, container.id);
   }
 
-  /// Upstream's kubelet, too, notes the hook and the grace period on the container.
   Seconds grace_left(const cri::Container& container) const {
-    const Seconds grace(noted_number(container, labels::kPodTerminationGrace, kDefaultGrace.count()));
-    return std::min(grace, shutdown_.max_grace) - std::chrono::floor<Seconds>(real_clock()->monotonic() - began_);
+    return grace_of(container, shutdown_) - std::chrono::floor<Seconds>(real_clock()->monotonic() - began_);
   }
 
   Status stop(const cri::Container& container) {
@@ -183,8 +189,20 @@ class PodStopper {
   Duration began_{};
 };
 
+/// systemd would kill a service whose stop takes longer than its TimeoutStopSec.
+void extend_service_timeout(const std::vector<RunningPod>& stage, const PodShutdown& shutdown) {
+  Seconds longest{0};
+  for (const RunningPod& running : stage) {
+    for (const cri::Container& container : running.containers)
+      longest = std::max(longest, grace_of(container, shutdown));
+  }
+  const std::chrono::microseconds needed = longest + kRuntimeMargin;
+  linux::notify_service_manager(fmt::format("EXTEND_TIMEOUT_USEC={}", needed.count()));
+}
+
 Status stop_stage(cri::Runtime& runtime, const std::vector<RunningPod>& stage, const PodShutdown& shutdown) {
   if (stage.empty()) return {};
+  extend_service_timeout(stage, shutdown);
   const linux::FirstProcesses processes;
   return for_all_at_once(stage, [&](const RunningPod& running) -> Status {
     TRY(PodStopper(runtime, shutdown, running, processes).run());
