@@ -46,8 +46,10 @@ add_test(NAME robustness.draining COMMAND "${CMAKE_SOURCE_DIR}/test/scripts/with
   --images "${CMAKE_SOURCE_DIR}/build/images" "${CMAKE_SOURCE_DIR}/test/scripts/run_script.py" "${CMAKE_CURRENT_SOURCE_DIR}/draining.test")
 set_tests_properties(robustness.draining PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1500 RUN_SERIAL ON LABELS long-soaks)
 
-add_test(NAME robustness.restart_keeps_vote COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/restart_keeps_vote.py" $<TARGET_FILE:trireme>)
-set_tests_properties(robustness.restart_keeps_vote PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 COST 40 LABELS robustness)
+foreach(scenario servers pods)
+  add_test(NAME robustness.service_stops.${scenario} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/service_stops.py" $<TARGET_FILE:trireme> ${scenario})
+  set_tests_properties(robustness.service_stops.${scenario} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 COST 40 LABELS robustness)
+endforeach()
 
 foreach(store embedded own-etcd external-etcd)
   add_test(NAME robustness.interrupted_commands.${store}
