@@ -1,4 +1,4 @@
-// The Helm controller's rows of docs/adr/0024-unknown-is-an-outcome.md. A script stands in for the program helm.
+// The Helm controller's rows of docs/adr/0024-unknown-is-an-outcome.md. A script replaces the program helm.
 
 #include "addons/helm_controller.h"
 
