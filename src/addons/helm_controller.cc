@@ -214,7 +214,8 @@ Result<HelmPlan> HelmController::plan_for(const api::Value& chart) {
 }
 
 /// helm does not upgrade a release that an interrupted run has left pending. It would upgrade an interrupted first
-/// install, but without running the hooks of an install.
+/// install, but without running the hooks of an install. So only helm's record of that revision is deleted, and the
+/// next run adopts its objects. `helm uninstall` and `helm rollback` would delete them, claims included.
 Status HelmController::reset_interrupted(const api::Value& chart, const std::stop_token& stop) {
   const std::string name(chart.text_at({"metadata", "name"}));
   const std::string_view phase = chart.text_at({"status", "phase"});
@@ -224,10 +225,15 @@ Status HelmController::reset_interrupted(const api::Value& chart, const std::sto
           helm(chart, {"status", namespace_argument(chart), "--output=json", "--", name}, stop).value_or(""))
           .value_or({});
   const std::string_view state = release.text_at({"info", "status"});
-  const bool is_first = release.find("version") != nullptr && *release.find("version") == api::Value(1);
+  const api::Value* version = release.find("version");
+  if (version == nullptr || !version->is_int()) return {};
+  const bool is_first = version->as_int() == 1;
   const bool was_interrupted = phase == "Installing" && !failure_of(key_of_chart(chart)).is_unreported;
   if (!state.starts_with("pending") && !(was_interrupted && state == "failed" && is_first)) return {};
-  return helm(chart, {is_first ? "uninstall" : "rollback", namespace_argument(chart), "--", name}, stop).status();
+  const std::string_view ns = release.text_at({"namespace"});
+  const std::string record = fmt::format("sh.helm.release.v1.{}.v{}", name, version->as_int());
+  return chart.text_at({"spec", "driver"}) == "configmap" ? client_.remove<api::corev1::ConfigMap>(ns, record)
+                                                          : client_.remove<api::corev1::Secret>(ns, record);
 }
 
 Status HelmController::install(const api::Value& chart, const HelmPlan& plan, const std::stop_token& stop) {

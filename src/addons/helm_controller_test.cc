@@ -90,14 +90,19 @@ TEST_F(HelmControllerTest, ADeployedChartFailsOnlyWhenItsValuesAreReallyMissing)
   EXPECT_TRUE(test::Eventually{}([&] { return phase() == "Failed"; }));
 }
 
-TEST_F(HelmControllerTest, AnInterruptedReleaseIsUninstalledOnlyWhenHelmReportsItsState) {
+TEST_F(HelmControllerTest, AnInterruptedRevisionIsForgottenOnlyWhenHelmReportsItsState) {
+  const auto is_recorded = [&] {
+    return client::Client(raw_).get<api::corev1::Secret>("default", "sh.helm.release.v1.shop.v2").ok();
+  };
+  ASSERT_TRUE(apply("{apiVersion: v1, kind: Secret, metadata: {name: sh.helm.release.v1.shop.v2}}"));
   ASSERT_NO_FATAL_FAILURE(restart_after_interrupted_install());
-  EXPECT_EQ(calls(), "status upgrade ");
+  EXPECT_TRUE(is_recorded());
 
-  const char* pending = R"({"version": 1, "info": {"status": "pending-install"}})";
+  const char* pending = R"({"namespace": "default", "version": 2, "info": {"status": "pending-upgrade"}})";
   ASSERT_TRUE(linux::write_file(folder_.path() + "/release", pending).ok());
   ASSERT_NO_FATAL_FAILURE(restart_after_interrupted_install());
-  EXPECT_EQ(calls(), "status uninstall upgrade ");
+  EXPECT_FALSE(is_recorded());
+  EXPECT_EQ(calls(), "status upgrade ");
 }
 
 TEST_F(HelmControllerTest, AnUnansweredReadOfTheDefinitionIsAnError) {

@@ -346,7 +346,10 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, const
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, nullptr);
     if (!options.folder.empty() && ::chdir(options.folder.c_str()) != 0) ::_exit(127);
-    if (options.stop.stop_possible()) ::setpgid(0, 0);  // A stop also ends the program's children.
+    if (options.stop.stop_possible()) {
+      ::setpgid(0, 0);                     // A stop also ends the program's children.
+      ::prctl(PR_SET_PDEATHSIG, SIGTERM);  // After a kill, it must not run beside the one that the next start runs.
+    }
     keep_only_standard_streams();
     ::execve(program->c_str(), argument_pointers.data(), environment_pointers.data());
     ::_exit(127);
