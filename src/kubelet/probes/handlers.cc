@@ -26,7 +26,7 @@ namespace trireme::kubelet {
 namespace {
 
 constexpr size_t kMaxOutput = 10 * 1024;
-constexpr Seconds kHookHttpTimeout{30};
+constexpr std::chrono::days kNoHookLimit{7};  // The HTTP client needs a timeout.
 constexpr Seconds kHookRetry{1};
 constexpr const char* kHookUserAgent = "kube-lifecycle/1.36";
 
@@ -93,6 +93,8 @@ Result<HttpAnswer> http_get(const net::Url& url, const net::Headers& headers, Du
   return answer;
 }
 
+HandlerOutcome not_sent(std::string reason) { return {.output = std::move(reason), .errored = true}; }
+
 HandlerOutcome outcome_of(const Result<cri::ExecResult>& result, const api::corev1::ExecAction& action,
                           Seconds timeout) {
   if (result.ok()) return {result->exit_code == 0, clipped(result->output + result->error_output)};
@@ -139,12 +141,12 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
                             const std::string& default_host, Duration timeout, const char* user_agent,
                             const std::stop_token& stop) {
   int port = resolve_port(action.port, container);
-  if (!valid_port(port)) return {false, "invalid port number: " + action.port.to_string()};
+  if (!valid_port(port)) return not_sent("invalid port number: " + action.port.to_string());
   const std::string host = action.host.empty() ? default_host : action.host;
   const auto first =
       net::Url::parse(fmt::format("{}://{}{}{}", action.scheme == "HTTPS" ? "https" : "http", host_port(host, port),
                                   action.path.starts_with('/') ? "" : "/", action.path));
-  if (!first.ok()) return {false, first.status().message()};
+  if (!first.ok()) return not_sent(first.status().message());
   net::Url url = *first;
   net::Headers headers;
   for (const auto& header : action.http_headers) headers.add(header.name, header.value);
@@ -179,7 +181,7 @@ HandlerOutcome run_http_get(const api::corev1::HTTPGetAction& action, const api:
 HandlerOutcome run_tcp_socket(const api::corev1::TCPSocketAction& action, const api::corev1::Container& container,
                               const std::string& default_host, Duration timeout, const std::stop_token& stop) {
   int port = resolve_port(action.port, container);
-  if (!valid_port(port)) return {false, "invalid port number: " + action.port.to_string()};
+  if (!valid_port(port)) return not_sent("invalid port number: " + action.port.to_string());
   std::string host = action.host.empty() ? default_host : action.host;
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
@@ -199,7 +201,7 @@ HandlerOutcome run_hook(cri::Runtime& runtime, Clock& clock, const api::corev1::
                         const std::string& host, Seconds limit, const std::stop_token& stop, Duration elapsed) {
   if (handler.exec) return run_exec_hook(runtime, clock, container_id, *handler.exec, limit, stop);
   if (handler.http_get) {
-    Duration timeout = limit.count() > 0 ? std::min(limit, kHookHttpTimeout) : kHookHttpTimeout;
+    const Duration timeout = limit.count() > 0 ? std::min<Seconds>(limit, kNoHookLimit) : kNoHookLimit;
     api::corev1::HTTPGetAction request = *handler.http_get;
     HandlerOutcome outcome = run_http_get(request, container, host, timeout, kHookUserAgent, stop);
     if (!outcome.success && !outcome.answered && request.scheme == "HTTPS" &&

@@ -170,7 +170,7 @@ void ProbeManager::run(const Key& key, uint64_t generation) {
     outcome = run_grpc(*handler.grpc, host, timeout, stop);
   }
   // A kubelet that has run out of descriptors or memory has not asked the container.
-  if (!handler.exec && !outcome.success && !outcome.answered)
+  if (!handler.exec && !outcome.success && !outcome.answered && !outcome.errored)
     outcome.errored = !Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)).valid();
   conclude(key, generation, outcome, clock_->monotonic() - began);
 }
