@@ -104,6 +104,7 @@ NodeLifecycleController::NodeLifecycleController(const ControllerContext& contex
 void NodeLifecycleController::heard_from(const std::string& node) {
   const std::lock_guard lock(mutex_);
   known_[node].heard = clock().monotonic();
+  known_[node].is_extended = false;
 }
 
 void NodeLifecycleController::forget(const std::string& node) {
@@ -119,6 +120,15 @@ Duration NodeLifecycleController::silence_left(const Node& node) {
   const auto [entry, fresh] = known_.try_emplace(node.metadata.name);
   if (fresh) entry->second.heard = now;
   return entry->second.heard + grace - now;
+}
+
+void NodeLifecycleController::extend_if_late(const Node& node) {
+  constexpr Duration kLate = std::chrono::seconds(3);
+  const Duration overdue = -silence_left(node);
+  const std::lock_guard lock(mutex_);
+  Known& known = known_[node.metadata.name];
+  if (overdue > kLate && !std::exchange(known.is_extended, true))
+    known.heard += overdue + context().options.node_monitor_grace_period / 4;
 }
 
 Result<bool> NodeLifecycleController::has_unseen_renewal(const std::string& node) {
@@ -249,6 +259,7 @@ Result<Outcome> NodeLifecycleController::sync(const NodePointer& node) {
     if (mark_unknown(changed, clock().now())) {
       TRY_ASSIGN(const bool is_renewed, has_unseen_renewal(name));
       if (is_renewed) heard_from(name);
+      extend_if_late(*node);
       next = silence_left(*node);
       if (next <= Duration::zero()) {
         // The change comes back as an event, and the taints follow from it.

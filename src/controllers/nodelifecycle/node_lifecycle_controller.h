@@ -25,13 +25,17 @@ class NodeLifecycleController final : public Controller, public metrics::Source 
  private:
   using NodePointer = std::shared_ptr<const api::corev1::Node>;
   struct Known {
-    Duration heard{};   ///< Monotonic time of the last sign of life.
-    std::string ready;  ///< The Ready status that was acted on.
+    Duration heard{};          ///< Monotonic time of the last sign of life.
+    bool is_extended = false;  ///< Its present silence has had the time of `extend_if_late`.
+    std::string ready;         ///< The Ready status that was acted on.
   };
   void heard_from(const std::string& node);
   void forget(const std::string& node);
   /// How long until the node must be called silent; zero or less when it must.
   Duration silence_left(const api::corev1::Node& node);
+  /// A deadline that is noticed late may have passed while this process or the API stood still, and then the node could
+  /// not report. It gets the time of one renewal, once.
+  void extend_if_late(const api::corev1::Node& node);
   /// Whether the server has a renewal of the node's lease that the cache lacks.
   Result<bool> has_unseen_renewal(const std::string& node);
   std::map<std::string, ZoneHealth> zones() const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "controllers/nodelifecycle/node_health.h"
 #include "controllers/testing/suite.h"
 
 namespace trireme::controllers {
@@ -44,6 +45,26 @@ TEST_F(ControllersSuite, ANodeThatReturnsEndsTheFullDisruptionOfALargeZone) {
   ASSERT_EQ(count_tainted(nodes, "NoExecute"), 0);
   set_ready("n0", "True");
   EXPECT_TRUE(nodes.until([&] { return count_tainted(nodes, "NoExecute") == 1; }));
+}
+
+TEST_F(ControllersSuite, NodesGetTimeToReportAfterTheServerStoodStill) {
+  for (const char* name : {"alive", "silent"}) {
+    create(node(name));
+    set_ready(name, "True");
+  }
+  run("nodelifecycle");
+  Watched<Node> nodes(raw());
+  const auto status_of = [&](const char* name) { return std::string(ready_status(*nodes.get("", name))); };
+  ASSERT_TRUE(until_quiet());
+  clock_->advance(std::chrono::seconds(120));
+  ASSERT_TRUE(until_quiet());
+  EXPECT_EQ(status_of("alive"), "True");
+  set_ready("alive", "True");
+  ASSERT_TRUE(until_quiet());
+  clock_->advance(std::chrono::seconds(30));
+  ASSERT_TRUE(until_quiet());
+  EXPECT_EQ(status_of("silent"), "Unknown");
+  EXPECT_EQ(status_of("alive"), "True");
 }
 
 }  // namespace
