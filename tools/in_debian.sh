@@ -26,8 +26,10 @@ fi
 rsync --archive --no-owner --no-group --delete --exclude=/build ./ "$root/trireme/"
 # The API's type packages are the same for every release, so they need no second download.
 [ ! -d build/upstream ] || rsync --archive --mkpath build/upstream "$root/trireme/build/"
+# The shipped programs need a newer Go than a Debian release has.
+if command -v go >/dev/null; then rsync --archive --copy-links --delete "$(go env GOROOT)/" "$root/usr/local/go/"; fi
 cp --dereference /etc/resolv.conf /etc/hosts "$root/etc/"
-# Behind a company's proxy, npm needs this machine's CAs.
+# Behind a company's proxy, npm and Go need this machine's CAs.
 cat "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" >"$root/etc/host-cas.crt" || true
 # The mounts end with the command, because they are in a namespace of its own.
 # shellcheck disable=SC2016  # for the inner shell
@@ -36,5 +38,5 @@ exec unshare --mount --propagation private sh -ec '
   shift
   mount --rbind /dev "$root/dev"
   mount -t proc proc "$root/proc"
-  exec chroot "$root" env --chdir=/trireme HOME=/root LC_ALL=C.UTF-8 TRIREME_IN_DEBIAN=1 PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-    NODE_EXTRA_CA_CERTS=/etc/host-cas.crt "$@"' - "$root" "$@"
+  exec chroot "$root" env --chdir=/trireme HOME=/root LC_ALL=C.UTF-8 TRIREME_IN_DEBIAN=1 PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/go/bin \
+    NODE_EXTRA_CA_CERTS=/etc/host-cas.crt SSL_CERT_FILE=/etc/host-cas.crt "$@"' - "$root" "$@"

@@ -4,9 +4,9 @@
 # New services are neither started nor enabled.
 # Without apt it lists the missing programs and headers, and fails only if there are any.
 #
-#   tools/install_deps.sh build|run|images|main|test|package|roots|booted|containers|sanitize ...     (several words: the union)
+#   tools/install_deps.sh build|run|images|main|test|package|programs|judges|roots|booted|containers|sanitize ...     (several words: the union)
 #
-# After "build", the word "arm64" takes that architecture's libraries instead of this machine's, and a cross compiler.
+# After "build" or "programs", the word "arm64" takes that architecture's libraries instead of this machine's, and a cross compiler.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,8 +23,12 @@ IMAGES=(gcc libc6-dev umoci skopeo python3)
 # Builds instrumented code in a third of g++'s time.
 SANITIZE=(clang libclang-rt-dev)
 PACKAGE=(debhelper dpkg-dev)
+# With Go, for the full release.
+PROGRAMS=(gcc make pkg-config python3 jq rpm dpkg-dev libseccomp-dev libssl-dev libpcre2-dev zlib1g-dev libzstd-dev libcrypt-dev)
+# Of the full release.
+JUDGES=(rpmlint)
 CONTAINERS=(podman podman-compose netavark aardvark-dns)
-BOOTED=(qemu-system-x86 qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
+BOOTED=(qemu-system-x86 qemu-system-arm cpio kmod qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 # For ./check, and the further ones for ./check all.
 MAIN=(python3-kubernetes procps jq busybox-static bind9-dnsutils conntrack etcd-server etcd-client e2fsprogs strace libnginx-mod-stream zstd)
 TEST=(clang-format clang-tidy mmdebstrap systemd shellcheck mypy valgrind zsh fish groff-base chromium-headless-shell libnss3-tools sudo docker.io)
@@ -158,7 +162,7 @@ for group in "$@"; do
     run) wanted+=("${RUN[@]}") ;;
     arm64)
       if ! dpkg --print-foreign-architectures | grep -qx arm64; then dpkg --add-architecture arm64; fi
-      mapfile -t wanted < <(printf '%s\n' "${wanted[@]}" g++-aarch64-linux-gnu pkgconf:arm64 qemu-user | sed -E 's/-dev$/&:arm64/')
+      mapfile -t wanted < <(printf '%s\n' "${wanted[@]}" g++-aarch64-linux-gnu pkgconf:arm64 qemu-user | sed -E 's/^(lib|zlib).*-dev$/&:arm64/')
       ;;
     images) wanted+=("${IMAGES[@]}") ;;
     main) wanted+=("${IMAGES[@]}" "${MAIN[@]}") ;;
@@ -168,10 +172,12 @@ for group in "$@"; do
       ;;
     roots) wanted+=(mmdebstrap rsync jq) ;;
     containers) wanted+=("${CONTAINERS[@]}") ;;
+    judges) wanted+=("${JUDGES[@]}") ;;
     booted) wanted+=("${BOOTED[@]}") ;;
     package) wanted+=("${PACKAGE[@]}") ;;
+    programs) wanted+=("${PROGRAMS[@]}") ;;
     sanitize) wanted+=("${SANITIZE[@]}") ;;
-    *) echo "usage: $0 build|run|images|main|test|package|roots|booted|containers|sanitize ..." >&2; exit 2 ;;
+    *) echo "usage: $0 build|run|images|main|test|package|programs|judges|roots|booted|containers|sanitize ..." >&2; exit 2 ;;
   esac
 done
 

@@ -7,8 +7,9 @@
 #   trireme_VERSION_ARCH.cdx.json         the bill of materials (CycloneDX), which the tarball and the package have too
 #   trireme-dbgsym_VERSION_ARCH.deb       the program's symbols and line tables, for reading a crash's backtrace
 #
-#   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64] [--fresh]
+#   tools/package.sh [--program FILE] [--version VERSION] [--output DIR] [--release bookworm|trixie] [--arch arm64] [--fresh] [--full]
 #
+# --full needs Go, and adds the files of tools/package_full.sh.
 # They go to build/packages (or DIR), and their paths are printed. The program is build/release/portable/trireme, which is
 # brought up to date first. It needs glibc 2.34 or later.
 # Packages for another release or processor are built, as root, in a clean Debian below build/roots (tools/in_debian.sh),
@@ -23,6 +24,7 @@ arch=$own_arch
 output=build/packages
 version=""
 fresh=""
+full=""
 while [ $# -gt 0 ]; do
   case "$1" in
     --program) program=$2 ;;
@@ -31,7 +33,8 @@ while [ $# -gt 0 ]; do
     --release) release=$2 ;;
     --arch) arch=$2 ;;
     --fresh) fresh=yes; shift; continue ;;
-    *) echo "usage: $0 [--program FILE] [--version VERSION] [--output DIR] [--release NAME] [--arch arm64] [--fresh]" >&2; exit 2 ;;
+    --full) full=yes; shift; continue ;;
+    *) echo "usage: $0 [--program FILE] [--version VERSION] [--output DIR] [--release NAME] [--arch arm64] [--fresh] [--full]" >&2; exit 2 ;;
   esac
   shift 2
 done
@@ -50,7 +53,7 @@ output=$(cd "$output" && pwd)
 if [[ ($release/$arch != "$own_release/$own_arch" || -n $fresh) && -z ${TRIREME_IN_DEBIAN:-} ]]; then
   root=build/roots/$release-$arch
   [ -z "$fresh" ] || rm -rf --one-file-system "$root"
-  packages=$(tools/in_debian.sh "$release" "$root" tools/package.sh --arch "$arch" ${version:+--version "$version"})
+  packages=$(tools/in_debian.sh "$release" "$root" tools/package.sh --arch "$arch" ${version:+--version "$version"} ${full:+--full})
   for package in $packages; do
     mv "$root$package" "$output/"
     echo "$output/${package##*/}"
@@ -59,6 +62,7 @@ if [[ ($release/$arch != "$own_release/$own_arch" || -n $fresh) && -z ${TRIREME_
 fi
 
 tools/install_deps.sh package >&2
+[ -z "$full" ] || tools/install_deps.sh programs "${cross[@]}" >&2
 if [ -z "$program" ]; then
   tools/install_deps.sh build "${cross[@]}" >&2
   tools/build.sh "$preset" portable >&2
@@ -121,8 +125,13 @@ tools/links.py "$tree/trireme-doc" "$source/debian/trireme/usr/share/doc/trireme
 (cd "$tree" && tar --create --sort=name --owner=0 --group=0 --numeric-owner --mode=go=rX --mtime="@$commit_time" -- *) |
   gzip -9n >"$work/trireme_${version}_linux_$arch.tar.gz"
 
+if [ -n "$full" ]; then
+  build_id=$(${cross:+qemu-aarch64} "$program" version -o json | jq -r .build)
+  tools/package_full.sh "$work" "$version" "$arch" "$build_id" "$commit_time"
+fi
+
 shopt -s nullglob # Ubuntu calls the symbols' package .ddeb.
-for package in "$work"/*.{deb,ddeb,tar.gz,cdx.json}; do
+for package in "$work"/*.{deb,ddeb,rpm,tar.gz,cdx.json}; do
   mv "$package" "$output/"
   echo "$output/${package##*/}"
 done

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes a release: tarballs, Debian packages, container images and bills of materials for amd64 and arm64, the source, and SHA256SUMS. Needs root.
+# Makes a release: both tarballs, Debian packages, RPMs, container images and bills of materials for amd64 and arm64, the source, the install
+# script and SHA256SUMS. Needs root and Go.
 #
 #   tools/release.sh [DIR]        (default: build/dist)
 #
@@ -12,15 +13,16 @@ output=${1:-build/dist}
 [ -z "$(git status --porcelain)" ] || { echo "Commit your changes first: the program names the commit that it is built from" >&2; exit 1; }
 [ -z "$(ls -A "$output" 2>/dev/null)" ] || { echo "$output is not empty" >&2; exit 1; }
 for arch in amd64 arm64; do
-  tools/package.sh --fresh --release trixie --arch "$arch" --output "$output"
+  tools/package.sh --fresh --full --release trixie --arch "$arch" --output "$output"
   tools/container_image.sh "$output"/trireme_*_linux_$arch.tar.gz
 done
 tarball=$(basename "$output"/trireme_*_linux_amd64.tar.gz)
 name=${tarball%_linux_*}
 git archive --prefix="$name/" HEAD | gzip -9n >"$output/${name}_source.tar.gz"
 echo "$(realpath "$output")/${name}_source.tar.gz"
+cp packaging/install.sh "$output/"
 cd "$output"
-sha256sum -- trireme* >SHA256SUMS
+sha256sum -- trireme* install.sh >SHA256SUMS
 echo "$PWD/SHA256SUMS"
 if [ -n "$key" ]; then
   openssl dgst -sha256 -sign "$key" -out SHA256SUMS.sig SHA256SUMS

@@ -18,6 +18,11 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-go@v5 # For the shipped programs.
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
       - run: git config --global --add safe.directory "$PWD"
       - name: Check that the tag is the program's version
         run: grep -F "kRelease = \"${GITHUB_REF_NAME#v}\"" src/base/version.h
