@@ -92,9 +92,11 @@ std::string installed_version_of(std::string_view program, const NamedTexts& var
 
 /// What a launch by the process `parent` would give. The launched process itself does not show that, because Go raises
 /// its limit of open files and nginx overwrites its environment.
-NamedTexts launch_conditions(const Survivor& survivor, pid_t parent) {
-  const NamedTexts variables = variables_of(parent);
+/// `search_path` replaces the PATH of `parent`, whose changes by setenv another process cannot see.
+NamedTexts launch_conditions(const Survivor& survivor, pid_t parent, const std::string& search_path = {}) {
+  NamedTexts variables = variables_of(parent);
   if (variables.empty() && parent != ::getpid()) return {};  // The process has ended, or is another user's.
+  if (!search_path.empty()) variables["PATH"] = search_path;
   std::string inherited;
   for (const auto& [name, value] : variables) {
     if (is_among(kInheritedVariables, name) || name.starts_with(survivor.variable_prefix))
@@ -128,6 +130,10 @@ std::vector<std::string> changes_since_launch(pid_t pid, const NamedTexts& recor
         line.find(" /memfd:") != std::string_view::npos)
       continue;
     const std::string replaced = line.ends_with(program) ? "program" : "libraries";
+    // An upgrade gives an unchanged program a second name, and a later one removes the first.
+    if (struct stat file = {}; replaced == "program" && recorded.contains("program") &&
+                               ::stat(fmt::format("/proc/{}/exe", pid).c_str(), &file) == 0 && file.st_nlink > 0)
+      continue;
     if (std::ranges::count(changes, replaced) == 0) changes.push_back(replaced);
   }
   return changes;
@@ -136,7 +142,8 @@ std::vector<std::string> changes_since_launch(pid_t pid, const NamedTexts& recor
 }  // namespace
 
 void KeptProcess::record(pid_t pid, std::string_view flags) const {
-  std::string text = fmt::format("{}\nprocess={}\nflags={}\n", pid, process_identity(pid), short_digest(flags));
+  std::string text = fmt::format("{}\nprocess={}\nflags={}\npath={}\n", pid, process_identity(pid), short_digest(flags),
+                                 variables_of(::getpid())["PATH"]);
   for (const auto& [name, value] : launch_conditions(survivor_, ::getpid()))
     text += fmt::format("{}={}\n", name, value);
   static_cast<void>(write_file(file_, text));
@@ -158,7 +165,7 @@ std::vector<std::string> KeptProcess::outdated(pid_t service) const {
   const pid_t pid = read_pid_file(file_);
   NamedTexts recorded = parse_assignments(read_file(file_).value_or(""), '\n');
   if (recorded["process"].empty() || recorded["process"] != process_identity(pid)) return {};
-  return changes_since_launch(pid, recorded, launch_conditions(survivor_, service));
+  return changes_since_launch(pid, recorded, launch_conditions(survivor_, service, recorded["path"]));
 }
 
 Status end_for_renewal(std::string_view name, pid_t pid, Duration timeout) {
