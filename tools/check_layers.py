@@ -38,7 +38,7 @@ FOLDERS = {
 }
 SHARED_HEADERS = {
     "apiserver": {"api_server.h"},
-    "kubelet": {"options.h", "metrics.h", "network_hooks.h"},
+    "kubelet": {"options.h", "metrics.h", "network_hooks.h", "trial.h"},
 }
 
 # Libraries whose headers cost seconds to compile: sources only.

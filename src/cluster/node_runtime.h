@@ -14,10 +14,6 @@ class NodeRuntime {
   /// NotFound if the node runs no containerd of its own.
   static Result<NodeRuntime> of(const State& state, const NodeSpec& node);
 
-  /// Starts a pod's sandbox, which the kubelet removes later and the API never sees. Does nothing unless the sandbox
-  /// image is the built-in one, because the user may be going to load another.
-  Status try_sandbox() const;
-
   /// Removes one name of an image. Containers that use the image keep running.
   Status untag(const std::string& image) const;
   /// Removes the images that have lost their names, unless a container uses them.
@@ -25,7 +21,6 @@ class NodeRuntime {
 
  private:
   Descriptor folder_;
-  std::string images_folder_;
   std::string endpoint_;
   std::shared_ptr<kubelet::cri::Runtime> runtime_;
 };

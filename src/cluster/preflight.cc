@@ -14,6 +14,7 @@
 #include "cluster/kind_folders.h"
 #include "cluster/node_command.h"
 #include "config/machine.h"
+#include "host/program_versions.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -95,6 +96,7 @@ Status check_host(const Spec& spec) {
   for (const auto& [program, package] : programs) {
     if (!linux::find_program(program, {"/usr/sbin", "/sbin"}))
       return Status::not_found(fmt::format("{} is not installed; on Debian: apt-get install {}", program, package));
+    if (program != "ctr") TRY(host::check_recent_enough(program));
   }
   TRY(node::cni_program_folder("").status());
   return spec.registry_port == 0 ? Status() : find_registry_program().status();

@@ -14,13 +14,13 @@
 #include "cluster/images.h"
 #include "cluster/keeper.h"
 #include "cluster/node_command.h"
-#include "cluster/node_runtime.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/control_plane.h"
 #include "linux/file.h"
 #include "linux/log_tail.h"
 #include "net/x509.h"
+#include "node/trial_socket.h"
 
 namespace trireme::cluster {
 namespace {
@@ -209,9 +209,10 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
   }
   TRY_ASSIGN(client::Client admin, admin_client(state, spec));
   // The nodes share the host's kernel and programs, so the trial of one holds for all.
-  const auto runtime = NodeRuntime::of(state, *nodes.front());
-  std::future<Status> trial =
-      std::async(std::launch::async, [&] { return runtime.ok() ? runtime->try_sandbox() : Status(); });
+  // A cluster that has been used may have DNS or a network of its own, which need pods first.
+  const auto depth = joining.size() == nodes.size() ? node::TrialDepth::kCluster : node::TrialDepth::kStart;
+  std::future<Status> trial = std::async(
+      std::launch::async, [&] { return node::request_trial(state.data_folder(*nodes.front()), depth).status(); });
   for (const NodeSpec* node : nodes) {
     if (is_invited(state, *node)) continue;
     TRY(invite(state, spec, *node, admin));
@@ -224,7 +225,7 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
   for (const NodeSpec* node : nodes) await_loaded_images(folder, *node);
   TRY(announce_registry(spec, admin));
   TRY(await_objects(spec, admin));
-  TRY(trial.get().with_context(nodes.front()->name + " cannot start a pod"));
+  TRY(trial.get().with_context(nodes.front()->name));
   if (const Status removed = remove_unloaded_images(folder, spec); !removed.ok())
     fmt::print(stderr, "Warning: unloaded images were not removed: {}\n", removed.message());
   for (const NodeSpec* node : joining) TRY(check_no_pressure(node->name, admin));

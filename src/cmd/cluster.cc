@@ -10,6 +10,7 @@
 #include "cmd/cluster_verbs.h"
 #include "cmd/commands.h"
 #include "cmd/help.h"
+#include "host/programs.h"
 #include "linux/file.h"
 #include "process/command_line.h"
 #include "process/table.h"
@@ -343,6 +344,7 @@ Status run_cluster_verb(const Words& words) {
 }  // namespace
 
 int cluster_command(const Words& words) {
+  host::set_programs_on_path(host::own_shipped_folder().has_value());  // The nodes get these as their host's.
   if (!words.empty() && words.front() == "machine") return cluster_machine({words.begin() + 1, words.end()});
   return exit_code(run_cluster_verb(words));
 }

@@ -40,6 +40,8 @@ constexpr Command kCommands[] = {
      "trireme upgrade trireme_0.2.0_linux_amd64.tar.gz", "upgrading.md", upgrade_command},
     {"Running a cluster", "reset", "remove every trace of a cluster from this machine", "", "trireme reset --dry-run",
      "install.md#upgrading-and-uninstalling", reset},
+    {"Running a cluster", "uninstall", "remove the cluster, the service and the program from this machine", "",
+     "trireme uninstall --keep-data", "install.md#upgrading-and-uninstalling", uninstall_command},
     {"Access", "kubeconfig", "make a kubeconfig for another user or machine", "",
      "trireme kubeconfig alice --groups developers --output-file alice.kubeconfig", "certificates.md#adding-a-user",
      kubeconfig_command},

@@ -26,6 +26,7 @@ inline Result<std::vector<std::string>> parse_arguments(FlagSet& flags, const st
 
 /// `trireme install` and `trireme import`: set this machine up.
 int install_command(const std::vector<std::string>& words);
+int uninstall_command(const std::vector<std::string>& words);
 int takeover_command(const std::vector<std::string>& words);
 int import_command(const std::vector<std::string>& words);
 

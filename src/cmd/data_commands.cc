@@ -9,6 +9,7 @@
 #include "cmd/commands.h"
 #include "config/folder_access.h"
 #include "config/settings_file.h"
+#include "host/programs.h"
 #include "linux/file.h"
 #include "process/command_line.h"
 
@@ -26,7 +27,9 @@ int run_data_command(FlagSet& flags, const std::vector<std::string>& words,
   const auto arguments = flags.parse(words);
   Status status = arguments.status();
   if (status.ok()) status = config::check_folder_readable(options.data_dir);
-  if (status.ok()) status = run(config::DataFolder::at(options.data_dir), *arguments);
+  const auto data = config::DataFolder::at(options.data_dir);
+  host::set_programs_on_path(host::uses_shipped_programs(data, ""), data);  // Some of these commands start etcd.
+  if (status.ok()) status = run(data, *arguments);
   return exit_code(status);
 }
 

@@ -28,7 +28,8 @@ std::vector<std::string> with_running_cluster(std::vector<std::string> args) {
 
 int doctor(const std::vector<std::string>& words) {
   settings::Input input(settings::Role::kInspect,
-                        "trireme doctor [flags of trireme server]\n\nChecks that this machine can run Trireme. The "
+                        "trireme doctor [flags of trireme server]\n\nChecks that this machine can run Trireme, and "
+                        "tries a test pod if it does. The "
                         "flags below decide what it must provide. Other flags "
                         "of `trireme server` are validated as at a start. The exit code is 1 if there is a problem.");
   FlagSet& flags = input.flags();

@@ -13,11 +13,13 @@
 #include "diagnosis/host_needs.h"
 #include "diagnosis/problems.h"
 #include "host/host.h"
+#include "host/programs.h"
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/discovery.h"
 #include "linux/process.h"
 #include "linux/user_file.h"
+#include "node/trial_socket.h"
 #include "process/command_line.h"
 #include "settings/resolve.h"
 
@@ -28,7 +30,7 @@ constexpr const char* kInstallUsage =
     "trireme install [server] [flags of trireme server]\n"
     "       trireme install join ADDRESS:PORT --token TOKEN --ca-hash HASH [flags]\n\n"
     "Names what this host lacks. If that is nothing, it adds the flags to /etc/trireme/config.yaml, writes a systemd "
-    "unit for this program, and starts it. Run it again after an upgrade.";
+    "unit for this program, starts it, and tries a test pod. Run it again after an upgrade.";
 
 /// What stays in the unit's environment file, after a check that lets no other characters through.
 Result<std::string> join_arguments(const settings::Settings& settings, const std::vector<std::string>& arguments) {
@@ -71,6 +73,13 @@ Result<std::string> changed_settings(FlagSet& flags, const std::vector<std::stri
   return lines;
 }
 
+/// The shipped commands that the host does not have itself.
+std::vector<std::string> commands_to_link() {
+  std::vector<std::string> names = {"kubectl", "helm"};
+  std::erase_if(names, [](const std::string& name) { return host::find_hosts_program(name).has_value(); });
+  return names;
+}
+
 Status check_host(const settings::Settings& settings, const operations::Installation& installation, bool dry_run) {
   if (::geteuid() != 0 && !dry_run) return {Reason::kForbidden, "installing needs root"};
   const bool starts = installation.service == operations::Installation::Service::kStarted;
@@ -84,6 +93,15 @@ Status check_host(const settings::Settings& settings, const operations::Installa
         "Warning: root runs {} at every boot, and another user can replace it. Copy it to /opt/kubernetes/bin as "
         "root, and run `trireme install` from there\n",
         installation.program);
+  return {};
+}
+
+/// The installation stays after a failure, because its node recovers by itself once the cause is removed.
+Status try_node(const settings::Settings& settings) {
+  if (!settings.node) return {};
+  const node::TrialResult trial = node::request_trial(settings.machine, node::TrialDepth::kCluster);
+  TRY(trial.status().with_context("Trireme is installed, but does not work yet"));
+  fmt::print("  {}\n", trial.text);
   return {};
 }
 
@@ -119,6 +137,7 @@ Status run_install(std::vector<std::string> words) {
   TRY(input.read({}).status());
   std::vector<std::string> arguments;
   TRY_ASSIGN(installation.more_settings, changed_settings(flags, words, installation.is_node, arguments));
+  input.choose_programs();
   TRY(operations::check_role({input.folder()}, installation.is_node));
   TRY_ASSIGN(const settings::Settings settings, settings::resolve_here(input).checked());
   if (installation.is_node) {
@@ -129,10 +148,13 @@ Status run_install(std::vector<std::string> words) {
   if (no_start) installation.service = operations::Installation::Service::kEnabled;
   installation.is_standby = settings.standby_interval.has_value();
   installation.manuals = manual_files();
+  if (host::own_shipped_folder() && !installation.is_node) installation.commands = commands_to_link();
   runner.host.data = settings.machine;
   TRY(check_host(settings, installation, runner.dry_run));
   TRY(operations::install(runner, installation));
-  if (!no_start && !runner.dry_run) print_next_steps(settings, installation.is_node);
+  if (no_start || runner.dry_run) return {};
+  TRY(try_node(settings));
+  print_next_steps(settings, installation.is_node);
   return {};
 }
 

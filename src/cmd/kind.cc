@@ -12,6 +12,7 @@
 #include "cmd/cluster_verbs.h"
 #include "cmd/help.h"
 #include "cmd/kind_verbs.h"
+#include "host/programs.h"
 
 namespace trireme::cmd {
 namespace {
@@ -115,6 +116,7 @@ Status run_kind(Words words) {
 }  // namespace
 
 int kind_command(const Words& words) {
+  host::set_programs_on_path(host::own_shipped_folder().has_value());
   const Status status = run_kind(words);
   std::fflush(stdout);
   if (!status.ok()) fmt::print(stderr, "ERROR: {}\n", status.message());

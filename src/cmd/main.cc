@@ -15,6 +15,7 @@
 #include "cmd/command_table.h"
 #include "cmd/help.h"
 #include "config/last_start.h"
+#include "host/programs.h"
 #include "linux/crash_report.h"
 #include "linux/process.h"
 #include "net/tls_context.h"
@@ -53,9 +54,23 @@ int run(const Command& command, const std::vector<std::string>& words) {
   return code;
 }
 
+/// `trireme install` links these names to this program, so that they follow its upgrades.
+int run_shipped(std::string_view name, std::vector<std::string> words) {
+  const auto folder = host::own_shipped_folder();
+  if (!folder) {
+    fmt::print(stderr, "trireme: this release has no {}; the tarball trireme-full has\n", name);
+    return 1;
+  }
+  words.front() = fmt::format("{}/{}", *folder, name);
+  std::signal(SIGPIPE, SIG_DFL);
+  fmt::print(stderr, "trireme: {}\n", linux::replace_process(std::move(words)).message());
+  return 1;
+}
+
 int dispatch(const std::vector<std::string>& words) {
   std::string_view program = words.at(0);
   program.remove_prefix(program.rfind('/') + 1);
+  if (program == "kubectl" || program == "helm") return run_shipped(program, words);
   // A copy of the program under this name still starts its own `cluster keeper`.
   if (program == "kind" && !(words.size() > 1 && words[1] == "cluster" && words[0] == linux::executable_of(::getpid())))
     return kind_command({words.begin() + 1, words.end()});

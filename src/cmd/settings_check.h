@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/flags.h"
+#include "diagnosis/programs.h"
 #include "settings/resolve.h"
 
 /// --dry-run of `up`, `server` and `join`, by which `trireme upgrade` asks a program whether it would start.
@@ -14,7 +15,8 @@ inline void add_settings_check_flag(FlagSet& flags, bool& dry_run) {
 }
 
 inline Status check_settings(const settings::Input& input) {
-  TRY(settings::resolve_here(input).checked().status());
+  TRY_ASSIGN(const settings::Settings settings, settings::resolve_here(input).checked());
+  TRY(diagnosis::check_programs_fit_data(settings));
   fmt::print("The settings are valid\n");
   return {};
 }

@@ -12,6 +12,7 @@
 #include "cmd/k3s_flags.h"
 #include "config/folder_access.h"
 #include "diagnosis/host_needs.h"
+#include "host/programs.h"
 #include "linux/process.h"
 #include "operations/install/install.h"
 #include "operations/migrate/migrate.h"
@@ -102,6 +103,8 @@ Result<std::string> parse_takeover(const std::vector<std::string>& words, takeov
   options.distribution = verb;
   options.prints_json = output == "json";
   options.target.data_dir = config::DataFolder::at(options.target.data_dir).data_dir;
+  const config::DataFolder data{options.target.data_dir};
+  host::set_programs_on_path(host::uses_shipped_programs(data, ""), data);
   return verb;
 }
 

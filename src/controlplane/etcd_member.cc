@@ -15,6 +15,7 @@
 #include "base/wait_notice.h"
 #include "controlplane/etcd_members.h"
 #include "controlplane/etcd_upkeep.h"
+#include "host/program_versions.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "linux/reserve_file.h"
@@ -118,6 +119,17 @@ bool log_other_learner(EtcdMembers& members, const std::stop_token& stop) {
                   learner->label()),
       {{"learner", join_texts(learner->peer_urls, ",")}});
   return true;
+}
+
+/// Nothing while the members have not agreed on one. A new cluster calls itself 3.0 at first.
+std::optional<host::ProgramVersion> agreed_version(const Result<std::string>& cluster_version) {
+  const auto version = host::ProgramVersion::find_in(cluster_version.ok() ? *cluster_version : "");
+  return version > host::ProgramVersion{3, 0} ? version : std::nullopt;
+}
+
+Status check_etcd_program(const std::string& folder) {
+  TRY(host::check_recent_enough("etcd"));
+  return host::check_etcd_fits(folder);
 }
 
 /// etcd reads the flags of the initial cluster only while it has no data.
@@ -251,6 +263,10 @@ Status EtcdMember::begin(const std::stop_token& stop) {
     return linux::errno_status("read", data, errno);
   const bool joins = !exists(own.folder) && !own.join.empty();
   std::string initial = own.name + "=" + options_.peer_url();
+  // A member that runs stays as it is.
+  const Status fits = check_etcd_program(own.folder);
+  if (running_member(own.folder) == 0) TRY(fits);
+  if (!exists(own.folder)) host::forget_data_version(own.folder);
   if (joins) TRY(join_others(initial, stop));
   std::string listening = own.client_url();
   if (own.address != "127.0.0.1") listening += "," + advertised;
@@ -287,10 +303,13 @@ Status EtcdMember::begin(const std::stop_token& stop) {
         linux::read_file(trusted_file(own.folder)).value_or(trusted_) != trusted_;
     // A program that does not even print its version must not replace one that runs.
     if (is_useless || (linux::KeptProcess(linux::kKeptEtcd, own.folder).needs_renewal(pid_, lasting_flags(words_)) &&
-                       linux::run_program({"etcd", "--version"}, {.timeout = kStartTimeout}).ok()))
+                       fits.ok() && linux::run_program({"etcd", "--version"}, {.timeout = kStartTimeout}).ok()))
       TRY(linux::end_for_renewal("etcd", std::exchange(pid_, 0), kStartTimeout));
   }
-  if (pid_ == 0) TRY(launch());
+  if (pid_ == 0) {
+    TRY(fits);
+    TRY(launch());
+  }
   const pid_t first = pid_;
   keeper_ = std::make_unique<linux::ProcessKeeper>("etcd", own.folder + "/etcd.log", clock_, [this]() -> Result<pid_t> {
     TRY(launch());
@@ -344,6 +363,9 @@ Status EtcdMember::join_others(std::string& initial, const std::stop_token& stop
   TRY_ASSIGN(const net::TlsClientOptions tls, etcd_client_tls(options_.files));
   TRY_ASSIGN(EtcdMembers members, EtcdMembers::connect(options_.join, tls));
   TRY_ASSIGN(std::vector<EtcdPeer> peers, members.list());
+  const auto program = host::version_of_program("etcd");
+  if (const auto data = agreed_version(members.cluster_version(stop)); data && program)
+    TRY(host::check_etcd_reads(*program, *data));
   const EtcdPeer* before = find_peer(peers, options_.peer_url());
   if (before != nullptr && !before->name.empty()) {
     log::info("This machine's etcd member has lost its data; replacing it", {{"id", before->id}});
@@ -373,7 +395,9 @@ Status EtcdMember::settle(const std::stop_token& stop) {
   // The other members may be down as well; the checks below name what is wrong.
   if (const auto words = split(identity_, ' '); words.size() == 2 && words[1] != options_.peer_url())
     static_cast<void>(update_membership(words[0], std::nullopt, stop));
-  if (!own_->ping(stop).ok()) return Status::unavailable("this machine's member of etcd does not answer");
+  const Result<std::string> version = own_->cluster_version(stop);
+  if (!version.ok()) return Status::unavailable("this machine's member of etcd does not answer");
+  if (const auto agreed = agreed_version(version)) host::record_data_version(options_.folder, *agreed);
   const auto space = own_->space(stop);
   if (!space.ok()) return Status::unavailable("this machine's member of etcd is not part of a quorum");
   TRY(update_membership(space->member, own_, stop));

@@ -79,10 +79,14 @@ Status read_etcd_failure(int code, std::string_view json) {
   return Status(later ? Reason::kConflict : Reason::kInternalError, "etcd: " + message);
 }
 
-Status EtcdMembers::ping(const std::stop_token& stop) {
+Status EtcdMembers::ping(const std::stop_token& stop) { return cluster_version(stop).status(); }
+
+Result<std::string> EtcdMembers::cluster_version(const std::stop_token& stop) {
   net::Request request;
   request.target = "/version";
-  return transport_->round_trip(request, stop).status().with_context("etcd");
+  const auto answer = transport_->round_trip(request, stop);
+  TRY(answer.status().with_context("etcd"));
+  return text(api::parse_value(answer->body).value_or({}), "etcdcluster");
 }
 
 Status EtcdMembers::check(const std::stop_token& stop) {

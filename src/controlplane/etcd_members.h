@@ -45,6 +45,8 @@ class EtcdMembers {
   Status check(const std::stop_token& stop = {});
   /// Whether its process answers, with a quorum or without.
   Status ping(const std::stop_token& stop = {});
+  /// "3.5.0": the version whose formats the members write. It rises once all of them run a newer program.
+  Result<std::string> cluster_version(const std::stop_token& stop = {});
   Result<std::vector<EtcdPeer>> list(const std::stop_token& stop = {});
   /// Returns all members, the new one among them. Conflict while another one is a learner, which etcd allows one at a
   /// time.

@@ -16,7 +16,10 @@
 #include "diagnosis/addon_needs.h"
 #include "diagnosis/listeners.h"
 #include "diagnosis/problems.h"
+#include "diagnosis/programs.h"
 #include "diagnosis/running_machines.h"
+#include "health/part_name.h"
+#include "host/programs.h"
 #include "join/discovery.h"
 #include "join/membership.h"
 #include "kubelet/node/amounts.h"
@@ -27,7 +30,11 @@
 #include "linux/file.h"
 #include "linux/process.h"
 #include "linux/reach.h"
+#include "linux/selinux.h"
+#include "node/containerd.h"
+#include "node/labelling.h"
 #include "node/network.h"
+#include "node/trial_socket.h"
 #include "pki/certificates.h"
 #include "process/connect.h"
 #include "process/user_access.h"
@@ -52,21 +59,27 @@ class Doctor {
  public:
   Doctor(const settings::Settings& settings, WallTime now) : settings_(settings), now_(now) {}
 
-  std::vector<Finding> run() {
+  std::vector<Finding> run(bool starts_test_pod) {
     check_rights();
     check_folder();
     check_kernel();
     check_cgroups();
     check_forwarding();
-    check_firewalls();
+    check_selinux();
     check_disk(node_ ? node_->kubelet.options : kubelet::KubeletOptions());
     check_clock();
     check_ports();
     check_certificates();
+    check_programs();
     check_runtime();
     if (std::string advice = config::api_upgrade_advice(data_.data_dir); !advice.empty())
       add("API version", Level::kWarning, std::move(advice));
-    if (started_) check_parts(check_cluster());
+    const std::optional<client::Client> cluster = started_ ? check_cluster() : std::nullopt;
+    // The trial would only repeat, and slowly, what these have found.
+    has_trial_result_ = starts_test_pod && started_ && node_ && readable_.ok() && !has_problem("runtime") &&
+                        !has_problem("cluster") && try_node();
+    if (!has_trial_result_) check_firewalls();
+    if (started_) check_parts(cluster);
     return std::move(findings_);
   }
 
@@ -78,6 +91,11 @@ class Doctor {
   /// Adds `text` as fine unless there is a finding about `subject` already.
   void otherwise(const std::string& subject, std::string text) {
     if (std::ranges::count(findings_, subject, &Finding::subject) == 0) add(subject, Level::kOk, std::move(text));
+  }
+
+  bool has_problem(const std::string& subject) const {
+    return std::ranges::any_of(
+        findings_, [&](const Finding& each) { return each.subject == subject && each.level == Level::kProblem; });
   }
 
   bool has_module(const std::string& name) const {
@@ -106,9 +124,14 @@ class Doctor {
         version < kOldestKernel) {
       add("kernel", Level::kProblem, fmt::format("{} is too old: install 5.6 or newer", machine_.kernel_version));
     }
-    if (!mentions("/proc/filesystems", "overlay") && !has_module("overlay")) {
-      add("kernel", Level::kProblem,
-          "there is no overlay file system for images: install the kernel's modules, or reboot after a kernel upgrade");
+    if (node::copies_images(data_.containerd_folder())) {
+      add("kernel", Level::kWarning,
+          "no overlay could be mounted in the data folder, so each container gets a slow copy of its image: a local "
+          "ext4, XFS or btrfs avoids that");
+    } else if (!mentions("/proc/filesystems", "overlay") && !has_module("overlay")) {
+      add("kernel", Level::kWarning,
+          "there is no overlay file system, so each container gets a slow copy of its image: install the kernel's "
+          "modules, or reboot after a kernel upgrade");
     }
     if (!linux::exists("/proc/sys/net/bridge") && !has_module("br_netfilter")) {
       add("kernel", Level::kProblem,
@@ -136,6 +159,35 @@ class Doctor {
         "now: sysctl -w net.ipv4.ip_forward=1");
   }
 
+  void check_selinux() {
+    if (!node_ || !node_->runtime.endpoint.empty() || ::geteuid() != 0) return;
+    const Result<bool> confines = node::confines_pods(*node_);
+    if (!confines.ok()) return add("SELinux", Level::kProblem, confines.status().message());
+    if (!linux::selinux_enabled()) return;
+    if (*confines) {
+      const bool enforces = setting("/sys/fs/selinux/enforce") == "1";
+      return add("SELinux", enforces ? Level::kOk : Level::kWarning,
+                 enforces ? "it confines pods" : "it is permissive, so it does not confine pods");
+    }
+    add("SELinux", Level::kWarning,
+        node::has_container_policy()
+            ? "it does not confine pods: set `selinux: confined`"
+            : "its policy has no types for containers, so it does not confine pods: install container-selinux");
+  }
+
+  /// False if nothing was tried.
+  bool try_node() {
+    const node::TrialResult trial = node::request_trial(data_, node::TrialDepth::kCluster);
+    if (trial.verdict == node::TrialResult::Verdict::kNotTried) {
+      add("pods", Level::kWarning, "not tried: " + trial.text);
+      return false;
+    }
+    const Status status = trial.status();
+    add("pods", status.ok() ? Level::kOk : Level::kProblem, status.ok() ? trial.text : status.message());
+    return true;
+  }
+
+  /// Without a trial, the files of the two usual firewalls give a hint.
   void check_firewalls() {
     const std::string pods = settings_.machine.network.pod_ranges.front().to_string();
     if (mentions("/etc/ufw/ufw.conf", "\nENABLED=yes") && !mentions("/etc/ufw/user.rules", pods)) {
@@ -143,10 +195,10 @@ class Doctor {
     }
     if (is_running("firewalld") && !mentions("/etc/firewalld/zones/trusted.xml", pods)) {
       add("firewall", Level::kWarning,
-          fmt::format("firewalld runs and does not trust pods: firewall-cmd --permanent --zone=trusted --add-source={}",
+          fmt::format("firewalld runs and does not trust pods: firewall-cmd --permanent --zone=trusted --add-source={} "
+                      "&& firewall-cmd --reload",
                       pods));
     }
-    otherwise("firewall", "neither ufw nor firewalld is in the pods' way");
   }
 
   void check_disk(const kubelet::KubeletOptions& kubelet) {
@@ -219,6 +271,18 @@ class Doctor {
               certificates_.empty() ? "none yet" : fmt::format("{}, none about to expire", certificates_.size()));
   }
 
+  void check_programs() {
+    for (std::string& line : outdated_programs(settings_)) add("programs", Level::kProblem, std::move(line));
+    if (const Status fits = check_programs_fit_data(settings_); !fits.ok())
+      add("programs", Level::kProblem, fits.message());
+    if (const auto shipped = host::shipped_folder_in_use()) {
+      const std::string versions = setting(*shipped + "/versions");
+      otherwise("programs", "shipped: " + join_texts(split_list(versions, '\n'), ", "));
+    } else if (host::own_shipped_folder() && readable_.ok()) {
+      otherwise("programs", "the host's; the setting `programs: shipped` changes to those of the release");
+    }
+  }
+
   void check_runtime() {
     if (!node_) return;
     std::string endpoint = node_->runtime.endpoint;
@@ -243,9 +307,12 @@ class Doctor {
   }
 
   void check_parts(const std::optional<client::Client>& cluster) {
-    for (const health::Problem& problem : find_problems(settings_.machine, cluster, now_))
-      add("parts", Level::kProblem, problem.text());
-    if (cluster || readable_.ok()) otherwise("parts", "all are healthy");
+    for (const health::Problem& problem : find_problems(settings_.machine, cluster, now_)) {
+      const bool is_own_trial =
+          problem.part == text_of(health::PartName::kPods) && problem.machine == settings_.machine.node_name;
+      if (!is_own_trial || !has_trial_result_) add("parts", Level::kProblem, problem.text());
+    }
+    if ((cluster || readable_.ok()) && !has_problem("pods")) otherwise("parts", "all are healthy");
     if (!cluster) return;
     for (std::string& lack : what_addons_lack(*cluster, settings_.machine.network.pod_ranges))
       add("add-ons", Level::kWarning, std::move(lack));
@@ -333,10 +400,13 @@ class Doctor {
   const kubelet::MachineInfo machine_ = kubelet::read_machine_info();
   const std::vector<pki::KeptCertificate> certificates_ = pki::kept_certificates(data_.data_dir);
   std::vector<Finding> findings_;
+  bool has_trial_result_ = false;
 };
 
 }  // namespace
 
-std::vector<Finding> examine(const settings::Settings& settings, WallTime now) { return Doctor(settings, now).run(); }
+std::vector<Finding> examine(const settings::Settings& settings, WallTime now, bool starts_test_pod) {
+  return Doctor(settings, now).run(starts_test_pod);
+}
 
 }  // namespace trireme::diagnosis

@@ -150,7 +150,11 @@ class IngressControllerImpl final : public IngressController {
   }
 
   void leave_running() override { nginx_->leave_running(); }
-  Status check() const override { return nginx_->check_running(); }
+  Status check() const override {
+    if (nginx_->pid() != 0) return nginx_->check_running();
+    const std::lock_guard lock(mutex_);
+    return last_sync_.with_context("nginx has not started");
+  }
   int reloads() const override { return reloads_; }
 
   void set_published(std::vector<std::string> addresses) override {
@@ -214,7 +218,11 @@ class IngressControllerImpl final : public IngressController {
         changed_ = false;
         if (stop.stop_requested()) return;
       }
-      Status status = sync();
+      const Status status = sync();
+      {
+        const std::lock_guard lock(mutex_);
+        last_sync_ = status;
+      }
       if (!status.ok()) log::error("The ingress could not be brought up to date", {{"error", status}});
       wait = !status.ok() ? kRetry
                           : std::min<Duration>(time_until_secrets_are_due(),
@@ -531,8 +539,9 @@ class IngressControllerImpl final : public IngressController {
   client::Client client_;
   client::EventBroadcaster broadcaster_;
   client::EventRecorder events_;
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::condition_variable_any wakeup_;
+  Status last_sync_;
   bool changed_ = false;
   std::vector<std::string> published_;
   std::set<std::string> used_;  ///< Services that Ingresses name: "namespace/name".

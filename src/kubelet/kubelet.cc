@@ -168,13 +168,23 @@ class KubeletImpl final : public Kubelet {
     return Status::unavailable(fmt::format("the node evicts and rejects pods, because it is low on {}", resource));
   }
 
-  Status try_pod(const std::string& image, bool host_network, Duration timeout, const std::stop_token& stop) override {
-    const Duration deadline = clock_->monotonic() + timeout;
+  Status try_pod(const PodTrial& trial, const std::stop_token& stop) override {
+    const Duration deadline = clock_->monotonic() + trial.timeout;
     while (!has_taken_over_ || !node_agent_.has_renewed_lease()) {
       if (clock_->monotonic() >= deadline || !clock_->sleep_for(kQuickStartRetry, stop))
         return Status::timeout("the kubelet has not listed its pods and renewed its lease");
     }
-    return run_trial_pod(node_, manager_, image, host_network, deadline, stop);
+    TRY(run_trial_pod(node_, manager_, trial, deadline, stop));
+    has_started_pod_ = true;
+    return {};
+  }
+
+  bool shows_that_pods_start() const override {
+    for (const auto& worker : manager_.workers()) {
+      if (!worker->sandbox_outcome().ok()) return false;
+      if (!has_started_pod_ && worker->pod_with_status().status.phase == "Running") has_started_pod_ = true;
+    }
+    return has_started_pod_;
   }
 
  private:
@@ -411,6 +421,7 @@ class KubeletImpl final : public Kubelet {
   mutable std::mutex mutex_;
   std::string start_problem_ = "container runtime status check may not have completed yet";
   std::atomic<bool> has_taken_over_ = false;
+  mutable std::atomic<bool> has_started_pod_ = false;
   std::unique_ptr<KubeletServer> server_;
   Decompress decompress_ = nullptr;
   // Made by the starter:

@@ -14,6 +14,7 @@
 #include "kubelet/cri/runtime.h"
 #include "kubelet/network_hooks.h"
 #include "kubelet/options.h"
+#include "kubelet/trial.h"
 
 namespace trireme::kubelet {
 
@@ -62,10 +63,12 @@ class Kubelet {
   /// Fails once the node has not been Ready, or the API server has refused its heartbeats, for 15 seconds. An API
   /// server that is unavailable does not count. Makes no call. Thread-safe.
   virtual Status check_ready() const = 0;
-  /// Waits until this kubelet has itself renewed the node's lease, started a pod of `image` and reached it. The pod is
-  /// not in the API, and is removed again. Must have returned before the kubelet is destroyed.
-  virtual Status try_pod(const std::string& image, bool host_network, Duration timeout,
-                         const std::stop_token& stop) = 0;
+  /// Waits until this kubelet has itself renewed the node's lease, and runs the trial's pod. Conflict if no pod has
+  /// room here. Must have returned before the kubelet is destroyed.
+  virtual Status try_pod(const PodTrial& trial, const std::stop_token& stop) = 0;
+  /// Whether the runtime has refused no present pod its sandbox, and has started a container since this kubelet's
+  /// start or still runs one. Makes no call. Thread-safe.
+  virtual bool shows_that_pods_start() const = 0;
 };
 
 /// Lets this process outlive its pods when the machine runs out of memory.

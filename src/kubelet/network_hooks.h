@@ -26,6 +26,9 @@ struct NetworkHooks {
   std::function<Status(const std::shared_ptr<const api::corev1::Pod>& pod, const std::vector<std::string>& ips)> admit;
   /// Nothing of the pod is left.
   std::function<void(const api::corev1::Pod& pod)> forget;
+  /// A sandbox with the annotation labels::kHostPorts has started or stopped. If this is empty, the runtime's plugins
+  /// serve host ports. Containers start when it has returned well.
+  std::function<Status()> sync_host_ports;
   /// For `trireme why`: a list of api::RequestFailure for each of the node's components.
   std::function<api::Value()> recent_failures;
 };

@@ -5,9 +5,11 @@
 
 #include <utility>
 
+#include "base/log.h"
 #include "config/folder_marker.h"
 #include "host/data_disk.h"
 #include "host/host.h"
+#include "host/programs.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -30,6 +32,9 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
   // `trireme up` in another folder is for trials, which are often deleted without `trireme reset`.
   if (machine.many_machines || machine.in_default_folder() || linux::is_mount_point(machine.data_dir))
     host::leave_disk_note(machine);
+  // On a full disk the earlier record stays.
+  if (const Status recorded = host::record_programs(machine); !recorded.ok())
+    log::warning("Cannot record which programs this machine uses", {{"error", recorded}});
   ::unlink(machine.failed_start_file().c_str());
   if (!settings.ready_file.empty()) ::unlink(settings.ready_file.c_str());
   if (!settings.node) return claim;

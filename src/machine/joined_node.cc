@@ -1,6 +1,7 @@
 #include "machine/joined_node.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <future>
 #include <memory>
@@ -78,6 +79,10 @@ class JoinedNode {
         supervision.await("serving certificate", {PartName::kServingCertificate}));  // An approval may take long.
     TRY(supervision.await("", {PartName::kAddresses}));
     TRY(prove_upgrade(machine_, supervision, nullptr, &*node_));
+    // Without a user who watches, the part "pods" or `trireme install` runs the trial.
+    if (supervision.is_new() && ::isatty(STDOUT_FILENO) != 0)
+      static_cast<void>(
+          process::step("test pod", [&] { return node_->run_trial(node::TrialDepth::kCluster, stop_).status(); }));
     print_how_to_use(supervision.end_start(PartName::kNode, began));
     return {};
   }

@@ -12,10 +12,13 @@
 #include "node/ingress.h"
 #include "node/network.h"
 #include "node/overlay.h"
+#include "node/trial.h"
 #include "node/usual_places.h"
 
 namespace trireme::machine {
 namespace {
+
+constexpr const char* kIngressRemedy = "Install nginx, or free the ingress's ports";
 
 /// A pod must not start while its twin of the former installation may still write to the same volume.
 Status wait_for_takeover(const config::DataFolder& folder, Clock& clock, const std::stop_token& stop) {
@@ -68,6 +71,8 @@ void NodeParts::add_host_parts(health::Supervisor& parts) {
 
 void NodeParts::add_cluster_parts(health::Supervisor& parts, Cluster cluster) {
   cluster_ = std::move(cluster);
+  // The part "pods" can name "node" only after that was added, and "node" must not start without `trials_`.
+  const std::lock_guard lock(mutex_);
   parts.add({.name = PartName::kNode,
              .needs = {PartName::kKernel, PartName::kRuntime},
              .after = cluster_.after,
@@ -84,11 +89,18 @@ void NodeParts::add_cluster_parts(health::Supervisor& parts, Cluster cluster) {
                    return ready;
                  },
              .check = [this](const std::stop_token&) { return check_ready(); }});
+  trials_.emplace(
+      parts,
+      PodTrials::Node{.try_pod = [this](node::TrialDepth depth,
+                                        const std::stop_token& stop) { return node_->try_pod(depth, stop); },
+                      .is_up = [this] { return node_->check_runtime_answers().ok() && node_->check_ready().ok(); },
+                      .shows_that_pods_start = [this] { return node_->shows_that_pods_start(); }},
+      *clock_);
   if (!settings_.ingress) return;
   parts.add({.name = PartName::kIngress,
              .needs = {PartName::kNode},
              .after = {PartName::kNodeReady},
-             .remedy = "Install nginx, or free the ingress's ports",
+             .remedy = kIngressRemedy,
              .reconcile = [this](const std::stop_token&) { return start_ingress(); },
              .check = [this](const std::stop_token&) { return ingress_->check(); }});
 }
@@ -112,7 +124,32 @@ Status NodeParts::start_node() {
   lock.lock();
   if (addresses_ != addresses) node->set_addresses(addresses_);
   node_ = std::move(node);
+  auto requests = node::serve_trials(settings_.machine, std::bind_front(&NodeParts::run_trial, this));
+  if (!requests.ok()) log::warning("Commands cannot request a trial of this node", {{"error", requests.status()}});
+  if (requests.ok()) trial_requests_ = std::move(*requests);
   return {};
+}
+
+node::TrialResult NodeParts::run_trial(node::TrialDepth depth, const std::stop_token& stop) {
+  using enum node::TrialResult::Verdict;
+  node::TrialResult result = trials_ ? trials_->run(depth, stop) : node::TrialResult();
+  std::unique_lock lock(mutex_);
+  const ingress::IngressController* ingress = ingress_.get();
+  lock.unlock();
+  if (result.verdict == kFailed || depth == node::TrialDepth::kStart || ingress == nullptr || !settings_.ingress)
+    return result;
+  const Status answers = node::try_ingress_port(*settings_.ingress, *clock_, stop);
+  if (answers.ok()) {
+    result.text += "; the ingress answers";
+    return result;
+  }
+  const Status runs = ingress->check();
+  // nginx starts once the controller may read the Ingresses, which a joined node may not at first.
+  if (runs.ok() && !linux::exists(settings_.ingress->folder + "/nginx.conf")) {
+    result.text += "; the ingress has not read the Ingresses yet";
+    return result;
+  }
+  return {kFailed, runs.ok() ? answers.message() : runs.message(), kIngressRemedy};
 }
 
 health::Outcome NodeParts::check_kernel(const std::stop_token& stop) const {
@@ -134,6 +171,7 @@ health::Outcome NodeParts::check_node() const {
                               settings_.machine.containerd_folder())
                 : "Restart the runtime"};
   }
+  TRY(node_->retry_host_ports());
   return {node_->check_pressure(), std::nullopt,
           "Free some: `kubectl describe node` shows the eviction thresholds that were met. The node accepts pods again "
           "five minutes later (evictionPressureTransitionPeriod)"};
@@ -165,10 +203,12 @@ void NodeParts::set_addresses(const std::vector<std::string>& addresses) {
 
 void NodeParts::begin_stop() {
   const std::lock_guard lock(mutex_);
+  trial_requests_.request_stop();
   if (const StopDelay delay; node_) node_->begin_stop();
 }
 
 void NodeParts::stop() {
+  trial_requests_ = {};
   ingress_.reset();
   route_keeper_.reset();
   local_api_.reset();

@@ -3,10 +3,13 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "linux/netlink_monitor.h"
+#include "machine/pod_trials.h"
 #include "machine/supervision.h"
 #include "node/local_api.h"
 #include "node/node.h"
@@ -15,7 +18,7 @@
 namespace trireme::machine {
 
 /// The parts that make a machine a node, on a server and on a machine that has joined: "kernel", "runtime", "node",
-/// "node-ready" and "ingress".
+/// "node-ready", "pods" and "ingress".
 class NodeParts {
  public:
   /// How the node reaches its cluster. The functions are called by the parts' attempts.
@@ -38,8 +41,8 @@ class NodeParts {
   /// Prints a line each for the node and the ingress. See Supervision::await.
   Status await(Supervision& supervision) const;
 
-  /// See kubelet::Kubelet::try_pod. For a part that needs "node".
-  Status try_pod(Duration timeout, const std::stop_token& stop) { return node_->try_pod(timeout, stop); }
+  /// Runs the node's trial (node/trial_socket.h), once the part "node" has succeeded. Thread-safe.
+  node::TrialResult run_trial(node::TrialDepth depth, const std::stop_token& stop);
 
   /// The machine's addresses have changed. Thread-safe.
   void set_addresses(const std::vector<std::string>& addresses);
@@ -65,6 +68,8 @@ class NodeParts {
   std::vector<std::string> addresses_ = settings_.machine.addresses;
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<ingress::IngressController> ingress_;
+  std::optional<PodTrials> trials_;
+  std::jthread trial_requests_;  ///< Started by the part "node".
 };
 
 }  // namespace trireme::machine

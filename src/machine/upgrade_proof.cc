@@ -7,11 +7,6 @@
 #include "upgrade/record.h"
 
 namespace trireme::machine {
-namespace {
-
-constexpr Duration kTrialPodTimeout = std::chrono::seconds(30);
-
-}  // namespace
 
 bool is_on_trial(const upgrade::Record& record) {
   return record.phase == upgrade::Phase::kTrial && record.build == linux::build_id();
@@ -29,14 +24,15 @@ Status prove_upgrade(const config::DataFolder& folder, Supervision& supervision,
   using enum PartName;
   if (was_broken({kDisk, kStore, kEtcd, kWatches}) || std::ranges::count(record.unhealthy_before, "connection") > 0)
     return {};
-  if (was_broken({kFolders, kKernel, kRuntime, kNode, kNodeReady})) node = nullptr;
+  if (was_broken({kFolders, kKernel, kRuntime, kNode, kNodeReady, kPods})) node = nullptr;
+  const auto depth = record.has_tried_cluster ? node::TrialDepth::kCluster : node::TrialDepth::kStart;
   supervision.parts().add({.name = PartName::kTrial,
                            .needs = node != nullptr ? std::vector{PartName::kNode} : std::vector<PartName>(),
                            .remedy = "The upgrade returns to the earlier program if this lasts",
-                           .reconcile = [folder, plane, node](const std::stop_token& stop) -> Status {
+                           .reconcile = [folder, plane, node, depth](const std::stop_token& stop) -> Status {
                              if (!is_on_trial(upgrade::read_record(folder))) return {};
                              if (plane != nullptr) TRY(plane->try_commit().with_context("a test write failed"));
-                             return node != nullptr ? node->try_pod(kTrialPodTimeout, stop) : Status();
+                             return node != nullptr ? node->run_trial(depth, stop).status() : Status();
                            },
                            // The other parts watch the store and the node from here on.
                            .check = [](const std::stop_token&) { return Status(); }});

@@ -1,14 +1,12 @@
 #include "node/containerd.h"
 
 #include <fmt/format.h>
-#include <linux/capability.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
@@ -21,7 +19,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/wait_until.h"
-#include "linux/capabilities.h"
+#include "host/program_versions.h"
+#include "linux/abilities.h"
 #include "linux/file.h"
 #include "linux/log_tail.h"
 #include "linux/process.h"
@@ -43,12 +42,18 @@ std::string cause_in_log(const std::string& log_file) {
   return last.starts_with(fmt::format("{}: ", kProgram)) ? last.substr(kProgram.size()) : "";
 }
 
-/// Without this capability runc cannot lower a container's oom_score_adj and fails to start it.
-bool may_lower_oom_score() { return linux::has_capability(CAP_SYS_RESOURCE); }
-
-/// An overlay cannot stand on an overlay: inside a container the slower copying snapshotter has to do.
+/// Where no overlay can be mounted, as in a container or on NFS, the slower snapshotter that copies has to do. A
+/// snapshotter that has images stays, because the other would not find them.
 std::string_view snapshotter(const std::string& folder) {
-  return linux::is_on_overlay(folder) ? "native" : "overlayfs";
+  for (const std::string_view name : {"overlayfs", "native"}) {
+    if (!linux::list_dir(fmt::format("{}/root/io.containerd.snapshotter.v1.{}/snapshots", folder, name)).empty() &&
+        copies_images(folder) == (name == "native"))
+      return name;
+  }
+  const Status mounted = linux::try_overlay(folder);
+  if (!mounted.is(Reason::kBadRequest)) return "overlayfs";
+  log::warning("containerd copies each image for each container, which is slow and takes space", {{"reason", mounted}});
+  return "native";
 }
 
 /// A runtime besides runc, which containerd offers under `handler` when its program is installed.
@@ -79,17 +84,7 @@ std::string other_runtimes() {
 
 /// containerd 2.1 replaces `bin_dir` by `bin_dirs`, which older ones ignore.
 std::string cni_programs_setting(const std::string& folder, const std::string& version_line) {
-  // "containerd github.com/containerd/containerd/v2 v2.1.4 75cb2b7"; Debian's has no "v".
-  const std::vector<std::string_view> words = split_list(version_line, ' ');
-  std::string_view version = words.size() > 2 ? words[2] : "";
-  if (version.starts_with('v')) version.remove_prefix(1);
-  const std::vector<std::string_view> numbers = split(version, '.');
-  const auto number = [&](size_t i) {
-    int value = 0;
-    if (i < numbers.size()) std::from_chars(numbers[i].data(), numbers[i].data() + numbers[i].size(), value);
-    return value;
-  };
-  const bool has_list = std::pair(number(0), number(1)) >= std::pair(2, 1);
+  const bool has_list = host::ProgramVersion::find_in(version_line) >= host::ProgramVersion{2, 1};
   return has_list ? "bin_dirs = [" + toml_string(folder) + "]" : "bin_dir = " + toml_string(folder);
 }
 
@@ -132,7 +127,7 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = {sandbox}
   restrict_oom_score_adj = {restrict}
-  stream_server_address = "127.0.0.1"
+{selinux}  stream_server_address = "127.0.0.1"
   max_container_log_line_size = 16384
   enable_cdi = true
   # The defaults of containerd 2 and of k3s.
@@ -153,7 +148,8 @@ disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapsho
       fmt::arg("other_runtimes", other_runtimes()), fmt::arg("root", toml_string(options.folder + "/root")),
       fmt::arg("programs", toml_string(options.folder + "/opt")),
       fmt::arg("state", toml_string(options.folder + "/state")), fmt::arg("socket", toml_string(socket)),
-      fmt::arg("sandbox", toml_string(options.sandbox_image)), fmt::arg("restrict", !may_lower_oom_score()),
+      fmt::arg("sandbox", toml_string(options.sandbox_image)), fmt::arg("restrict", !linux::can_lower_oom_score()),
+      fmt::arg("selinux", options.confines_by_selinux ? "  enable_selinux = true\n" : ""),
       fmt::arg("snapshotter", toml_string(snapshotter(options.folder))),
       fmt::arg("cni_programs", cni_programs_setting(options.cni_program_folder, version_line)),
       fmt::arg("cni_configuration", toml_string(options.cni_config_folder)),
@@ -177,6 +173,12 @@ Status check_configuration(const std::string& file, const std::string& wanted) {
                                        {.timeout = std::chrono::seconds(30), .quote_arguments = false});
   if (checked != file) ::unlink(checked.c_str());
   return dump.status();
+}
+
+Status check_version_fits(const std::string& folder, const std::string& version_line) {
+  const auto program = host::ProgramVersion::find_in(version_line);
+  const auto data = host::recorded_data_version(folder);
+  return program && data ? host::check_containerd_reads(*program, *data, folder) : Status();
 }
 
 /// Invalid if nothing listens.
@@ -208,8 +210,13 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
   options.cni_config_folder = setting("conf_dir");
   options.cni_program_folder = setting("bin_dir") + setting("bin_dirs");  // The file has one of them.
   options.sandbox_image = setting("sandbox_image");
+  options.confines_by_selinux = text.find("enable_selinux = true") != std::string::npos;
   if (setting("imports").starts_with(kUsualDropInFolder)) options.drop_in_folders.emplace_back(kUsualDropInFolder);
   return options;
+}
+
+bool copies_images(const std::string& folder) {
+  return linux::read_file(folder + "/config.toml").value_or("").find(R"(snapshotter = "native")") != std::string::npos;
 }
 
 Status check_containerd_folder(const std::string& folder) {
@@ -257,7 +264,9 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
   }
   TRY(write_hosts_files(options.registries, options.folder + "/registries"));
   const auto version = linux::run_program({"containerd", "--version"}, {.timeout = std::chrono::seconds(10)});
-  const std::string wanted = configuration(options, socket, version.ok() ? *version : "");
+  const std::string version_line = version.ok() ? *version : "";
+  const std::string wanted = configuration(options, socket, version_line);
+  const Status fits = check_version_fits(options.folder, version_line);
   if (containerd->pid_ != 0) {
     // A program that does not even print its version must not replace one that runs.
     const bool has_changed =
@@ -265,7 +274,8 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
                          was_edited_since_launch(containerd->configuration_file_, containerd->pid_file_) ||
                          linux::KeptProcess(linux::kKeptContainerd, options.folder).needs_renewal(containerd->pid_));
     if (!has_changed || stop.stop_requested()) return containerd;
-    if (const Status valid = check_configuration(containerd->configuration_file_, wanted); !valid.ok()) {
+    if (const Status valid = fits.ok() ? check_configuration(containerd->configuration_file_, wanted) : fits;
+        !valid.ok()) {
       containerd->refusal_ = Status::bad_request(
           fmt::format("containerd keeps its earlier configuration until this is fixed and Trireme is restarted: {}",
                       valid.message()));
@@ -274,6 +284,9 @@ Result<std::unique_ptr<Containerd>> Containerd::start(const ContainerdOptions& o
     }
     TRY(linux::end_for_renewal("containerd", containerd->pid_, kStopGrace));
   }
+  TRY(fits);
+  if (const auto started = host::ProgramVersion::find_in(version_line))
+    host::record_data_version(options.folder, *started);
   TRY(linux::update_file(containerd->configuration_file_, wanted, 0600));  // It may hold logins.
   remove_torn_cni_files(kCniResultsFolder, options.cni_leases_folder);
   TRY(containerd->launch());

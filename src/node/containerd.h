@@ -24,6 +24,7 @@ struct ContainerdOptions {
   std::vector<std::string> drop_in_folders;
   std::string sandbox_image;
   Registries registries;
+  bool confines_by_selinux = false;
   bool only_removes_pods = false;  ///< A running containerd will do, unless it has another network.
 };
 
@@ -65,6 +66,9 @@ class Containerd {
 
 /// How containerd was started last in this folder, as far as removing its pods needs it. NotFound: it never was.
 Result<ContainerdOptions> last_containerd_options(const std::string& folder);
+
+/// Whether the containerd of this folder copies each image for each container, because it can mount no overlay.
+bool copies_images(const std::string& folder);
 
 /// BadRequest if the path is too long for containerd's sockets.
 Status check_containerd_folder(const std::string& folder);

@@ -1,21 +1,16 @@
 #include "node/host_ports.h"
 
 #include <fmt/format.h>
+#include <netinet/in.h>
 
 #include <algorithm>
-#include <map>
+#include <set>
 #include <utility>
-#include <vector>
 
-#include "api/value.h"
-#include "base/base64.h"
-#include "base/first_failure.h"
 #include "base/log.h"
-#include "base/text.h"
-#include "kubelet/cri/runtime.h"
+#include "kubelet/cri/labels.h"
+#include "linux/conntrack.h"
 #include "linux/file.h"
-#include "linux/process.h"
-#include "node/cni_state.h"
 
 namespace trireme::node {
 namespace {
@@ -23,162 +18,122 @@ namespace {
 namespace cri = kubelet::cri;
 namespace nft = linux::nft;
 
-/// A firewall's reload deletes several times in a row.
-constexpr auto kSettle = std::chrono::milliseconds(500);
-constexpr auto kPluginTimeout = std::chrono::seconds(30);
-
-/// portmap deletes by network and sandbox, but does nothing without a mapping.
-constexpr const char* kDeletionInput = R"({"type": "portmap", "name": "trireme", "cniVersion": "0.4.0",
-    "runtimeConfig": {"portMappings": [{"hostPort": 1, "containerPort": 1, "protocol": "tcp"}]}})";
-/// portmap puts at least one rule for each sandbox into this chain.
-constexpr const char* kEntryChain = "CNI-HOSTPORT-DNAT";
-
-Result<std::string> run_firewall_tool(std::vector<std::string> words, std::string input = {}) {
-  words[0] = linux::find_program(words[0], {"/usr/sbin", "/sbin"}).value_or(words[0]);
-  return linux::run_program(words, {.input = std::move(input), .timeout = kPluginTimeout});
+std::string localnet_switch(const std::string& bridge) {
+  return fmt::format("/proc/sys/net/ipv4/conf/{}/route_localnet", bridge);
 }
 
-/// Deletes portmap's chains and the jumps to them. `family` is "ip" or "ip6". Beside other rules it deletes nothing,
-/// because iptables might still refuse the table, and the host ports would be lost.
-Status delete_portmap_rules(const std::string& family) {
-  TRY_ASSIGN(const std::string listing, run_firewall_tool({"nft", "--handle", "list", "table", family, "nat"}));
-  const auto is_of_portmap = [](std::string_view name) {
-    return name.starts_with("CNI-HOSTPORT-") || name.starts_with("CNI-DN-");
-  };
-  std::string rules, chains;
-  std::string_view chain;
-  for (const std::string_view line : split_list(listing, '\n')) {
-    const std::vector<std::string_view> words = split_list(line, ' ');
-    if (line.starts_with("chain ")) {
-      chain = words[1];
-      if (!is_of_portmap(chain)) continue;
-      rules += fmt::format("flush chain {} nat {}\n", family, chain);
-      chains += fmt::format("delete chain {} nat {}\n", family, chain);
-    } else if (!is_of_portmap(chain) && line.find("jump CNI-HOSTPORT-") != std::string_view::npos) {
-      rules += fmt::format("delete rule {} nat {} handle {}\n", family, chain, words.back());
-    } else if (!is_of_portmap(chain) && !chain.empty() && line.find("# handle") != std::string_view::npos) {
-      return Status::unavailable("it also has other rules; load them with iptables, or move them to another table");
-    }
+/// A UDP client that keeps sending would otherwise keep its first destination.
+Status forget_changed_flows(const std::vector<HostPort>& before, const std::vector<HostPort>& after) {
+  std::set<HostPort> changed(before.begin(), before.end());
+  for (const HostPort& port : after) {
+    if (changed.erase(port) == 0) changed.insert(port);
   }
-  return run_firewall_tool({"nft", "-f", "-"}, rules + chains).status();
-}
-
-/// The network of each sandbox that has rules. iptables cannot read rules that nft has saved and loaded, and portmap
-/// then fails for every pod. Such rules are deleted if `may_delete`.
-Result<std::map<std::string, std::string>> sandboxes_with_rules(bool may_delete) {
-  TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
-  std::map<std::string, std::string> networks;
-  for (const auto& [family, name] : {std::pair(nft::Family::kIp, "ip"), std::pair(nft::Family::kIp6, "ip6")}) {
-    if (!socket.chain({family, "nat"}, kEntryChain).ok()) continue;
-    const auto listing = run_firewall_tool({fmt::format("{}tables", name), "--wait", "-t", "nat", "-S"});
-    if (!listing.ok()) {
-      if (!may_delete || listing.status().message().find("incompatible") == std::string::npos) return listing.status();
-      TRY(delete_portmap_rules(name).with_context("iptables cannot read the table nat, which nft has loaded"));
-      continue;
-    }
-    // -A CNI-HOSTPORT-DNAT -p tcp -m comment --comment "dnat name: \"NETWORK\" id: \"SANDBOX\"" ...
-    const std::string unescaped = replace_all(*listing, "\\", "");
-    for (const std::string_view line : split_list(unescaped, '\n')) {
-      const std::vector<std::string_view> parts = split(line, '"');
-      if (parts.size() > 4 && parts[1] == "dnat name: ") networks.emplace(parts[4], parts[2]);
-    }
+  for (const HostPort& port : changed) {
+    if (port.protocol != IPPROTO_UDP) continue;
+    const bool is_new = std::ranges::count(after, port) > 0;
+    const auto is_stale = [&](const linux::Flow& flow) {
+      if (flow.destination_port != port.port) return false;
+      if (is_new) return flow.reply_source == flow.destination && flow.reply_source_port == port.port;
+      return IpAddress::from_bytes(flow.reply_source.data(), flow.reply_source.size()) == port.pod;
+    };
+    TRY(linux::delete_flows(port.pod.is_ipv6(), IPPROTO_UDP, is_stale).status());
   }
-  return networks;
-}
-
-/// Unavailable while the runtime does not answer.
-Result<bool> is_ready(cri::Runtime& runtime, const std::string& sandbox_id) {
-  TRY_ASSIGN(const std::vector<cri::Sandbox> found, runtime.list_sandboxes({.id = sandbox_id}));
-  return !found.empty() && found.front().state == cri::SandboxState::kReady;
-}
-
-Status run_portmap(const std::string& program_folder, const char* command, const PortmapCall& call) {
-  const linux::Environment environment = {{"CNI_COMMAND", command},
-                                          {"CNI_CONTAINERID", call.sandbox_id},
-                                          {"CNI_NETNS", call.network_namespace},
-                                          {"CNI_IFNAME", call.interface},
-                                          {"CNI_PATH", program_folder}};
-  return linux::run_program({program_folder + "/portmap"}, {call.input, environment, kPluginTimeout}).status();
-}
-
-Status restore_rules(cri::Runtime& runtime, const std::string& program_folder, const std::stop_token& stop) {
-  std::vector<PortmapCall> calls;
-  bool has_other_user = false;  // Another runtime, such as Podman, shares portmap's chains.
-  for (const std::string& name : linux::list_dir(kCniResultsFolder)) {
-    auto call = portmap_call(linux::read_file(fmt::format("{}/{}", kCniResultsFolder, name)).value_or(""));
-    if (!call) continue;
-    TRY_ASSIGN(const bool ready, is_ready(runtime, call->sandbox_id));
-    has_other_user |= !ready && linux::exists(call->network_namespace);
-    if (ready) calls.push_back(std::move(*call));
-  }
-  TRY_ASSIGN(const auto installed, sandboxes_with_rules(!has_other_user));
-  // An older saved firewall has rules of sandboxes that are gone, which would take their successors' traffic.
-  bool is_intact =
-      std::ranges::all_of(calls, [&](const PortmapCall& call) { return installed.contains(call.sandbox_id); });
-  FirstFailure failure;
-  for (const auto& [id, network] : installed) {
-    TRY_ASSIGN(const std::vector<cri::Sandbox> found, runtime.list_sandboxes({.id = id}));
-    if (network != "trireme" || !found.empty()) continue;
-    is_intact = false;
-    failure.note(run_portmap(program_folder, "DEL", {.sandbox_id = id, .interface = "eth0", .input = kDeletionInput}));
-  }
-  if (is_intact) return {};
-  log::info("Restoring the iptables rules of host ports", {{"pods", static_cast<int64_t>(calls.size())}});
-  for (const PortmapCall& call : calls) {
-    if (stop.stop_requested()) break;
-    failure.note(run_portmap(program_folder, "ADD", call));
-    // The runtime stops a sandbox before it removes the rules, so this catches a removal that the call has overtaken.
-    if (!is_ready(runtime, call.sandbox_id).value_or(true)) failure.note(run_portmap(program_folder, "DEL", call));
-  }
-  return failure.status();
+  return {};
 }
 
 }  // namespace
 
-std::optional<PortmapCall> portmap_call(std::string_view cached_result) {
-  const api::Value cached = api::parse_value(cached_result).value_or({});
-  const api::Value* mappings = cached.at_path({"capabilityArgs", "portMappings"});
-  const api::Value* result = cached.find("result");
-  if (mappings == nullptr || !mappings->is_array() || mappings->as_array().empty() || result == nullptr) return {};
-  const api::Value network = api::parse_value(base64_decode(cached.text_at({"config"})).value_or("")).value_or({});
-  const api::Value* plugins = network.find("plugins");
-  const api::Value* interfaces = result->find("interfaces");
-  if (plugins == nullptr || !plugins->is_array() || interfaces == nullptr || !interfaces->is_array()) return {};
-  const auto portmap = std::ranges::find_if(
-      plugins->as_array(), [](const api::Value& plugin) { return plugin.text_at({"type"}) == "portmap"; });
-  if (portmap == plugins->as_array().end()) return {};
+HostPorts::HostPorts(std::shared_ptr<cri::Runtime> runtime, std::string bridge, std::shared_ptr<nft::Journal> journal,
+                     nft::Socket socket)
+    : runtime_(std::move(runtime)),
+      bridge_(std::move(bridge)),
+      journal_(std::move(journal)),
+      socket_(std::move(socket)) {}
 
-  api::Value input = *portmap;
-  input["name"] = network.text_at({"name"});
-  input["cniVersion"] = network.text_at({"cniVersion"});
-  input["runtimeConfig"] = api::Value::Map{{"portMappings", *mappings}};
-  input["prevResult"] = *result;
-  PortmapCall call{.sandbox_id = std::string(cached.text_at({"containerId"})),
-                   .interface = std::string(cached.text_at({"ifName"})),
-                   .input = api::to_json(input)};
-  for (const api::Value& interface : interfaces->as_array()) {
-    if (const std::string_view path = interface.text_at({"sandbox"}); !path.empty()) call.network_namespace = path;
-  }
-  return call.sandbox_id.empty() ? std::nullopt : std::optional(std::move(call));
+Result<std::unique_ptr<HostPorts>> HostPorts::start(std::shared_ptr<cri::Runtime> runtime, std::string bridge,
+                                                    std::shared_ptr<nft::Journal> journal) {
+  TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
+  const uint32_t port_id = socket.port_id();
+  std::unique_ptr<HostPorts> ports(
+      new HostPorts(std::move(runtime), std::move(bridge), std::move(journal), std::move(socket)));
+  const auto on_change = [self = ports.get()](const auto& events, const std::stop_token& /*stop*/) {
+    if (nft::has_deletion(events, kHostPortTable)) self->restore();
+  };
+  TRY_ASSIGN(ports->watcher_, nft::Watcher::start("host-ports", port_id, on_change, nft::Watcher::First::kOverrun));
+  return ports;
 }
 
-Result<std::unique_ptr<nft::Watcher>> keep_host_ports(const std::string& runtime_endpoint,
-                                                      const std::string& cni_program_folder,
-                                                      std::shared_ptr<Clock> clock,
-                                                      std::shared_ptr<nft::Journal> journal) {
-  const auto restore = [=, clock = std::move(clock), journal = std::move(journal)](const auto& events,
-                                                                                   const std::stop_token& stop) {
-    journal->restore();
-    if (!nft::has_deletion(events, "nat")) return;
-    const std::shared_ptr<cri::Runtime> runtime = cri::grpc_runtime(runtime_endpoint);
-    Status status;
-    for (Duration pause = kSettle; pause < kPluginTimeout && clock->sleep_for(pause, stop); pause *= 2) {
-      status = restore_rules(*runtime, cni_program_folder, stop);
-      if (status.ok()) return;
+void HostPorts::restore() {
+  Status status;
+  {
+    const std::lock_guard lock(mutex_);
+    if (installed_) status = install(*installed_);
+    if (!status.ok()) installed_.reset();
+    is_current_ = is_current_ && status.ok();
+  }
+  if (status = retry(); !status.ok()) log::warning("The rules of host ports may be out of date", {{"error", status}});
+}
+
+Status HostPorts::retry() {
+  if (const std::lock_guard lock(mutex_); is_current_) return {};
+  return sync();
+}
+
+Status HostPorts::sync() {
+  const std::lock_guard lock(mutex_);
+  is_current_ = false;
+  TRY_ASSIGN(std::vector<HostPort> ports, list_ports());
+  if (ports != installed_) {
+    TRY(install(ports).with_context("the rules of host ports"));
+    if (const Status forgotten = forget_changed_flows(installed_.value_or(ports), ports); !forgotten.ok())
+      log::warning("UDP clients of a host port may keep their earlier destination", {{"error", forgotten}});
+    installed_ = std::move(ports);
+  }
+  is_current_ = true;
+  return {};
+}
+
+Result<std::vector<HostPort>> HostPorts::list_ports() {
+  TRY_ASSIGN(std::vector<cri::Sandbox> sandboxes, runtime_->list_sandboxes({}));
+  std::ranges::sort(sandboxes, std::greater(), &cri::Sandbox::created_at);
+  std::map<std::string, std::vector<HostPort>> known = std::exchange(by_sandbox_, {});
+  std::vector<HostPort> ports;
+  for (const cri::Sandbox& sandbox : sandboxes) {
+    const std::string annotation = kubelet::labels::value(sandbox.annotations, kubelet::labels::kHostPorts);
+    if (annotation.empty() || sandbox.state != cri::SandboxState::kReady) continue;
+    if (!known.contains(sandbox.id)) {
+      const auto status = runtime_->sandbox_status(sandbox.id);
+      if (status.status().is(Reason::kNotFound)) continue;
+      TRY(status.status());
+      known[sandbox.id] = host_ports_of(annotation, status->ips);
     }
-    if (!stop.stop_requested()) log::error("The rules of host ports could not be restored", {{"error", status}});
-  };
-  return nft::Watcher::start("host-ports", 0, restore, nft::Watcher::First::kOverrun);
+    const std::vector<HostPort>& own = by_sandbox_[sandbox.id] = std::move(known[sandbox.id]);
+    ports.insert(ports.end(), own.begin(), own.end());
+  }
+  return ports;
+}
+
+Status HostPorts::install(const std::vector<HostPort>& ports) {
+  for (const bool ipv6 : {false, true}) {
+    const nft::Table table = host_port_table(ipv6);
+    journal_->take_over(table);
+    const bool has_ports = std::ranges::any_of(ports, [&](const HostPort& port) { return port.pod.is_ipv6() == ipv6; });
+    const bool guards_loopback = !ipv6 && linux::read_file(localnet_switch(bridge_)).value_or("").starts_with('1');
+    if (!has_ports && !guards_loopback && !socket_.table(table).ok()) continue;
+    const nft::Batch rules = host_port_rules(ipv6, ports, bridge_);
+    TRY(socket_.commit(rules));
+    journal_->save_snapshot(table, rules);
+    // The machine's own connections to 127.0.0.1 must be routable to a pod.
+    if (has_ports && !ipv6 && !guards_loopback) TRY(linux::write_existing(localnet_switch(bridge_), "1\n"));
+  }
+  return {};
+}
+
+Status remove_host_port_rules() {
+  TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
+  nft::Batch batch;
+  for (const bool ipv6 : {false, true}) batch.destroy_table(host_port_table(ipv6));
+  return socket.commit(batch);
 }
 
 }  // namespace trireme::node

@@ -1,35 +1,50 @@
 #pragma once
 
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
-#include <string_view>
+#include <vector>
 
-#include "base/clock.h"
 #include "base/result.h"
+#include "kubelet/cri/runtime.h"
 #include "linux/nft_journal.h"
 #include "linux/nft_watcher.h"
+#include "node/host_port_rules.h"
 
-/// Host ports are iptables rules that the CNI plugin portmap writes once, when a sandbox is made. These functions call
-/// the plugin again after another program has flushed the rules.
 namespace trireme::node {
 
-/// What portmap was called with for one sandbox.
-struct PortmapCall {
-  std::string sandbox_id;
-  std::string interface;
-  std::string network_namespace;
-  std::string input;  ///< JSON: the plugin's configuration, the port mappings and the result of the other plugins.
+/// Keeps the rules of host ports equal to what the runtime's ready sandboxes ask for, also after another program has
+/// deleted them. The rules outlive this object. A node on which no pod has had a host port gets no table. Thread-safe.
+class HostPorts {
+ public:
+  static Result<std::unique_ptr<HostPorts>> start(std::shared_ptr<kubelet::cri::Runtime> runtime, std::string bridge,
+                                                  std::shared_ptr<linux::nft::Journal> journal);
+
+  /// Lists the sandboxes, and installs their rules. While the runtime does not answer, the rules stay as they are.
+  Status sync();
+  /// The same, but only if the last attempt has failed.
+  Status retry();
+
+ private:
+  HostPorts(std::shared_ptr<kubelet::cri::Runtime> runtime, std::string bridge,
+            std::shared_ptr<linux::nft::Journal> journal, linux::nft::Socket socket);
+  Result<std::vector<HostPort>> list_ports();
+  Status install(const std::vector<HostPort>& ports);
+  void restore();
+
+  const std::shared_ptr<kubelet::cri::Runtime> runtime_;
+  const std::string bridge_;
+  const std::shared_ptr<linux::nft::Journal> journal_;
+  std::mutex mutex_;
+  linux::nft::Socket socket_;
+  std::map<std::string, std::vector<HostPort>> by_sandbox_;
+  std::optional<std::vector<HostPort>> installed_;  ///< Nothing before the runtime has answered once.
+  bool is_current_ = false;
+  std::unique_ptr<linux::nft::Watcher> watcher_;
 };
 
-/// Reads a file of the CNI library's cache. Nothing for a sandbox without host ports, or a network without portmap.
-std::optional<PortmapCall> portmap_call(std::string_view cached_result);
-
-/// Restores the missing rules of the runtime's sandboxes now, and again after each deletion in iptables' table "nat".
-/// The same thread restores the tables of `journal`, for a node that has no policy enforcer to do so.
-Result<std::unique_ptr<linux::nft::Watcher>> keep_host_ports(const std::string& runtime_endpoint,
-                                                             const std::string& cni_program_folder,
-                                                             std::shared_ptr<Clock> clock,
-                                                             std::shared_ptr<linux::nft::Journal> journal);
+Status remove_host_port_rules();
 
 }  // namespace trireme::node

@@ -7,6 +7,7 @@
 
 #include "api/types/networkingv1.h"
 #include "client/client.h"
+#include "host/program_versions.h"
 #include "ingress/ingress_controller.h"
 #include "linux/netlink_client.h"
 
@@ -32,6 +33,7 @@ Result<std::unique_ptr<ingress::IngressController>> start_node_ingress(const Nod
 
                                                                        std::shared_ptr<net::Transport> transport,
                                                                        std::shared_ptr<Clock> clock) {
+  TRY(host::check_recent_enough("nginx"));
   const auto assign = [bridge = node.machine.bridge_name()](const IpPrefix& address) {
     return assign_to_bridge(bridge, address);
   };

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/word_list.h"
+#include "host/programs.h"
 #include "linux/bridge_filter.h"
 #include "linux/file.h"
 #include "linux/nat_tables.h"
@@ -118,7 +119,8 @@ Status delete_rules(std::vector<std::vector<std::string>> rules, const std::vect
 /// only when no pod's port is in them.
 Status remove_idle_portmap_chains() {
   constexpr std::string_view kPortChain = "CNI-HOSTPORT-DNAT";
-  TRY_ASSIGN(const auto rules, nat_rules());
+  // An iptables that does not work has written no such chains.
+  const auto rules = nat_rules().value_or({});
   std::vector<std::vector<std::string>> jumps;
   std::vector<std::string> chains;
   for (const std::vector<std::string>& rule : rules) {
@@ -206,6 +208,7 @@ Status remove_node_network(const NodeNetworkOptions& options) {
 
 Result<std::string> cni_program_folder(const std::string& given) {
   if (!given.empty()) return given;
+  if (const auto shipped = host::shipped_folder_in_use()) return *shipped + "/cni";
   for (const char* folder : {"/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni"}) {
     if (std::filesystem::exists(std::string(folder) + "/bridge")) return std::string(folder);
   }

@@ -32,8 +32,8 @@ Result<std::unique_ptr<linux::NetlinkMonitor>> keep_unreachable_routes(const Nod
 /// Undoes it: the bridge, the routes, the sysctls.
 Status remove_node_network(const NodeNetworkOptions& options);
 
-/// Where the CNI plugins are: `given`, if it is not empty; else where the standard ones are found, in Debian's folder
-/// or in upstream's. NotFound when they are in neither.
+/// Where the CNI plugins are: `given`, if it is not empty; else the shipped ones, or those in Debian's folder or in
+/// upstream's. NotFound when there are none.
 Result<std::string> cni_program_folder(const std::string& given);
 
 /// Fails if a pod's link has lost its bridge, as when another program has deleted that. `leases` is host-local's

@@ -30,6 +30,8 @@
 #include "node/overlay.h"
 #include "node/pod_shutdown.h"
 #include "node/policy_hooks.h"
+#include "node/portmap_rules.h"
+#include "node/trial.h"
 #include "node/usual_places.h"
 #include "overlay/overlay.h"
 #include "policy/kernel_table.h"
@@ -161,6 +163,13 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
     return settings_.runtime.endpoint.empty() ? open_way_to_containers(settings_.machine) : Status();
   };
   kubelet::NetworkHooks hooks = policies_ ? policy_hooks(*policies_) : kubelet::NetworkHooks();
+  if (settings_.overlay) {
+    TRY_ASSIGN(host_ports_, HostPorts::start(kubelet::cri::grpc_runtime(endpoint), machine.bridge_name(), journal));
+    hooks.sync_host_ports = [this] { return host_ports_->sync(); };
+  } else {
+    journal->forget(kHostPortTable);
+    TRY(remove_host_port_rules());
+  }
   hooks.recent_failures = [failed_lookups, folder = machine.ingress_folder(), clock = clock_] {
     const int64_t now = api::Time(clock->now()).unix_seconds();
     return api::Value::Map{{"dns", failed_lookups->list(now)},
@@ -171,7 +180,7 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
                                                {client_, clock_, nullptr, std::move(hooks), open_way,
                                                 identity.certificate_metrics, &services, host::decompress_file}));
   if (const auto plugins = cni_programs_of(settings_); plugins.ok()) {
-    TRY_ASSIGN(host_ports_, keep_host_ports(endpoint, *plugins, clock_, journal));
+    TRY_ASSIGN(portmap_, keep_portmap_rules(endpoint, *plugins, clock_, journal));
   }
   return {};
 }
@@ -240,10 +249,13 @@ Status Node::check_ready() const {
   return ready.with_context("the node is not ready");
 }
 
-Status Node::try_pod(Duration timeout, const std::stop_token& stop) {
-  // Network plugins such as Calico give an address only to a pod that they find in the API.
-  return kubelet_->try_pod(settings_.runtime.sandbox_image, /*host_network=*/!settings_.overlay, timeout, stop);
+bool Node::shows_that_pods_start() const { return kubelet_->shows_that_pods_start(); }
+
+TrialResult Node::try_pod(TrialDepth depth, const std::stop_token& stop) {
+  return node::try_pod(settings_, *kubelet_, depth, *clock_, stop);
 }
+
+Status Node::retry_host_ports() const { return host_ports_ ? host_ports_->retry() : Status(); }
 
 std::string node_step_name(const NodeSettings& node) {
   return fmt::format("node {} {}", node.machine.node_name, node.overlay ? "Ready" : "started");
@@ -270,8 +282,10 @@ Node::~Node() {
   // DNS is handed over first, because the kubelet may wait for a silent API server until the cut-off.
   if (dns_ && settings_.stop_pods) dns_->end_fallback();
   dns_.reset();
-  host_ports_.reset();
+  portmap_.reset();
   kubelet_.reset();
+  if (host_ports_ && settings_.stop_pods) static_cast<void>(host_ports_->sync());
+  host_ports_.reset();
   announcer_.reset();
   // The rules would lead to pods that have ended, and no fallback would yield the addresses.
   if (const Status withdrawn = settings_.stop_pods ? withdraw_announced_addresses(settings_.machine) : Status();

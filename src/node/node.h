@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "base/result.h"
 #include "node/settings.h"
+#include "node/trial_socket.h"
 
 namespace trireme::client {
 class EventBroadcaster;
@@ -47,6 +48,7 @@ class Enforcer;
 
 namespace trireme::node {
 
+class HostPorts;
 class NodeDns;
 /// How a node is known to its cluster.
 struct NodeIdentity {
@@ -79,7 +81,11 @@ class Node {
   Status check_runtime_answers() const;
   Status check_pressure() const;
   Status check_ready() const;
-  Status try_pod(Duration timeout, const std::stop_token& stop);
+  bool shows_that_pods_start() const;
+  /// See node/trial.h. After `start`.
+  TrialResult try_pod(TrialDepth depth, const std::stop_token& stop);
+  /// Repeats a change of the host ports' rules that has failed. After `start`.
+  Status retry_host_ports() const;
   /// If the machine ends, or with --stop-pods, stops the containers in order and keeps their pods. The process calls
   /// this before it stops anything else, because hooks need DNS and the API, and the cut-off ends calls to the runtime.
   void begin_stop();
@@ -98,8 +104,9 @@ class Node {
   std::unique_ptr<proxy::Announcer> announcer_;
   std::unique_ptr<NodeDns> dns_;  ///< Null with --cluster-dns=none.
   std::unique_ptr<policy::Enforcer> policies_;
+  std::unique_ptr<HostPorts> host_ports_;  ///< Null with --network=none.
   std::unique_ptr<kubelet::Kubelet> kubelet_;
-  std::unique_ptr<linux::nft::Watcher> host_ports_;  ///< Null without CNI plugins on this machine.
+  std::unique_ptr<linux::nft::Watcher> portmap_;  ///< Null without CNI plugins on this machine.
 };
 
 /// Sets up what the kernel must do for pods. The result restores the routes that other programs remove.

@@ -7,6 +7,7 @@
 #include "kubelet/node/runtime_check.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "node/labelling.h"
 #include "node/pod_shutdown.h"
 #include "node/usual_places.h"
 
@@ -21,7 +22,7 @@ constexpr auto kContainerdTimeout = std::chrono::seconds(30);
 
 /// Puts the built-in image among the archives that the kubelet imports.
 Status provide_sandbox_image(const NodeSettings& node) {
-  const std::string file = node.machine.images_folder() + "/trireme-pause.tar";
+  const std::string file = node.machine.images_folder() + "/" + kBuiltInSandboxArchive;
   if (node.runtime.sandbox_image != kBuiltInSandboxImage) return linux::remove_tree(file);
   TRY(linux::make_dirs(node.machine.images_folder()));
   return linux::update_file(file, embedded::pause_image(), 0644);
@@ -49,6 +50,8 @@ Status Runtime::prepare(const NodeSettings& node, const std::stop_token& stop) {
   if (node.uses_usual_places) options.drop_in_folders.emplace_back(kUsualDropInFolder);
   for (const std::string& entry : settings.registries.unsupported)
     log::warning("An entry of the registries' settings has no effect", {{"entry", entry}});
+  TRY_ASSIGN(options.confines_by_selinux, confines_pods(node));
+  TRY(label_node_folders(node));
   TRY(provide_sandbox_image(node));
   endpoint_.clear();
   containerd_.reset();  // Its keeper would restart what is ended next. The process itself continues.

@@ -17,12 +17,15 @@ namespace trireme::node {
 inline constexpr const char* kUsualCniConfigFolder = "/etc/cni/net.d";
 /// The image that the program carries (src/node/pause). Its host cannot exist, so it is never pulled.
 inline constexpr const char* kBuiltInSandboxImage = "trireme.invalid/pause:1";
+/// Its file in the folder of images.
+inline constexpr const char* kBuiltInSandboxArchive = "trireme-pause.tar";
 
 struct RuntimeSettings {
   std::string endpoint;           ///< Of a containerd that runs already; empty: the node starts its own.
   std::string cni_config_folder;  ///< Where the runtime looks for the network's configuration.
   std::string cni_bin_dir;        ///< Empty: where the standard plugins are found.
   std::string sandbox_image = kBuiltInSandboxImage;
+  std::string selinux;  ///< "confined", "unconfined" or empty; see labelling.h.
   Registries registries;
 };
 

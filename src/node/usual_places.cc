@@ -4,7 +4,10 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
+#include <vector>
 
+#include "host/programs.h"
 #include "linux/file.h"
 #include "node/network.h"
 
@@ -13,7 +16,6 @@ namespace {
 
 /// Where distributions install the CNI plugins: Debian, and Fedora.
 constexpr const char* kPackagedCniPrograms[] = {"/usr/lib/cni", "/usr/libexec/cni"};
-constexpr const char* kUsualCniPrograms = "/opt/cni/bin";
 constexpr const char* kCrictlFile = "/etc/crictl.yaml";
 
 std::string crictl_settings(const config::DataFolder& data) {
@@ -21,6 +23,29 @@ std::string crictl_settings(const config::DataFolder& data) {
       "# Written by trireme; `trireme reset` removes it unless it was changed.\nruntime-endpoint: "
       "unix://{}/containerd.sock\n",
       data.containerd_folder());
+}
+
+/// The target of a link to a packaged or a shipped plugin. Empty for other files, which other programs have put there.
+std::filesystem::path own_link_target(const std::filesystem::path& link) {
+  std::error_code error;
+  const std::filesystem::path target = std::filesystem::read_symlink(link, error);
+  const std::string folder = target.parent_path();
+  const bool is_own = std::ranges::count(kPackagedCniPrograms, folder) > 0 || folder.ends_with("/programs/cni") ||
+                      folder.find(host::kShippedFolderName) != std::string::npos;
+  return is_own ? target : std::filesystem::path();
+}
+
+/// Makes `link` lead to `target` in one step, unless another program's file is there.
+Status link_plugin(const std::string& link, const std::string& target) {
+  std::error_code error;
+  const std::filesystem::path present = own_link_target(link);
+  if (present == target || (present.empty() && std::filesystem::exists(std::filesystem::symlink_status(link, error))))
+    return {};
+  const std::string next = link + ".next";
+  std::filesystem::remove(next, error);
+  std::filesystem::create_symlink(target, next, error);
+  if (!error) std::filesystem::rename(next, link, error);
+  return error ? linux::errno_status("link", link, error.value()) : Status();
 }
 
 }  // namespace
@@ -32,15 +57,18 @@ Status claim_usual_places(const NodeSettings& node) {
   if (!linux::exists(data.usual_places_mark())) TRY(linux::replace_file(data.usual_places_mark(), "", 0644));
   for (const char* folder : {kUsualCniConfigFolder, kUsualCniPrograms, kUsualDropInFolder})
     TRY(linux::make_dirs(folder, 0755));
-  for (const char* packaged : kPackagedCniPrograms) {
-    for (const std::string& name : linux::list_dir(packaged)) {
-      std::error_code error;
-      const std::string link = fmt::format("{}/{}", kUsualCniPrograms, name);
-      std::filesystem::create_symlink(fmt::format("{}/{}", packaged, name), link, error);
-      if (error && error != std::errc::file_exists) return linux::errno_status("link", link, error.value());
+  std::vector<std::string> sources(std::begin(kPackagedCniPrograms), std::end(kPackagedCniPrograms));
+  if (const auto shipped = host::shipped_folder_in_use()) sources.insert(sources.begin(), *shipped + "/cni");
+  std::set<std::string> linked;
+  for (const std::string& source : sources) {
+    for (const std::string& name : linux::list_dir(source)) {
+      if (linked.insert(name).second)
+        TRY(link_plugin(fmt::format("{}/{}", kUsualCniPrograms, name), fmt::format("{}/{}", source, name)));
     }
   }
-  return linux::exists(kCrictlFile) ? Status() : linux::replace_file(kCrictlFile, crictl_settings(data), 0644);
+  // It only spares the user of crictl a flag.
+  if (!linux::exists(kCrictlFile)) static_cast<void>(linux::replace_file(kCrictlFile, crictl_settings(data), 0644));
+  return {};
 }
 
 Status release_usual_places(const config::DataFolder& data) {
@@ -49,8 +77,7 @@ Status release_usual_places(const config::DataFolder& data) {
   for (const std::string& name : linux::list_dir(kUsualCniPrograms)) {
     std::error_code error;
     const std::filesystem::path link = std::filesystem::path(kUsualCniPrograms) / name;
-    const std::string target = std::filesystem::read_symlink(link, error).parent_path();
-    if (std::ranges::count(kPackagedCniPrograms, target) > 0) std::filesystem::remove(link, error);
+    if (!own_link_target(link).empty()) std::filesystem::remove(link, error);
   }
   return linux::read_file(kCrictlFile).value_or("") == crictl_settings(data) ? linux::remove_tree(kCrictlFile)
                                                                              : Status();

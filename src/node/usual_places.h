@@ -8,6 +8,7 @@
 /// The folders and files of the machine in which add-ons and tools expect CNI and containerd.
 namespace trireme::node {
 
+inline constexpr const char* kUsualCniPrograms = "/opt/cni/bin";
 inline constexpr const char* kOwnConflist = "10-trireme.conflist";
 inline constexpr const char* kUsualDropInFolder = "/etc/containerd/conf.d";
 

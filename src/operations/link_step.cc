@@ -6,9 +6,22 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "base/log.h"
 #include "linux/file.h"
 
 namespace trireme::operations {
+
+Step as_convenience(Step step) {
+  step.run = [run = std::move(step.run)] {
+    if (const Status done = run(); !done.ok()) log::print(fmt::format("    skipped: {}\n", done.message()));
+    return Status();
+  };
+  step.undo = [undo = std::move(step.undo)] {
+    static_cast<void>(undo());
+    return Status();
+  };
+  return step;
+}
 
 void add_link_step(const host::Host& host, std::string_view place, const std::string& target,
                    std::vector<Step>& steps) {
@@ -18,7 +31,8 @@ void add_link_step(const host::Host& host, std::string_view place, const std::st
     TRY(linux::make_dirs(path.parent_path()));
     return ::symlink(target.c_str(), path.c_str()) == 0 ? Status() : linux::errno_status("link", path.native(), errno);
   };
-  steps.push_back({fmt::format("link {} to {}", place, target), link, [=] { return linux::remove_tree(path); }});
+  steps.push_back(
+      as_convenience({fmt::format("link {} to {}", place, target), link, [=] { return linux::remove_tree(path); }}));
 }
 
 void add_kubeconfig_step(const host::Host& host, std::vector<Step>& steps) {

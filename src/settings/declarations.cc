@@ -100,6 +100,14 @@ auto ranges_like(const char* example) {
 }
 
 /// A file is read later. A cluster publishes its network as JSON.
+/// The validator of a setting that may also be empty.
+auto either_or(std::string_view one, std::string_view other) {
+  return [=](const std::string& text) {
+    if (text.empty() || text == one || text == other) return Status();
+    return Status::bad_request(fmt::format("\"{}\" is neither {} nor {}", text, one, other));
+  };
+}
+
 Status check_backend(const std::string& text) {
   constexpr std::string_view kNames[] = {"", "vxlan", "host-gw", "wireguard", "none"};
   if (std::ranges::count(kNames, text) > 0 || text.ends_with(".json") || text.starts_with('{')) return {};
@@ -128,6 +136,11 @@ void declare_node(Table& table, Values& values) {
   table.add("data-dir", &values.data_dir, "folder of all state: certificates, store, containers, admin.kubeconfig")
       .check(check_data_dir);
   table.add("ready-file", &values.ready_file, "create this file when everything is ready");
+  table
+      .add("programs", &values.programs,
+           "which containerd, runc, CNI plugins, etcd, nginx and helm to use: shipped or host (default: as at the last "
+           "start; at the first, shipped if the release has them)")
+      .check(either_or("shipped", "host"));
   process::add_log_flags(table.flags, values.verbosity, values.log_format);
   table.section("Node");
   table.add("node-name", &values.node_name, "name of this node (default: that of the last start, or the host's name)");
@@ -187,6 +200,11 @@ void declare_node(Table& table, Values& values) {
   table.add("cni-bin-dir", &values.cni_bin_dir,
             "folder of the CNI plugins' programs, for the containerd that is started here (default: /opt/cni/bin in a "
             "new default installation, else /usr/lib/cni if it has them)");
+  table
+      .add("selinux", &values.selinux,
+           "whether SELinux confines pods: confined or unconfined (default: as at the last start; at the first, "
+           "confined if the host's policy can)")
+      .check(either_or("confined", "unconfined"));
   table.add("iptables-forward-rules", &values.iptables_forward_rules,
             "accept pod traffic in iptables' FORWARD chain, even if its policy is DROP");
   table.add("registry-mirror", &values.registry_mirrors, "HOST=URL: ask URL before HOST for images; may be repeated")

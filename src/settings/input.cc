@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "config/installed_folder.h"
+#include "host/programs.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "process/command_line.h"
@@ -43,6 +44,7 @@ Result<std::vector<std::string>> Input::read(const std::vector<std::string>& wor
     values_->config_files = {file};
     TRY_ASSIGN(arguments, read_named_files(words));
   }
+  choose_programs();
   if (arguments.size() > most_arguments)
     return Status::bad_request("unexpected argument \"" + arguments[most_arguments] + "\"");
   return arguments;
@@ -55,6 +57,10 @@ Result<std::vector<std::string>> Input::read_named_files(const std::vector<std::
   TRY_ASSIGN(auto arguments, process::parse_with_files(flags_, words, values_->config_files, &of_all_roles));
   TRY(check_data_dir(values_->data_dir).with_context("flag --data-dir"));  // `reset` ignores the errors of `resolve`.
   return arguments;
+}
+
+void Input::choose_programs() const {
+  host::set_programs_on_path(host::uses_shipped_programs(folder(), values_->programs), folder());
 }
 
 config::DataFolder Input::folder() const { return config::DataFolder::at(values_->data_dir); }

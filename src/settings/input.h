@@ -42,6 +42,9 @@ class Input {
   /// The same without the installation's file, and with any number of arguments.
   Result<std::vector<std::string>> read_named_files(const std::vector<std::string>& words);
 
+  /// Puts the programs that the settings choose on this process's PATH (host/programs.h). `read` calls it.
+  void choose_programs() const;
+
   /// With a full path.
   config::DataFolder folder() const;
   /// Sets the log's level and format, and logs the flags that have no effect.

@@ -56,7 +56,8 @@ node::RuntimeSettings runtime_settings(const Resolution& in, const node::NodeSet
                                                          ? node::kUsualCniConfigFolder
                                                          : node.machine.network_folder() + "/conf",
                                 .cni_bin_dir = in.values.cni_bin_dir,
-                                .sandbox_image = in.values.sandbox_image};
+                                .sandbox_image = in.values.sandbox_image,
+                                .selinux = in.values.selinux};
   if (!runtime.endpoint.empty()) return runtime;
   in.check(node::check_containerd_folder(node.machine.containerd_folder()));
   runtime.registries = in.take(read_registries(in.values.registry_config));

@@ -196,6 +196,12 @@ Resolved resolve(const Input& input, const Host& host, const Records& records) {
   if (values.allow_cluster_upgrades && values.upgrade_key_file.empty())
     in.check(
         Status::bad_request("flag --allow-cluster-upgrades needs --upgrade-key-file, the key that signs releases"));
+  const bool needs_shipped = values.programs.empty() ? records.has_used_shipped_programs : values.programs == "shipped";
+  if (needs_shipped && !in.host.has_shipped_programs && in.role != Role::kApiServer) {
+    in.check(Status::bad_request(
+        "this installation uses shipped programs, and this release has none: use the tarball trireme-full, or set "
+        "`programs: host`"));
+  }
   settings.facts = published_facts(bound, overlay);
   settings.invitation = values.invitation;
   if (values.standby) settings.standby_interval = values.standby_interval;

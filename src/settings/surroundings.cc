@@ -10,6 +10,7 @@
 #include "config/last_start.h"
 #include "config/machine.h"
 #include "controlplane/etcd_member.h"
+#include "host/programs.h"
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "linux/process.h"
@@ -57,7 +58,8 @@ Host probe_host() {
             .addresses = linux::own_addresses(),
             .has_ipv6 = linux::has_ipv6(),
             .has_cni_config = !linux::list_dir(node::kUsualCniConfigFolder).empty(),
-            .program = linux::executable_of(::getpid()).value_or("")};
+            .program = linux::executable_of(::getpid()).value_or(""),
+            .has_shipped_programs = trireme::host::own_shipped_folder().has_value()};
   add_ssh_ports("/etc/ssh/sshd_config", host.ssh_ports);
   for (const std::string& name : linux::list_dir("/etc/ssh/sshd_config.d"))
     add_ssh_ports("/etc/ssh/sshd_config.d/" + name, host.ssh_ports);
@@ -81,6 +83,7 @@ Records read_records(const config::DataFolder& folder) {
   records.api_version = api_version_of(folder, records);
   records.has_network = linux::exists(folder.network_folder());
   records.has_usual_places = linux::exists(folder.usual_places_mark());
+  records.has_used_shipped_programs = host::has_used_shipped_programs(folder);
   return records;
 }
 

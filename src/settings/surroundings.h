@@ -20,6 +20,7 @@ struct Host {
   std::vector<std::string> ssh_ports = {"22"};
   bool has_cni_config = false;  ///< /etc/cni/net.d has a file.
   std::string program;          ///< The path of this program.
+  bool has_shipped_programs = false;
 };
 Host probe_host();
 
@@ -41,6 +42,7 @@ struct Records {
 
   bool has_network = false;  ///< A node has run.
   bool has_usual_places = false;
+  bool has_used_shipped_programs = false;
 };
 Records read_records(const config::DataFolder& folder);
 

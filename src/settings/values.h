@@ -19,6 +19,7 @@ struct Values {
   std::vector<std::string> config_files;
   std::string data_dir = std::string(config::kDefaultDataDir);
   std::string ready_file;
+  std::string programs;
   int verbosity = 0;
   std::string log_format = "text";
 
@@ -47,6 +48,7 @@ struct Values {
   std::string sandbox_image = node::kBuiltInSandboxImage;
   std::string network;
   std::string cni_bin_dir;
+  std::string selinux;
   bool iptables_forward_rules = true;
   std::vector<std::string> nodeport_addresses;
   std::string proxy_healthz_bind_address = "0.0.0.0:10256";

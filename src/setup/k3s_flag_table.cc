@@ -64,7 +64,8 @@ constexpr K3sFlag kK3sFlags[] = {
      "one port serves the API and joining machines"},
     {"disable-apiserver-lb", kSwitch, kNoEffect, "a node changes over to another server by itself"},
     {"disable-cloud-controller", kSwitch, kNoEffect, "Trireme has no cloud controller manager"},
-    {"disable-selinux", kSwitch, kNoEffect, "containers are not confined by SELinux in any case"},
+    {"disable-selinux", kSwitch, kNoEffect, "the setting selinux decides that"},
+    {"selinux", kSwitch, kNoEffect, "SELinux confines pods wherever the host's policy can"},
     {"flannel-ipv6-masq", kSwitch, kNoEffect, "the overlay masquerades both address families"},
     {"helm-job-image", kValue, kNoEffect, "helm runs on the server, and not in a Job"},
     {"etcd-snapshot-reconcile-interval", kValue, kNoEffect, "snapshots are files, and have no objects"},
@@ -105,7 +106,6 @@ constexpr K3sFlag kK3sFlags[] = {
     {"image-service-endpoint", kValue, kLacking, "the container runtime also serves the images"},
     {"log", kValue, kLacking, "the log is in the journal"},
     {"node-external-dns node-internal-dns", kList, kLacking, "the Node shows no DNS names among its addresses"},
-    {"selinux", kSwitch, kLacking, "containers are not confined by SELinux"},
     {"vpn-auth vpn-auth-file", kValue, kLacking, "set node-ip to the VPN's address, or use network: wireguard"},
 };
 

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "base/word_list.h"
 #include "linux/file.h"
+#include "linux/selinux.h"
 #include "setup/host_firewall.h"
 #include "takeover/convert.h"
 
@@ -143,7 +144,7 @@ void inspect_objects(const Former& former, const Objects& objects, Report& repor
   }
   for (const StoredObject& driver : objects.find("/registry/csidrivers/")) {
     if (const api::Value* labels = driver.value.at_path({"spec", "seLinuxMount"});
-        labels != nullptr && *labels == api::Value(true) && linux::exists("/sys/fs/selinux/enforce"))
+        labels != nullptr && *labels == api::Value(true) && linux::selinux_enabled())
       report.loss(driver.title(), "its volumes are not mounted with an SELinux context");
   }
   for (const StoredObject& deployer : objects.find("/registry/deployments/", "longhorn-driver-deployer")) {

@@ -49,6 +49,8 @@ Record read_record(const config::DataFolder& folder) {
   }
   const Value* back = value.find("back");
   record.is_back = back != nullptr && *back == true;
+  const Value* tried = value.find("triedCluster");
+  record.has_tried_cluster = tried != nullptr && *tried == true;
   record.fallback = text_of(value, "fallback");
   // Earlier releases did not record it.
   if (record.fallback.empty())
@@ -66,6 +68,7 @@ Status write_record(const config::DataFolder& folder, const Record& record) {
   value["unhealthyBefore"] = Value::Array(record.unhealthy_before.begin(), record.unhealthy_before.end());
   value["fallback"] = record.fallback;
   value["back"] = record.is_back;
+  value["triedCluster"] = record.has_tried_cluster;
   return linux::replace_file(record_file(folder), api::to_json(value) + "\n");
 }
 

@@ -43,6 +43,7 @@ struct Record : Progress {
   std::vector<std::string> unhealthy_before;  ///< Parts that the new program is not blamed for.
   std::string fallback;                       ///< The copy of the running program to which a failed trial returns.
   bool is_back = false;                       ///< Of `upgrade --back`, so the "new" program is the earlier one.
+  bool has_tried_cluster = false;  ///< A test pod has reached DNS and the API before the upgrade, so one must again.
 };
 /// Whether the machine has changed, so that the upgrade must be finished.
 inline bool is_in_trial(Phase phase) { return phase == Phase::kTrial || phase == Phase::kGoingBack; }

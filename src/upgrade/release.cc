@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
+#include <optional>
 #include <vector>
 
 #include "api/value.h"
@@ -33,19 +34,7 @@ std::vector<int> numbers_of(std::string_view release) {
   return numbers;
 }
 
-Result<std::string> program_in(std::string_view tarball) {
-  host::TarReader tar(host::TarReader::Format::kCompressedTar, [&]() -> Result<std::string> {
-    std::string piece(tarball.substr(0, size_t{1} << 20));
-    tarball.remove_prefix(piece.size());
-    return piece;
-  });
-  for (;;) {
-    TRY_ASSIGN(const auto member, tar.next());
-    if (!member) return Status::not_found("it has no file named trireme");
-    if (member->name == "trireme" && member->is_file && static_cast<size_t>(member->size) <= kLargestRelease)
-      return tar.read_all(*member);
-  }
-}
+bool is_bare_program(const Release& release) { return release.content.starts_with("\177ELF"); }
 
 }  // namespace
 
@@ -72,13 +61,37 @@ Result<Release> read_release(const std::string& file, const std::string& key_fil
   return Status::bad_request(fmt::format("{} is not the file that {} lists: download it again", file, kSumsFile));
 }
 
+Status for_each_file(const Release& release, const std::function<bool(const std::string&)>& is_wanted,
+                     const std::function<Status(const std::string&, const std::string&)>& take) {
+  if (is_bare_program(release)) return {};
+  // From memory, because the file could change after its check.
+  std::string_view tarball = release.content;
+  host::TarReader tar(host::TarReader::Format::kCompressedTar, [&]() -> Result<std::string> {
+    std::string piece(tarball.substr(0, size_t{1} << 20));
+    tarball.remove_prefix(piece.size());
+    return piece;
+  });
+  for (;;) {
+    TRY_ASSIGN(const auto member, tar.next());
+    if (!member) return {};
+    if (!member->is_file || !is_wanted(member->name) || static_cast<size_t>(member->size) > kLargestRelease) continue;
+    TRY_ASSIGN(const std::string content, tar.read_all(*member));
+    TRY(take(member->name, content));
+  }
+}
+
 Status unpack_program(const Release& release, const std::string& target) {
   constexpr mode_t kExecutable = 0755;
-  if (release.content.starts_with("\177ELF")) return linux::replace_file(target, release.content, kExecutable);
-  // From memory, because the file could change after its check.
-  const auto program = program_in(release.content);
-  if (program.ok()) return linux::replace_file(target, *program, kExecutable);
-  return Status::bad_request("the file is neither a program nor a tarball of Trireme: " + program.status().message());
+  if (is_bare_program(release)) return linux::replace_file(target, release.content, kExecutable);
+  std::optional<Status> written;
+  const Status read = for_each_file(
+      release, [&](const std::string& name) { return name == "trireme" && !written; },
+      [&](const std::string& /*name*/, const std::string& content) {
+        return written.emplace(linux::replace_file(target, content, kExecutable));
+      });
+  if (written && (read.ok() || !written->ok())) return *written;
+  return Status::bad_request("the file is neither a program nor a tarball of Trireme: " +
+                             (read.ok() ? "it has no file named trireme" : read.message()));
 }
 
 std::string Version::text() const { return fmt::format("{} (build {:.12})", release, build); }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -24,6 +25,10 @@ std::string beside(const std::string& file, std::string_view name);
 /// Reads `file`, and compares it with the checksums, if there are any. With a `key_file` they must be there, and be
 /// signed by that key.
 Result<Release> read_release(const std::string& file, const std::string& key_file);
+
+/// Calls `take` for each file of the release's tarball whose name is wanted. A bare program has no files.
+Status for_each_file(const Release& release, const std::function<bool(const std::string& name)>& is_wanted,
+                     const std::function<Status(const std::string& name, const std::string& content)>& take);
 
 /// Writes the release's program to `target`, executable and synced.
 Status unpack_program(const Release& release, const std::string& target);

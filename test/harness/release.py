@@ -3,8 +3,11 @@
 import io
 import json
 import os
+import shutil
 import subprocess
 import tarfile
+
+from .processes import ROOT
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -19,7 +22,8 @@ def make_key(key):
         run("openssl", "pkey", "-in", key, "-pubout", "-out", f"{key}.pub")
 
 
-def make_release(program, folder, key, broken=False):
+def make_release(program, folder, key, broken=False, programs=None):
+    """With the folder `programs` it is a full release."""
     folder.mkdir(parents=True)
     make_key(key)
     version = json.loads(run(program, "version", "-o", "json"))
@@ -31,11 +35,30 @@ def make_release(program, folder, key, broken=False):
         run("strip", "--strip-debug", "-o", folder / "program", program)
         content = (folder / "program").read_bytes().replace(old_build, new_build)
         (folder / "program").unlink()
-    tarball = folder / f"trireme_{version['version']}_linux_{ARCHITECTURES[os.uname().machine]}.tar.gz"
+    tarball = folder / f"trireme{'-full' if programs else ''}_{version['version']}_linux_{ARCHITECTURES[os.uname().machine]}.tar.gz"
     with tarfile.open(tarball, "w:gz", compresslevel=1) as tar:
         entry = tarfile.TarInfo("trireme")
         entry.size, entry.mode = len(content), 0o755
         tar.addfile(entry, io.BytesIO(content))
+        if programs:
+            tar.add(programs, f"trireme-programs/{new_build.hex()[:12]}")
     (folder / "SHA256SUMS").write_bytes(run("sha256sum", tarball.name, cwd=folder))
     run("openssl", "dgst", "-sha256", "-sign", key, "-out", folder / "SHA256SUMS.sig", folder / "SHA256SUMS")
     return tarball
+
+
+def shipped_programs():
+    """Builds those of the full release for this machine, and returns their folder."""
+    arch = ARCHITECTURES[os.uname().machine]
+    subprocess.run([ROOT / "tools/install_deps.sh", "programs"], check=True)
+    subprocess.run([ROOT / "tools/programs.py", arch, ROOT / "build/programs" / arch], check=True)
+    return ROOT / "build/programs" / arch / "trireme-programs"
+
+
+def copies_of_hosts_programs(folder):
+    """They stand in for the shipped programs, which need Go."""
+    shutil.copytree("/usr/lib/cni", folder / "cni", ignore=lambda _, names: set(names) - {"bridge", "host-local", "loopback", "portmap", "bandwidth"})
+    for name in ("containerd", "containerd-shim-runc-v2", "ctr", "runc", "etcd", "nginx", "kubectl"):
+        shutil.copy(shutil.which(name), folder)
+    (folder / "versions").write_text("copies 1\n")
+    return folder

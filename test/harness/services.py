@@ -35,6 +35,11 @@ class ByHand:
         self.node.words = [role[0], *self.node.common, *flags, f"--upgrade-restart-command={ROOT}/test/scripts/restart.sh {self.data}"]
         self.node.start(role)
 
+    def change_setting(self, flag: str) -> None:
+        self.node.words.append(flag)
+        self.stop()
+        self.start()
+
     def disable(self) -> None:
         self.stop()
 
@@ -69,6 +74,10 @@ class UnderSystemd:
     def kill(self) -> None:
         self.host.run(f"systemctl kill --kill-who=main --signal=KILL {self.unit}")
         wait_until(lambda: self.host.output(f"systemctl is-active {self.unit}") != "active", START_TIMEOUT)
+
+    def change_setting(self, flag: str) -> None:
+        self.host.run("systemctl reset-failed")
+        self.run("install", "server" if self.unit == "trireme" else "join", flag)
 
     def disable(self) -> None:
         self.host.run(f"systemctl disable --now {self.unit}; rm -f /etc/trireme/config.yaml")

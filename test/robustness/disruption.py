@@ -7,6 +7,7 @@ import os
 import pathlib
 import random
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -18,7 +19,7 @@ from harness.bystander import Bystander, Cost, Noticed, workloads
 from harness.bystander.host import HostWatch
 from harness.bystander.record import RECOVERY_TIMEOUT
 from harness.processes import ROOT, SKIPPED, SLOWDOWN, exit_on_sigterm, storm_seed, use_program, wait_until
-from harness.release import make_key, make_release
+from harness.release import copies_of_hosts_programs, make_key, make_release, shipped_programs
 from harness.services import ENCRYPTION, blank_machines
 
 COMPACTION_SECONDS = 20 * SLOWDOWN
@@ -146,8 +147,8 @@ class Life:
         self.switch.heal(server.machine)
         self.spares.append(server)
 
-    def release(self, broken=False):
-        return make_release(self.options.trireme, self.folder / f"release-{time.time_ns()}", self.folder / "key", broken)
+    def release(self, **options):
+        return make_release(self.options.trireme, self.folder / f"release-{time.time_ns()}", self.folder / "key", **options)
 
     @operation(None)
     def age(self):
@@ -254,6 +255,14 @@ class Life:
         done = self.first.run("upgrade", "--cluster", "--timeout=15s", self.release(broken=True), check=False)
         assert "runs again" in done.stdout, done.stdout + done.stderr
 
+    @operation("Change to the shipped programs, or upgrade them")
+    def ship_programs(self):
+        programs = shipped_programs() if self.options.shipped else copies_of_hosts_programs(self.folder / "programs")
+        self.first.run("upgrade", "--cluster", self.release(programs=programs))
+        for each in (*self.servers, self.node):
+            each.change_setting("--programs=shipped")
+            assert (each.data / "programs").is_symlink()
+
     @operation("Roll back")
     def roll_back(self):
         self.upgrade()
@@ -342,7 +351,7 @@ class Life:
 WHOLE_LIFE = """promote age restart_node restart_server kill_node kill_server stall_balancer pause_containerd stall_disk lose_webhook
     reset_keeping_data configure_containerd upgrade failed_upgrade roll_back
     renew rotate_ca rotate_front_proxy_ca rotate_account_key drop_account_key rotate_encryption_key back_up restore move_to_etcd restart_server join_servers
-    rotate_etcd_ca rotate_encryption_key restart_server restore lose_server remove_server move_to_file""".split()
+    rotate_etcd_ca rotate_encryption_key restart_server ship_programs restore lose_server remove_server move_to_file""".split()
 
 
 def main():
@@ -351,6 +360,7 @@ def main():
     parser.add_argument("--hardened", action="store_true", help="with encryption, frequent compactions and a TCP balancer")
     parser.add_argument("--systemd", action="store_true", help="installed by `trireme install`, under a real systemd")
     parser.add_argument("--containerd-2", action="store_true", help="with that of Debian testing, unless the host has one")
+    parser.add_argument("--shipped", action="store_true", help="change to the full release's programs instead of copies of the host's; needs Go")
     parser.add_argument("--restarts", type=int, default=3, help="how often a restart or kill is repeated")
     parser.add_argument("--seed", type=int, default=storm_seed())
     parser.add_argument("operations", nargs="*", default=WHOLE_LIFE, help="default: %(default)s")
@@ -358,7 +368,8 @@ def main():
     costs = {None: [], **stated_costs()}
     assert costs.keys() == {getattr(Life, name).row for name in WHOLE_LIFE}, "docs/disruption.md has other operations than this test"
     lacks_containerd = options.containerd_2 and not use_program("containerd", r" v?2\.\d+\.", "containerd", "testing")
-    if reason := nodes.why_no_nodes(ROOT / "build/images") or (lacks_containerd and "needs containerd 2"):
+    lacks_go = options.shipped and not shutil.which("go")
+    if reason := nodes.why_no_nodes(ROOT / "build/images") or (lacks_containerd and "needs containerd 2") or (lacks_go and "needs Go"):
         print(f"skipped: {reason}")
         return SKIPPED
     print(f"TRIREME_SEED={options.seed}", flush=True)

@@ -157,6 +157,7 @@ void to_wire(const ContainerConfig& from, wire::ContainerConfig* to) {
     entry->set_container_path(mount.container_path);
     entry->set_host_path(mount.host_path);
     entry->set_readonly(mount.read_only);
+    entry->set_selinux_relabel(mount.selinux_relabel);
     entry->set_propagation(static_cast<wire::MountPropagation>(mount.propagation));
     entry->set_recursive_read_only(mount.recursive_read_only);
     if (!mount.image.empty()) entry->mutable_image()->set_image(mount.image);

@@ -25,6 +25,12 @@ inline constexpr std::string_view kPreStopHandler = "io.kubernetes.container.pre
 /// Trireme's own: the ids of the images that a container mounts, each followed by a comma.
 inline constexpr std::string_view kMountedImages = "io.trireme.container.mountedImages";
 
+/// The API refuses names with two slashes, so no user can give a pod one of the next two.
+/// On a sandbox whose host ports the node serves: "PROTOCOL HOST_PORT CONTAINER_PORT [HOST_IP]", with commas between.
+inline constexpr std::string_view kHostPorts = "trireme.io/sandbox/host-ports";
+/// On the pod of a trial.
+inline constexpr std::string_view kTestPod = "trireme.io/pod/test";
+
 /// On pods: where a pod came from, and a static pod's twin in the API.
 inline constexpr std::string_view kConfigSource = "kubernetes.io/config.source";
 inline constexpr std::string_view kConfigHash = "kubernetes.io/config.hash";

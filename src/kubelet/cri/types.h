@@ -128,6 +128,7 @@ struct Mount {
   bool recursive_read_only = false;
   std::string image = {};  ///< The id of an image that is mounted instead of a host path.
   std::string image_sub_path = {};
+  bool selinux_relabel = false;  ///< The runtime gives all its files the label of the container.
 };
 
 struct Device {

@@ -44,6 +44,16 @@ void eventually(const std::function<bool()>& condition) {
   wait_until([&] { return condition() || is_cut_off(); }, kRuntimePatience);
 }
 
+/// containerd names the folder of its images after the snapshotter.
+std::optional<std::string> snapshotter_of(const std::string& endpoint) {
+  constexpr std::string_view kPrefix = "/io.containerd.snapshotter.v1.";
+  for (const cri::FilesystemUsage& each : cri::grpc_runtime(endpoint)->image_filesystems().value_or({})) {
+    if (const size_t at = each.mountpoint.rfind(kPrefix); at != std::string::npos)
+      return each.mountpoint.substr(at + kPrefix.size());
+  }
+  return std::nullopt;
+}
+
 std::set<std::string> words_of(const std::string& text) {
   std::istringstream stream(text);
   std::set<std::string> words;
@@ -240,8 +250,8 @@ ImageFolder::Import containerd_import(const std::string& endpoint, Decompress de
     // Without --local, containerd 2 prints a progress display that shortens names and drops their hyphens.
     static const bool kHasLocal = ctr({"import", "--help"}).value_or("").find("--local") != std::string::npos;
     if (kHasLocal) command.emplace_back("--local");
-    // In a container, the containerd that Trireme starts uses the snapshotter that copies.
-    if (linux::is_on_overlay(tar)) command.emplace_back("--snapshotter=native");
+    // ctr's own default is overlayfs, whichever snapshotter the runtime uses for pods.
+    if (const auto snapshotter = snapshotter_of(endpoint)) command.push_back("--snapshotter=" + *snapshotter);
     std::string name(1024, '\0');
     if (const ssize_t size = ::getxattr(archive.c_str(), kArchiveNameAttribute, name.data(), name.size()); size > 0)
       command.push_back("--index-name=" + name.substr(0, static_cast<size_t>(size)));

@@ -93,8 +93,6 @@ SwapSpace swap_space() {
 
 bool apparmor_enabled() { return first_line("/sys/module/apparmor/parameters/enabled") == "Y"; }
 
-bool selinux_enabled() { return linux::exists("/sys/fs/selinux/enforce"); }
-
 std::vector<std::string> unexpected_kernel_settings(const std::string& sysctl_dir) {
   constexpr std::pair<const char*, const char*> kExpected[] = {{"vm/overcommit_memory", "1"},
                                                                {"vm/panic_on_oom", "0"},

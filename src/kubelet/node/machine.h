@@ -52,7 +52,6 @@ ProcessCounts process_counts();
 
 /// Whether the kernel enforces AppArmor profiles.
 bool apparmor_enabled();
-bool selinux_enabled();
 
 /// The kernel settings that upstream's kubelet wants and that differ below `sysctl_dir`: "kernel/panic is 0, not 10".
 std::vector<std::string> unexpected_kernel_settings(const std::string& sysctl_dir = "/proc/sys");

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "kubelet/node/machine.h"
 #include "linux/file.h"
+#include "linux/selinux.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -47,7 +48,7 @@ Result<RuntimeInfo> check_runtime(cri::Runtime& runtime, const std::string& endp
   // CRI has no feature flags for these, and an older runtime ignores the fields.
   features.image_volumes = !is_containerd_before(*version, 2, 1);
   features.image_sub_paths = !is_containerd_before(*version, 2, 2);
-  features.selinux = features.selinux && selinux_enabled();
+  features.selinux = features.selinux && linux::selinux_enabled();
   return RuntimeInfo{*version, std::move(features)};
 }
 

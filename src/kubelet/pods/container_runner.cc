@@ -84,12 +84,6 @@ Status add_devices(const NodeServices& node, const StartRequest& request, cri::C
   return {};
 }
 
-bool only_on_loopback(const cri::DnsConfig& dns) {
-  return !dns.servers.empty() && std::ranges::all_of(dns.servers, [](const std::string& server) {
-    return server == "::1" || server.starts_with("127.");
-  });
-}
-
 }  // namespace
 
 cri::DnsConfig read_host_dns(const std::string& file, const std::string& behind) {
@@ -100,6 +94,22 @@ cri::DnsConfig read_host_dns(const std::string& file, const std::string& behind)
     if (const auto servers = linux::read_file(behind); servers.ok()) return parse_resolv_conf(*servers);
   }
   return dns;
+}
+
+Status stop_sandbox(const NodeServices& node, const cri::Sandbox& sandbox) {
+  Status status = node.runtime->stop_sandbox(sandbox.id);
+  const bool has_host_ports = sandbox.annotations.contains(std::string(labels::kHostPorts));
+  // The node repeats a failed attempt by itself.
+  if (has_host_ports && node.network.sync_host_ports && !cri::is_unanswered(status))
+    static_cast<void>(node.network.sync_host_ports());
+  return status;
+}
+
+Result<std::string> process_folder_of(const NodeServices& node, const Pod& pod) {
+  if (!node.cgroups) return Status::not_found("the pod has no control group on its node");
+  const std::vector<pid_t> processes = node.cgroups->processes(pod_cgroup(node.options.cgroup_root, pod));
+  if (processes.empty()) return Status::not_found("the pod has no process");
+  return fmt::format("/proc/{}", processes.front());
 }
 
 NodeContext node_context(const NodeServices& node, const Pod& pod) {

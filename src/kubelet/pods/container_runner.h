@@ -87,4 +87,10 @@ std::string address_of(const NodeServices& node, const api::corev1::Pod& pod, co
 /// The image pull secrets that exist.
 std::vector<api::corev1::Secret> pull_secrets(NodeServices& node, const api::corev1::Pod& pod);
 
+/// Stops a sandbox, and withdraws its host ports.
+Status stop_sandbox(const NodeServices& node, const cri::Sandbox& sandbox);
+
+/// "/proc/PID" of one of the pod's processes. NotFound if it has none, or no control group.
+Result<std::string> process_folder_of(const NodeServices& node, const api::corev1::Pod& pod);
+
 }  // namespace trireme::kubelet

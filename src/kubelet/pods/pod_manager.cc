@@ -378,7 +378,7 @@ void PodManager::end_orphan(const std::string& uid) {
       ids.push_back(container.id);
     }
     for (const cri::SandboxStatus& sandbox : runtime->sandboxes) {
-      if (cri::is_unanswered(node_.runtime->stop_sandbox(sandbox.id))) return;
+      if (cri::is_unanswered(stop_sandbox(node_, sandbox))) return;
       (void)node_.runtime->remove_sandbox(sandbox.id);
       ids.push_back(sandbox.id);
       (void)linux::remove_tree(

@@ -723,6 +723,7 @@ Result<cri::SandboxConfig> PodWorker::sandbox_config(const Pod& pod, const PodAc
   }
   cri::SandboxConfig config = make_sandbox_config(pod, actions.sandbox_attempt, context);
   config.runtime_handler = std::move(handler);
+  if (node_.network.sync_host_ports) move_host_ports_to_annotation(config);
   return config;
 }
 
@@ -816,8 +817,12 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
         sandbox_status = status.status();
       }
       node_.metrics->count_sandbox(has_user_namespace, !sandbox_status.ok());
+      const std::lock_guard lock(mutex_);
+      sandbox_outcome_ = sandbox_status;
     }
     if (sandbox_status.ok()) sandbox_status = admit_network(pod, prepared.sandbox_id, prepared.ips);
+    if (sandbox_status.ok() && prepared.sandbox.annotations.contains(std::string(labels::kHostPorts)))
+      sandbox_status = node_.network.sync_host_ports();
   }
   if (!sandbox_status.ok()) {
     node_.events->warning(*pod, "FailedCreatePodSandBox", "Failed to create pod sandbox: " + sandbox_status.message());
@@ -845,9 +850,14 @@ bool PodWorker::prepare(const std::shared_ptr<const Pod>& pod, const PodActions&
 Status PodWorker::admit_network(const std::shared_ptr<const Pod>& pod, const std::string& sandbox_id,
                                 const std::vector<std::string>& ips) {
   if (!node_.network.admit || host_network(*pod) || sandbox_id.empty() || sandbox_id == admitted_sandbox_) return {};
-  TRY(node_.network.admit(pod, ips));
+  if (!pod->metadata.annotations.contains(labels::kTestPod)) TRY(node_.network.admit(pod, ips));
   admitted_sandbox_ = sandbox_id;
   return {};
+}
+
+Status PodWorker::sandbox_outcome() const {
+  const std::lock_guard lock(mutex_);
+  return sandbox_outcome_;
 }
 
 /// A new image or new resources end the back-off, because either may remove the cause of the failures.

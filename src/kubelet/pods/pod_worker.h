@@ -69,6 +69,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   bool has_ended() const { return stage_ != Stage::kRunning; }
   /// The status as last computed, merged into the pod.
   api::corev1::Pod pod_with_status() const;
+  /// How the runtime answered the last request for a sandbox; OK before the first.
+  Status sandbox_outcome() const;
 
  private:
   enum class Stage { kRunning, kStopped, kGone };
@@ -168,6 +170,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::map<std::string, int> pending_exits_;
   std::shared_ptr<const Drain> drain_;
   std::optional<PodFailure> failure_;
+  Status sandbox_outcome_;
   std::vector<std::weak_ptr<PodWorker>> predecessors_;
   std::shared_ptr<const api::corev1::Pod> mirror_;
   std::optional<Duration> first_seen_;  ///< Of a new pod, until it runs.

@@ -130,7 +130,7 @@ Status PodWorker::stop_all(const Pod& pod, const RuntimePod& runtime, Seconds gr
   // Stopping a sandbox would kill the containers whose grace period is not over.
   if (stop.stop_requested()) return Status::timeout("the stop of the pod was cancelled");
   for (const cri::SandboxStatus& sandbox : runtime.sandboxes) {
-    Status status = node_.runtime->stop_sandbox(sandbox.id);
+    Status status = stop_sandbox(node_, sandbox);
     if (!status.ok() && !status.is(Reason::kNotFound)) {
       log::warning("Could not stop a pod's sandbox", {{"pod", pod.metadata.name}, {"error", status}});
       results.push_back(std::move(status));

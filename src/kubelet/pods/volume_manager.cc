@@ -107,6 +107,12 @@ bool is_csi(const Volume& volume, const VolumeObject& persistent) {
   return persistent ? persistent->spec.persistent_volume_source.csi.has_value() : volume.volume_source.csi.has_value();
 }
 
+bool keeps_selinux_labels(const Volume& volume, const VolumeObject& persistent) {
+  if (!persistent) return volume.volume_source.host_path || volume.volume_source.nfs;
+  const auto& source = persistent->spec.persistent_volume_source;
+  return source.host_path || source.nfs || is_read_only_claim(volume);
+}
+
 bool is_block(const api::corev1::PersistentVolume& volume) {
   return api::volume_mode(volume.spec.volume_mode) == api::corev1::kPersistentVolumeBlock;
 }
@@ -220,10 +226,12 @@ Status VolumeManager::set_up_any(const Pod& pod, const Volume& volume, const Pay
     TRY_ASSIGN(persistent, claims_->find(pod, volume));
   }
   if (persistent) add_volume_group(*persistent, result);
+  if (keeps_selinux_labels(volume, persistent)) result.keep_labels.insert(volume.name);
   if (csi_ && is_csi(volume, persistent)) {
     TRY_ASSIGN(const auto published, csi_->set_up(pod, volume, persistent.get(), stop));
     (persistent && is_block(*persistent) ? result.devices : result.paths)[volume.name] = published.path;
     if (published.read_only) result.read_only.insert(volume.name);
+    if (published.read_only) result.keep_labels.insert(volume.name);
     result.wants_refresh |= published.wants_refresh;
     return {};
   }
@@ -417,14 +425,19 @@ Result<std::vector<cri::Mount>> VolumeManager::container_mounts(const Pod& pod, 
     mounts.push_back({target, path, mount.read_only || volumes.read_only.contains(mount.name),
                       propagation(mount.mount_propagation),
                       recursive_read_only && mount.recursive_read_only.value_or("Disabled") != "Disabled"});
+    mounts.back().selinux_relabel = !volumes.keep_labels.contains(mount.name);
   }
-  if (!own_hosts) mounts.push_back({"/etc/hosts", pod_dir(pod.metadata.uid) + "/etc-hosts", false, {}});
+  if (!own_hosts) {
+    mounts.push_back({.container_path = "/etc/hosts",
+                      .host_path = pod_dir(pod.metadata.uid) + "/etc-hosts",
+                      .selinux_relabel = true});
+  }
   if (!container.termination_message_path.empty()) {
     std::string log = termination_log(pod.metadata.uid, container.name, attempt);
     TRY(linux::make_dirs(log.substr(0, log.find_last_of('/')), 0750));
     // Any user in the container may write its last words.
     TRY(linux::write_file(log, "", 0666));
-    mounts.push_back({container.termination_message_path, log, false, {}});
+    mounts.push_back({.container_path = container.termination_message_path, .host_path = log, .selinux_relabel = true});
   }
   TRY(make_nested_mount_points(mounts, projected));
   return mounts;

@@ -30,6 +30,7 @@ struct PodVolumes {
   std::map<std::string, std::string> images;   ///< Volume name to image id; the pod's worker adds them.
   std::set<std::string> read_only;             ///< Volumes that are, whatever a mount says.
   std::set<std::string> projected;             ///< Volumes that `write_atomically` fills.
+  std::set<std::string> keep_labels;           ///< Volumes that get no SELinux label, because they are not the pod's.
   std::vector<int64_t> groups;                 ///< Supplemental groups that persistent volumes ask for.
   std::optional<WallTime> renew_at;            ///< When a token in one of them wants to be renewed.
   bool wants_refresh = false;                  ///< A CSI volume is to be set up again each minute.

@@ -9,7 +9,7 @@
 
 #include "base/base64.h"
 #include "dns/lookup.h"
-#include "kubelet/spec/resources.h"
+#include "kubelet/pods/container_runner.h"
 #include "linux/file.h"
 #include "linux/reach.h"
 #include "net/first_answer.h"
@@ -78,10 +78,8 @@ Result<api::Value> ask_cluster_dns(const linux::Origin& origin, const KubeletOpt
 Result<std::string> NetworkChecks::process_folder(const api::Value& request) {
   if (request.text_at({"pod"}).empty()) return std::string("/proc/self");
   const auto worker = pods_.find(request.text_at({"namespace"}), request.text_at({"pod"}));
-  if (!worker || !node_.cgroups) return Status::not_found("the pod has no control group on its node");
-  const std::vector<pid_t> processes = node_.cgroups->processes(pod_cgroup(node_.options.cgroup_root, *worker->pod()));
-  if (processes.empty()) return Status::not_found("the pod has no process");
-  return fmt::format("/proc/{}", processes.front());
+  if (!worker) return Status::not_found("the pod has no control group on its node");
+  return process_folder_of(node_, *worker->pod());
 }
 
 Result<api::Value> NetworkChecks::sandboxes() {

@@ -299,6 +299,12 @@ HostNames host_names(const Pod& pod, const std::string& cluster_domain) {
   return names;
 }
 
+bool only_on_loopback(const cri::DnsConfig& dns) {
+  return !dns.servers.empty() && std::ranges::all_of(dns.servers, [](const std::string& server) {
+    return server == "::1" || server.starts_with("127.");
+  });
+}
+
 cri::DnsConfig pod_dns(const Pod& pod, const NodeContext& node, std::vector<DnsWarning>* warnings) {
   const auto warn = [&](std::string_view reason, std::string message) {
     if (warnings != nullptr) warnings->push_back({std::string(reason), std::move(message)});
@@ -337,6 +343,14 @@ cri::DnsConfig pod_dns(const Pod& pod, const NodeContext& node, std::vector<DnsW
       options.push_back(option.value && !option.value->empty() ? option.name + ":" + *option.value : option.name);
     }
     append_unique(dns.options, options);
+  }
+  if (policy == "Default" && !host_network(pod) && only_on_loopback(dns) &&
+      node.host_dns.searches != std::vector<std::string>{"."}) {
+    warn(
+        "DNSConfigForming",
+        fmt::format("The node's name server {} is on its loopback interface, which the pod cannot reach. Use dnsPolicy "
+                    "ClusterFirst, or give the node a resolv-conf with other servers",
+                    dns.servers.front()));
   }
   if (dns.servers.size() > kMaxDnsServers) {
     dns.servers.resize(kMaxDnsServers);
@@ -457,6 +471,16 @@ cri::SandboxConfig make_sandbox_config(const Pod& pod, uint32_t attempt, const N
     if (context.se_linux_options) config.security.selinux = selinux(*context.se_linux_options);
   }
   return config;
+}
+
+void move_host_ports_to_annotation(cri::SandboxConfig& config) {
+  std::vector<std::string> entries;
+  for (cri::PortMapping& port : config.ports) {
+    if (port.host_port <= 0) continue;
+    entries.push_back(
+        fmt::format("{} {} {} {}", port.protocol, std::exchange(port.host_port, 0), port.container_port, port.host_ip));
+  }
+  if (!entries.empty()) config.annotations[std::string(labels::kHostPorts)] = join_texts(entries, ",");
 }
 
 std::string container_hash(const Container& container) {

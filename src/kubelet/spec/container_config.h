@@ -101,4 +101,10 @@ std::string sysctl_name(std::string name);
 bool is_restartable_init(const api::corev1::Container& container);
 bool host_network(const api::corev1::Pod& pod);
 
+/// Whether it has name servers, and no pod with a network of its own can reach any.
+bool only_on_loopback(const cri::DnsConfig& dns);
+
+/// Hides the sandbox's host ports from the runtime's plugins, for a node that serves them by labels::kHostPorts.
+void move_host_ports_to_annotation(cri::SandboxConfig& config);
+
 }  // namespace trireme::kubelet

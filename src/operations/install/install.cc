@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -10,7 +12,9 @@
 #include "base/text.h"
 #include "linux/copy.h"
 #include "linux/file.h"
+#include "linux/selinux.h"
 #include "operations/link_step.h"
+#include "upgrade/shipped_programs.h"
 
 namespace trireme::embedded {
 std::string_view server_unit();
@@ -56,8 +60,10 @@ class Installer {
     add_settings();
     if (given_.program != kPackagedProgram || !linux::exists(host_.path("/lib/systemd/system/" + unit_)))
       add_program_files();
+    for (const std::string& name : given_.commands) add_command(name);
     add_required_mounts();
     if (!given_.is_node) add_kubeconfig_step(host_, steps_);
+    steps_.push_back({"", [this] { return linux::label_as_service_program(given_.program); }, [] { return Status(); }});
     // A power cut soon after an unpacking would otherwise leave a service with half a program.
     steps_.push_back({"", [this] { return linux::sync_file_system(given_.program); }, [] { return Status(); }});
     if (given_.service != Installation::Service::kUntouched) add_enabling();
@@ -70,11 +76,15 @@ class Installer {
   }
 
  private:
-  void add_files(std::string name, const Files& files) {
+  Step files_step(std::string name, const Files& files) {
     Files before;
     for (const auto& [path, state] : files) before[path] = FileState::of(path);
     changes_files_ = changes_files_ || before != files;
-    steps_.push_back({std::move(name), std::bind_front(write_files, files), std::bind_front(write_files, before)});
+    return {std::move(name), std::bind_front(write_files, files), std::bind_front(write_files, before)};
+  }
+
+  void add_files(std::string name, const Files& files) {
+    steps_.push_back(files_step(std::move(name), files));
     written_.insert(files.begin(), files.end());
   }
 
@@ -102,10 +112,22 @@ class Installer {
     };
     add_unit(given_.is_node);
     if (given_.is_standby) add_unit(/*is_node=*/false);  // `trireme promote` makes a standby a server.
-    add_link_step(host_, "/usr/local/bin/trireme", given_.program, steps_);
+    add_command("trireme");
+    if (is_read_only("/usr/local/share")) return;
     Files manuals;
     for (const auto& [name, text] : given_.manuals) manuals[host_.path("/usr/local/share/" + name)] = {text};
-    add_files("write man pages and completions below /usr/local/share", manuals);
+    steps_.push_back(as_convenience(files_step("write man pages and completions below /usr/local/share", manuals)));
+  }
+
+  bool is_read_only(std::string_view folder) const {
+    std::filesystem::path existing = host_.path(folder);
+    while (!linux::exists(existing)) existing = existing.parent_path();
+    return ::access(existing.c_str(), W_OK) != 0 && errno == EROFS;
+  }
+
+  void add_command(const std::string& name) {
+    const char* folder = is_read_only(kCommandFolder) ? kOtherCommandFolder : kCommandFolder;
+    add_link_step(host_, fmt::format("{}/{}", folder, name), given_.program, steps_);
   }
 
   /// The unit waits for the disks of the default data folder. A drop-in names those of another folder, or of a link's
@@ -182,7 +204,11 @@ Status check_role(const host::Host& host, bool is_node) {
 
 Status install(const Runner& runner, const Installation& installation) {
   Installer installer(runner.host, installation);
-  return runner.run(installer.plan());
+  TRY(runner.run(installer.plan()));
+  // A release that was unpacked over another leaves that one's programs, which the service has used until now.
+  if (installation.service == Installation::Service::kStarted && !runner.dry_run)
+    static_cast<void>(upgrade::remove_unused_shipped_programs(installation.program));
+  return {};
 }
 
 }  // namespace trireme::operations

@@ -20,6 +20,7 @@ struct Installation {
   std::string join_arguments;  ///< Of a node: address, token and hash.
   /// Man pages and completions, by their paths below "share".
   std::vector<std::pair<std::string, std::string>> manuals;
+  std::vector<std::string> commands;  ///< Further names under which the program is put on the PATH.
 };
 
 /// BadRequest if the host is a server and a node is to be installed, or the other way round.

@@ -23,6 +23,7 @@
 #include "node/containerd_damage.h"
 #include "node/dns.h"
 #include "node/dns_fallback.h"
+#include "node/host_ports.h"
 #include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "node/node.h"
@@ -115,6 +116,7 @@ Status remove_network(const settings::Settings& settings) {
   TRY(node::remove_node_overlay(options));
   TRY(node::release_usual_places(options));
   TRY(node::remove_node_network(network));
+  TRY(node::remove_host_port_rules());
   return policy::remove_kernel_table();
 }
 

@@ -1,10 +1,12 @@
 #include "operations/upgrade/local.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include "backup/snapshots.h"
 #include "base/log.h"
 #include "controlplane/etcd_roster.h"
+#include "host/programs.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "operations/upgrade/service.h"
@@ -12,6 +14,7 @@
 #include "process/instance_lock.h"
 #include "recovery/cluster_state.h"
 #include "upgrade/release.h"
+#include "upgrade/shipped_programs.h"
 
 namespace trireme::operations {
 namespace {
@@ -38,13 +41,28 @@ Result<std::string> take_upgrade_snapshot(const config::DataFolder& folder) {
   return backup::save_upgrade_snapshot(folder, *state, *real_clock());
 }
 
-/// Puts the release's program beside the running one. Returns the line that tells what was checked of its origin.
-Result<std::string> stage_release(const settings::Settings& settings, const std::string& file, Record& record) {
+/// Puts the release's programs beside the running one. Returns the line that tells what was checked of its origin.
+Result<std::string> stage_release(const settings::Settings& settings, const std::string& file, Trial& trial) {
+  Record& record = trial.record;
   TRY_ASSIGN(const std::string key_file, upgrade::required_key(settings.machine, settings.upgrade.key_file));
   TRY_ASSIGN(const upgrade::Release release, upgrade::read_release(file, key_file));
   TRY(unpack_program(release, next_program(record.program)));
   record.sha256 = release.sha256;
+  // The caller reports a program that does not run.
+  if (const auto next = upgrade::version_of(next_program(record.program)); next.ok()) {
+    const std::string present =
+        host::shipped_folder_of(record.program, upgrade::version_of(trial.running_program).value_or({}).build);
+    TRY_ASSIGN(const bool is_new, upgrade::unpack_shipped_programs(release, record.program, next->build, present));
+    if (is_new) trial.unpacked_programs = host::shipped_folder_of(record.program, next->build);
+  }
   return std::string(release.proof);
+}
+
+Status remove_unpacked_programs(const Trial& trial) {
+  if (trial.unpacked_programs.empty()) return {};
+  TRY(linux::remove_tree(trial.unpacked_programs));
+  ::rmdir(upgrade::beside(trial.record.program, host::kShippedFolderName).c_str());  // If it is empty.
+  return {};
 }
 
 Result<std::string> stage_previous(const Record& record) {
@@ -64,12 +82,12 @@ Status prepare_trial(const host::Host& host, const settings::Settings& settings,
   if (pid == 0) return Status::unavailable("Trireme does not run here. Start it, so that its health can be compared");
   trial.running_program = fmt::format("/proc/{}/exe", pid);
   record.program = linux::executable_of(pid).value_or("");
-  if (Status free = check_not_packaged(record.program); !free.ok()) {
+  if (Status free = host::check_not_packaged(record.program, "upgrade it with the package manager"); !free.ok()) {
     record.phase = Phase::kLeftAlone;
     return free;
   }
   record.is_back = file.empty();
-  TRY_ASSIGN(const std::string origin, record.is_back ? stage_previous(record) : stage_release(settings, file, record));
+  TRY_ASSIGN(const std::string origin, record.is_back ? stage_previous(record) : stage_release(settings, file, trial));
   const std::string tried = record.is_back ? "the earlier program" : "the new program";
   const auto next = upgrade::version_of(next_program(record.program));
   TRY(next.status().with_context(tried + " does not run on this machine"));
@@ -84,6 +102,14 @@ Status prepare_trial(const host::Host& host, const settings::Settings& settings,
     log::print("This machine runs that program already\n");
     record.phase = Phase::kDone;
     return {};
+  }
+  // A release from before shipped programs would not notice that it lacks them.
+  if (host::has_used_shipped_programs(host.data) &&
+      !linux::exists(host::shipped_folder_of(record.program, next->build))) {
+    return Status::bad_request(
+        fmt::format("this machine uses shipped programs, and {} has none: use the tarball trireme-full, or first set "
+                    "`programs: host` and restart",
+                    tried));
   }
   if (record.restart_command.empty() && host.main_process(host.unit()) != pid) {
     return Status::bad_request(fmt::format(
@@ -124,11 +150,14 @@ Status upgrade_machine(const Runner& runner, const settings::Settings& settings,
   record.restart_command = settings.upgrade.restart_command;
   record.timeout = request.timeout;
   const Status prepared = prepare_trial(runner.host, settings, request.file, trial);
-  if (record.phase == Phase::kPreparing) {
-    TRY(run_trial(runner, trial));
-    return linux::remove_tree(next_program(record.program));  // A dry run leaves it.
+  const Status tried = record.phase == Phase::kPreparing ? run_trial(runner, trial) : Status();
+  // A trial that stays open needs its files.
+  if (!record.program.empty() && (runner.dry_run || !is_in_trial(upgrade::read_record(folder).phase))) {
+    static_cast<void>(linux::remove_tree(next_program(record.program)));
+    static_cast<void>(runner.dry_run ? remove_unpacked_programs(trial)
+                                     : upgrade::remove_unused_shipped_programs(record.program));
   }
-  if (!record.program.empty()) static_cast<void>(linux::remove_tree(next_program(record.program)));
+  if (record.phase == Phase::kPreparing) return tried;
   if (!prepared.ok()) record.message = prepared.message();
   if (record.phase == Phase::kNone) record.phase = Phase::kFailed;
   const Status recorded = runner.dry_run ? Status() : write_record(folder, record);

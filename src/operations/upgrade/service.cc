@@ -18,18 +18,6 @@ constexpr const char* kResumingLink = "multi-user.target.wants/trireme-upgrade.s
 
 }  // namespace
 
-Status check_not_packaged(const std::string& program) {
-  const std::vector<std::string> queries[] = {{"dpkg-query", "--search", program},
-                                              {"rpm", "--query", "--file", program},
-                                              {"pacman", "-Qo", program},
-                                              {"apk", "info", "--who-owns", program}};
-  bool is_owned = program.starts_with("/nix/store/") || program.starts_with("/snap/");
-  for (const std::vector<std::string>& query : queries)
-    is_owned = is_owned || linux::run_program(query, {.timeout = std::chrono::minutes(1)}).ok();
-  if (!is_owned) return {};
-  return {Reason::kForbidden, fmt::format("{} belongs to a package: upgrade it with the package manager", program)};
-}
-
 Status check_accepts_settings(const std::string& program, const config::DataFolder& folder, pid_t pid) {
   std::vector<std::string> command = linux::command_line_of(pid);
   if (command.empty()) return Status::unavailable("Trireme has just stopped");

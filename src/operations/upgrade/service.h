@@ -7,11 +7,8 @@
 #include "base/result.h"
 #include "host/host.h"
 
-/// What an upgrade needs of the machine's package manager and init system.
+/// What an upgrade needs of the machine's init system.
 namespace trireme::operations {
-
-/// Forbidden, with the command to use instead, if a package manager owns the file.
-Status check_not_packaged(const std::string& program);
 
 /// Fails if `program` refuses the flags of the running process `pid`, or what its settings files say now. A program
 /// that cannot check settings passes, so the trial decides.

@@ -11,10 +11,13 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/wait_notice.h"
+#include "health/part_name.h"
 #include "linux/copy.h"
 #include "linux/file.h"
 #include "linux/log_tail.h"
 #include "linux/process.h"
+#include "linux/selinux.h"
+#include "node/trial_socket.h"
 #include "operations/upgrade/service.h"
 #include "process/connect.h"
 
@@ -70,11 +73,15 @@ class TrialRun {
   }
 
   Status keep_running_program() {
+    const node::TrialResult pods = node::request_trial(host_.data, node::TrialDepth::kCluster);
+    record_.has_tried_cluster = pods.verdict == node::TrialResult::Verdict::kPassed;
+    if (!pods.status().ok()) record_.unhealthy_before.emplace_back(text_of(health::PartName::kPods));
     for (const health::Problem& problem : trial_.find_problems()) record_.unhealthy_before.push_back(problem.part);
     record_.fallback = record_.program + (record_.is_back ? ".newer" : ".replaced");
     TRY(copy_program(trial_.running_program, record_.fallback));
     if (!record_.restart_command.empty()) return {};
     TRY(copy_program(host_.path("/proc/self/exe"), upgrader_program(record_.program)));
+    TRY(linux::label_as_service_program(upgrader_program(record_.program)));
     return add_resuming_unit(host_, upgrader_program(record_.program));
   }
 
@@ -117,6 +124,7 @@ class TrialRun {
 
   /// Moves `source` to the program's place and restarts, unless that has happened.
   Status start_from(const std::string& source) const {
+    TRY(linux::label_as_service_program(source));
     if (linux::exists(source)) TRY(linux::move_durably(source, record_.program));
     return host_.process_of(record_.program) != 0 ? Status() : begin_restart(host_, record_.restart_command);
   }

@@ -25,6 +25,7 @@ struct Trial {
   // A trial that was interrupted needs neither of these.
   std::string running_program;
   std::function<Result<std::string>()> take_snapshot;  ///< Returns its path. May be null.
+  std::string unpacked_programs;  ///< The folder of shipped programs that the staging has made, if it has.
 };
 
 /// Takes the steps that are left, and records the outcome. Fails if the machine has gone back. The caller holds the

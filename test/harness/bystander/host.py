@@ -42,7 +42,7 @@ LISTED = {
     "`/var/lib/kubelet`, `/var/lib/cni`, `/var/log/pods` and `/var/log/containers`": r"file /var/(lib/(kubelet|cni)|log/(pods|containers))\b",
     "`/etc/cni`, `/opt/cni`, `/etc/containerd` and `/etc/crictl.yaml`": r"file /(etc/cni|opt/cni|etc/containerd|etc/crictl\.yaml)\b",
     "`.trireme-disk-is-missing-…`": r"file /var/lib( d|/\.trireme-disk-is-missing-)",
-    "`/var/lib/nginx`": r"file /var/lib/nginx/",
+    "`/var/lib/nginx` or `/var/lib/trireme-nginx-…`": r"file /var/lib/(nginx/|trireme-nginx-)",
     "the program, its units, man pages and completions": r"unit trireme(-node|-upgrade)?\.service|file /(etc|opt|usr/local|var/lib)/\S*trireme[^/ ]* |"
                                                          r"file /(usr/local/share|etc/default|etc/systemd/system)\S* d",
     "`/root/.kube/config`": r"file /root/\.kube( d|/config l)",

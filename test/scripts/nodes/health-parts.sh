@@ -35,11 +35,12 @@ part_rows() {
 ROWS
 }
 
-# These parts are broken by other tests: the first two exist only in an upgrade or a rehearsal, and the last needs a restart.
+# These parts are broken by other tests: the first two exist only in an upgrade or a rehearsal, the third needs a restart, and the last a pod.
 parts_elsewhere() {
   echo "trial nodes/upgrade-proof.test"
   echo "rehearsal api/rehearsal.test"
   echo "store nodes/health-disk.test"
+  echo "pods nodes/trial.test"
 }
 
 refuse() {

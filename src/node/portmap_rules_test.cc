@@ -1,4 +1,4 @@
-#include "node/host_ports.h"
+#include "node/portmap_rules.h"
 
 #include <gtest/gtest.h>
 
