@@ -46,7 +46,7 @@ Status label_tree(const std::string& path, std::string_view type) {
 }
 
 Status label_as_service_program(const std::string& path) {
-  return selinux_enabled() ? label_tree(path, "bin_t") : Status();
+  return selinux_enabled() ? label_tree(path, kProgramType) : Status();
 }
 
 }  // namespace trireme::linux

@@ -8,6 +8,10 @@
 /// SELinux through its file system and extended attributes, because hosts need not have its tools.
 namespace trireme::linux {
 
+/// All domains may follow links of the first, and containers may use files of the second.
+inline constexpr std::string_view kProgramType = "bin_t";
+inline constexpr std::string_view kContainerFileType = "container_file_t";
+
 /// Enforcing or permissive.
 bool selinux_enabled();
 

@@ -1,5 +1,6 @@
 #include "node/labelling.h"
 
+#include <filesystem>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,8 +24,8 @@ struct PolicyTypes {
   std::string_view snapshots;  ///< Of images and containers.
 };
 /// Fedora, RHEL and their relatives.
-constexpr PolicyTypes kContainerSelinux{"container_runtime_exec_t", "container_runtime_exec_t", "bin_t",
-                                        "container_var_run_t", "container_file_t"};
+constexpr PolicyTypes kContainerSelinux{"container_runtime_exec_t", "container_runtime_exec_t", linux::kProgramType,
+                                        "container_var_run_t", linux::kContainerFileType};
 /// Debian, Flatcar and Gentoo.
 constexpr PolicyTypes kReferencePolicy{"dockerd_exec_t", "container_engine_exec_t", "container_plugin_t",
                                        "container_runtime_t", "container_ro_file_t"};
@@ -59,8 +60,8 @@ std::vector<LabelledFolder> labelled_folders(const NodeSettings& node, const Pol
       {"/var/lib/cni", kContainerData},
       {kubelet.root_dir, kContainerData, 0750},
       // containerd gives each volume of a pod that pod's level.
-      {kubelet.root_dir + "/pods", "container_file_t", 0750},
-      {node.machine.local_path_folder(), "container_file_t"},
+      {kubelet.root_dir + "/pods", linux::kContainerFileType, 0750},
+      {node.machine.local_path_folder(), linux::kContainerFileType},
       {kubelet.pod_logs_dir, "container_log_t", 0755}};
   if (!node.uses_usual_places) return folders;
   folders.insert(folders.end(), {{kUsualCniConfigFolder, "container_config_t", 0755},
@@ -89,7 +90,7 @@ Status label_node_folders(const NodeSettings& node) {
   const PolicyTypes* types = policy_types();
   if (types == nullptr) return {};
   if (const auto shipped = host::shipped_folder_in_use()) {
-    if (shipped != host::own_shipped_folder()) TRY(linux::label_tree(*shipped, kContainerData));
+    if (shipped != host::own_shipped_folder()) TRY(linux::label_tree(*shipped, linux::kProgramType));
     TRY(linux::label_tree(*shipped + "/containerd", types->engine));
     TRY(linux::label_tree(*shipped + "/containerd-shim-runc-v2", types->engine));
     TRY(linux::label_tree(*shipped + "/runc", types->runtime));
@@ -98,6 +99,13 @@ Status label_node_folders(const NodeSettings& node) {
   for (const LabelledFolder& folder : labelled_folders(node, *types)) {
     TRY(linux::make_dirs(folder.path, folder.mode));
     TRY(linux::label_tree(linux::without_links(folder.path), folder.type));
+  }
+  // The reference policy does not let containerd follow a link that has the type of plugins.
+  for (const std::string& name :
+       node.uses_usual_places ? linux::list_dir(kUsualCniPrograms) : std::vector<std::string>()) {
+    const std::filesystem::path link = std::filesystem::path(kUsualCniPrograms) / name;
+    if (std::error_code error; std::filesystem::is_symlink(link, error))
+      TRY(linux::label_tree(link, linux::kProgramType));
   }
   return {};
 }

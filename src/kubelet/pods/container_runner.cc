@@ -21,6 +21,7 @@
 #include "kubelet/spec/resources.h"
 #include "kubelet/volumes/mount_points.h"
 #include "linux/file.h"
+#include "linux/selinux.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -232,6 +233,11 @@ std::optional<StartFailure> start_container(NodeServices& node, const StartReque
   auto mounts = node.volumes.container_mounts(pod, container, request.attempt, request.volumes, *environment,
                                               request.features.recursive_read_only_mounts);
   if (!mounts.ok()) return config_error(mounts.status());
+  // The reference policy lets the runtime set a level only on files of this type. The runtime reports a failure.
+  for (const cri::Mount& mount : *mounts) {
+    if (node.features.selinux && mount.selinux_relabel)
+      static_cast<void>(linux::label_tree(mount.host_path, linux::kContainerFileType));
+  }
 
   auto target = target_id(request);
   if (!target.ok()) return config_error(target.status());
