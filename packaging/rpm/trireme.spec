@@ -9,6 +9,8 @@ Version:        %{trireme_version}
 Release:        1
 Summary:        Kubernetes in one small program
 License:        Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MPL-2.0 AND LGPL-2.1-only
+Group:          System Environment/Daemons
+Packager:       Trireme maintainers <trireme@localhost>
 AutoReqProv:    no
 Requires:       glibc >= 2.34
 Requires:       ca-certificates
