@@ -37,8 +37,6 @@ Status swap_durably(const std::string& one, const std::string& other);
 Status make_dirs(const std::string& path, mode_t mode = 0755);
 bool exists(const std::string& path);
 bool is_directory(const std::string& path);
-/// Whether the path is on an overlay file system, as inside a container.
-bool is_on_overlay(const std::string& path);
 /// Names in a directory, sorted, without "." and "..". Empty when there is no such directory.
 std::vector<std::string> list_dir(const std::string& path);
 /// Deletes a tree without following links and without entering other file systems. OK when absent.
