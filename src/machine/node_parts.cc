@@ -139,11 +139,11 @@ node::TrialResult NodeParts::run_trial(node::TrialDepth depth, const std::stop_t
   if (result.verdict == kFailed || depth == node::TrialDepth::kStart || ingress == nullptr || !settings_.ingress)
     return result;
   const Status answers = node::try_ingress_port(*settings_.ingress, *clock_, stop);
-  if (answers.ok()) {
+  const Status runs = ingress->check();  // Another web server may have answered.
+  if (answers.ok() && runs.ok()) {
     result.text += "; the ingress answers";
     return result;
   }
-  const Status runs = ingress->check();
   // nginx starts once the controller may read the Ingresses, which a joined node may not at first.
   if (runs.ok() && !linux::exists(settings_.ingress->folder + "/nginx.conf")) {
     result.text += "; the ingress has not read the Ingresses yet";
