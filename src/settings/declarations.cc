@@ -99,7 +99,6 @@ auto ranges_like(const char* example) {
   return [example](const std::string& text) { return parse_ranges(text, example); };
 }
 
-/// A file is read later. A cluster publishes its network as JSON.
 /// The validator of a setting that may also be empty.
 auto either_or(std::string_view one, std::string_view other) {
   return [=](const std::string& text) {
@@ -108,6 +107,7 @@ auto either_or(std::string_view one, std::string_view other) {
   };
 }
 
+/// A file is read later. A cluster publishes its network as JSON.
 Status check_backend(const std::string& text) {
   constexpr std::string_view kNames[] = {"", "vxlan", "host-gw", "wireguard", "none"};
   if (std::ranges::count(kNames, text) > 0 || text.ends_with(".json") || text.starts_with('{')) return {};
