@@ -69,7 +69,7 @@ constexpr K3sFlag kK3sFlags[] = {
     {"flannel-ipv6-masq", kSwitch, kNoEffect, "the overlay masquerades both address families"},
     {"helm-job-image", kValue, kNoEffect, "helm runs on the server, and not in a Job"},
     {"etcd-snapshot-reconcile-interval", kValue, kNoEffect, "snapshots are files, and have no objects"},
-    {"prefer-bundled-bin", kSwitch, kNoEffect, "Trireme uses the host's programs"},
+    {"prefer-bundled-bin", kSwitch, kNoEffect, "the setting programs decides that"},
     {"servicelb-namespace", kValue, kNoEffect, "the built-in load balancer has no pods"},
     {"tls-san-security", kSwitch, kNoEffect, "the server's certificate never gets names from clients"},
     {"etcd-snapshot-compress", kSwitch, kNoEffect, "snapshots are always compressed"},
