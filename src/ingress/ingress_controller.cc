@@ -351,6 +351,7 @@ class IngressControllerImpl final : public IngressController {
     settings.default_certificate = options_.folder + "/default.pem";
     settings.ipv6 = linux::exists("/proc/net/if_inet6");
     settings.user = Nginx::workers_user();
+    settings.group = Nginx::workers_group();
     settings.resolvers = options_.resolvers.empty() ? system_resolvers() : options_.resolvers;
     settings.trusted_proxies = options_.trusted_proxies;
     for (const std::string& range :

@@ -1,6 +1,7 @@
 #include "ingress/nginx.h"
 
 #include <fmt/format.h>
+#include <grp.h>
 #include <pwd.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -109,6 +110,13 @@ std::string Nginx::workers_user() {
     if (::getpwnam(name) != nullptr) return name;
   }
   return "nobody";
+}
+
+std::string Nginx::workers_group() {
+  const std::string user = workers_user();
+  const passwd* entry = user.empty() ? nullptr : ::getpwnam(user.c_str());
+  const group* own = entry == nullptr ? nullptr : ::getgrgid(entry->pw_gid);
+  return own == nullptr || own->gr_name == user ? "" : own->gr_name;
 }
 
 std::string Nginx::workers_folder(const std::string& folder) {

@@ -30,6 +30,8 @@ class Nginx {
 
   /// The user of the workers; empty unless this process is root's.
   static std::string workers_user();
+  /// That user's group; empty if it has the user's name. Debian's nobody has the group nogroup.
+  static std::string workers_group();
   /// The folder of files that the workers read, and no other user. The data folder is closed to them.
   static std::string workers_folder(const std::string& folder);
 

@@ -104,7 +104,9 @@ class ConfigWriter {
     const std::string stream = nginx_stream_block(plan_, settings_);
     if (!stream.empty() && !settings_.stream_module.empty())
       top.line("load_module {};", in_quotes(settings_.stream_module));
-    if (!settings_.user.empty()) top.line("user {};", in_quotes(settings_.user));
+    if (!settings_.user.empty())
+      top.line("user {}{};", in_quotes(settings_.user),
+               settings_.group.empty() ? "" : " " + in_quotes(settings_.group));
     top.line("pid {};", in_quotes(settings_.folder + "/nginx.pid"));
     top.line("error_log {} warn;", in_quotes(settings_.folder + "/error.log"));
     NginxText http(1);

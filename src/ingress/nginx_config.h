@@ -14,6 +14,7 @@ struct NginxSettings {
   int http_port = 80;
   int https_port = 443;
   std::string user;                          ///< Of the workers; empty: nginx's own choice.
+  std::string group;                         ///< Empty: the one that is named like the user.
   std::string default_certificate;           ///< File with certificate and key.
   bool ipv6 = true;                          ///< Whether the machine has IPv6.
   std::vector<std::string> resolvers;        ///< DNS servers for the hosts of auth-url.

@@ -18,7 +18,7 @@
 namespace trireme::machine {
 namespace {
 
-constexpr const char* kIngressRemedy = "Install nginx, or free the ingress's ports";
+constexpr const char* kIngressRemedy = "Fix what this names; the ingress needs nginx and its ports";
 
 /// A pod must not start while its twin of the former installation may still write to the same volume.
 Status wait_for_takeover(const config::DataFolder& folder, Clock& clock, const std::stop_token& stop) {
