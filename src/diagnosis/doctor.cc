@@ -34,6 +34,7 @@
 #include "node/containerd.h"
 #include "node/labelling.h"
 #include "node/network.h"
+#include "node/range_conflicts.h"
 #include "node/trial_socket.h"
 #include "pki/certificates.h"
 #include "process/connect.h"
@@ -65,6 +66,8 @@ class Doctor {
     check_kernel();
     check_cgroups();
     check_forwarding();
+    check_ranges();
+    check_localhost();
     check_selinux();
     check_disk(node_ ? node_->kubelet.options : kubelet::KubeletOptions());
     check_clock();
@@ -157,6 +160,20 @@ class Doctor {
     add("forwarding", Level::kProblem,
         "another program has switched it off, so pods reach nothing until Trireme switches it on within a minute; or "
         "now: sysctl -w net.ipv4.ip_forward=1");
+  }
+
+  void check_ranges() {
+    // A node learns the ranges when it joins.
+    if (!node_ || (!settings_.server && node::is_about_to_take_ranges(data_))) return;
+    for (std::string& conflict : node::range_conflicts(*node_)) add("ranges", Level::kProblem, std::move(conflict));
+  }
+
+  /// containerd connects to "localhost" in the pod, and asks only this file and DNS. systemd-resolved knows the name.
+  void check_localhost() {
+    if (node_ && !mentions("/etc/hosts", "localhost") && !mentions("/etc/resolv.conf", "127.0.0.53")) {
+      add("names", Level::kWarning,
+          "/etc/hosts lacks localhost, which `kubectl port-forward` needs: echo 127.0.0.1 localhost >>/etc/hosts");
+    }
   }
 
   void check_selinux() {

@@ -5,11 +5,13 @@
 
 #include <algorithm>
 
+#include "base/word_list.h"
 #include "diagnosis/doctor.h"
 #include "diagnosis/programs.h"
 #include "host/host.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "node/range_conflicts.h"
 
 namespace trireme::diagnosis {
 
@@ -24,9 +26,12 @@ std::vector<std::string> what_host_lacks(const settings::Settings& settings, Hos
   for (const Finding& finding : examine(settings, real_clock()->now(), /*starts_test_pod=*/false)) {
     // A cluster that is unwell must not keep its upgrade from being installed.
     if (finding.subject == "runtime" || finding.subject == "cluster" || finding.subject == "parts" ||
-        finding.subject == "user" || finding.subject == "programs" || (is_takeover && finding.subject == "ports"))
+        finding.subject == "user" || finding.subject == "programs" ||
+        (is_takeover && is_among("ports ranges", finding.subject)))
       continue;
-    const bool stops = finding.level == Finding::Level::kProblem && host::Host{settings.machine}.running_process() == 0;
+    const bool stops = finding.level == Finding::Level::kProblem &&
+                       host::Host{settings.machine}.running_process() == 0 &&
+                       (finding.subject != "ranges" || node::is_about_to_take_ranges(settings.machine));
     if (stops) lacks.push_back(finding.subject + ": " + finding.text);
     if (!stops && finding.level != Finding::Level::kOk)
       fmt::print(is_takeover ? stderr : stdout, "Warning: {}: {}\n", finding.subject, finding.text);

@@ -13,6 +13,7 @@
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
+#include "node/range_conflicts.h"
 
 namespace trireme::machine {
 
@@ -42,6 +43,7 @@ Result<Claim> claim_machine(const settings::Settings& settings) {
   // A node that has run may have pods itself, and must start. One that joins does not know its range yet.
   if (settings.server && settings.node->overlay && !linux::exists(machine.network_folder()))
     TRY(node_lock.check_no_foreign_pods(machine));
+  if (settings.server) TRY(node::check_ranges_are_free(*settings.node));
   TRY(node_lock.sign(machine));
   claim.node.emplace(std::move(node_lock));
   return claim;

@@ -28,6 +28,7 @@
 #include "node/ingress.h"
 #include "node/kubelet_setup.h"
 #include "node/node.h"
+#include "node/range_conflicts.h"
 #include "node/runtime.h"
 #include "node/usual_places.h"
 #include "process/progress.h"
@@ -250,7 +251,9 @@ class JoinedNode {
     records.membership = membership_;
     TRY_ASSIGN(settings::Settings inherited, settings::resolve(input_, host_, records).checked());
     settings_ = *std::move(inherited.node);
-    return {};
+    Status free = node::check_ranges_are_free(settings_);
+    if (!free.ok()) runtime.stop(/*remove_pods=*/false);
+    return free;
   }
 
   Result<node::NodeIdentity> identity() {

@@ -69,6 +69,7 @@ class Machine:
 def whole_life(machine):
     """A host without container programs: the install script, two upgrades, one that fails, the way back, and the uninstallation."""
     machine.hide("containerd", "containerd-shim-runc-v2", "ctr", "runc", "etcd", "nginx", "kubectl", "iptables")
+    machine.run("sed -i /^www-data/d /etc/passwd /etc/group")
     before = machine.output(FILES)
     first, key = machine.release("first"), machine.bed.folder / "key.pub"
     script = f"{ROOT}/packaging/install.sh {first.parent} {key} --ingress --etcd {MIRROR}"
@@ -104,13 +105,17 @@ def whole_life(machine):
 
 
 def difficult_host(machine):
-    """Old programs are refused; a read-only /usr and a data disk without overlays work; the operator changes over to shipped programs."""
+    """Old programs and a LAN in the range of services are refused; a read-only /usr and a data disk without overlays work; the operator changes over to shipped programs."""
     machine.unpack(machine.release("small", programs=None))
     for name, version, flag in (("nginx", "nginx/1.18.0 (Ubuntu)", "--ingress"), ("etcd", "etcd Version: 3.3.25", "--etcd")):
         machine.host.write(f"/usr/local/bin/{name}", f"#!/bin/sh\necho '{version}'\n", 0o755)
         machine.refuses(f"{PROGRAM} install {flag}", "is too old")
         machine.run(f"rm /usr/local/bin/{name}; [ ! -e /etc/trireme ]")
     machine.refuses(f"{PROGRAM} install --programs=shipped", "this release has none")
+    machine.run("ip address add 10.96.0.50/24 dev eth0; : >/etc/hosts")
+    machine.refuses(f"{PROGRAM} install", "the address of eth0, 10.96.0.50, is in the range of services")
+    machine.refuses(f"{PROGRAM} install", "/etc/hosts lacks localhost")
+    machine.run("ip address delete 10.96.0.50/24 dev eth0; echo 127.0.0.1 localhost >>/etc/hosts; [ ! -e /etc/trireme ]")
     machine.run(f"ln -s {shutil.which('kubectl')} /usr/local/bin/; mount -o remount,bind,ro /usr")
     # An overlay cannot be the upper layer of another.
     machine.run("cd /var/lib; mkdir trireme lower upper work; mount -t overlay overlay -o lowerdir=lower,upperdir=upper,workdir=work trireme")
