@@ -4,6 +4,7 @@
 #include <re2/re2.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <functional>
@@ -14,7 +15,9 @@
 #include "host/programs.h"
 #include "kubelet/images/image_folder.h"
 #include "kubelet/kubelet.h"
+#include "linux/forwarding_probe.h"
 #include "linux/log_tail.h"
+#include "linux/netlink_client.h"
 #include "linux/reach.h"
 #include "net/first_answer.h"
 #include "node/firewall.h"
@@ -66,6 +69,11 @@ Status ask_api(const linux::Origin& pod, const IpAddress& service) {
   return Status::unavailable("a test pod connects to the API, but gets no answer");
 }
 
+Status pass_through_node(const linux::Origin& pod, const IpAddress& address) {
+  if (linux::gateway_forwards(pod.net_namespace, address, kTrialAttemptTimeout).value_or(true)) return {};
+  return Status::unavailable("this machine does not forward a test pod's packets");
+}
+
 /// The ids of containers would make the same failure news at each repetition.
 std::string without_ids(std::string message) {
   RE2::GlobalReplace(&message, "[0-9a-f]{64}", "ID");
@@ -81,10 +89,36 @@ std::string remedy_for_start(const NodeSettings& node) {
              : fix;
 }
 
-std::string remedy_for_network(const NodeSettings& node) {
-  const std::string command = command_to_admit_pods(node.machine.network.pod_ranges);
+/// Empty if the machine routes the pod's address to the pods' bridge.
+std::string remedy_for_route(const NodeSettings& node, const IpAddress& pod) {
+  auto netlink = linux::Netlink::open();
+  if (!netlink.ok()) return {};
+  const int index = netlink->route_to(pod).value_or({}).link;
+  const std::vector<linux::Link> links = netlink->links().value_or({});
+  const auto link = std::ranges::find(links, index, &linux::Link::index);
+  if (link == links.end() || link->loopback || link->name == node.machine.bridge_name()) return {};
+  const auto covers_pod = [&](const linux::Route& each) {
+    return each.destination.length > 0 && each.destination.contains(pod);
+  };
+  if (std::ranges::any_of(netlink->routes({.link = index}).value_or({}), covers_pod))
+    return fmt::format("Remove the address or route by which {} takes the pods' packets", link->name);
+  std::vector<std::string> commands;
+  for (const auto* ranges : {&node.machine.network.pod_ranges, &node.machine.network.service_ranges}) {
+    for (const IpPrefix& range : *ranges)
+      commands.push_back(fmt::format("ip{} rule add to {} lookup main priority 100",
+                                     range.address.is_ipv6() ? " -6" : "", range.to_string()));
+  }
+  return fmt::format("A routing rule sends the pods' packets to {}. Exempt them, also after a reboot: `{}`", link->name,
+                     join_texts(commands, " && "));
+}
+
+std::string remedy_for_network(const NodeSettings& node, const IpAddress& pod, Blocked blocked) {
+  if (std::string remedy = remedy_for_route(node, pod); !remedy.empty()) return remedy;
+  const std::string command = command_to_admit_pods(node.machine.network.pod_ranges, blocked);
   if (!command.empty())
     return fmt::format("Let this machine's firewall admit the pods, also after a reboot: `{}`", command);
+  if (blocked == Blocked::kForwarding)
+    return "Check that forwarding is on, and that no firewall drops forwarded packets";
   return "Check that the firewalls between this machine and the servers admit the API's port, and the MTU of that path";
 }
 
@@ -93,10 +127,10 @@ std::string remedy_for_network(const NodeSettings& node) {
 TrialResult try_pod(const NodeSettings& node, kubelet::Kubelet& kubelet, TrialDepth depth, Clock& clock,
                     const std::stop_token& stop) {
   using enum TrialResult::Verdict;
-  bool has_started = false;
+  std::string remedy;  // Of a failure after the pod has started.
+  Blocked blocked = Blocked::kInput;
   std::vector<std::string_view> reached;
-  const auto use_network = [&](const IpAddress& address, int net_namespace) -> Status {
-    has_started = true;
+  const auto run_steps = [&](const IpAddress& address, int net_namespace) -> Status {
     TRY(repeat_step(clock, stop, [&] { return reach_test_pod(address); }));
     if (depth == TrialDepth::kStart || net_namespace < 0) return {};
     const linux::Origin pod{net_namespace};
@@ -104,10 +138,18 @@ TrialResult try_pod(const NodeSettings& node, kubelet::Kubelet& kubelet, TrialDe
       TRY(repeat_step(clock, stop, [&] { return ask_dns(pod, *node.dns); }));
       reached.emplace_back("DNS");
     }
+    blocked = Blocked::kForwarding;
+    TRY(repeat_step(clock, stop, [&] { return pass_through_node(pod, address); }));
+    blocked = Blocked::kInput;
     if (!node.proxy) return {};
     const IpAddress service = node.machine.network.service_ranges.front().masked().address.plus(1);
     reached.emplace_back("the API's Service");
     return repeat_step(clock, stop, [&] { return ask_api(pod, service); });
+  };
+  const auto use_network = [&](const IpAddress& address, int net_namespace) {
+    Status status = run_steps(address, net_namespace);
+    if (!status.ok()) remedy = remedy_for_network(node, address, blocked);
+    return status;
   };
   // Network plugins such as Calico give an address only to a pod that they find in the API.
   const Status tried = kubelet.try_pod({.image = node.runtime.sandbox_image,
@@ -119,7 +161,7 @@ TrialResult try_pod(const NodeSettings& node, kubelet::Kubelet& kubelet, TrialDe
   if (tried.ok())
     return {kPassed,
             reached.empty() ? "a test pod starts" : "a test pod starts, and reaches " + join_texts(reached, " and ")};
-  if (has_started) return {kFailed, tried.message(), remedy_for_network(node)};
+  if (!remedy.empty()) return {kFailed, tried.message(), remedy};
   if (!tried.is(Reason::kConflict)) return {kFailed, without_ids(tried.message()), remedy_for_start(node)};
   const Status imported = kubelet::ImageFolder::outcome(node.machine.images_folder(), kBuiltInSandboxArchive).status();
   if (imported.is(Reason::kBadRequest))
