@@ -18,6 +18,6 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2")
   set_tests_properties(memory.control_plane memory.load PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 20 LABELS memory)
   # The one test whose node runs on the host itself, as the node of ./run does.
   add_test(NAME memory.node
-    COMMAND ${cluster} --node --images "${CMAKE_SOURCE_DIR}/build/images" ${budget} 50.5 --threads 48 --pods 10)
+    COMMAND ${cluster} --node --images "${CMAKE_SOURCE_DIR}/build/images" ${budget} 50.5 --threads 50 --pods 10)
   set_tests_properties(memory.node PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 30 LABELS "memory;node" RESOURCE_LOCK node)
 endif()
