@@ -5,3 +5,9 @@ foreach(release bookworm trixie)
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/booted_test.py" --release ${release} --images "${CMAKE_SOURCE_DIR}/build/images")
   set_tests_properties(booted.${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 21600 LABELS long-booted RESOURCE_LOCK booted)
 endforeach()
+
+# The full release on machines that stand for other kinds of hosts.
+foreach(host bare pi pi-unit-tests selinux lxc)
+  add_test(NAME booted.${host} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/hosts_test.py" ${host})
+  set_tests_properties(booted.${host} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 14400 LABELS long-booted RESOURCE_LOCK booted)
+endforeach()

@@ -136,7 +136,7 @@ def main():
         print(f"Debian {RELEASES[release]}, {packages.trireme.name}", flush=True)
         machine = VirtualMachine(WORK / release)
         try:
-            machine.build(release, needed_by(packages.trireme, packages.components, *([old] if old else [])))
+            machine.build(release, *needed_by(packages.trireme, packages.components, *([old] if old else [])))
         except RuntimeError as error:
             return skip(f"no Debian can be installed here: {error}")
         bench = Bench(machine, packages, read_images(options.images, folder), options)

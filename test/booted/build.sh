@@ -51,6 +51,14 @@ chroot . systemctl mask e2scrub_reap e2scrub_all.timer fstrim.timer dpkg-db-back
 ssh-keygen -q -t ed25519 -N '' -C test -f "$dir/key"
 install -D -m 600 "$dir/key.pub" root/.ssh/authorized_keys
 echo "machine $(cat etc/ssh/ssh_host_ed25519_key.pub)" >"$dir/known_hosts"
+if [ -e etc/selinux/default ]; then
+  # The scenario that needs one of these services enables it.
+  chroot . systemctl disable NetworkManager firewalld lxc lxc-net
+  # Debian's policy does not let the administrator's firewall-cmd talk to firewalld.
+  echo '(typepermissive firewalld_t)' >tmp/firewalld-permissive.cil
+  chroot . semodule --noreload --install /tmp/firewalld-permissive.cil
+  chroot . setfiles -F -m /etc/selinux/default/contexts/files/file_contexts /
+fi
 cp boot/vmlinuz-* "$dir/kernel"
 zstd -dcf boot/initrd.img-* >"$dir/initrd"
 cd "$dir"

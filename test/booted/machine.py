@@ -28,7 +28,7 @@ def why_no_machine():
         return "needs root to build the machine's disk"
     if os.uname().machine != "x86_64":
         return "needs an x86-64 host"
-    for program in ("qemu-system-x86_64", "qemu-img", "mmdebstrap", "mke2fs", "ssh", "skopeo", "zstd"):
+    for program in ("qemu-system-x86_64", "qemu-system-aarch64", "qemu-img", "depmod", "cpio", "mmdebstrap", "mke2fs", "ssh", "skopeo", "zstd"):
         if shutil.which(program) is None:
             return f"needs {program} (tools/install_deps.sh booted)"
     return None
@@ -39,14 +39,14 @@ class VirtualMachine:
         self.folder = folder
         self._qemu = None
 
-    def build(self, release, packages):
-        """Builds the disk, unless the one from an earlier run has the same packages. Raises RuntimeError if Debian is out of reach."""
-        recipe = hashlib.sha256((HERE / "build.sh").read_bytes() + " ".join([release, *packages]).encode()).hexdigest()
+    def build(self, *arguments, script="build.sh"):
+        """Builds the disk, unless an earlier run has with the same arguments. Raises RuntimeError if Debian is out of reach."""
+        recipe = hashlib.sha256((HERE / script).read_bytes() + " ".join(arguments).encode()).hexdigest()
         stamp = self.folder / "recipe"
         if stamp.exists() and stamp.read_text() == recipe:
             return
         subprocess.run(["rm", "-rf", "--one-file-system", self.folder], check=True)
-        built = subprocess.run([HERE / "build.sh", self.folder, release, *packages], capture_output=True, text=True, check=False)
+        built = subprocess.run([HERE / script, self.folder, *arguments], capture_output=True, text=True, check=False)
         if built.returncode != 0:
             raise RuntimeError("\n".join(built.stderr.splitlines()[-10:]))
         stamp.write_text(recipe)
@@ -66,11 +66,12 @@ class VirtualMachine:
     def running(self):
         return self._qemu is not None and self._qemu.poll() is None
 
-    def boot(self, clock="utc"):
+    def boot(self, clock="utc", **settings):
+        """`settings` are variables of vm.sh."""
         ssh_port = api_port = free_port()
         while api_port == ssh_port:
             api_port = free_port()
-        variables = {**os.environ, "SSH_PORT": str(ssh_port), "API_PORT": str(api_port), "CLOCK": clock}
+        variables = {**os.environ, "SSH_PORT": str(ssh_port), "API_PORT": str(api_port), "CLOCK": clock, **{name: str(value) for name, value in settings.items()}}
         # qemu also ends if ctest kills this process.
         self._qemu = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", HERE / "vm.sh", self.folder, "start"], env=variables,
                                       stdin=subprocess.DEVNULL)

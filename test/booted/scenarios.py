@@ -50,12 +50,12 @@ def guide(bench):
 
 
 def install_tarball(bench, flags="", file=None):
-    """Runs the README's first commands. The machine has no package sources, and has those packages already."""
+    """Runs the README's first commands with the small tarball. The machine has the programs that it needs."""
     bench.state = None
     bench.machine.put(file or bench.packages.tarball)
     bench.add_images({"docker.io/library/nginx:latest": bench.images["nginx"], "docker.io/library/busybox:latest": bench.images["busybox"]})
     for command in commands_of("../README.md", "tar -C /opt/kubernetes/bin"):
-        bench.machine.run(command + (flags if "trireme install" in command else ""))
+        bench.machine.run(command.replace("trireme-full_", "trireme_") + (flags if "trireme install" in command else ""))
         bench.say(command)
     bench.connect()
 
@@ -71,12 +71,12 @@ def tarball(bench):
     codes = machine.run(f"""{request.replace("-u alice:", "-u alice:not")} -s -o /dev/null -w '%{{http_code}} '
         curl -s -o /dev/null -w '%{{http_code}}' -H 'Host: hello.example.com' http://127.0.0.1/""")
     bench.check("a wrong password is refused, and HTTP is redirected", codes == "401 308", codes)
-    machine.run("\n".join(commands_of("install.md", "tar -C /opt/kubernetes/bin")) + f"\n{request} --fail")
+    machine.run("\n".join(commands_of("install.md", "tar -C /opt/kubernetes/bin")).replace("trireme-full_", "trireme_") + f"\n{request} --fail")
     bench.say("it answers after the steps of an upgrade")
     machine.reboot()
     bench.wait("it answers after a reboot", f"{request} --fail")
     bench.wait("trireme status finds no problem", "trireme status")
-    machine.run("\n".join(commands_of("install.md", "trireme reset")) + "\nrmdir /opt/kubernetes/bin /opt/kubernetes")
+    machine.run("\n".join(commands_of("install.md", "trireme uninstall")))
     bench.check_blank()
 
 

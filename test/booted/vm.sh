@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the machine that build.sh has made, under software emulation. No packet leaves it.
+# Runs the machine that build.sh or build_bare.sh has made, under software emulation. No packet leaves it.
 #
 #   vm.sh DIR start           runs it in the foreground; the console is in DIR/console.log
 #   vm.sh DIR wait            waits until ssh answers
@@ -10,6 +10,7 @@
 #
 # Killing `start` is a power cut: what the guest has not sent to its disk is lost.
 # Variables of `start`: SSH_PORT and API_PORT on the host's loopback, and CLOCK, the date of the hardware clock (2020-01-01).
+# MEGABYTES is the size of the memory, KERNEL_FLAGS adds to the kernel's command line, and the guest gets the file SECOND_DISK as /dev/vdb.
 # The guest's clock counts instructions while it computes, so a busy host causes no time-outs in it. It falls behind the host's.
 set -euo pipefail
 [ $# -ge 2 ] || { echo "usage: $0 DIR start|wait|run|kubeconfig|hang-up|fresh" >&2; exit 2; }
@@ -32,11 +33,15 @@ case $verb in
     echo "${SSH_PORT:=27100}" >ssh-port
     echo "${API_PORT:=27101}" >api-port
     [ -e disk.qcow2 ] || qemu-img create -q -f qcow2 -F raw -b base.raw disk.qcow2
-    exec qemu-system-x86_64 -accel tcg,tb-size=1024 -icount shift=0 -cpu Westmere -smp 1 -m 2048 -nodefaults -display none \
+    machine=(qemu-system-x86_64 -cpu Westmere) console=ttyS0
+    if grep -qsx arm64 arch; then machine=(qemu-system-aarch64 -M virt -cpu cortex-a76) console=ttyAMA0; fi
+    exec "${machine[@]}" -accel tcg,tb-size=1024 -icount shift=0 -smp 1 -m "${MEGABYTES:-2048}" -nodefaults -display none \
       -rtc "base=${CLOCK:-utc}" -kernel kernel -initrd initrd \
-      -append "root=/dev/vda ro console=ttyS0 loglevel=5 mitigations=off no_timer_check cryptomgr.notests" \
-      -drive file=disk.qcow2,if=virtio -device virtio-rng-pci -serial file:console.log -pidfile "$dir/pid" \
-      -nic "user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:$SSH_PORT-10.0.2.15:22,hostfwd=tcp:127.0.0.1:$API_PORT-10.0.2.15:6443"
+      -append "root=/dev/vda ro console=$console loglevel=5 mitigations=off no_timer_check cryptomgr.notests ${KERNEL_FLAGS:-}" \
+      -drive file=disk.qcow2,if=virtio ${SECOND_DISK:+-drive "file=$SECOND_DISK,format=raw,if=virtio,readonly=on"} \
+      -device virtio-rng-pci -serial file:console.log -pidfile "$dir/pid" \
+      -device virtio-net-pci,netdev=uplink,romfile= \
+      -netdev "user,id=uplink,restrict=on,hostfwd=tcp:127.0.0.1:$SSH_PORT-10.0.2.15:22,hostfwd=tcp:127.0.0.1:$API_PORT-10.0.2.15:6443"
     ;;
   wait)
     until [ -e ssh-port ] && client -n root@127.0.0.1 true 2>/dev/null; do
