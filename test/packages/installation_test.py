@@ -4,14 +4,17 @@
     installation_test.py PROGRAM SCENARIO [--shipped]
 
 The release's programs are copies of this machine's. With --shipped they are those of tools/programs.py, which needs Go.
+The scenario `packaged` builds the release's files, unless $TRIREME_PACKAGES names a folder with them.
 """
 
 import json
+import os
 import pathlib
 import shutil
 import subprocess
 import sys
 import tempfile
+import urllib.parse
 
 from harness import nodes
 from harness.processes import ROOT, SKIPPED, exit_on_sigterm
@@ -136,8 +139,9 @@ def difficult_host(machine):
 
 def packaged(machine):
     """The RPM by the real rpm and rpmlint, and the Ignition example by the real Ignition."""
-    output = machine.bed.folder / "packages"
-    subprocess.run([ROOT / "tools/package.sh", "--full", "--output", output], check=True, stdout=subprocess.DEVNULL)
+    output = pathlib.Path(os.environ.get("TRIREME_PACKAGES", machine.bed.folder / "packages"))
+    if not output.exists():
+        subprocess.run([ROOT / "tools/package.sh", "--full", "--output", output], check=True, stdout=subprocess.DEVNULL)
     rpm, tarball = next(output.glob("*.rpm")), next(output.glob("trireme-full_*_linux_*"))
     check(tarball.stat().st_size <= 120e6, f"the full tarball has {tarball.stat().st_size} bytes")
     subprocess.run(["rpmlint", "--rpmlintrc", ROOT / "packaging/rpm/rpmlintrc", rpm], check=True)
@@ -154,8 +158,11 @@ def packaged(machine):
     example = json.loads((ROOT / "deploy/examples/ignition.json").read_text())
     checksum = subprocess.run(["sha256sum", tarball], check=True, capture_output=True, text=True).stdout.split()[0]
     example["storage"]["files"][0]["contents"] = {"source": f"http://127.0.0.1:8000/{tarball.name}", "verification": {"hash": f"sha256-{checksum}"}}
+    example["storage"]["files"][1]["contents"]["source"] += urllib.parse.quote("registry-mirror: [docker.io=http://127.0.0.1:5000]\n")
     machine.host.write("/run/example.ign", example)
-    machine.host.machine.spawn([sys.executable, "-m", "http.server", "--bind=127.0.0.1", f"--directory={output}"], output / "server.log")
+    machine.host.machine.spawn([sys.executable, "-m", "http.server", "--bind=127.0.0.1", f"--directory={output}"], machine.bed.folder / "server.log")
+    # Ignition always labels what it has written, and this machine has no SELinux.
+    machine.run("mkdir -p /etc/selinux; echo SELINUXTYPE=none >/etc/selinux/config; ln -s /bin/true /usr/local/bin/setfiles")
     machine.run(f"""rm -rf /etc/trireme; {ROOT}/build/ignition/usr/bin/ignition-validate /run/example.ign; mkdir /run/sysroot; mount --rbind / /run/sysroot
         for stage in fetch files; do
           IGNITION_CONFIG_FILE=/run/example.ign {ROOT}/build/ignition/usr/lib/dracut/modules.d/30ignition/ignition --platform=file --root=/run/sysroot --stage=$stage --log-to-stdout
