@@ -7,6 +7,7 @@
 
 #include "api/local_path.h"
 #include "api/types/rbacv1.h"
+#include "api/value.h"
 #include "api/volumes.h"
 #include "base/text.h"
 #include "base/wait_until.h"
