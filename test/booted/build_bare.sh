@@ -14,7 +14,7 @@ root=$dir/root
 kernel=linux-image-$arch
 [ "$arch" = amd64 ] || kernel+=-16k
 packages=(base-files bash dash coreutils findutils grep sed tar gzip util-linux mount systemd systemd-sysv udev kmod openssh-server
-  openssl curl busybox-static "$kernel")
+  openssl curl tzdata busybox-static "$kernel")
 mmdebstrap --quiet --variant=extract --architectures="$arch" --skip=check/qemu --include="${packages[*]}" trixie "$root"
 
 cd "$root"

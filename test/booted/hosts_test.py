@@ -128,11 +128,13 @@ class PiUnitTests(Pi):
         root = ROOT / "build/roots/trixie-arm64"
         subprocess.run([ROOT / "tools/in_debian.sh", "trixie", root, "tools/build.sh", "arm64", *UNIT_TESTS], check=True)
         files = files_for(root, [f"/trireme/build/arm64/bin/{name}" for name in UNIT_TESTS])
+        files["node.md"] = (ROOT / "docs/node.md").read_bytes()  # linux_test compares it with the code.
         return {f"tests/{pathlib.Path(name).name}": content for name, content in files.items()}
 
     def test(self):
         self.boot()
         self.prepare()
+        self.run("install -D tests/node.md /trireme/docs/node.md")
         failed = []
         for name in UNIT_TESTS:
             output = self.run(f"chmod +x tests/*; LD_LIBRARY_PATH=$PWD/tests tests/{name} --gtest_brief=1; echo exit code $?", check=False)
