@@ -46,6 +46,7 @@ LISTED = {
     "the program, its units, man pages and completions": r"unit trireme(-node|-upgrade)?\.service|file /(etc|opt|usr/local|var/lib)/\S*trireme[^/ ]* |"
                                                          r"file /(usr/local/share|etc/default|etc/systemd/system)\S* d",
     "the shipped programs": r"file /opt/kubernetes/bin/trireme-programs/",
+    "rpm's database": r"file /root/\.rpmdb( d|/rpmdb\.sqlite-(shm|wal) )",
     "`/root/.kube/config`": r"file /root/\.kube( d|/config l)",
 }
 # An overlay marks an absent file like this. If the mark goes, the file that replaces it has a line of its own.
