@@ -18,7 +18,7 @@ MAX_LINES = 1000
 # A folder may include those of lower tiers, and those of its own tier that do not include it in turn.
 TIERS = [names.split() for names in (
     "base linux net api cel store client process",
-    "apiserver controllers scheduler kubelet proxy overlay policy dns ingress addons explain simulator kubecfg",
+    "apiserver controllers scheduler kubelet proxy overlay policy dns dialback ingress addons explain simulator kubecfg",
     "config host pki join backup history health",
     "settings console controlplane node recovery upgrade machine",
     "operations diagnosis setup takeover cluster",

@@ -25,6 +25,12 @@ namespace audit {
 class Auditor;
 }
 
+/// Opens a transport to the kubelet of `node`, whose address is `base_url` ("https://10.0.0.5:10250").
+using KubeletTransports =
+    std::function<Result<std::unique_ptr<net::Transport>>(const std::string& node, const std::string& base_url)>;
+/// Returns what connects to the pods of `node`.
+using PodConnectors = std::function<net::Connector(const std::string& node)>;
+
 struct Options {
   std::shared_ptr<store::Store> store;
   std::shared_ptr<Clock> clock;
@@ -66,9 +72,11 @@ struct Options {
   /// For uids, generated names, addresses of services and the ends of watches. Called from any worker thread.
   api::RandomSource random = api::system_random;
 
-  /// Opens a connection to a kubelet ("https://10.0.0.5:10250") with the server's client certificate, for logs.
-  /// Null: such subresources are answered 501.
-  std::function<Result<std::unique_ptr<net::Transport>>(const std::string& base_url)> kubelet_transport;
+  /// With the server's client certificate. Null: logs, exec and the like are answered 501.
+  KubeletTransports kubelet_transport;
+  /// The kinds of a Node's addresses at which its kubelet is called, the preferred one first.
+  std::vector<std::string> kubelet_address_types = {"InternalIP", "ExternalIP", "Hostname"};
+  PodConnectors pod_connectors;  ///< Null: pods are dialled directly.
   /// The certificate by which extension API servers believe whom this server names as the user. Null: none.
   std::function<net::CertifiedKey()> front_proxy_identity;
 };

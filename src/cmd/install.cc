@@ -34,8 +34,10 @@ constexpr const char* kInstallUsage =
 
 /// What stays in the unit's environment file, after a check that lets no other characters through.
 Result<std::string> join_arguments(const settings::Settings& settings, const std::vector<std::string>& arguments) {
-  if (arguments.empty() && host::Host{settings.machine}.is_node()) return std::string();
-  if (arguments.size() != 1 || settings.invitation.token.empty() || settings.invitation.ca_hashes.empty())
+  const join::Invitation& given = settings.invitation;
+  if (arguments.empty() && (!given.initial_servers.empty() || host::Host{settings.machine}.is_node()))
+    return std::string();
+  if (arguments.size() != 1 || given.token.empty() || (given.ca_hashes.empty() && !given.skips_ca_verification))
     return Status::bad_request(
         "install join needs the address, --token and --ca-hash that `trireme token create --print-join-command` "
         "prints");
@@ -60,10 +62,11 @@ Result<std::string> changed_settings(FlagSet& flags, const std::vector<std::stri
   std::string lines;
   for (const FlagSet::Flag* flag : flags.visible()) {
     const std::string& name = flag->name;
-    if (process::yaml_value(*flag) == before[name] || name == "dry-run" || name == "no-start") continue;
+    if (process::yaml_value(*flag) == before[name] || name == "dry-run" || name == "no-start" || name == "no-wait")
+      continue;
     if (name == "config")
       return Status::bad_request(fmt::format("flag --config: the service reads {}", config::kSettingsFile));
-    if (is_node && (name == "token" || name == "ca-hash")) continue;
+    if (is_node && !arguments.empty() && (name == "token" || name == "ca-hash")) continue;
     // The service has another working directory.
     const bool is_path = flag->synopsis().ends_with("FILE") || flag->synopsis().ends_with("DIR");
     if (is_path && !flag->value().front().empty())
@@ -82,7 +85,7 @@ std::vector<std::string> commands_to_link() {
 
 Status check_host(const settings::Settings& settings, const operations::Installation& installation, bool dry_run) {
   if (::geteuid() != 0 && !dry_run) return {Reason::kForbidden, "installing needs root"};
-  const bool starts = installation.service == operations::Installation::Service::kStarted;
+  const bool starts = installation.service >= operations::Installation::Service::kQueued;
   const std::vector<std::string> lacks =
       diagnosis::what_host_lacks(settings, starts ? diagnosis::HostUse::kStarted : diagnosis::HostUse::kEnabled);
   if (!lacks.empty())
@@ -126,11 +129,13 @@ Status run_install(std::vector<std::string> words) {
   bool no_start = false;
   flags.section("Installing");
   flags.add("no-start", &no_start, "enable the service, and do not start it");
+  bool no_wait = false;
+  flags.add("no-wait", &no_wait, "start the service, and do not wait until it has joined or works");
   add_dry_run_flag(flags, runner.dry_run);
   // The service always reads the installation's file, and a node takes the domain from its cluster.
   FlagSet shown = without_flags(flags, installation.is_node ? "config cluster-domain" : "config");
   shown.set_common(
-      fmt::format("node-name node-ip ingress no-start dry-run {}",
+      fmt::format("node-name node-ip ingress no-start no-wait dry-run {}",
                   installation.is_node ? "token ca-hash standby" : "network disable apiserver-cert-extra-sans"));
   if (process::print_help_if_asked(shown, words)) return {};
 
@@ -145,6 +150,7 @@ Status run_install(std::vector<std::string> words) {
   } else if (!arguments.empty()) {
     return Status::bad_request("unexpected argument \"" + arguments.front() + "\"");
   }
+  if (no_wait) installation.service = operations::Installation::Service::kQueued;
   if (no_start) installation.service = operations::Installation::Service::kEnabled;
   installation.is_standby = settings.standby_interval.has_value();
   installation.manuals = manual_files();
@@ -153,6 +159,10 @@ Status run_install(std::vector<std::string> words) {
   TRY(check_host(settings, installation, runner.dry_run));
   TRY(operations::install(runner, installation));
   if (no_start || runner.dry_run) return {};
+  if (no_wait) {
+    fmt::print("Trireme is starting. `trireme status` shows what it waits for.\n");
+    return {};
+  }
   TRY(try_node(settings));
   print_next_steps(settings, installation.is_node);
   return {};

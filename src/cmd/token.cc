@@ -14,6 +14,8 @@
 #include "join/bootstrap_token.h"
 #include "join/cluster_info.h"
 #include "join/control_plane.h"
+#include "join/prepared.h"
+#include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "net/client_connection.h"
 #include "net/x509.h"
@@ -32,6 +34,7 @@ struct TokenOptions {
   std::string output;
   std::string data_dir = config::installed_data_dir();
   join::TokenSettings settings;
+  std::vector<std::string> servers;
   bool control_plane = false;
   bool standby = false;
   bool print_join_command = false;
@@ -45,14 +48,16 @@ Result<client::Client> connect(const TokenOptions& options) {
   return client::Client(connection.client);
 }
 
+join::ClusterFacts cluster_facts(client::Client& client) {
+  return join::read_facts(client.get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts).value_or({}));
+}
+
 /// Of several servers, the published one may be down.
 std::optional<std::string> server_of_this_machine(client::Client& client) {
-  auto facts = client.get<api::corev1::ConfigMap>(join::kSystemNamespace, join::kClusterFacts);
-  const std::vector<std::string> servers = join::read_facts(std::move(facts).value_or({})).servers.active;
+  const std::vector<std::string> servers = cluster_facts(client).servers.active;
   if (servers.size() < 2) return std::nullopt;
-  const std::vector<std::string> addresses = linux::own_addresses();
   for (const std::string& url : servers) {
-    if (std::ranges::count(addresses, net::parse_base_url(url).value_or({}).host) > 0) return url;
+    if (linux::is_local_address(net::parse_base_url(url).value_or({}).host)) return url;
   }
   return std::nullopt;
 }
@@ -93,6 +98,29 @@ Status create(const TokenOptions& options, const std::vector<std::string>& argum
                             : options.standby     ? join::JoinAs::kStandby
                                                   : join::JoinAs::kNode;
   fmt::print("{}\n", join::join_command(cluster.server, token, hash, role));
+  const std::string outside = cluster_facts(client).public_address;
+  const net::Endpoint printed = net::parse_base_url(cluster.server).value_or({});
+  if (!outside.empty() && outside != printed.host && role == join::JoinAs::kNode)
+    fmt::print(stderr, "On a machine in another network, put {} in place of {}.\n", outside, printed.host);
+  return {};
+}
+
+/// Never replaces a file, because machines may have been started with its secrets.
+Status prepare(const TokenOptions& options, const std::string& folder) {
+  if (options.servers.empty())
+    return Status::bad_request("token prepare needs --servers, the addresses that the servers will have");
+  TRY_ASSIGN(const join::SettingsFiles files, join::prepare_settings(options.servers, real_clock()->now()));
+  const std::string server = folder + "/server.yaml";
+  const std::string node = folder + "/node.yaml";
+  if (linux::exists(server) || linux::exists(node))
+    return {Reason::kAlreadyExists, fmt::format("{} has prepared settings already; name another folder", folder)};
+  TRY(linux::make_dirs(folder, 0700));
+  TRY(linux::replace_file(server, files.server));
+  TRY(linux::replace_file(node, files.node));
+  fmt::print(
+      "Wrote {} and {}. Each becomes {} on the machines of its role. The servers' file gives access to all of the "
+      "cluster.\n",
+      server, node, config::kSettingsFile);
   return {};
 }
 
@@ -124,13 +152,18 @@ constexpr VerbHelp kTokenVerbs[] = {
     {"delete", "trireme token delete ID... [flags]\n\nDeletes join tokens.", "kubeconfig context data-dir"},
     {"generate",
      "trireme token generate\n\nPrints a random token for `trireme token create`, without contacting a cluster.", ""},
+    {"prepare",
+     "trireme token prepare FOLDER --servers ADDRESS,...\n\nWrites server.yaml and node.yaml, the settings by which "
+     "machines form a new cluster unattended.",
+     "servers"},
 };
 
 Status run(const std::vector<std::string>& words) {
   TokenOptions options;
   FlagSet flags(
       "trireme token create [TOKEN] [--control-plane|--standby] [flags]\n"
-      "       trireme token list\n       trireme token delete ID...\n       trireme token generate");
+      "       trireme token list\n       trireme token delete ID...\n       trireme token generate\n       trireme "
+      "token prepare FOLDER --servers ADDRESS,...");
   process::add_access_flags(flags, options.access, "as administrator, else as kubectl does");
   process::add_output_flag(flags, options.output);
   flags.add("data-dir", &options.data_dir, "folder of a cluster of this machine");
@@ -146,9 +179,11 @@ Status run(const std::vector<std::string>& words) {
       "standby", &options.standby,
       "the token lets a machine become a node that keeps a copy of the cluster's state and keys; it expires after 2h");
   flags.add("print-join-command", &options.print_join_command, "print the whole command that joins a machine");
+  flags.add("servers", &options.servers, "addresses or names that the servers will have, one for each");
   if (process::print_help_if_asked(flags_by_verb(flags, kTokenVerbs, words), words)) return {};
   TRY_ASSIGN(std::vector<std::string> arguments, flags.parse(words));
-  if (arguments.empty()) return Status::bad_request("token: create, list, delete or generate? --help tells more");
+  if (arguments.empty())
+    return Status::bad_request("token: create, list, delete, generate or prepare? --help tells more");
   if (options.output == "json" && arguments.front() != "list")
     return Status::bad_request("flag --output: only `token list` has JSON");
   if (!usages.empty()) options.settings.usages = std::move(usages);
@@ -163,6 +198,7 @@ Status run(const std::vector<std::string>& words) {
   if (verb == "create" && arguments.size() <= 1) return create(options, arguments);
   if (verb == "list" && arguments.empty()) return list(options);
   if (verb == "delete") return remove(options, arguments);
+  if (verb == "prepare" && arguments.size() == 1) return prepare(options, arguments.front());
   if (verb == "generate" && arguments.empty()) {
     fmt::print("{}\n", join::BootstrapToken::generate().text());
     return {};

@@ -26,6 +26,8 @@ void add_api_server_flags(FlagSet& flags, ApiServerOptions& options) {
   flags.add("kubelet-certificate-authority", &options.kubelet_ca_file, "CA of the kubelets' certificates");
   flags.add("kubelet-client-certificate", &options.kubelet_client_cert_file, "certificate for connections to kubelets");
   flags.add("kubelet-client-key", &options.kubelet_client_key_file, "its key");
+  flags.add("kubelet-preferred-address-types", &options.kubelet_address_types,
+            "kinds of a Node's addresses at which its kubelet is called (default: InternalIP,ExternalIP,Hostname)");
 }
 
 }  // namespace trireme::config

@@ -20,6 +20,7 @@ struct ApiServerOptions {
   std::string kubelet_ca_file;
   std::string kubelet_client_cert_file;
   std::string kubelet_client_key_file;
+  std::vector<std::string> kubelet_address_types;
   bool anonymous = true;
   bool bootstrap_tokens = true;
   std::vector<std::string> authorization = {"Node", "RBAC"};

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "api/names.h"
@@ -9,6 +10,16 @@
 #include "base/text.h"
 
 namespace trireme::config {
+
+std::vector<std::string> Machine::all_addresses() const {
+  std::vector<std::string> all = {advertise_address};
+  for (const auto* list : {&addresses, &public_addresses}) {
+    for (const std::string& address : *list) {
+      if (std::ranges::count(all, address) == 0) all.push_back(address);
+    }
+  }
+  return all;
+}
 
 Machine Machine::with_addresses(std::vector<std::string> changed) const {
   Machine moved = *this;

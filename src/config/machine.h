@@ -24,15 +24,21 @@ struct ClusterNetwork {
 struct Machine : DataFolder {
   std::string node_name;
   std::string cluster_name = std::string(kDefaultClusterName);  ///< In kubeconfigs.
-  std::vector<std::string> addresses;                           ///< One, or one of each family.
-  std::string advertise_address;  ///< By which other machines reach the API server and etcd.
+  /// Where the machine listens, and its Node's InternalIPs: one, or one of each family.
+  std::vector<std::string> addresses;
+  /// By which other networks reach it, perhaps through NAT: node-public-ip and node-external-ip.
+  std::vector<std::string> public_addresses;
+  std::string advertise_address;  ///< By which other machines reach the API server and etcd. It may be a public one.
   /// The addresses were detected, not given, so they change with the machine's.
   bool follows_addresses = false;
+  std::string address_interface;         ///< On which they are detected; empty: that of the default route.
   bool many_machines = false;            ///< Other machines may join, or this one has joined.
   std::string bind_address = "0.0.0.0";  ///< Of the API server.
   std::vector<std::string> extra_names;  ///< More names and addresses in the API server's certificate.
   ClusterNetwork network;
 
+  /// The advertised, the own and the public addresses, each once: what a server's certificates name.
+  std::vector<std::string> all_addresses() const;
   /// This machine after its addresses have changed. The advertised one moves along if it was the first of them.
   Machine with_addresses(std::vector<std::string> changed) const;
 };

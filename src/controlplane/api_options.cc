@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "base/word_list.h"
 #include "linux/file.h"
 
 namespace trireme::controlplane {
@@ -35,6 +36,14 @@ Status apply_api_options(const config::ApiServerOptions& options, ApiSettings& s
     settings.tls.certificate_file = options.tls_cert_file;
     settings.tls.key_file = options.tls_key_file;
   }
+  for (const std::string& type : options.kubelet_address_types) {
+    if (is_among("InternalIP ExternalIP Hostname InternalDNS ExternalDNS", type)) continue;
+    return Status::bad_request(
+        fmt::format("flag --kubelet-preferred-address-types: \"{}\" is none of InternalIP, ExternalIP, Hostname, "
+                    "InternalDNS and ExternalDNS",
+                    type));
+  }
+  settings.kubelet_address_types = options.kubelet_address_types;
   settings.anonymous = options.anonymous;
   settings.bootstrap_tokens = options.bootstrap_tokens;
   settings.authorization = options.authorization;

@@ -141,6 +141,10 @@ class InProcessControlPlane final : public ControlPlane {
     return api_->transport(std::move(common_name), std::move(organizations));
   }
 
+  Result<std::shared_ptr<net::Transport>> connect_to_self() override {
+    return api_->connect_to_server(pki::local_server_address(machine_, port()));
+  }
+
   Status start_controllers(std::stop_token stop) override {
     TRY(api_->wait_for_roles(stop));
     return start_part(

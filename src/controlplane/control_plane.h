@@ -35,6 +35,8 @@ class ControlPlane {
   /// Calls of a component in this process that proves itself as a client certificate's subject would.
   virtual std::shared_ptr<net::Transport> transport(std::string common_name,
                                                     std::vector<std::string> organizations = {}) = 0;
+  /// A transport over the network to this server, as a server. Unlike those above, it can upgrade connections.
+  virtual Result<std::shared_ptr<net::Transport>> connect_to_self() = 0;
   /// A client in this process with all rights.
   virtual client::Client admin() = 0;
   /// Commits a write to the store that changes no object.

@@ -17,6 +17,7 @@
 #include "controlplane/etcd_upkeep.h"
 #include "host/program_versions.h"
 #include "linux/file.h"
+#include "linux/own_addresses.h"
 #include "linux/process.h"
 #include "linux/reserve_file.h"
 #include "linux/survivors.h"
@@ -138,6 +139,11 @@ std::string lasting_flags(std::vector<std::string> words) {
   return join_texts(words, " ");
 }
 
+/// Behind NAT, no interface has the advertised address. Go listens in both families for 0.0.0.0.
+std::string listening_address(const std::string& advertised) {
+  return advertised.starts_with("127.") || linux::is_local_address(advertised) ? advertised : "0.0.0.0";
+}
+
 /// The process id of the etcd that runs on `folder`, 0 when none does.
 pid_t running_member(const std::string& folder) {
   return linux::find_daemon(folder + "/etcd.pid", "etcd", "--data-dir=" + folder + "/data");
@@ -155,8 +161,7 @@ Status ensure_etcd_certificates(const config::Machine& machine, Clock& clock) {
   TRY(linux::make_dirs(folder, 0700));
   const EtcdFiles files = etcd_files(machine);
   const std::string& name = machine.node_name;
-  std::vector<std::string> addresses = machine.addresses;
-  addresses.push_back(machine.advertise_address);
+  std::vector<std::string> addresses = machine.all_addresses();
   const WallTime now = clock.now();
   TRY(pki::ensure_authority(folder + "/ca", "etcd-ca", files.certificate, now));
   for (const char* own : {"127.0.0.1", "::1"}) addresses.emplace_back(own);
@@ -268,14 +273,15 @@ Status EtcdMember::begin(const std::stop_token& stop) {
   if (running_member(own.folder) == 0) TRY(fits);
   if (!exists(own.folder)) host::forget_data_version(own.folder);
   if (joins) TRY(join_others(initial, stop));
-  std::string listening = own.client_url();
-  if (own.address != "127.0.0.1") listening += "," + advertised;
+  const std::string bound = listening_address(own.address);
+  std::string listening = "https://" + host_port(bound, own.client_port);
+  if (bound == own.address && bound != "127.0.0.1") listening = own.client_url() + "," + listening;
   words_ = {"etcd",
             "--name=" + own.name,
             "--data-dir=" + own.folder + "/data",
             "--listen-client-urls=" + listening,
             "--advertise-client-urls=" + advertised,
-            "--listen-peer-urls=" + options_.peer_url(),
+            "--listen-peer-urls=https://" + host_port(bound, own.peer_port),
             "--initial-advertise-peer-urls=" + options_.peer_url(),
             "--initial-cluster=" + initial,
             fmt::format("--initial-cluster-state={}", joins ? "existing" : "new"),
@@ -299,7 +305,7 @@ Status EtcdMember::begin(const std::stop_token& stop) {
   if (pid_ != 0) {
     // One that an earlier run has left at another address, or with other CAs, is of no use.
     const bool is_useless =
-        std::ranges::count(linux::command_line_of(pid_), "--listen-peer-urls=" + own.peer_url()) == 0 ||
+        std::ranges::count(linux::command_line_of(pid_), "--initial-advertise-peer-urls=" + own.peer_url()) == 0 ||
         linux::read_file(trusted_file(own.folder)).value_or(trusted_) != trusted_;
     // A program that does not even print its version must not replace one that runs.
     if (is_useless || (linux::KeptProcess(linux::kKeptEtcd, own.folder).needs_renewal(pid_, lasting_flags(words_)) &&

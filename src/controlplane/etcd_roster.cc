@@ -100,7 +100,13 @@ EtcdSurvey::Findings EtcdSurvey::run(const EtcdRoster& roster, const std::vector
   }
   std::ranges::sort(peers, {}, &EtcdPeer::name);
   for (EtcdPeer& peer : peers) {
-    const auto answer = peer.client_urls.empty() ? std::nullopt : answer_at(peer.client_urls.front());
+    // This machine's member is asked on loopback, because NAT may not lead a machine back to itself.
+    const auto known = std::ranges::find_if(asked, [&](const auto& each) {
+      return each.first.starts_with("https://127.") && each.second && each.second->id == peer.id;
+    });
+    const auto answer = known != asked.end()       ? known->second
+                        : peer.client_urls.empty() ? std::nullopt
+                                                   : answer_at(peer.client_urls.front());
     // Another member may have its address now.
     const bool answers = answer && (answer->id.empty() || answer->id == peer.id);
     findings.members.push_back({std::move(peer), answers, answers && answer->is_healthy});

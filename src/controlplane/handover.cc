@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <filesystem>
 #include <utility>
 
@@ -38,28 +40,32 @@ std::shared_ptr<apiserver::PathHandler> handover_handler(std::string pki_folder,
   });
 }
 
+bool has_state(const config::DataFolder& folder) {
+  return EtcdMember::exists(folder.etcd_folder()) ||
+         std::ranges::any_of(std::array{folder.kubeconfig_file(), folder.database_file(), folder.control_plane_file(),
+                                        folder.restore_mark()},
+                             linux::exists);
+}
+
 Status join_control_plane(const join::Invitation& invitation, const ServerSettings& settings, bool has_node,
                           Clock& clock) {
   const config::Machine& machine = settings.machine;
   if (linux::exists(machine.control_plane_file())) return {};
-  if (linux::exists(machine.pki_folder() + "/ca.crt")) {
-    return Status(Reason::kConflict, fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it",
-                                                 machine.data_dir));
-  }
-  if (invitation.token.empty() || invitation.ca_hashes.empty()) {
+  const Status has_own_cluster(
+      Reason::kConflict,
+      fmt::format("{} holds a cluster of this machine's own; `trireme reset` removes it", machine.data_dir));
+  if (has_state(machine)) return has_own_cluster;
+  if (invitation.token.empty() || (invitation.ca_hashes.empty() && !invitation.skips_ca_verification)) {
     return Status::bad_request(
         "--join needs --token and --ca-hash, as `trireme token create --control-plane "
         "--print-join-command` on a server prints them");
   }
-  join::DiscoveryOptions discovery;
-  discovery.address = invitation.address;
-  TRY_ASSIGN(discovery.token, join::BootstrapToken::parse(invitation.token));
-  for (const std::string& hash : invitation.ca_hashes) {
-    TRY_ASSIGN(std::string normal, join::normal_ca_hash(hash));
-    discovery.ca_hashes.push_back(std::move(normal));
-  }
+  TRY_ASSIGN(const join::DiscoveryOptions discovery, join::discovery_options(invitation));
   TRY_ASSIGN(const join::ClusterAddress cluster, join::discover(discovery, clock));
   TRY_ASSIGN(join::Handover handover, join::fetch_handover(cluster, discovery.token));
+  // An interrupted attempt may have left this cluster's keys.
+  if (const auto own = linux::read_file(machine.pki_folder() + "/ca.crt"); own.ok() && *own != handover.files["ca.crt"])
+    return has_own_cluster;
   if (handover.security) {
     TRY(check_same_security(settings.security, *handover.security));
   } else {

@@ -33,4 +33,7 @@ Status join_control_plane(const join::Invitation& invitation, const ServerSettin
 /// The same comparison for a machine that has the keys and has never served: its flags may have changed since.
 Status check_security_before_first_start(const ServerSettings& settings);
 
+/// Whether a server has run in the folder, or has the keys of a cluster that it joins.
+bool has_state(const config::DataFolder& folder);
+
 }  // namespace trireme::controlplane

@@ -29,11 +29,11 @@
 #include "base/host_port.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "controlplane/node_dialer.h"
 #include "controlplane/security.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "linux/process.h"
-#include "net/http_client.h"
 #include "store/checks.h"
 
 namespace trireme::controlplane {
@@ -63,6 +63,11 @@ Result<uint16_t> free_port(const std::string& address) {
 }
 
 std::string url_of(const std::string& address, uint16_t port) { return "https://" + host_port(address, port); }
+
+net::TlsClientOptions kubelet_tls_of(const ApiCredentials& credentials) {
+  return {credentials.kubelet_authority_pem, credentials.kubelet_client.certificate_pem,
+          credentials.kubelet_client.key_pem};
+}
 
 }  // namespace
 
@@ -130,9 +135,11 @@ ServedApi::~ServedApi() {
   if (listener_) {
     const config::SecurityOptions& options = settings_.security;
     if (options.shutdown_delay > Duration::zero()) clock_->sleep_for(options.shutdown_delay, cut_off());
+    dialer_->broker().drain();
     const std::jthread draining([&] { api_->drain_watches(options.watch_drain_period); });
     listener_->shutdown(options.watch_drain_period + std::chrono::seconds(2));
   }
+  if (dialer_) dialer_->broker().stop();
   listener_.reset();
   api_.reset();
 }
@@ -145,6 +152,7 @@ void ServedApi::begin_shutdown() {
 
 Status ServedApi::advertise(const std::string& address) {
   issuer_->set_url(url_of(address, port()));
+  dialer_->set_own_url(url_of(address, port()));
   return api_->advertise(address);
 }
 
@@ -153,6 +161,7 @@ Status ServedApi::replace_credentials(ApiCredentials credentials) {
   {
     const std::lock_guard lock(credentials_mutex_);
     settings_.credentials = std::move(credentials);
+    dialer_->set_credentials(kubelet_tls_of(settings_.credentials));
   }
   note_signer();
   // Before the first time the background work does it, with what is there by then.
@@ -200,20 +209,21 @@ void ServedApi::settle_roles() {
   roles_settled_.notify_all();
 }
 
-Result<std::unique_ptr<net::Transport>> ServedApi::connect_to_kubelet(const std::string& base_url) {
-  net::HttpTransportOptions options;
-  options.base_url = base_url;
-  options.tls.insecure_skip_verify = !settings_.verify_kubelets;
-  options.upgraded_bytes_per_second = static_cast<size_t>(settings_.security.max_connection_bytes_per_second);
-  {
-    const std::lock_guard lock(credentials_mutex_);
-    const ApiCredentials& credentials = settings_.credentials;
-    options.tls.ca_pem = credentials.kubelet_authority_pem;
-    options.tls.certificate_pem = credentials.kubelet_client.certificate_pem;
-    options.tls.key_pem = credentials.kubelet_client.key_pem;
-  }
-  TRY_ASSIGN(auto client, net::HttpClient::create(std::move(options), net::HttpClient::Streams::kShared));
-  return std::unique_ptr<net::Transport>(std::move(client));
+void ServedApi::create_dialer(apiserver::Options& options) {
+  dialer_ = std::make_shared<NodeDialer>(NodeDialer::Options{
+      .caches = caches_,
+      .verifies_kubelets = settings_.verify_kubelets,
+      .serves_dial_back = settings_.serves_dial_back,
+      .is_in_pod_network = settings_.is_on_node,
+      .upgraded_bytes_per_second = static_cast<size_t>(settings_.security.max_connection_bytes_per_second)});
+  dialer_->set_credentials(kubelet_tls_of(settings_.credentials));
+  options.kubelet_transport = std::bind_front(&NodeDialer::connect_to_kubelet, dialer_.get());
+  options.pod_connectors = std::bind_front(&NodeDialer::pod_connector, dialer_.get());
+  if (!settings_.kubelet_address_types.empty()) options.kubelet_address_types = settings_.kubelet_address_types;
+}
+
+Result<std::shared_ptr<net::Transport>> ServedApi::connect_to_server(const std::string& url) {
+  return dialer_->connect_to_server(url);
 }
 
 std::shared_ptr<apiserver::authn::Authenticator> ServedApi::make_sessions() {
@@ -316,12 +326,15 @@ Status ServedApi::create_server(uint16_t port) {
   options.clock = clock_;
   options.caches = caches_;
   options.sole_writer = settings_.sole_writer;
+  create_dialer(options);
+  dialer_->set_own_url(url_of(settings_.advertise_address, port));
   TRY(set_authentication(options));
   TRY_ASSIGN(options.auditor, auditor_of(settings_.security, clock_));
   TRY_ASSIGN(options.authorizer, authorizer());
   asks_others_ |= !settings_.security.audit_webhook_file.empty() && settings_.security.audit_webhook_mode != "batch";
   TRY_ASSIGN(auto admission, apiserver::admission::read_configuration(settings_.admission));
   admission.allow_privileged = settings_.security.allow_privileged;
+  admission.pod_connectors = options.pod_connectors;
   options.admission =
       apiserver::admission::default_chain(caches_, options.authorizer, api::system_random, admission, settings_.level);
   TRY_ASSIGN(options.token_issuer, apiserver::authn::service_account_issuer(settings_.tokens));
@@ -337,7 +350,6 @@ Status ServedApi::create_server(uint16_t port) {
   // One of several servers becomes an endpoint only when it listens, or it would refuse its share of the requests.
   options.advertise_address = settings_.sole_writer ? settings_.advertise_address : "";
   options.advertise_port = port;
-  options.kubelet_transport = [this](const std::string& base_url) { return connect_to_kubelet(base_url); };
   options.front_proxy_identity = [this] {
     const std::lock_guard lock(credentials_mutex_);
     return settings_.credentials.front_proxy_client;
@@ -345,6 +357,7 @@ Status ServedApi::create_server(uint16_t port) {
   options.sandbox_foreign_pages = settings_.console != nullptr;
   TRY_ASSIGN(api_, apiserver::ApiServer::create(options));
   if (settings_.console) add_console(options);
+  if (settings_.serves_dial_back) api_->add_path(std::string(dialback::kRoot), dialer_, /*authorize=*/false);
   const auto legacy = apiserver::legacy::make_handler(*api_);
   api_->add_path("/api/v1beta1", legacy, /*authorize=*/false);
   api_->add_path("/api/v1beta2", legacy, /*authorize=*/false);

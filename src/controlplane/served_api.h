@@ -29,6 +29,8 @@
 
 namespace trireme::controlplane {
 
+class NodeDialer;
+
 /// Whom an API server trusts, and by what it and its tokens are known. All of it can be replaced while it runs; the
 /// files of `ApiSettings::tls` are read again by themselves.
 struct ApiCredentials {
@@ -57,7 +59,10 @@ struct ApiSettings {
   std::string token_auth_file;
   bool anonymous = true;
   bool bootstrap_tokens = true;
-  bool verify_kubelets = true;    ///< False: any certificate of a kubelet is accepted.
+  bool verify_kubelets = true;                     ///< False: any certificate of a kubelet is accepted.
+  std::vector<std::string> kubelet_address_types;  ///< Empty: the default of apiserver::Options.
+  bool serves_dial_back = false;                   ///< See docs/adr/0026-nodes-dial-back.md.
+  bool is_on_node = true;                          ///< This machine is in the pod network.
   bool nodes_run_network = true;  ///< Nodes get the rights that Trireme's overlay, proxy, DNS and policies need.
   std::vector<std::string> authorization = {"Node", "RBAC"};
   apiserver::admission::Flags admission;
@@ -101,6 +106,8 @@ class ServedApi {
   Status try_commit() const { return layers_->try_commit(); }
   /// Calls of a component in this process that proves itself as a client certificate's subject would.
   std::shared_ptr<net::Transport> transport(std::string common_name, std::vector<std::string> organizations);
+  /// A transport over the network to the API server at `url`, as a server.
+  Result<std::shared_ptr<net::Transport>> connect_to_server(const std::string& url);
   /// Components without their roles would only be refused. Timeout when `stop` was requested first.
   Status wait_for_roles(const std::stop_token& stop);
   /// /readyz fails from now on, and the background work ends; requests are still answered.
@@ -113,7 +120,7 @@ class ServedApi {
   Status create_server(uint16_t port);
   Status set_authentication(apiserver::Options& options);
   Result<std::shared_ptr<apiserver::authz::Authorizer>> authorizer();
-  Result<std::unique_ptr<net::Transport>> connect_to_kubelet(const std::string& base_url);
+  void create_dialer(apiserver::Options& options);
   bool write_defaults(const std::stop_token& stop);
   void add_console(const apiserver::Options& server);
   void add_checks();
@@ -138,6 +145,7 @@ class ServedApi {
   std::vector<std::string> client_authority_names_;                        ///< Guarded by `credentials_mutex_`.
   bool asks_others_ = false;  ///< Authentication, authorization or audit may wait for another server.
   std::shared_ptr<apiserver::Caches> caches_;
+  std::shared_ptr<NodeDialer> dialer_;
   std::unique_ptr<apiserver::ApiServer> api_;
   std::shared_ptr<apiserver::authn::IssuerDiscovery> issuer_;
   std::unique_ptr<net::Server> listener_;

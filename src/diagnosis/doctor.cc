@@ -14,6 +14,7 @@
 #include "config/api_level.h"
 #include "config/folder_access.h"
 #include "diagnosis/addon_needs.h"
+#include "diagnosis/exposure.h"
 #include "diagnosis/listeners.h"
 #include "diagnosis/problems.h"
 #include "diagnosis/programs.h"
@@ -72,6 +73,7 @@ class Doctor {
     check_disk(node_ ? node_->kubelet.options : kubelet::KubeletOptions());
     check_clock();
     check_ports();
+    check_exposure();
     check_certificates();
     check_programs();
     check_runtime();
@@ -273,6 +275,12 @@ class Doctor {
       }
     }
     otherwise("ports", started_ ? "held by the running Trireme" : "free");
+  }
+
+  void check_exposure() {
+    if (!started_) return;
+    if (auto found = find_exposure(settings_, Sockets::of_this_machine()))
+      add("public", found->is_risky ? Level::kWarning : Level::kOk, std::move(found->text));
   }
 
   void check_certificates() {

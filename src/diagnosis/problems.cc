@@ -12,6 +12,7 @@
 #include "api/conditions.h"
 #include "api/names.h"
 #include "client/time_limit.h"
+#include "diagnosis/node_pairs.h"
 #include "health/disk.h"
 #include "health/reports.h"
 #include "host/host.h"
@@ -117,8 +118,9 @@ void check_way_to_pods(const std::string& own_name, const std::vector<api::corev
     if (!device) continue;
     problems.push_back(
         {name, "overlay", fmt::format("pods on {} do not reach its pods through {}", own_name, device->name),
-         fmt::format("Open {} between the two nodes, and let their firewalls accept the pod range",
-                     device->vxlan ? fmt::format("UDP port {}", device->vxlan->port) : "WireGuard's UDP port")});
+         fmt::format("Open {} between the two nodes, and let their firewalls accept the pod range{}",
+                     device->vxlan ? fmt::format("UDP port {}", device->vxlan->port) : "WireGuard's UDP port",
+                     device->vxlan ? "; across NAT, set `network: wireguard`" : "")});
   }
 }
 
@@ -149,9 +151,15 @@ std::vector<health::Problem> find_problems(const config::Machine& machine, const
     if (has_own && published.machine == machine.node_name) continue;  // The file is newer.
     if (std::ranges::none_of(problems, is_same)) problems.push_back(std::move(published));
   }
-  const std::vector<api::corev1::Node> nodes = sample_ready_nodes(*cluster);
+  std::vector<api::corev1::Node> nodes = sample_ready_nodes(*cluster);
   check_way_to_kubelets(*cluster, nodes, problems);
   check_way_to_pods(machine.node_name, nodes, problems);
+  std::erase_if(nodes, [&](const api::corev1::Node& node) {
+    return node.metadata.name == machine.node_name || std::ranges::any_of(problems, [&](const health::Problem& each) {
+             return each.machine == node.metadata.name && each.part != "overlay";
+           });
+  });
+  std::ranges::move(check_pairs(*cluster, std::move(nodes)), std::back_inserter(problems));
   return problems;
 }
 

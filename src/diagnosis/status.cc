@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "config/folder_access.h"
 #include "config/last_start.h"
+#include "diagnosis/node_pairs.h"
 #include "diagnosis/problems.h"
 #include "explain/pod_explanation.h"
 #include "host/host.h"
@@ -184,6 +185,14 @@ StatusReport find_status(const settings::Resolved& resolved, const process::User
     parts.push_back(api::Value::Map{
         {"machine", problem.machine}, {"part", problem.part}, {"cause", problem.cause}, {"remedy", problem.remedy}});
     report.problems.push_back(problem.text());
+  }
+  // The checks above have just called the kubelets.
+  if (auto names = cluster ? dialled_back_nodes(*cluster) : std::vector<std::string>(); !names.empty()) {
+    constexpr size_t kMaxNamed = 8;
+    report.facts["cluster"]["dialBack"] = api::Value::Array(names.begin(), names.end());
+    if (names.size() > kMaxNamed) names[kMaxNamed - 1] = fmt::format("and {} more", names.size() - kMaxNamed + 1);
+    names.resize(std::min(names.size(), kMaxNamed));
+    add_line(report, "Dial-back", join_texts(names, ", "));
   }
   report.facts["problems"] = api::Value::Array(report.problems.begin(), report.problems.end());
   return report;

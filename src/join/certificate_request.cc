@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/refused_addresses.h"
 #include "api/types/certificatesv1.h"
 #include "base/hash.h"
+#include "base/text.h"
 
 namespace trireme::join {
 namespace {
@@ -16,14 +18,18 @@ using api::certificatesv1::CertificateSigningRequest;
 constexpr Duration kBackdate = std::chrono::minutes(5);
 
 /// The certificate, why there will be none, or nothing yet.
-Result<std::optional<std::string>> outcome(const CertificateSigningRequest& request) {
+Result<std::optional<std::string>> outcome(const CertificateSigningRequest& request, Refusal* refusal) {
   if (!request.status.certificate.empty()) return std::optional(std::string(request.status.certificate));
   for (const auto& condition : request.status.conditions) {
     const std::string what = fmt::format("certificate request {}: {}", request.metadata.name, condition.message);
     if (condition.type == "Denied") return Status(Reason::kForbidden, what);
     if (condition.type == "Failed") return Status::bad_request(what);
   }
-  return std::optional<std::string>();
+  const std::string refused = request.metadata.annotations.get(api::kRefusedAddresses);
+  if (refusal == nullptr || refused.empty() || !request.status.conditions.empty()) return std::optional<std::string>();
+  for (const std::string_view address : split_list(refused)) refusal->addresses.emplace_back(address);
+  refusal->reason = request.metadata.annotations.get(api::kRefusalReason);
+  return Status(Reason::kConflict, refusal->reason);
 }
 
 }  // namespace
@@ -51,7 +57,7 @@ Result<std::string> request_name(std::string_view key_pem, const net::Certificat
 
 Result<std::string> request_certificate(client::Client client, std::string_view key_pem,
                                         const net::CertificateSpec& spec, std::string_view signer, Duration timeout,
-                                        std::stop_token stop, const std::string& name) {
+                                        std::stop_token stop, const std::string& name, Refusal* refusal) {
   CertificateSigningRequest wanted;
   wanted.metadata.name = name;
   if (name.empty()) wanted.metadata.generate_name = "csr-";
@@ -64,7 +70,7 @@ Result<std::string> request_certificate(client::Client client, std::string_view 
     asked = client.get<CertificateSigningRequest>("", name);
   }
   TRY_ASSIGN(const CertificateSigningRequest made, std::move(asked));
-  TRY_ASSIGN(auto decided, outcome(made));
+  TRY_ASSIGN(auto decided, outcome(made, refusal));
   if (decided) return std::move(*decided);
 
   const auto& resource = api::resource_of<CertificateSigningRequest>();
@@ -82,7 +88,7 @@ Result<std::string> request_certificate(client::Client client, std::string_view 
     } else if (event.type == "DELETED") {
       found = Status::not_found(fmt::format("certificate request {} was deleted", made.metadata.name));
     } else {
-      found = outcome(*request);
+      found = outcome(*request, refusal);
     }
     return found.ok() && !found->has_value();
   });
@@ -90,7 +96,7 @@ Result<std::string> request_certificate(client::Client client, std::string_view 
   if (found->has_value()) return std::move(**found);
   // The watch may have ended between two events: what stands now counts.
   TRY_ASSIGN(const auto now, client.get<CertificateSigningRequest>("", made.metadata.name));
-  TRY_ASSIGN(const auto last, outcome(now));
+  TRY_ASSIGN(const auto last, outcome(now, refusal));
   if (last) return *last;
   if (!watched.ok() && !watched.is(Reason::kTimeout)) return watched;
   return Status::timeout(

@@ -231,6 +231,7 @@ ConfigMap facts_map(const ClusterFacts& facts) {
   map.data["disabled"] = facts.disabled;
   map.data["dnsStubDomains"] = facts.dns_stub_domains;
   map.data["dnsHosts"] = facts.dns_hosts;
+  map.data["publicAddress"] = facts.public_address;
   if (!facts.api_version.empty()) map.data["kubernetesAPI"] = facts.api_version;
   if (!facts.authorities_pem.empty()) map.data["certificateAuthorities"] = facts.authorities_pem;
   return map;
@@ -242,6 +243,7 @@ ClusterFacts read_facts(const ConfigMap& map) {
   facts.disabled = map.data.get("disabled");
   facts.dns_stub_domains = map.data.get("dnsStubDomains");
   facts.dns_hosts = map.data.get("dnsHosts");
+  facts.public_address = map.data.get("publicAddress");
   facts.api_version = map.data.get("kubernetesAPI");
   for (const auto& [key, list] : kServerKeys) {
     const std::string urls = map.data.get(key);

@@ -75,6 +75,9 @@ struct ClusterFacts {
   std::string dns_stub_domains = {};  ///< --dns-stub-domain of the server, with commas.
   std::string dns_hosts = {};         ///< Likewise --dns-host.
   std::string api_version = {};       ///< "1.35". Set only in the facts that a joining server fetches.
+  std::string public_address = {};    ///< The first node-public-ip of the server that publishes the facts.
+  bool is_kubeadm = false;            ///< See kubeadm_facts.h.
+  bool signs_serving_certificates = true;
 };
 api::corev1::ConfigMap facts_map(const ClusterFacts& facts);
 ClusterFacts read_facts(const api::corev1::ConfigMap& map);

@@ -133,8 +133,11 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
   if (!first.ok()) return unreachable(url, first.status());
   TRY_ASSIGN(api::corev1::ConfigMap map, info_of(*first, url));
   TRY_ASSIGN(ClusterAddress cluster, read_cluster_info(map));
+  const auto trusted_authorities = [&]() -> Result<std::string> {
+    return options.skips_ca_verification ? cluster.ca_pem : pinned_authorities(cluster.ca_pem, options.ca_hashes);
+  };
   // The hash first: whoever stands between could have made the signatures up, but not the authority.
-  TRY(check_ca(cluster.ca_pem, options.ca_hashes));
+  TRY(trusted_authorities().status());
   // A token that has just been made signs the map a moment later.
   Status trusted = check_signature(map, options.token);
   WaitNotice notice(clock);
@@ -147,7 +150,8 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
   }
   TRY(trusted);
   TRY_ASSIGN(cluster, read_cluster_info(map));
-  TRY(check_ca(cluster.ca_pem, options.ca_hashes));
+  net::TlsClientOptions trusting;
+  TRY_ASSIGN(trusting.ca_pem, trusted_authorities());
 
   const auto ahead = clock_difference(*first, clock.now());
   TRY_ASSIGN(const net::CertificateInfo ca, net::parse_certificate(cluster.ca_pem));
@@ -156,13 +160,11 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
     return clocks_differ(*ahead);
   }
 
-  net::TlsClientOptions trusting;
-  TRY_ASSIGN(trusting.ca_pem, pinned_authorities(cluster.ca_pem, options.ca_hashes));
   Status failed;
   for (const std::string& server : {url, cluster.server}) {
     auto again = get_info(server, trusting, options.timeout);
     if (!again.ok()) {
-      failed = again.status();
+      if (failed.ok()) failed = again.status();
       continue;
     }
     TRY_ASSIGN(const api::corev1::ConfigMap same, info_of(*again, server));
@@ -172,7 +174,9 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
     cluster.server = server;
     return cluster;
   }
-  return unreachable(cluster.server, failed);
+  return Status::unavailable(fmt::format(
+      "the server at {} is not verified by that address: {}; list it in `apiserver-cert-extra-sans` on every server",
+      url, failed.message()));
 }
 
 bool is_known_server(const std::string& url, const std::string& ca_pem, Duration timeout) {

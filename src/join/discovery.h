@@ -18,6 +18,7 @@ struct DiscoveryOptions {
   std::string address;  ///< "192.0.2.1:6443", "[2001:db8::1]:6443", "node-1.example:6443".
   BootstrapToken token;
   std::vector<std::string> ca_hashes;  ///< As `normal_ca_hash` writes them; one must fit.
+  bool skips_ca_verification = false;  ///< In place of hashes: the token's signature vouches for the authority.
   Duration timeout = std::chrono::seconds(10);
 };
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "join/bootstrap_token.h"
 #include "join/discovery.h"
+#include "join/kubeadm_facts.h"
 #include "linux/file.h"
 #include "process/progress.h"
 
@@ -32,6 +33,15 @@ void tell_how_to_approve(const std::string& request) {
 
 }  // namespace
 
+Result<DiscoveryOptions> discovery_options(const Invitation& invitation) {
+  if (invitation.token.empty() || (invitation.ca_hashes.empty() && !invitation.skips_ca_verification))
+    return Status::bad_request("joining needs --token and --ca-hash, as the server printed them");
+  DiscoveryOptions discovery{.address = invitation.address, .skips_ca_verification = invitation.ca_hashes.empty()};
+  TRY_ASSIGN(discovery.token, BootstrapToken::parse(invitation.token));
+  TRY_ASSIGN(discovery.ca_hashes, normal_hashes(invitation.ca_hashes));
+  return discovery;
+}
+
 Result<Joined> join_cluster(const Invitation& invitation, const config::Machine& node,
                             const std::vector<std::string>& flags, std::shared_ptr<Clock> clock, std::stop_token stop) {
   if (invitation.address.empty()) {
@@ -40,13 +50,7 @@ Result<Joined> join_cluster(const Invitation& invitation, const config::Machine&
                     "--print-join-command` on the server prints the command",
                     node.membership_file()));
   }
-  if (invitation.token.empty() || invitation.ca_hashes.empty()) {
-    return Status::bad_request("joining needs --token and --ca-hash, as the server printed them");
-  }
-  DiscoveryOptions discovery;
-  discovery.address = invitation.address;
-  TRY_ASSIGN(discovery.token, BootstrapToken::parse(invitation.token));
-  TRY_ASSIGN(discovery.ca_hashes, normal_hashes(invitation.ca_hashes));
+  TRY_ASSIGN(const DiscoveryOptions discovery, discovery_options(invitation));
   ClusterAddress cluster;
   TRY(process::step("cluster found", [&]() -> Status {
     TRY_ASSIGN(cluster, discover(discovery, *clock));
@@ -66,7 +70,7 @@ Result<Joined> join_cluster(const Invitation& invitation, const config::Machine&
     joined.membership.node_name = node.node_name;
     joined.membership.flags = flags;
     joined.membership.invitation_hashes = invitation.ca_hashes;
-    auto facts = ask_facts(*joined.certificates);
+    auto facts = ask_facts(*joined.certificates, /*may_be_kubeadm=*/true);
     if (!facts.ok()) return facts.status().with_context("the cluster's ranges of addresses");
     joined.membership.facts = std::move(*facts);
     TRY(linux::replace_file(node.pki_folder() + "/ca.crt", cluster.ca_pem, 0644));
@@ -75,10 +79,13 @@ Result<Joined> join_cluster(const Invitation& invitation, const config::Machine&
   return joined;
 }
 
-Result<ClusterFacts> ask_facts(const NodeCertificates& certificates) {
+Result<ClusterFacts> ask_facts(const NodeCertificates& certificates, bool may_be_kubeadm) {
   client::Client client(std::make_shared<client::RawClient>(certificates.transport(), "trireme-join"));
-  TRY_ASSIGN(const auto map, client.get<api::corev1::ConfigMap>(kSystemNamespace, kClusterFacts));
-  return read_facts(map);
+  const auto map = client.get<api::corev1::ConfigMap>(kSystemNamespace, kClusterFacts);
+  if (map.ok()) return read_facts(*map);
+  if (!may_be_kubeadm || !map.status().is(Reason::kForbidden)) return map.status();
+  auto facts = ask_kubeadm_facts(client);
+  return facts.status().is(Reason::kForbidden) || facts.status().is(Reason::kNotFound) ? map.status() : facts;
 }
 
 Status check_same_cluster(std::string_view ca_pem, const std::vector<std::string>& ca_hashes) {

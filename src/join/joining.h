@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "config/machine.h"
+#include "join/discovery.h"
 #include "join/membership.h"
 #include "join/node_certificates.h"
 
@@ -20,7 +21,12 @@ struct Invitation {
   std::string address;
   std::string token;
   std::vector<std::string> ca_hashes;
+  bool skips_ca_verification = false;             ///< Counts only without hashes.
+  std::vector<std::string> initial_servers = {};  ///< In place of `address`, for a machine that waits for its cluster.
 };
+
+/// BadRequest if the token or a hash is missing or malformed.
+Result<DiscoveryOptions> discovery_options(const Invitation& invitation);
 
 struct Joined {
   Membership membership;
@@ -34,8 +40,8 @@ Result<Joined> join_cluster(const Invitation& invitation, const config::Machine&
                             const std::vector<std::string>& flags, std::shared_ptr<Clock> clock,
                             std::stop_token stop = {});
 
-/// The cluster's facts, asked for as the node.
-Result<ClusterFacts> ask_facts(const NodeCertificates& certificates);
+/// The cluster's facts, asked for as the node. With `may_be_kubeadm`, those of kubeadm_facts.h if there are no others.
+Result<ClusterFacts> ask_facts(const NodeCertificates& certificates, bool may_be_kubeadm = false);
 
 /// That a join command means the cluster of the authority `ca_pem`, which the machine has joined before. Without hashes
 /// it names none.

@@ -61,6 +61,9 @@ Result<Membership> read_membership(const std::string& file) {
   membership.flags = texts(*parsed, "flags");
   membership.known_servers = texts(*parsed, "apiServers");
   membership.invitation_hashes = texts(*parsed, "invitationHashes");
+  membership.api_endpoints = texts(*parsed, "apiEndpoints");
+  membership.facts.is_kubeadm = text(*parsed, "distribution") == "kubeadm";
+  membership.facts.signs_serving_certificates = text(*parsed, "servingCertificate") != "self-signed";
   if (membership.server.empty() || membership.node_name.empty()) {
     return Status::bad_request(file + " does not tell which cluster this machine has joined");
   }
@@ -82,6 +85,9 @@ Status write_membership(const std::string& file, const Membership& membership) {
   value["flags"] = array_of(membership.flags);
   value["apiServers"] = array_of(membership.known_servers);
   value["invitationHashes"] = array_of(membership.invitation_hashes);
+  if (!membership.api_endpoints.empty()) value["apiEndpoints"] = array_of(membership.api_endpoints);
+  if (membership.facts.is_kubeadm) value["distribution"] = "kubeadm";
+  if (!membership.facts.signs_serving_certificates) value["servingCertificate"] = "self-signed";
   return linux::update_file(file, api::to_json(value) + "\n", 0600);
 }
 

@@ -18,6 +18,7 @@ struct Membership {
   std::vector<std::string> known_servers = {};  ///< The last result of known_servers.
   /// The --ca-hash values of the last start that had any. They still name this cluster after it has replaced its CA.
   std::vector<std::string> invitation_hashes = {};
+  std::vector<std::string> api_endpoints = {};  ///< See proxy::Proxy::set_api_endpoints.
 };
 
 /// NotFound when the machine has not joined; BadRequest when the file is no such.

@@ -23,7 +23,7 @@ constexpr Duration kAutomaticApproval = std::chrono::seconds(3);  // by a contro
 constexpr Duration kRenewalTimeout = std::chrono::minutes(15);    // as long as kubelets wait for an approval
 constexpr Duration kFirstRetry = std::chrono::seconds(1);
 constexpr Duration kLongestRetry = std::chrono::minutes(5);
-constexpr Duration kTemporaryLifetime = std::chrono::hours(24);
+constexpr Duration kTemporaryLifetime = std::chrono::hours(24 * 365);  // as upstream's self-signed one
 constexpr Duration kServingBackdate = std::chrono::hours(1);
 
 /// Nodes of one age do not all renew at once.
@@ -222,24 +222,71 @@ Status NodeCertificates::renew_client(std::stop_token stop) {
   return {};
 }
 
-Status NodeCertificates::renew_serving(const std::vector<std::string>& addresses, std::stop_token stop) {
-  net::CertifiedKey pair;
-  TRY_ASSIGN(pair.key_pem, net::generate_key());
-  TRY_ASSIGN(pair.certificate_pem,
-             request_certificate(*client_, pair.key_pem, serving_spec(options_.node_name, addresses), kServingSigner,
-                                 kRenewalTimeout, std::move(stop)));
+Status NodeCertificates::keep_serving(const net::CertifiedKey& pair) {
   TRY_ASSIGN(const net::CertificateInfo info, net::parse_certificate(pair.certificate_pem));
   TRY(save(serving_file(), pair));
   {
     const std::lock_guard lock(mutex_);
     serving_held_ = held(info);
+    is_reduced_ = false;
   }
   changed_.notify_all();
   log::info("The node's serving certificate was issued", {{"node", options_.node_name}});
   return {};
 }
 
-void NodeCertificates::start() {
+bool NodeCertificates::is_serving_due(const std::vector<std::string>& addresses) const {
+  if (!is_current(serving_file())) return true;
+  const std::lock_guard lock(mutex_);
+  return !serving_fits(addresses) || serving_held_->renew_at <= clock_->now();
+}
+
+Status NodeCertificates::renew_serving(const std::vector<std::string>& addresses, std::stop_token stop) {
+  // One request serves all attempts, so that a contested address does not fill the cluster with them.
+  const bool is_repeated = !requested_key_.empty() && requested_ == addresses;
+  if (!is_repeated) {
+    TRY_ASSIGN(requested_key_, net::generate_key());
+    requested_ = addresses;
+  }
+  const net::CertificateSpec spec = serving_spec(options_.node_name, addresses);
+  TRY_ASSIGN(const std::string name, request_name(requested_key_, spec));
+  std::unique_lock lock(mutex_);
+  const bool was_reduced = is_reduced_;
+  lock.unlock();
+  const bool only_waits = is_repeated && was_reduced && !is_serving_due({});
+  Refusal refusal;
+  const auto certificate = request_certificate(*client_, requested_key_, spec, kServingSigner,
+                                               only_waits ? options_.authority_interval : kRenewalTimeout, stop,
+                                               name.substr(name.find("csr-")), only_waits ? nullptr : &refusal);
+  if (!refusal.addresses.empty()) return renew_reduced(addresses, refusal, stop);
+  if (certificate.status().is(Reason::kTimeout)) return only_waits ? Status() : certificate.status();
+  if (certificate.status().is(Reason::kServiceUnavailable)) return certificate.status();
+  const std::string key = std::exchange(requested_key_, {});
+  return certificate.ok() ? keep_serving({*certificate, key}) : certificate.status();
+}
+
+Status NodeCertificates::renew_reduced(std::vector<std::string> addresses, const Refusal& refusal,
+                                       const std::stop_token& stop) {
+  log::warning("The kubelet's certificate lacks an address; servers verify it by the node's name",
+               {{"reason", refusal.reason}});
+  for (const std::string& refused : refusal.addresses) std::erase(addresses, refused);
+  if (is_serving_due(addresses)) {
+    net::CertifiedKey pair;
+    TRY_ASSIGN(pair.key_pem, net::generate_key());
+    TRY_ASSIGN(pair.certificate_pem,
+               request_certificate(*client_, pair.key_pem, serving_spec(options_.node_name, addresses), kServingSigner,
+                                   kRenewalTimeout, stop));
+    TRY(keep_serving(pair));
+  }
+  const std::lock_guard lock(mutex_);
+  is_reduced_ = true;
+  changed_.notify_all();
+  return {};
+}
+
+void NodeCertificates::start(const ClusterFacts& facts) {
+  asks_for_serving_ = facts.signs_serving_certificates;
+  follows_authorities_ = !facts.is_kubeadm;
   thread_ = named_thread("certificates", [this](std::stop_token stop) { run(stop); });
 }
 
@@ -271,10 +318,21 @@ void NodeCertificates::set_addresses(std::vector<std::string> addresses) {
   if (auto transport = connect(*pair); transport.ok()) transport_->replace(std::move(*transport));
 }
 
+void NodeCertificates::set_published_addresses(std::vector<std::string> addresses) {
+  const std::lock_guard lock(mutex_);
+  const bool is_news = addresses != (published_.empty() ? addresses_ : published_);
+  published_ = std::move(addresses);
+  if (!is_news) return;
+  ++generation_;
+  interrupt_.request_stop();
+  changed_.notify_all();
+}
+
 bool NodeCertificates::wait_serving(Duration timeout) {
   std::unique_lock lock(mutex_);
-  return changed_.wait_until(lock, cut_off(), deadline_in(timeout),
-                             [&] { return serving_held_ && serving_fits(addresses_); });
+  return changed_.wait_until(lock, cut_off(), deadline_in(timeout), [&] {
+    return is_reduced_ || serving_fits(addresses_) || (!published_.empty() && serving_fits(published_));
+  });
 }
 
 void NodeCertificates::print_metrics(std::string& out) const {
@@ -292,43 +350,42 @@ void NodeCertificates::run(std::stop_token stop) {
   Duration retry = kFirstRetry;
   while (!stop.stop_requested()) {
     // A server that cannot be asked now is asked again; certificates matter more.
-    if (const Status followed = follow_authorities(stop); !followed.ok()) {
+    if (const Status followed = follows_authorities_ ? follow_authorities(stop) : Status(); !followed.ok()) {
       log::debug("The cluster's CAs could not be read", {{"error", followed}});
     }
     const bool client_outdated = !is_current(client_file(options_.folder));
-    const bool serving_outdated = !is_current(serving_file());
     std::vector<std::string> addresses;
     uint64_t generation = 0;
     bool client_due = false;
-    bool serving_due = false;
     std::stop_token interrupted;
     {
       const std::lock_guard lock(mutex_);
-      addresses = addresses_;
+      addresses = published_.empty() ? addresses_ : published_;
       generation = generation_;
       const WallTime now = clock_->now();
       client_due = client_held_ && (client_outdated || client_held_->renew_at <= now);
-      serving_due = serving_outdated || !serving_fits(addresses) || serving_held_->renew_at <= now;
       interrupt_ = std::stop_source();
       interrupted = interrupt_.get_token();
     }
     Status status;
     if (client_due) status = renew_client(stop);
     if (!status.ok()) client_failures_.add({});
-    if (serving_due && !stop.stop_requested()) {
+    if (asks_for_serving_ && is_serving_due(addresses) && !stop.stop_requested()) {
       Status serving = renew_serving(addresses, interrupted);
       if (!serving.ok() && !interrupted.stop_requested()) serving_failures_.add({});
       if (status.ok()) status = serving;
     }
     if (stop.stop_requested()) return;
-    if (status.ok()) report_authority();
+    if (status.ok() && follows_authorities_) report_authority();
 
     std::unique_lock lock(mutex_);
     if (generation_ != generation) continue;  // interrupted for the new addresses
     Duration wait = retry;
     if (status.ok()) {
-      const WallTime next = std::min(client_held_->renew_at, serving_held_->renew_at);
+      const WallTime next =
+          std::min(client_held_->renew_at, asks_for_serving_ ? serving_held_->renew_at : WallTime::max());
       wait = std::clamp<Duration>(next - clock_->now(), std::chrono::milliseconds(1), options_.authority_interval);
+      if (is_reduced_ && !serving_fits(addresses)) wait = kFirstRetry;  // The wait is that for the whole request.
       retry = kFirstRetry;
     } else {
       log::warning("A certificate of the node could not be renewed; will try again",

@@ -14,6 +14,7 @@
 #include "base/metrics.h"
 #include "base/result.h"
 #include "client/client.h"
+#include "join/certificate_request.h"
 #include "join/cluster_info.h"
 #include "join/switching_transport.h"
 #include "net/failover.h"
@@ -59,12 +60,17 @@ class NodeCertificates final : public metrics::Source {
   /// has issued one, one signed by nobody.
   Status prepare_serving(const std::vector<std::string>& addresses);
   /// Begins to renew both when they are due. The Node object should exist: the cluster compares addresses with it.
-  void start();
+  /// `facts` say whether the cluster signs serving certificates and publishes its authorities.
+  void start(const ClusterFacts& facts = {});
   void stop();
   /// The node's addresses have changed. When one has gone, what is under way to the API server begins anew: its
   /// connections may have come from there.
   void set_addresses(std::vector<std::string> addresses);
-  /// Until the cluster has issued a serving certificate for the present addresses; false after `timeout`.
+  /// The addresses in the Node's status, which a cloud controller may choose. From now on the serving certificate is
+  /// for these.
+  void set_published_addresses(std::vector<std::string> addresses);
+  /// Until the cluster has issued a serving certificate for the present addresses, or for those of them that are not
+  /// contested; false after `timeout`.
   bool wait_serving(Duration timeout);
   /// The client certificate's remaining time and the failed renewals, by the names of upstream's kubelet.
   void print_metrics(std::string& out) const override;
@@ -89,6 +95,10 @@ class NodeCertificates final : public metrics::Source {
   void report_authority();
   Status renew_client(std::stop_token stop);
   Status renew_serving(const std::vector<std::string>& addresses, std::stop_token stop);
+  Status keep_serving(const net::CertifiedKey& pair);
+  /// Asks for a certificate without the refused addresses, unless the present one will do.
+  Status renew_reduced(std::vector<std::string> addresses, const Refusal& refusal, const std::stop_token& stop);
+  bool is_serving_due(const std::vector<std::string>& addresses) const;
   void run(std::stop_token stop);
 
   const NodeCertificateOptions options_;
@@ -105,11 +115,18 @@ class NodeCertificates final : public metrics::Source {
   std::condition_variable_any changed_;
   std::string authorities_pem_;
   std::vector<std::string> addresses_;
+  std::vector<std::string> published_;
+  bool is_reduced_ = false;  ///< The serving certificate lacks contested addresses, and a request for all waits.
   uint64_t generation_ = 0;  ///< Of the addresses.
   bool due_ = false;
   std::stop_source interrupt_;  ///< Of a request for addresses that no longer hold.
   std::optional<Held> client_held_;
   std::optional<Held> serving_held_;
+  // Of the thread.
+  bool asks_for_serving_ = true;
+  bool follows_authorities_ = true;
+  std::vector<std::string> requested_;  ///< The addresses of the serving request that waits.
+  std::string requested_key_;
   std::jthread thread_;
 };
 

@@ -45,6 +45,15 @@ std::vector<std::string> next_servers(std::vector<std::string> used, const std::
   return used;
 }
 
+std::string substitute_server(const std::vector<std::string>& used, const std::vector<std::string>& live,
+                              const ServerProbe& answers) {
+  const auto is_live = [&](const std::string& url) { return std::ranges::count(live, url) > 0; };
+  // On a LAN the node has joined by an endpoint, and probes nothing.
+  if (live.empty() || used.empty() || is_live(used.front()) || std::ranges::any_of(live, answers)) return {};
+  const auto found = std::ranges::find_if(used, [&](const std::string& url) { return !is_live(url) && answers(url); });
+  return found == used.end() ? "" : *found;
+}
+
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice) {
   std::vector<std::string> urls;
   if (slice.ports.empty() || !slice.ports.front().port) return urls;
@@ -58,12 +67,13 @@ std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slic
 }
 
 ServerFollower::ServerFollower(std::string joined_by, std::vector<std::string> stored, Ask ask, ServerProbe answers,
-                               Use use, std::shared_ptr<Clock> clock)
+                               Use use, std::shared_ptr<Clock> clock, Substitute substitute)
     : joined_by_(std::move(joined_by)),
       stored_(std::move(stored)),
       ask_(std::move(ask)),
       answers_(std::move(answers)),
       use_(std::move(use)),
+      substitute_(std::move(substitute)),
       clock_(std::move(clock)) {
   thread_ = named_thread("api-servers", [this](const std::stop_token& stop) { run(stop); });
 }
@@ -86,7 +96,9 @@ void ServerFollower::run(const std::stop_token& stop) {
   const auto answers = [&](const std::string& url) { return !stop.stop_requested() && answers_(url); };
   std::vector<std::string> used;
   std::vector<std::string> live;
+  std::string substitute;
   while (true) {
+    const std::vector<std::string> live_before = live;
     {
       std::unique_lock lock(mutex_);
       if (changed_.wait_for(lock, stop, kLookForStandbys, [this] { return live_.has_value(); })) {
@@ -101,9 +113,11 @@ void ServerFollower::run(const std::stop_token& stop) {
     }
     std::vector<std::string> known =
         next_servers(used.empty() ? initial : used, known_servers(joined_by_, facts->servers, live), answers);
-    if (known == used) continue;
-    use_(known);
+    if (known != used) use_(known);
     used = std::move(known);
+    if (!substitute_ || (live == live_before && substitute.empty())) continue;
+    substitute = substitute_server(used, live, answers);
+    if (!stop.stop_requested()) substitute_(substitute);
   }
 }
 

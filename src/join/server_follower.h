@@ -31,6 +31,11 @@ using ServerProbe = std::function<bool(const std::string& url)>;
 std::vector<std::string> next_servers(std::vector<std::string> used, const std::vector<std::string>& wanted,
                                       const ServerProbe& answers);
 
+/// The server to which a node's pods must go in place of the endpoints of default/kubernetes (`live`), because none of
+/// these answers here: a public address, or a balancer's. Empty if they can use the endpoints.
+std::string substitute_server(const std::vector<std::string>& used, const std::vector<std::string>& live,
+                              const ServerProbe& answers);
+
 /// "https://192.0.2.1:6443" of each endpoint, without those on loopback, which other machines cannot reach.
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice);
 
@@ -40,9 +45,11 @@ class ServerFollower {
  public:
   using Ask = std::function<Result<ClusterFacts>()>;
   using Use = std::function<void(const std::vector<std::string>& servers)>;
+  using Substitute = std::function<void(const std::string& server)>;
+  /// `substitute` gets each result of `substitute_server`, and may be null.
   /// `use` is called on the follower's thread, once for each new list. `stored` is the list of the last run.
   ServerFollower(std::string joined_by, std::vector<std::string> stored, Ask ask, ServerProbe answers, Use use,
-                 std::shared_ptr<Clock> clock);
+                 std::shared_ptr<Clock> clock, Substitute substitute = nullptr);
   ~ServerFollower() { stop(); }
 
   /// Takes note and returns.
@@ -57,6 +64,7 @@ class ServerFollower {
   const Ask ask_;
   const ServerProbe answers_;
   const Use use_;
+  const Substitute substitute_;
   const std::shared_ptr<Clock> clock_;
   std::mutex mutex_;
   std::condition_variable_any changed_;

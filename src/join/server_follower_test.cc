@@ -22,6 +22,18 @@ TEST(KnownServers, AreAllThatTheClusterNamesWhereItHasSeveral) {
   EXPECT_EQ(known_servers(name, {.active = {a, b}}, {b, c}), (Strings{name, a, b, c}));
 }
 
+TEST(SubstituteServer, IsTheAddressThatAnswersWhileNoEndpointDoes) {
+  const std::string inner = "https://10.0.0.1:6443";
+  const std::string outer = "https://192.0.2.1:6443";
+  const auto only = [](const Strings& urls) {
+    return [urls](const std::string& url) { return std::ranges::count(urls, url) > 0; };
+  };
+  EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({outer})), outer);
+  EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({outer, inner})), "");
+  EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({})), "");
+  EXPECT_EQ(substitute_server({inner, outer}, {inner}, only({outer})), "") << "the node has joined by an endpoint";
+}
+
 TEST(KnownServers, IncludeAStandbyAndForgetTheServerThatItReplaces) {
   const std::string a = "https://192.0.2.1:6443";
   const std::string b = "https://192.0.2.2:6443";

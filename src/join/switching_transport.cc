@@ -28,6 +28,10 @@ class KeptStream final : public net::ResponseStream {
     return bytes.ok() ? std::move(bytes) : reason_of(either, bytes.status());
   }
   Result<std::optional<std::string>> try_read() override { return stream_->try_read(); }
+  Status bridge(net::ClientConnection& other, std::stop_token stop) override {
+    const net::EitherStop either(std::move(stop), given_up_);
+    return stream_->bridge(other, either.token());
+  }
 
  private:
   std::shared_ptr<net::Transport> transport_;  // outlives the stream

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "api/conditions.h"
+#include "api/pod_phase.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/thread_name.h"
@@ -148,6 +149,19 @@ class KubeletImpl final : public Kubelet {
   uint16_t port() const override { return server_ ? server_->port() : 0; }
   void stop_containers() override { stop_containers_for_shutdown(manager_, *clock_); }
   void stop_pod_workers() override { manager_.stop(); }
+  bool has_pod_at(const std::string& address, uint16_t port) const override {
+    const auto declares_port = [&](const api::corev1::Container& container) {
+      return std::ranges::any_of(container.ports, [&](const api::corev1::ContainerPort& each) {
+        return each.container_port == port && each.protocol == "TCP";
+      });
+    };
+    return std::ranges::any_of(manager_.pods(), [&](const api::corev1::Pod& pod) {
+      if (api::is_finished(pod) || std::ranges::count(pod.status.pod_ips, address, &api::corev1::PodIP::ip) == 0)
+        return false;
+      return !pod.spec.host_network || std::ranges::any_of(pod.spec.containers, declares_port) ||
+             std::ranges::any_of(pod.spec.init_containers, declares_port);
+    });
+  }
   size_t pod_count() const override { return manager_.count(); }
   void set_addresses(std::vector<std::string> addresses) override {
     node_.host_ips.set(addresses);

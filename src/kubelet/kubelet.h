@@ -54,6 +54,9 @@ class Kubelet {
   virtual void stop_containers() = 0;
   /// The kubelet starts no container afterwards, so that the caller can stop them.
   virtual void stop_pod_workers() = 0;
+  /// Whether a pod of this node that has not ended has the address. A pod in the host's network must also declare the
+  /// TCP port. Thread-safe.
+  virtual bool has_pod_at(const std::string& address, uint16_t port) const = 0;
   /// Pods known to the node that are not gone yet.
   virtual size_t pod_count() const = 0;
   /// Fails while the runtime has not answered the kubelet for longer than a restart takes. Makes no call. Thread-safe.

@@ -33,6 +33,7 @@ struct KubeletOptions {
   std::string container_runtime_endpoint = "unix:///run/containerd/containerd.sock";
   std::string images_dir;                ///< Folder of image archives that are imported (ImageFolder); empty: none.
   std::vector<std::string> node_ip;      ///< IPv4 and/or IPv6; empty: the address of the default route.
+  bool is_node_ip_detected = false;      ///< The administrator has not chosen it, so a cloud controller may.
   std::vector<std::string> external_ip;  ///< Published as the Node's ExternalIP.
   std::string static_pod_path;           ///< A manifest, or a folder of them; empty: no static pods.
   Duration file_check_frequency = std::chrono::seconds(20);
@@ -48,6 +49,7 @@ struct KubeletOptions {
   std::string provider_id;
   std::string cloud_provider;
   bool has_cloud_controller() const { return cloud_provider == "external"; }
+  bool dials_back = false;                  ///< For the annotation of api/dial_back.h.
   bool serves_ingress = false;              ///< For the annotation of api/ingress_source.h.
   std::vector<std::string> reserved_ports;  ///< "22/TCP": for the annotation of api/reserved_ports.h.
 

@@ -53,6 +53,7 @@ constexpr auto kFields = std::to_array<FieldInfo>({
     {Source::kCtOriginal, NFT_CT_PROTO_DST, 2},  // kCtOriginalProtoDst
     {Source::kFib, NFTA_FIB_F_DADDR, 4},         // kFibDaddrType
     {Source::kFib, NFTA_FIB_F_SADDR, 4},         // kFibSaddrType
+    {Source::kTransport, 12, 3},                 // kVxlanVni
 });
 
 const FieldInfo& info(Field field) { return kFields[static_cast<size_t>(field)]; }

@@ -51,6 +51,7 @@ enum class Field : uint8_t {
   kCtOriginalProtoDst,
   kFibDaddrType,  ///< RTN_*: 2 is an address of this machine.
   kFibSaddrType,
+  kVxlanVni,  ///< Three bytes in network order, of a UDP packet.
 };
 size_t size_of(Field field);
 

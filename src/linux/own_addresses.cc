@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <memory>
 
@@ -34,34 +35,56 @@ std::string text_of(const ifaddrs& entry) {
   return written ? written : "";
 }
 
-}  // namespace
+bool is_ipv6_text(const std::string& address) { return address.find(':') != std::string::npos; }
 
-std::vector<std::string> own_addresses() {
-  const std::string primary = primary_address();
+/// Each with its interface's name, in the kernel's order within each family.
+std::vector<std::pair<std::string, std::string>> usable_addresses() {
+  std::vector<std::pair<std::string, std::string>> found;
   ifaddrs* list = nullptr;
-  if (::getifaddrs(&list) != 0) return {primary};
+  if (::getifaddrs(&list) != 0) return found;
   const std::unique_ptr<ifaddrs, FreeAddresses> owner(list);
-  const auto each = [&](int family, auto visit) {
+  for (const int family : {AF_INET, AF_INET6}) {
     for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
       const bool usable = entry->ifa_addr != nullptr && entry->ifa_addr->sa_family == family &&
                           (entry->ifa_flags & IFF_UP) != 0 && (entry->ifa_flags & IFF_LOOPBACK) == 0;
-      if (!usable) continue;
-      if (const std::string text = text_of(*entry); !text.empty()) visit(std::string(entry->ifa_name), text);
+      if (std::string text = usable ? text_of(*entry) : ""; !text.empty())
+        found.emplace_back(entry->ifa_name, std::move(text));
     }
-  };
-  std::string interface;
-  each(AF_INET, [&](const std::string& name, const std::string& text) {
-    if (text == primary) interface = name;
-  });
-  std::string ipv6;
-  each(AF_INET6, [&](const std::string& name, const std::string& text) {
-    if (ipv6.empty() && (interface.empty() || name == interface)) ipv6 = text;
-  });
-  std::vector<std::string> result;
-  if (!interface.empty()) result.push_back(primary);
-  if (!ipv6.empty()) result.push_back(ipv6);
-  if (result.empty()) result.push_back(primary);
-  return result;
+  }
+  return found;
+}
+
+}  // namespace
+
+InterfaceAddresses interface_addresses() {
+  InterfaceAddresses all;
+  for (auto& [name, address] : usable_addresses()) all[name].push_back(std::move(address));
+  return all;
+}
+
+bool is_local_address(const std::string& address) {
+  return std::ranges::count(usable_addresses(), address, &std::pair<std::string, std::string>::second) > 0;
+}
+
+std::vector<std::string> addresses_on(const InterfaceAddresses& all, const std::string& name_or_address) {
+  for (const auto& [name, addresses] : all) {
+    const bool is_address = std::ranges::count(addresses, name_or_address) > 0;
+    if (name != name_or_address && !is_address) continue;
+    std::vector<std::string> chosen = {is_address ? name_or_address : addresses.front()};
+    const auto other = std::ranges::find(addresses, !is_ipv6_text(chosen.front()), is_ipv6_text);
+    if (other != addresses.end()) chosen.push_back(*other);
+    return chosen;
+  }
+  return {};
+}
+
+std::vector<std::string> own_addresses() {
+  const std::string primary = primary_address();
+  if (std::vector<std::string> beside = addresses_on(interface_addresses(), primary); !beside.empty()) return beside;
+  for (auto& [name, address] : usable_addresses()) {
+    if (is_ipv6_text(address)) return {std::move(address)};
+  }
+  return {primary};
 }
 
 bool has_ipv6() {

@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <future>
 #include <memory>
 #include <stop_token>
 #include <utility>
 
+#include "base/host_port.h"
 #include "base/log.h"
 #include "base/stop_delay.h"
 #include "base/version.h"
@@ -23,6 +25,7 @@
 #include "machine/certificate_check.h"
 #include "machine/claim.h"
 #include "machine/node_parts.h"
+#include "machine/start_wait.h"
 #include "machine/upgrade_proof.h"
 #include "node/address_watcher.h"
 #include "node/ingress.h"
@@ -67,6 +70,7 @@ class JoinedNode {
     auto runtime = std::make_unique<node::Runtime>(clock_);
     TRY(join_or_return(is_new, *runtime));
     first_server_ = membership_.server;
+    facts_ = membership_.facts;
     Supervision& supervision = supervision_.emplace(machine_, is_new, clock_, stop_);
     node_.emplace(settings_, std::move(runtime), clock_);
     add_parts(supervision.parts(), is_new);
@@ -142,7 +146,8 @@ class JoinedNode {
 
   health::Outcome keep_certificates() {
     const bool is_first = !std::exchange(renews_certificates_, true);
-    if (is_first) certificates_->start();
+    if (is_first) certificates_->start(facts_);
+    if (!facts_.signs_serving_certificates) return expiry_.run(clock_->now());
     if (!certificates_->wait_serving(is_first ? kServingTimeout : Duration::zero()))
       return Status::timeout("the cluster has not issued the kubelet's serving certificate yet");
     return expiry_.run(clock_->now());
@@ -162,7 +167,10 @@ class JoinedNode {
 
   /// What an earlier join has left: then no token is needed.
   /// With a token, the node replaces credentials that it has lost.
-  bool may_join() const { return !given_.invitation.token.empty() && !given_.invitation.address.empty(); }
+  bool may_join() const {
+    const join::Invitation& given = given_.invitation;
+    return !given.token.empty() && (!given.address.empty() || !given.initial_servers.empty());
+  }
 
   Status find_membership() {
     auto found = join::read_membership(machine_.membership_file());
@@ -174,11 +182,31 @@ class JoinedNode {
     return {};
   }
 
+  /// By the given address, or else by the first of the initial servers that lets it.
   Status join_as_new() {
-    TRY_ASSIGN(join::Joined joined, join::join_cluster(given_.invitation, machine_, lasting_flags_, clock_, stop_));
-    certificates_ = std::move(joined.certificates);
-    membership_ = std::move(joined.membership);
-    return {};
+    join::Invitation invitation = given_.invitation;
+    const bool has_list = invitation.address.empty() && !invitation.initial_servers.empty();
+    Status failure;
+    for (const std::string& address : has_list ? given_.invitation.initial_servers : std::vector{invitation.address}) {
+      invitation.address = address;
+      auto joined = join::join_cluster(invitation, machine_, lasting_flags_, clock_, stop_);
+      if (joined.ok()) {
+        certificates_ = std::move(joined->certificates);
+        membership_ = std::move(joined->membership);
+        return {};
+      }
+      // A server that has answered says more than one that is down.
+      if (failure.ok() || failure.is(Reason::kServiceUnavailable)) failure = joined.status();
+      if (stop_.stop_requested()) break;
+    }
+    return failure;
+  }
+
+  Status join_first_time() {
+    if (given_.invitation.initial_servers.empty()) return join_as_new();
+    return wait_to_start(
+        machine_, PartName::kJoining, "Start the initial-servers, and open their API ports to this machine",
+        [this] { return join_as_new(); }, stop_);
   }
 
   Status rejoin() {
@@ -208,7 +236,7 @@ class JoinedNode {
     if (lost && may_join()) return join_as_new();
     TRY(loaded);
     membership_.flags = lasting_flags_;
-    auto facts = join::ask_facts(*certificates_);
+    auto facts = join::ask_facts(*certificates_, membership_.facts.is_kubeadm);
     if (!facts.ok()) TRY(invited);
     // A restore may have taken the cluster back to the CA with which this node first joined.
     if (!facts.ok() && may_join() && !join::check_same_cluster(ca_pem, hashes).ok()) {
@@ -244,7 +272,7 @@ class JoinedNode {
       TRY(node::claim_usual_places(settings_));
       return runtime.prepare(settings_, stop_);
     });
-    const Status joined = is_new ? join_as_new() : rejoin();
+    const Status joined = is_new ? join_first_time() : rejoin();
     early.wait();
     if (!joined.ok()) runtime.stop(/*remove_pods=*/false);
     TRY(joined);
@@ -263,6 +291,8 @@ class JoinedNode {
     identity.serving_certificate_file = identity.serving_key_file = certificates_->serving_file();
     identity.client_ca_file = pki("ca.crt");
     identity.certificate_metrics = &*certificates_;
+    identity.on_published_addresses =
+        std::bind_front(&join::NodeCertificates::set_published_addresses, certificates_.get());
     return identity;
   }
 
@@ -295,6 +325,7 @@ class JoinedNode {
 
   /// The cluster's API servers come and go; the next start begins with those that were known last.
   void follow_servers(node::Node& node) {
+    if (facts_.is_kubeadm) return;  // Its nodes know one address, and may not watch the endpoints.
     servers_ = std::make_unique<join::ServerFollower>(
         membership_.server, membership_.known_servers, [this] { return join::ask_facts(*certificates_); },
         [this](const std::string& url) {
@@ -307,18 +338,33 @@ class JoinedNode {
           if (status.ok()) status = join::write_membership(machine_.membership_file(), membership_);
           if (!status.ok()) log::warning("Cannot store the list of API servers", {{"error", status}});
         },
-        clock_);
+        clock_, [this, &node](const std::string& server) { substitute_api_endpoints(node, server); });
     node.on_api_servers([this](std::vector<std::string> live) { servers_->endpoints_changed(std::move(live)); });
   }
 
+  /// Stores them, too, so that the next start does not lead pods to the unreachable endpoints first.
+  void substitute_api_endpoints(node::Node& node, const std::string& server) {
+    std::vector<std::string> endpoints;
+    for (const node::Destination& each : node::destinations_of(server)) {
+      if (each.address.is_global_unicast()) endpoints.push_back(host_port(each.address.to_string(), each.port));
+    }
+    std::ranges::sort(endpoints);
+    if (endpoints == membership_.api_endpoints) return;
+    log::info("Pods of this node reach the API server by another address",
+              {{"address", endpoints.empty() ? "the endpoints of default/kubernetes" : endpoints.front()}});
+    node.set_api_endpoints(membership_.api_endpoints = std::move(endpoints));
+    if (const Status stored = join::write_membership(machine_.membership_file(), membership_); !stored.ok())
+      log::warning("Cannot store the address by which pods reach the API server", {{"error", stored}});
+  }
+
   Status follow_addresses() {
-    TRY_ASSIGN(watcher_, node::AddressWatcher::start({machine_.addresses, settings_.machine.network.pod_ranges},
-                                                     [this](const std::vector<std::string>& addresses) -> Status {
-                                                       node_->set_addresses(addresses);
-                                                       certificates_->set_addresses(
-                                                           node::published_addresses(settings_, addresses));
-                                                       return {};
-                                                     }));
+    TRY_ASSIGN(watcher_, node::AddressWatcher::start(
+                             {machine_.addresses, settings_.machine.network.pod_ranges, machine_.address_interface},
+                             [this](const std::vector<std::string>& addresses) -> Status {
+                               node_->set_addresses(addresses);
+                               certificates_->set_addresses(node::published_addresses(settings_, addresses));
+                               return {};
+                             }));
     return {};
   }
 
@@ -333,6 +379,7 @@ class JoinedNode {
   std::optional<Supervision> supervision_;
   join::Membership membership_;  ///< Belongs to `servers_` once the node runs.
   std::string first_server_;
+  join::ClusterFacts facts_;  ///< As at the start.
   std::unique_ptr<join::NodeCertificates> certificates_;
   bool renews_certificates_ = false;
   CertificateCheck expiry_{machine_.data_dir};

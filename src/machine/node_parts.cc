@@ -10,6 +10,7 @@
 #include "linux/file.h"
 #include "linux/service_manager.h"
 #include "node/ingress.h"
+#include "node/kubelet_setup.h"
 #include "node/network.h"
 #include "node/overlay.h"
 #include "node/trial.h"
@@ -189,7 +190,8 @@ health::Outcome NodeParts::check_ready() const {
 Status NodeParts::start_ingress() {
   TRY_ASSIGN(auto started, node::start_node_ingress(settings_, cluster_.ingress_transport(), clock_));
   const std::lock_guard lock(mutex_);
-  if (addresses_ != settings_.machine.addresses) started->set_published(addresses_);
+  if (addresses_ != settings_.machine.addresses)
+    started->set_published(node::shown_addresses(addresses_, settings_.kubelet.options.external_ip));
   ingress_ = std::move(started);
   return {};
 }
@@ -198,7 +200,7 @@ void NodeParts::set_addresses(const std::vector<std::string>& addresses) {
   const std::lock_guard lock(mutex_);
   addresses_ = addresses;
   if (node_) node_->set_addresses(addresses);
-  if (ingress_) ingress_->set_published(addresses);
+  if (ingress_) ingress_->set_published(node::shown_addresses(addresses, settings_.kubelet.options.external_ip));
 }
 
 void NodeParts::begin_stop() {

@@ -21,6 +21,7 @@
 #include "machine/certificate_check.h"
 #include "machine/claim.h"
 #include "machine/etcd_parts.h"
+#include "machine/first_boot.h"
 #include "machine/node_parts.h"
 #include "machine/server_identity.h"
 #include "machine/supervision.h"
@@ -201,7 +202,7 @@ class Server {
   NodeParts::Cluster node_cluster() {
     is_new_node_ = plane_->admin().get<api::corev1::Node>("", machine_.node_name).status().is(Reason::kNotFound);
     return {.after = {PartName::kControllers},
-            .identity = [this] { return identity_.node_identity(); },
+            .identity = [this] { return identity_.node_identity([this] { parts_.wake(PartName::kCertificates); }); },
             .on_registered = [this] { label_new_node(); },
             .ingress_transport = [this] { return plane_->transport("system:trireme-ingress", {}); },
             .api_urls = [this] { return std::vector{pki::local_server_address(machine_, plane_->port())}; }};
@@ -259,7 +260,8 @@ class Server {
     parts_.add({.name = PartName::kAddresses,
                 .remedy = "Check that the folder pki can be written, and that the store accepts writes",
                 .reconcile = [this](const std::stop_token&) -> Status {
-                  TRY_ASSIGN(watcher_, node::AddressWatcher::start({machine_.addresses, machine_.network.pod_ranges},
+                  TRY_ASSIGN(watcher_, node::AddressWatcher::start({machine_.addresses, machine_.network.pod_ranges,
+                                                                    machine_.address_interface},
                                                                    [this](const auto& now) { return move_to(now); }));
                   return {};
                 },
@@ -276,6 +278,7 @@ class Server {
 
   /// The start has just made the certificates, so the first attempt only begins to watch them.
   Status keep_certificates() {
+    TRY(identity_.follow_published_addresses());
     if (keeper_) {
       TRY(identity_.renew());
       parts_.wake(PartName::kJoining);  // Other machines trust the authorities that it publishes.
@@ -379,6 +382,9 @@ Status run_claimed_server(const settings::Input& input, settings::Settings setti
                                               *real_clock());
     }));
   }
+  if (const Status begun = join_or_await_founding(settings, stop); !begun.ok())
+    return stop.stop_requested() ? Status() : begun;
+  TRY(install_prepared_authority(settings));
   TRY(recovery::settle_move(folder).status());
   TRY_ASSIGN(settings, resolve());  // These steps may have changed the addresses and the folder's records.
   if (!rehearsal.empty()) {

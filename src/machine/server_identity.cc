@@ -36,14 +36,41 @@ Status ServerIdentity::write_admin_kubeconfig() {
                                       admin.organizations);
 }
 
-Result<node::NodeIdentity> ServerIdentity::node_identity() {
+Status ServerIdentity::ensure_kubelet_certificate() {
+  if (!settings_.node) return {};
+  pki::Pki::Identity identity = pki::kubelet_server_identity(machine_);
+  {
+    const std::lock_guard lock(published_mutex_);
+    for (const std::string& address : published_) {
+      if (std::ranges::count(identity.ip_addresses, address) == 0) identity.ip_addresses.push_back(address);
+    }
+  }
+  return pki_->ensure(identity).status();
+}
+
+Status ServerIdentity::follow_published_addresses() {
+  const std::lock_guard lock(mutex_);
+  return ensure_kubelet_certificate();
+}
+
+Result<node::NodeIdentity> ServerIdentity::node_identity(std::function<void()> wake) {
   const std::lock_guard lock(mutex_);
   const pki::Pki::Identity server = pki::kubelet_server_identity(machine_);
-  TRY(pki_->ensure(server).status());
+  TRY(ensure_kubelet_certificate());
+  const auto note = [this, known = server.ip_addresses, wake = std::move(wake)](std::vector<std::string> addresses) {
+    for (const std::string& address : known) std::erase(addresses, address);
+    std::unique_lock noting(published_mutex_);
+    const bool is_news = !addresses.empty() && addresses != published_;
+    published_ = std::move(addresses);
+    noting.unlock();
+    if (is_news) wake();
+  };
   return node::NodeIdentity{.transport = plane_->transport(server.common_name, server.organizations),
                             .serving_certificate_file = pki_->path("kubelet-server.crt"),
                             .serving_key_file = pki_->path("kubelet-server.key"),
-                            .client_ca_file = pki_->path("ca.crt")};
+                            .client_ca_file = pki_->path("ca.crt"),
+                            .dial_back_transport = [this] { return plane_->connect_to_self(); },
+                            .on_published_addresses = note};
 }
 
 std::vector<std::string> ServerIdentity::credential_folders() const {
@@ -56,7 +83,7 @@ Status ServerIdentity::renew() {
   const std::lock_guard lock(mutex_);
   TRY(pki_->reload());
   TRY(plane_->renew_certificates(*pki_, machine_));
-  if (settings_.node) TRY(pki_->ensure(pki::kubelet_server_identity(machine_)).status());
+  TRY(ensure_kubelet_certificate());
   TRY(write_admin_kubeconfig());
   // etcd and its clients read the files again.
   if (server_.store.is_own_etcd) TRY(controlplane::ensure_etcd_certificates(machine_, *clock_));
@@ -69,7 +96,7 @@ Status ServerIdentity::set_addresses(const std::vector<std::string>& addresses) 
   const std::lock_guard lock(mutex_);
   machine_ = machine_.with_addresses(addresses);
   TRY(pki::ensure_server_certificate(machine_, *pki_));
-  if (settings_.node) TRY(pki_->ensure(pki::kubelet_server_identity(machine_)).status());
+  TRY(ensure_kubelet_certificate());
   return plane_->advertise(machine_.advertise_address);
 }
 
@@ -113,6 +140,7 @@ Status ServerIdentity::publish() {
   if (publishes) {
     join::ClusterFacts facts = settings_.facts;
     facts.authorities_pem = own.ca_pem;
+    TRY(join::store_prepared_tokens(plane_->admin(), settings_.prepared, clock_->now()));
     TRY(join::open_cluster(plane_->admin(), own, facts));
   }
   // Nodes learn from the list which servers they may use. The embedded store has one.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -30,8 +31,10 @@ class ServerIdentity {
   /// Before any part uses this object.
   Status write_admin_kubeconfig();
 
-  /// Of the node in this process.
-  Result<node::NodeIdentity> node_identity();
+  /// Of the node in this process. `wake` is called when its Node shows an address that the settings do not have.
+  Result<node::NodeIdentity> node_identity(std::function<void()> wake);
+  /// Adds such addresses to the kubelet's certificate.
+  Status follow_published_addresses();
   /// The folders whose files `renew` reads.
   std::vector<std::string> credential_folders() const;
   /// Reads the keys again, and renews the certificates of the API server, etcd, the node and the administrator.
@@ -51,12 +54,16 @@ class ServerIdentity {
 
  private:
   join::ClusterAddress cluster_address();
+  /// Called with `mutex_` locked.
+  Status ensure_kubelet_certificate();
   Result<bool> is_publisher(const std::string& own_url) const;
 
   const settings::Settings& settings_;
   const controlplane::ServerSettings& server_;
   const std::shared_ptr<Clock> clock_;
   controlplane::ControlPlane* plane_ = nullptr;
+  std::mutex published_mutex_;  ///< An informer takes it, so it is never held for long.
+  std::vector<std::string> published_;
   std::mutex mutex_;  ///< Guards the next two.
   config::Machine machine_;
   std::unique_ptr<pki::Pki> pki_;

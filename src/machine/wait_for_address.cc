@@ -7,6 +7,7 @@
 #include "controlplane/etcd_roster.h"
 #include "health/problem.h"
 #include "linux/own_addresses.h"
+#include "machine/start_wait.h"
 #include "net/client_connection.h"
 #include "node/address_watcher.h"
 
@@ -33,6 +34,16 @@ std::vector<IpAddress> peer_addresses(const config::Machine& machine, const cont
 
 bool wait_for_address(const settings::Settings& settings, settings::Host& host, const std::stop_token& stop) {
   const config::Machine& machine = settings.machine;
+  if (const std::string& name = machine.address_interface; !name.empty()) {
+    const auto find = [&] {
+      host.interfaces = linux::interface_addresses();
+      return linux::addresses_on(host.interfaces, name).empty() ? Status::not_found(name + " has no address yet")
+                                                                : Status();
+    };
+    return wait_to_start(machine, health::PartName::kAddresses, "Bring the overlay-interface up, or set node-ip", find,
+                         stop)
+        .ok();
+  }
   if (!machine.follows_addresses || machine.advertise_address != host.addresses.front()) return true;
   const controlplane::EtcdRoster roster = controlplane::read_roster(machine).value_or({});
   const std::vector<IpAddress> peers = peer_addresses(machine, roster);

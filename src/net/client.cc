@@ -11,6 +11,7 @@
 #include <optional>
 #include <vector>
 
+#include "net/bridge.h"
 #include "net/client_connection.h"
 #include "net/either_stop.h"
 #include "net/http_client.h"
@@ -96,7 +97,7 @@ class Pool {
   }
 
   void give(std::unique_ptr<ClientConnection> connection) {
-    if (!connection || most_ == 0) return;
+    if (!connection || !connection->may_be_kept() || most_ == 0) return;
     const auto now = std::chrono::steady_clock::now();
     std::lock_guard lock(mutex_);
     idle_.push_back({std::move(connection), now});
@@ -272,6 +273,11 @@ class HttpStream final : public ResponseStream {
     const EitherStop either(std::move(stop), call_->connection().abandoned());
     return splice(exchange, headers(), call_->connection(), call_->take_rest(), either.token(), bytes_per_second_);
   }
+  Status bridge(ClientConnection& other, std::stop_token stop) override {
+    if (status_ != 101) return Status::internal("this stream was not upgraded");
+    const EitherStop either(std::move(stop), call_->connection().abandoned());
+    return net::bridge(call_->connection(), call_->take_rest(), other, either.token());
+  }
 
  private:
   const std::unique_ptr<Call> call_;
@@ -374,8 +380,9 @@ class HttpTransport final : public HttpClient {
   }
 
   Result<std::unique_ptr<ClientConnection>> connect(const Endpoint& endpoint, const Patience& patience) const {
-    return ClientConnection::open(endpoint, tls_.get(), at_most(options_.connect_timeout, patience),
-                                  proxy_ ? &*proxy_ : nullptr);
+    const Patience limited = at_most(options_.connect_timeout, patience);
+    if (options_.connector) return options_.connector(endpoint, tls_.get(), limited);
+    return ClientConnection::open(endpoint, tls_.get(), limited, proxy_ ? &*proxy_ : nullptr);
   }
 
   /// If the server chooses HTTP/1.1, the connection goes to the pool and the result is null.

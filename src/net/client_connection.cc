@@ -124,25 +124,41 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(const Endpoint&
     connection->stream_ = SocketStream(connection->descriptor_.get(), nullptr);
     TRY(open_tunnel(*connection, *proxy, endpoint, patience).with_context("proxy " + proxy->endpoint.authority));
   }
+  TRY(connection->shake_hands(endpoint, tls, patience));
+  return connection;
+}
+
+Result<std::unique_ptr<ClientConnection>> ClientConnection::over(Descriptor socket, const Endpoint& endpoint,
+                                                                 const TlsClientContext* tls,
+                                                                 const Patience& patience) {
+  Wakeup wake;
+  if (!wake.valid()) return Status::unavailable("cannot create an eventfd: " + system_error(errno));
+  std::unique_ptr<ClientConnection> connection(new ClientConnection(std::move(wake)));
+  connection->descriptor_ = std::move(socket);
+  TRY(connection->shake_hands(endpoint, tls, patience));
+  return connection;
+}
+
+Status ClientConnection::shake_hands(const Endpoint& endpoint, const TlsClientContext* tls, const Patience& patience) {
   ssl_st* session = nullptr;
   if (tls != nullptr) {
-    TRY_ASSIGN(session, tls->connect(connection->descriptor_.get(), endpoint.host, endpoint.offers_http2));
+    TRY_ASSIGN(session, tls->connect(descriptor_.get(), endpoint.host, endpoint.offers_http2));
   }
-  connection->stream_ = SocketStream(connection->descriptor_.get(), session);
+  stream_ = SocketStream(descriptor_.get(), session);
   for (;;) {
-    switch (connection->stream_.handshake()) {
+    switch (stream_.handshake()) {
       case Io::kDone:
-        return connection;
+        return {};
       case Io::kWantRead:
-        TRY(connection->wait(POLLIN, patience).with_context("TLS handshake with " + endpoint.authority));
+        TRY(wait(POLLIN, patience).with_context("TLS handshake with " + endpoint.authority));
         break;
       case Io::kWantWrite:
-        TRY(connection->wait(POLLOUT, patience).with_context("TLS handshake with " + endpoint.authority));
+        TRY(wait(POLLOUT, patience).with_context("TLS handshake with " + endpoint.authority));
         break;
       case Io::kEnd:
         return Status::unavailable("TLS handshake with " + endpoint.authority + ": connection closed");
       case Io::kFailed:
-        return Status::unavailable("TLS handshake with " + endpoint.authority + ": " + connection->stream_.error());
+        return Status::unavailable("TLS handshake with " + endpoint.authority + ": " + stream_.error());
     }
   }
 }
@@ -183,8 +199,9 @@ void ClientConnection::allow_pauses() {
 void ClientConnection::abandon_if_silent(Duration silence) {
   tcp_info info{};
   socklen_t size = sizeof info;
-  if (::getsockopt(descriptor_.get(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return;
-  if (std::chrono::milliseconds(info.tcpi_last_data_recv) < silence) return;
+  if (::getsockopt(descriptor_.get(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+      std::chrono::milliseconds(info.tcpi_last_data_recv) < silence)
+    return;
   abandoned_.request_stop();
   wake_.notify();
 }

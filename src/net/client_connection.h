@@ -55,6 +55,10 @@ class ClientConnection {
   /// `proxy` for direct ones.
   static Result<std::unique_ptr<ClientConnection>> open(const Endpoint& endpoint, const TlsClientContext* tls,
                                                         const Patience& patience, const HttpsProxy* proxy = nullptr);
+  /// The same over a non-blocking socket that leads to `endpoint` already.
+  static Result<std::unique_ptr<ClientConnection>> over(Descriptor socket, const Endpoint& endpoint = {},
+                                                        const TlsClientContext* tls = nullptr,
+                                                        const Patience& patience = {});
   ClientConnection(const ClientConnection&) = delete;
   ClientConnection& operator=(const ClientConnection&) = delete;
 
@@ -69,22 +73,28 @@ class ClientConnection {
   void allow_pauses();
   /// Whether a connection that was idle still stands with nothing unexpected received.
   bool reusable();
+  /// The connection is closed after its request, and not kept for another.
+  void forbid_reuse() { may_be_kept_ = false; }
+  bool may_be_kept() const { return may_be_kept_; }
   /// Blocks until the socket is ready for `events`. Another thread may use `stream` meanwhile.
   Status wait(short events, const Patience& patience);  // NOLINT: poll's type
   /// The cause of a failed write.
   std::string why_refused();
-  /// If nothing has arrived by TCP for `silence`, this and every later wait fails with ServiceUnavailable. Thread-safe.
+  /// If nothing has arrived by TCP for `silence`, this and every later wait fails with ServiceUnavailable. A socket
+  /// that cannot tell counts as silent. Thread-safe.
   void abandon_if_silent(Duration silence);
   std::stop_token abandoned() const { return abandoned_.get_token(); }
 
  private:
   explicit ClientConnection(Wakeup wake) : wake_(std::move(wake)) {}
   Status connect_to(const sockaddr* address, unsigned length, const Patience& patience);
+  Status shake_hands(const Endpoint& endpoint, const TlsClientContext* tls, const Patience& patience);
 
   Descriptor descriptor_;
   const Wakeup wake_;  // becomes readable at a stop request
   SocketStream stream_;
   std::stop_source abandoned_;
+  bool may_be_kept_ = true;
 };
 
 }  // namespace trireme::net

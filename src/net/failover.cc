@@ -64,6 +64,10 @@ class FailoverTransport::Stream final : public ResponseStream {
     const EitherStop either(std::move(stop), server_->given_up.get_token());
     return stream_->join(exchange, either.token());
   }
+  Status bridge(ClientConnection& other, std::stop_token stop) override {
+    const EitherStop either(std::move(stop), server_->given_up.get_token());
+    return stream_->bridge(other, either.token());
+  }
 
  private:
   const ServerPointer server_;

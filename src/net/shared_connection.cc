@@ -84,6 +84,11 @@ class SharedConnection::Multiplexer : public std::enable_shared_from_this<Multip
     schedule_ping();
   }
 
+  bool is_broken() {
+    const std::lock_guard lock(mutex_);
+    return is_broken_;
+  }
+
   /// For a connection without a request, because a server waits only briefly for the preface.
   void send_preface() {
     const std::lock_guard lock(mutex_);
@@ -348,7 +353,11 @@ Result<std::unique_ptr<ResponseStream>> SharedConnection::open(const Headers& fi
   }
 }
 
-std::shared_ptr<void> SharedConnection::open_canary(const Patience& patience) const {
+std::shared_ptr<void> SharedConnection::open_canary(const Patience& patience) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::shared_ptr<Multiplexer> present = current_.lock(); present && !present->is_broken()) return present;
+  }
   auto connection = connect_(patience);
   if (!connection.ok() || !*connection) return nullptr;
   auto multiplexer = std::make_shared<Multiplexer>(std::move(*connection), *this);

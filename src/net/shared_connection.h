@@ -31,8 +31,8 @@ class SharedConnection {
   /// null, with nothing sent, if the server does not speak HTTP/2. `reached`: see HttpClient.
   Result<std::unique_ptr<ResponseStream>> open(const Headers& fields, const Patience& patience, bool& reached);
 
-  /// Opens a further connection that carries only pings, until the result is destroyed. Null if that fails.
-  std::shared_ptr<void> open_canary(const Patience& patience) const;
+  /// Keeps a pinged connection open until the result is destroyed: the present one, or a new one. Null if that fails.
+  std::shared_ptr<void> open_canary(const Patience& patience);
 
  private:
   class Multiplexer;

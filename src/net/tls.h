@@ -1,10 +1,14 @@
 #pragma once
 
+#include <functional>
 #include <string>
 
+#include "base/status.h"
 #include "net/tls_policy.h"
 
 namespace trireme::net {
+
+struct CertificateInfo;
 
 /// What a server shows and whom it trusts. Files are PEM; they are read again when they change (SIGHUP-free renewal).
 struct TlsServerOptions {
@@ -21,6 +25,8 @@ struct TlsClientOptions {
   std::string key_pem;
   std::string server_name;  ///< Overrides the URL's host for verification.
   bool insecure_skip_verify = false;
+  /// Decides whether a certificate of a trusted authority is the server's. Null: it must name the host.
+  std::function<Status(const CertificateInfo& certificate)> check_server = nullptr;
 };
 
 }  // namespace trireme::net

@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "base/whole_file.h"
+#include "net/certificate_info.h"
 #include "net/openssl_util.h"
 #include "net/tls_resumption.h"
 #include "net/trust.h"
@@ -181,6 +182,7 @@ Result<SslContextPtr> server_context(const TlsServerOptions& options) {
 /// Belongs to a client's session, which frees it.
 struct ServerCheck {
   std::string host;
+  std::function<Status(const CertificateInfo&)> custom;  ///< See TlsClientOptions::check_server.
   Status verdict;
 };
 
@@ -198,10 +200,12 @@ int verify_server(X509_STORE_CTX* context, void*) {
   std::vector<X509*> presented = {X509_STORE_CTX_get0_cert(context)};
   const STACK_OF(X509)* sent = X509_STORE_CTX_get0_untrusted(context);
   for (int i = 1; i < sk_X509_num(sent); ++i) presented.push_back(sk_X509_value(sent, i));
-  const auto expiry = verify_chain(presented, X509_STORE_CTX_get0_store(context),
-                                   {CertificateUse::kServer, std::chrono::system_clock::now(), check->host});
+  ChainDemands demands{CertificateUse::kServer, std::chrono::system_clock::now()};
+  if (!check->custom) demands.host = check->host;
+  const auto expiry = verify_chain(presented, X509_STORE_CTX_get0_store(context), demands);
   check->verdict = expiry.status();
-  if (expiry.ok()) {
+  if (expiry.ok() && check->custom) check->verdict = check->custom(describe_certificate(presented.front()));
+  if (check->verdict.ok()) {
     note_verified_server(tls, check->host, *expiry);
     return 1;
   }
@@ -357,7 +361,7 @@ Result<ssl_st*> TlsClientContext::connect(int descriptor, const std::string& hos
   // SNI has no final dot (RFC 6066, section 3), and Go's servers refuse one.
   const std::string indicated = name.substr(0, name.find_last_not_of('.') + 1);
   if (!is_address) SSL_set_tlsext_host_name(tls.get(), indicated.c_str());
-  auto* check = new ServerCheck{name, {}};
+  auto* check = new ServerCheck{name, options_.check_server, {}};
   if (SSL_set_ex_data(tls.get(), server_check_index(), check) != 1) {
     delete check;
     return openssl_status(Reason::kInternalError, "TLS session");

@@ -15,6 +15,15 @@
 /// The calling side of HTTP: blocking, on the caller's thread.
 namespace trireme::net {
 
+class ClientConnection;
+class TlsClientContext;
+struct Endpoint;
+struct Patience;
+
+/// Makes a connection as ClientConnection::open does, but by a way of its own. Thread-safe.
+using Connector = std::function<Result<std::unique_ptr<ClientConnection>>(
+    const Endpoint& endpoint, const TlsClientContext* tls, const Patience&)>;
+
 /// A response whose body is read as it arrives (watches, logs). Used by one thread at a time.
 class ResponseStream {
  public:
@@ -43,6 +52,11 @@ class ResponseStream {
   virtual Status join(const std::shared_ptr<Exchange>& /*exchange*/, std::stop_token /*stop*/) {
     return Status::internal("this stream was not upgraded");
   }
+  /// After an answer of 101, in place of reading: passes bytes between this connection and `other` in the same way,
+  /// until this one ends or a stop is requested.
+  virtual Status bridge(ClientConnection& /*other*/, std::stop_token /*stop*/) {
+    return Status::internal("this stream was not upgraded");
+  }
   /// `callback` is called, on any thread, whenever something may have come since the last read: it may only take note.
   /// At once when something is there. Only from transports that are `local`.
   virtual void on_arrival(std::function<void()> /*callback*/) {}
@@ -69,6 +83,7 @@ struct HttpTransportOptions {
   bool use_proxy = false;                ///< Whether HTTPS_PROXY and NO_PROXY apply.
   std::string proxy_url = {};            ///< An HTTP proxy that is used whatever those variables say.
   size_t upgraded_bytes_per_second = 0;  ///< The most that ResponseStream::join passes on. 0: no limit.
+  Connector connector = nullptr;         ///< Null: connections go to the URL's host, or to the proxy.
 };
 
 /// HTTP/1.1 over TCP, TLS, or a Unix socket ("unix:///path"), with kept-alive connections.

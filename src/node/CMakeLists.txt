@@ -1,5 +1,5 @@
 trireme_module(node SMALL DEPS trireme_host trireme_pki trireme_process trireme_join trireme_kubelet trireme_proxy trireme_policy
-                         trireme_overlay trireme_dns trireme_ingress)
+                         trireme_overlay trireme_dns trireme_dialback trireme_ingress)
 
 # The built-in sandbox image.
 find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)

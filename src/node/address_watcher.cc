@@ -72,7 +72,10 @@ class KernelWatcher final : public AddressWatcher {
       pollfd stop{wake_.fd(), POLLIN, 0};
       if (::poll(&stop, 1, kSettleMilliseconds) > 0) return;
       socket_.drain([](const linux::NetlinkFrame&) {});  // The addresses are read below, so the notices are not needed.
-      const std::vector<std::string> now = linux::own_addresses();
+      const std::vector<std::string> now = options_.interface.empty()
+                                               ? linux::own_addresses()
+                                               : linux::addresses_on(linux::interface_addresses(), options_.interface);
+      if (now.empty()) continue;
       if (now == present_) note({});
       if (now == present_ || !is_machine_address(now.front(), options_.pod_ranges)) continue;
       log::info("This machine's addresses have changed",

@@ -16,6 +16,7 @@ bool is_machine_address(const std::string& address, const std::vector<IpPrefix>&
 struct AddressWatcherOptions {
   std::vector<std::string> present;  ///< What the caller knows.
   std::vector<IpPrefix> pod_ranges;  ///< Addresses of pods and of their bridges are no machine's.
+  std::string interface = {};        ///< Whose addresses count; empty: that of the default route.
 };
 
 /// Tells when the addresses by which others reach this machine change, by the kernel's events; between those nothing

@@ -109,4 +109,12 @@ std::vector<std::string> published_addresses(const NodeSettings& node, std::vect
   return addresses;
 }
 
+std::vector<std::string> shown_addresses(const std::vector<std::string>& own, std::vector<std::string> public_ones) {
+  const auto is_ipv6 = [](const std::string& address) { return address.find(':') != std::string::npos; };
+  for (const std::string& address : own) {
+    if (std::ranges::count(public_ones, is_ipv6(address), is_ipv6) == 0) public_ones.push_back(address);
+  }
+  return public_ones;
+}
+
 }  // namespace trireme::node

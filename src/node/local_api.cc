@@ -3,18 +3,21 @@
 #include <netdb.h>
 #include <netinet/in.h>
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "net/client_connection.h"
 
 namespace trireme::node {
-namespace {
 
-void add_destinations(const std::string& url, std::vector<Destination>& destinations) {
+std::vector<Destination> destinations_of(const std::string& url) {
+  std::vector<Destination> destinations;
   const auto endpoint = net::parse_base_url(url);
   const addrinfo hints{.ai_socktype = SOCK_STREAM};
   addrinfo* found = nullptr;
-  if (!endpoint.ok() || ::getaddrinfo(endpoint->host.c_str(), endpoint->port.c_str(), &hints, &found) != 0) return;
+  if (!endpoint.ok() || ::getaddrinfo(endpoint->host.c_str(), endpoint->port.c_str(), &hints, &found) != 0)
+    return destinations;
   for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
     const auto* four = reinterpret_cast<const sockaddr_in*>(each->ai_addr);
     const auto* six = reinterpret_cast<const sockaddr_in6*>(each->ai_addr);
@@ -23,9 +26,8 @@ void add_destinations(const std::string& url, std::vector<Destination>& destinat
                             ntohs(four->sin_port)});
   }
   ::freeaddrinfo(found);
+  return destinations;
 }
-
-}  // namespace
 
 Result<std::unique_ptr<Relay>> serve_local_api(uint16_t port, ApiUrls urls) {
   auto listener = listen_at({IpAddress::parse("127.0.0.1").value_or(IpAddress()), port}, /*is_udp=*/false);
@@ -33,7 +35,7 @@ Result<std::unique_ptr<Relay>> serve_local_api(uint16_t port, ApiUrls urls) {
   TRY_ASSIGN(auto relay, Relay::start());
   relay->add("api", *std::move(listener), /*is_udp=*/false, [urls = std::move(urls)] {
     std::vector<Destination> destinations;
-    for (const std::string& url : urls()) add_destinations(url, destinations);
+    for (const std::string& url : urls()) std::ranges::copy(destinations_of(url), std::back_inserter(destinations));
     return destinations;
   });
   return relay;

@@ -17,4 +17,7 @@ using ApiUrls = std::function<std::vector<std::string>()>;
 /// the service proxy needs such an address, because no Service works before it runs.
 Result<std::unique_ptr<Relay>> serve_local_api(uint16_t port, ApiUrls urls);
 
+/// The addresses and the port of the URL's host; none if it cannot be resolved.
+std::vector<Destination> destinations_of(const std::string& url);
+
 }  // namespace trireme::node

@@ -151,6 +151,12 @@ Status remove_bridge_masquerading(const std::string& conflist) {
   return delete_rules(std::move(jumps), chains);
 }
 
+std::vector<std::string> unreachable_networks(const NodeNetworkOptions& options) {
+  std::vector<std::string> networks = options.networks;
+  for (const std::string& network : options.routed_elsewhere) std::erase(networks, network);
+  return networks;
+}
+
 }  // namespace
 
 Status set_up_node_network(const NodeNetworkOptions& options) {
@@ -167,7 +173,8 @@ Status set_up_node_network(const NodeNetworkOptions& options) {
     }
     TRY(enable_forwarding(each, options));
   }
-  for (const std::string& network : options.networks) TRY(linux::add_unreachable_route(network));
+  for (const std::string& network : options.routed_elsewhere) TRY(linux::remove_unreachable_route(network));
+  for (const std::string& network : unreachable_networks(options)) TRY(linux::add_unreachable_route(network));
   return {};
 }
 
@@ -181,7 +188,7 @@ Status restore_forwarding(const NodeNetworkOptions& options) {
 }
 
 Result<std::unique_ptr<linux::NetlinkMonitor>> keep_unreachable_routes(const NodeNetworkOptions& options) {
-  return linux::NetlinkMonitor::start([networks = options.networks](const linux::NetlinkMessage& message) {
+  return linux::NetlinkMonitor::start([networks = unreachable_networks(options)](const linux::NetlinkMessage& message) {
     const auto* route = std::get_if<linux::Route>(&message.object);
     const bool removed = route != nullptr && message.removed && route->type == linux::RouteType::kUnreachable;
     if (!removed && !std::holds_alternative<std::monostate>(message.object)) return;

@@ -13,9 +13,10 @@ namespace trireme::node {
 
 /// What a node's network needs of the machine, whoever makes its pods' interfaces.
 struct NodeNetworkOptions {
-  std::string folder;                 ///< CNI configuration and address leases live below it.
-  std::string bridge;                 ///< Of the pods.
-  std::vector<std::string> networks;  ///< Addresses of pods and services, in CIDR notation.
+  std::string folder;                              ///< CNI configuration and address leases live below it.
+  std::string bridge;                              ///< Of the pods.
+  std::vector<std::string> networks;               ///< Addresses of pods and services, in CIDR notation.
+  std::vector<std::string> routed_elsewhere = {};  ///< Those of them whose packets go to the machine's router.
 };
 
 /// Turns on forwarding (remembering what was set before) and makes addresses of pods and

@@ -7,12 +7,15 @@
 
 #include "api/recent_failures.h"
 #include "api/types/corev1.h"
+#include "base/host_port.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/word_list.h"
 #include "client/client.h"
 #include "client/event_recorder.h"
 #include "client/informer_factory.h"
 #include "client/network_view.h"
+#include "dialback/agent.h"
 #include "host/archive.h"
 #include "ingress/nginx.h"
 #include "ingress/request_failures.h"
@@ -61,6 +64,15 @@ bool lacks_only_a_network_plugin(const std::string& message) {
   return message.starts_with("container runtime network not ready: ") &&
          message.find("reason:NetworkPluginNotReady ") != std::string::npos &&
          message.find(", container runtime") == std::string::npos;
+}
+
+std::vector<std::string> addresses_in_status(const api::corev1::Node& node, std::string_view types) {
+  std::vector<std::string> found;
+  for (const auto& each : node.status.addresses) {
+    const auto address = is_among(types, each.type) ? IpAddress::parse(each.address) : std::nullopt;
+    if (address && std::ranges::count(found, address->to_string()) == 0) found.push_back(address->to_string());
+  }
+  return found;
 }
 
 /// Removes the rules and routes that an earlier start with the proxy has left.
@@ -138,7 +150,8 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
   if (!settings_.ingress) ingress::Nginx::end_leftover(machine.ingress_folder());
   const auto journal = restore_saved_rules(machine);
   if (settings_.enforces_policies) {
-    TRY_ASSIGN(policies_, policy::Enforcer::start({.node_name = settings_.machine.node_name},
+    const std::string saved = client_->local() ? "" : machine.network_folder() + "/policies.json";
+    TRY_ASSIGN(policies_, policy::Enforcer::start({.node_name = machine.node_name, .saved_file = saved},
                                                   {*informers_, client_, clock_, {}, journal}));
   } else {
     log::warning("Trireme enforces no network policies on this node (--disable)");
@@ -182,21 +195,69 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
   if (const auto plugins = cni_programs_of(settings_); plugins.ok()) {
     TRY_ASSIGN(portmap_, keep_portmap_rules(endpoint, *plugins, clock_, journal));
   }
+  follow_own_node(identity);
+  if (settings_.kubelet.options.dials_back) start_dial_back(identity);
   return {};
+}
+
+void Node::follow_own_node(const NodeIdentity& identity) {
+  using api::corev1::NodeAddress;
+  const auto handler = [this, notify = identity.on_published_addresses](const auto& before, const auto& after) {
+    if (!after || (before && std::ranges::equal(before->status.addresses, after->status.addresses, {},
+                                                &NodeAddress::address, &NodeAddress::address)))
+      return;
+    if (notify) notify(addresses_in_status(*after, "InternalIP ExternalIP"));
+    if (!settings_.kubelet.options.has_cloud_controller()) return;
+    // Pods are told the addresses that the cloud controller has chosen: the first of each family.
+    std::vector<std::string> chosen;
+    for (const std::string& address : addresses_in_status(*after, "InternalIP"))
+      chosen = shown_addresses({address}, chosen);
+    const std::lock_guard lock(kubelet_mutex_);
+    if (!chosen.empty() && !is_stopping_) kubelet_->set_addresses(std::move(chosen));
+  };
+  informers_->informer<api::corev1::Node>({.field_selector = "metadata.name=" + settings_.machine.node_name})
+      .add_handler(handler);
+  informers_->start();
+}
+
+void Node::start_dial_back(const NodeIdentity& identity) {
+  const std::string& bound = settings_.kubelet.options.address;
+  const dialback::Target kubelet{bound == "::" || bound == "0.0.0.0" ? "127.0.0.1" : bound, kubelet_->port()};
+  dialback::Agent::Options options{settings_.machine.node_name, identity.transport, identity.dial_back_transport};
+  if (!options.answers) options.answers = [transport = identity.transport] { return transport; };
+  options.locate = [this, kubelet](const dialback::Target& asked) -> Result<dialback::Target> {
+    if (asked.address.empty()) return kubelet;
+    if (IpAddress::parse(asked.address).value_or(IpAddress()).is_global_unicast() &&
+        kubelet_->has_pod_at(asked.address, asked.port))
+      return asked;
+    return Status(Reason::kForbidden,
+                  fmt::format("no pod of node {} is at {}; one in the host's network must declare the port",
+                              settings_.machine.node_name, host_port(asked.address, asked.port)));
+  };
+  dial_back_ = std::make_unique<dialback::Agent>(std::move(options), clock_);
+}
+
+void Node::set_api_endpoints(const std::vector<std::string>& endpoints) {
+  if (proxy_) proxy_->set_api_endpoints(endpoints);
 }
 
 void Node::on_api_servers(std::function<void(std::vector<std::string> urls)> changed) {
   using api::discoveryv1::EndpointSlice;
-  informers_->informer<EndpointSlice>().add_handler(
+  // The proxy and the DNS server watch all slices anyway.
+  const client::Scope scope =
+      proxy_ || dns_ ? client::Scope() : client::Scope{.ns = "default", .field_selector = "metadata.name=kubernetes"};
+  informers_->informer<EndpointSlice>(scope).add_handler(
       [changed = std::move(changed)](const auto& /*before*/, const std::shared_ptr<const EndpointSlice>& after) {
         if (after && after->metadata.namespace_ == "default" && after->metadata.name == "kubernetes") {
           changed(join::server_urls(*after));
         }
       });
+  informers_->start();
 }
 
 void Node::set_addresses(const std::vector<std::string>& addresses) {
-  if (kubelet_) kubelet_->set_addresses(published_addresses(settings_, addresses));
+  if (kubelet_ && !settings_.kubelet.options.has_cloud_controller())
+    kubelet_->set_addresses(published_addresses(settings_, addresses));
   if (overlay_)
     overlay_->set_interface(
         {.iface = settings_.overlay->interfaces(addresses), .iface_regex = {}, .iface_can_reach = {}});
@@ -283,6 +344,11 @@ Node::~Node() {
   if (dns_ && settings_.stop_pods) dns_->end_fallback();
   dns_.reset();
   portmap_.reset();
+  dial_back_.reset();
+  {
+    const std::lock_guard lock(kubelet_mutex_);
+    is_stopping_ = true;
+  }
   kubelet_.reset();
   if (host_ports_ && settings_.stop_pods) static_cast<void>(host_ports_->sync());
   host_ports_.reset();

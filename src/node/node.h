@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -17,6 +18,10 @@ class EventBroadcaster;
 class InformerFactory;
 class RawClient;
 }  // namespace trireme::client
+
+namespace trireme::dialback {
+class Agent;
+}
 
 namespace trireme::kubelet {
 class Kubelet;
@@ -58,6 +63,10 @@ struct NodeIdentity {
   std::string serving_key_file;
   std::string client_ca_file;
   const metrics::Source* certificate_metrics = nullptr;  ///< Outlives the node's kubelet; may be null.
+  /// See dialback::Agent::Options::answers. Null: `transport`.
+  std::function<Result<std::shared_ptr<net::Transport>>()> dial_back_transport = nullptr;
+  /// Gets the IP addresses in the Node's status, and again when they change. It only takes note; it may be null.
+  std::function<void(std::vector<std::string> addresses)> on_published_addresses = nullptr;
 };
 
 /// This machine as a node: its network and its kubelet.
@@ -72,6 +81,8 @@ class Node {
   /// Calls `changed`, which only takes note, with the URLs of the API servers that are alive, and again when others
   /// are. After `start`.
   void on_api_servers(std::function<void(std::vector<std::string> urls)> changed);
+  /// See proxy::Proxy::set_api_endpoints. After `start`.
+  void set_api_endpoints(const std::vector<std::string>& endpoints);
   /// The node's addresses have changed.
   void set_addresses(const std::vector<std::string>& addresses);
   /// Until the Node object says Ready. With --network=none also when nothing else is missing for it than a network
@@ -92,10 +103,14 @@ class Node {
 
  private:
   Status start_dns(std::shared_ptr<api::RecentFailures> failures);
+  void follow_own_node(const NodeIdentity& identity);
+  void start_dial_back(const NodeIdentity& identity);
 
   const NodeSettings settings_;
   std::shared_ptr<Clock> clock_;
   std::string endpoint_;
+  std::mutex kubelet_mutex_;  ///< Keeps the informers, which outlive the kubelet, from calling it at its end.
+  bool is_stopping_ = false;
   std::shared_ptr<client::RawClient> client_;
   std::unique_ptr<client::InformerFactory> informers_;  ///< Shared by the network modules and the kubelet.
   std::unique_ptr<overlay::Overlay> overlay_;           ///< Null with --network=none.
@@ -106,6 +121,7 @@ class Node {
   std::unique_ptr<policy::Enforcer> policies_;
   std::unique_ptr<HostPorts> host_ports_;  ///< Null with --network=none.
   std::unique_ptr<kubelet::Kubelet> kubelet_;
+  std::unique_ptr<dialback::Agent> dial_back_;
   std::unique_ptr<linux::nft::Watcher> portmap_;  ///< Null without CNI plugins on this machine.
 };
 

@@ -54,6 +54,7 @@ NodeNetworkOptions node_network_options(const NodeSettings& node) {
   NodeNetworkOptions out{.folder = node.machine.network_folder(), .bridge = node.machine.bridge_name()};
   // Another network plugin knows itself what to do with the addresses of pods.
   if (node.overlay) out.networks = config::range_texts(node.machine.network.pod_ranges);
+  if (node.overlay && node.overlay->config.backend == overlay::Backend::kAlloc) out.routed_elsewhere = out.networks;
   if (node.proxy) {
     for (const IpPrefix& range : node.machine.network.service_ranges) out.networks.push_back(range.to_string());
   }
@@ -72,6 +73,8 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(
   overlay::KubeLeaseOptions leases;
   leases.node_name = node.machine.node_name;
   leases.config = node.overlay->config;
+  leases.set_node_network_unavailable =
+      leases.config.backend != overlay::Backend::kAlloc;  // The route controller does.
   TRY_ASSIGN(leases.annotations, overlay::AnnotationNames::make());
   TRY(linux::make_dirs(data.network_folder()));
   // The device of another backend would keep the node's address, and VXLAN's would still accept unencrypted packets.
@@ -85,6 +88,7 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(
     (address.find(':') == std::string::npos ? overlay.public_ip : overlay.public_ipv6) = address;
   overlay.wireguard_key_file = data.network_folder() + "/wireguard.key";
   overlay.ip_masq = true;
+  overlay.trusted_sources = node.overlay->trusted_sources;
   overlay.masquerade_table = rules_table(data);
   overlay.forward_rules = node.overlay->forward_rules;
   overlay.forward_chain = forward_chain(data);

@@ -34,7 +34,8 @@ struct OverlaySettings {
   /// To which other nodes send the overlay's packets; empty: the machine's addresses.
   std::vector<std::string> external_addresses;
   bool forward_rules = true;
-  std::string interface;  ///< A name or an address; empty: that of the machine's addresses.
+  std::string interface;                       ///< A name or an address; empty: that of the machine's addresses.
+  std::vector<IpPrefix> trusted_sources = {};  ///< See overlay/peer_filter.h.
 
   std::vector<std::string> interfaces(const std::vector<std::string>& addresses) const {
     return interface.empty() ? addresses : std::vector{interface};

@@ -102,10 +102,15 @@ Status read_backend(const Value& object, NetworkConfig& config) {
     config.backend = Backend::kHostGw;
     return {};
   }
+  if (same_ignoring_case(type, "alloc")) {
+    config.backend = Backend::kAlloc;
+    return {};
+  }
   if (same_ignoring_case(type, "wireguard")) return read_wireguard_backend(*backend, config);
   if (::strcasecmp(std::string(type).c_str(), "vxlan") != 0) {
     return Status::bad_request(fmt::format(
-        "the network configuration's backend type \"{}\" is not supported; vxlan, host-gw and wireguard are", type));
+        "the network configuration's backend type \"{}\" is not supported; vxlan, host-gw, wireguard and alloc are",
+        type));
   }
   config.backend = Backend::kVxlan;
   TRY(read_number(*backend, "VNI", (int64_t{1} << 24) - 1, config.vni));
@@ -170,7 +175,7 @@ Status complete_family(const Cut& cut) {
 }  // namespace
 
 std::string_view to_string(Backend backend) {
-  constexpr std::string_view kNames[] = {"vxlan", "host-gw", "wireguard"};
+  constexpr std::string_view kNames[] = {"vxlan", "host-gw", "wireguard", "alloc"};
   return kNames[static_cast<size_t>(backend)];
 }
 
@@ -253,7 +258,7 @@ Status complete_subnets(NetworkConfig& config) {
 }
 
 uint32_t pod_mtu(const NetworkConfig& config, uint32_t external_mtu) {
-  if (config.backend == Backend::kHostGw) return external_mtu;
+  if (!config.has_tunnel()) return external_mtu;
   const uint32_t outer = config.mtu != 0 ? config.mtu : external_mtu;
   const uint32_t vxlan_overhead = config.enable_ipv6 ? kVxlanOverheadIpv6 : kVxlanOverhead;
   const uint32_t overhead = config.backend == Backend::kWireGuard ? kWireGuardOverhead : vxlan_overhead;

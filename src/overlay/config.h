@@ -9,7 +9,8 @@
 
 namespace trireme::overlay {
 
-enum class Backend : uint8_t { kVxlan, kHostGw, kWireGuard };
+/// With kAlloc, a node only sets up its own subnet, and a cloud's routes lead to the others.
+enum class Backend : uint8_t { kVxlan, kHostGw, kWireGuard, kAlloc };
 std::string_view to_string(Backend backend);
 
 /// flannel's net-conf.json.
@@ -43,6 +44,9 @@ struct NetworkConfig {
   std::string mode = "separate";  ///< A device for each family; with "auto", "ipv4" or "ipv6" one for both.
 
   bool operator==(const NetworkConfig&) const = default;
+
+  bool has_tunnel() const { return backend == Backend::kVxlan || backend == Backend::kWireGuard; }
+  uint16_t vxlan_port() const { return port != 0 ? port : 8472; }
 };
 
 /// BadRequest says what is wrong: no JSON, an address that is none, a backend that there is not.

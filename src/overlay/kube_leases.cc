@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "api/codec.h"
@@ -144,6 +145,8 @@ class KubeLeases final : public LeaseSource {
           &names.public_ipv6, &names.public_ip_overwrite, &names.public_ipv6_overwrite}) {
       if (before.metadata.annotations.get(*name) != after.metadata.annotations.get(*name)) return true;
     }
+    constexpr auto kText = &api::corev1::NodeAddress::address;
+    if (!std::ranges::equal(before.status.addresses, after.status.addresses, {}, kText, kText)) return true;
     if (after.metadata.name != own) return false;
     const auto* old_condition = network_condition(before);
     const auto* condition = network_condition(after);

@@ -15,7 +15,7 @@ using api::Value;
 
 /// One family's data of the backend, as flannel writes it: with its members in this order.
 std::string backend_data(const Lease& lease, const NetworkConfig& config, bool ipv6) {
-  if (config.backend == Backend::kHostGw) return "null";
+  if (!config.has_tunnel()) return "null";
   if (config.backend == Backend::kWireGuard) {
     return fmt::format(R"({{"PublicKey":"{}","Port":{}}})", base64_encode(lease.public_key),
                        ipv6 ? config.listen_port_ipv6 : config.listen_port);
@@ -133,6 +133,9 @@ Result<std::optional<Lease>> lease_of(const api::corev1::Node& node, const Netwo
     TRY(read_family(names.public_ipv6, names.backend_v6_data, subnets.ipv6, lease.ipv6_subnet, lease.public_ipv6));
   }
   if (lease.subnet.empty() && lease.ipv6_subnet.empty()) return std::optional<Lease>();
+  for (const auto& each : node.status.addresses) {
+    if (const auto address = IpAddress::parse(each.address)) lease.node_addresses.push_back(*address);
+  }
   return std::optional<Lease>(std::move(lease));
 }
 
@@ -178,7 +181,7 @@ std::optional<Lease> parse_subnet_key(std::string_view key) {
 }
 
 std::string lease_json(const Lease& lease, const NetworkConfig& config) {
-  const bool has_data = config.backend != Backend::kHostGw;
+  const bool has_data = config.has_tunnel();
   std::string out = fmt::format(R"({{"PublicIP":"{}","PublicIPv6":)",
                                 lease.public_ip.empty() ? "0.0.0.0" : lease.public_ip.to_string());
   out += lease.public_ipv6.empty() ? "null" : fmt::format("\"{}\"", lease.public_ipv6.to_string());

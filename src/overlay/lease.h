@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/types/corev1.h"
 #include "base/result.h"
@@ -30,6 +31,8 @@ struct Lease {
   std::string public_key;  ///< Raw.
   uint16_t port = 0;       ///< 0: that of the network's configuration.
   uint16_t port_ipv6 = 0;
+  /// Of the Node's status. Packets may come from one of these, and not from the public address.
+  std::vector<IpAddress> node_addresses = {};
 
   bool operator==(const Lease&) const = default;
 };

@@ -11,8 +11,6 @@ constexpr uint32_t kProxyMark = 0x4000;  // kube-proxy's own masquerading takes 
 constexpr int kSourceNat = 100;          // the priority that nft calls srcnat
 constexpr std::string_view kChain = "postrouting";
 
-nft::Table table_of(const std::string& name, bool ipv6) { return {ipv6 ? nft::Family::kIp6 : nft::Family::kIp, name}; }
-
 /// A network that an address is in, or (`not_in`) is not.
 struct End {
   const IpPrefix& network;
@@ -23,9 +21,7 @@ nft::Rule between(const End& source, const End& destination) {
   const bool ipv6 = source.network.address.is_ipv6();
   nft::Rule rule;
   const auto match = [&](nft::Field field, const End& side) {
-    const IpAddress& address = side.network.address;
-    const std::string_view bytes(reinterpret_cast<const char*>(address.bytes.data()), address.size());
-    rule.match_prefix(field, bytes, side.network.length, side.not_in);
+    rule.match_prefix(field, packet_bytes(side.network.address), side.network.length, side.not_in);
   };
   match(ipv6 ? nft::Field::kIp6Saddr : nft::Field::kIpSaddr, source);
   match(ipv6 ? nft::Field::kIp6Daddr : nft::Field::kIpDaddr, destination);

@@ -24,6 +24,7 @@
 #include "overlay/files.h"
 #include "overlay/forward.h"
 #include "overlay/masquerade.h"
+#include "overlay/peer_filter.h"
 #include "overlay/range_conflicts.h"
 #include "overlay/wireguard.h"
 
@@ -172,13 +173,14 @@ class RunningOverlay final : public Overlay {
     TRY_ASSIGN(std::vector<std::string> problems, range_conflicts(input.own));
     problems.insert(problems.end(), plan.problems.begin(), plan.problems.end());
     complain(problems);
+    const Status filtered = write_tables(input);  // Before the tunnel accepts its first packet.
     Applier applier(*netlink_);
     Status status = applier.apply(plan, input);
     watch(input, applier.device_links());
     const uint32_t mtu = pod_mtu(*config_, input.external.mtu);
     const Status forwarded = let_forwarded_pass();
     // Each of these tells that the one before it is done.
-    TRY(masquerade(input.own));
+    TRY(filtered);
     TRY(write_files(input.own, mtu));
     TRY(leases_->complete());
     TRY(forwarded);
@@ -258,23 +260,39 @@ class RunningOverlay final : public Overlay {
     interest_.links.insert(input.external.index);
   }
 
-  Status masquerade(const Lease& own) {
+  /// Masquerading, and the filter of VXLAN's senders.
+  Status write_tables(const PlanInput& input) {
     if (!options_.ip_masq) return {};
-    const bool same = own.subnet == masqueraded_.subnet && own.ipv6_subnet == masqueraded_.ipv6_subnet;
-    const bool touched = rules_touched_.exchange(false);
-    if (same && !touched) return {};
+    const Lease& own = input.own;
+    const std::string& name = options_.masquerade_table;
+    const bool filters = options_.trusted_sources && config_->backend == Backend::kVxlan;
+    std::set<IpAddress> senders = filters ? senders_of(input.others) : std::set<IpAddress>();
     // One batch has both families, and is saved under the first.
-    const nft::Table table{config_->enable_ipv4 && !own.subnet.empty() ? nft::Family::kIp : nft::Family::kIp6,
-                           options_.masquerade_table};
+    const nft::Table table = table_of(name, !config_->enable_ipv4 || own.subnet.empty());
+    const bool same = own.subnet == masqueraded_.subnet && own.ipv6_subnet == masqueraded_.ipv6_subnet;
+    const bool is_whole = rules_touched_.exchange(false) || !same;
+    if (!is_whole && senders == senders_) return {};
+    const auto everything = [&] {
+      nft::Batch batch;
+      masquerade_rules(name, *config_, own, batch);
+      if (filters) add_peer_filter(name, *config_, own, *options_.trusted_sources, batch);
+      change_senders(name, own, {}, senders, batch);
+      return batch;
+    };
     journal_->take_over(table);
-    nft::Batch batch;
-    masquerade_rules(options_.masquerade_table, *config_, own, batch);
+    nft::Batch batch = is_whole ? everything() : nft::Batch();
+    if (!is_whole) change_senders(name, own, senders_, senders, batch);
     if (Status status = nft_->commit(batch); !status.ok()) {
       rules_touched_ = true;
       return status.with_context("masquerading");
     }
-    journal_->save_snapshot(table, batch);
+    if (is_whole || journal_->needs_snapshot(table)) {
+      journal_->save_snapshot(table, is_whole ? batch : everything());
+    } else if (!batch.empty()) {
+      journal_->save_change(table, batch);
+    }
     masqueraded_ = own;
+    senders_ = std::move(senders);
     return {};
   }
 
@@ -351,6 +369,7 @@ class RunningOverlay final : public Overlay {
   MacAddress mac_ipv6_;
   std::set<std::string> complaints_;
   Lease masqueraded_;
+  std::set<IpAddress> senders_;
 
   std::string legacy_problem_;
 

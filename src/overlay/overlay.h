@@ -2,7 +2,9 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -21,6 +23,8 @@ struct OverlayOptions {
   std::string public_ipv6;
   std::string wireguard_key_file = "/run/flannel/wgkey";
   bool ip_masq = false;
+  /// With `ip_masq`: VXLAN is accepted only from the nodes and from these networks. Absent: from everywhere.
+  std::optional<std::vector<IpPrefix>> trusted_sources;
   std::string masquerade_table{kMasqueradeTable};
   /// Accept rules in iptables' chain FORWARD; false takes away what an earlier run has left.
   bool forward_rules = true;

@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "base/private_address.h"
 #include "overlay/subnet_set.h"
 
 namespace trireme::overlay {
@@ -30,11 +31,7 @@ Side side_of(const Lease& lease, bool ipv6) {
   return {lease.subnet, lease.public_ip, lease.vtep_mac};
 }
 
-bool is_private(const IpAddress& address) {
-  const auto contains = [&](const char* range) { return IpPrefix::parse(range)->contains(address); };
-  return address.empty() || contains("10.0.0.0/8") || contains("172.16.0.0/12") || contains("192.168.0.0/16") ||
-         contains("fc00::/7");
-}
+bool is_unusable_across_sites(const IpAddress& address) { return address.empty() || is_private(address); }
 
 class Planner {
  public:
@@ -50,7 +47,7 @@ class Planner {
  private:
   void plan_family(bool ipv6) {
     const Side own = side_of(input_.own, ipv6);
-    if (own.subnet.empty()) return;
+    if (own.subnet.empty() || input_.config.backend == Backend::kAlloc) return;
     const IpPrefix& network = ipv6 ? input_.config.ipv6_network : input_.config.network;
     const int device = static_cast<int>(plan_.devices.size());
     SubnetSet taken;
@@ -119,8 +116,9 @@ class Planner {
   bool uses_ipv6_endpoint(const Lease& lease, bool ipv6) const {
     const std::string& mode = input_.config.mode;
     if (mode != "auto") return mode == "separate" ? ipv6 : mode == "ipv6";
-    return lease.public_ip.empty() || (!lease.public_ipv6.empty() && is_private(lease.public_ip) &&
-                                       !is_private(lease.public_ipv6) && !is_private(input_.own.public_ipv6));
+    return lease.public_ip.empty() ||
+           (!lease.public_ipv6.empty() && is_unusable_across_sites(lease.public_ip) &&
+            !is_unusable_across_sites(lease.public_ipv6) && !is_unusable_across_sites(input_.own.public_ipv6));
   }
 
   void add_peer(const Lease& lease, bool ipv6, int device) {

@@ -30,8 +30,7 @@ Pki::Identity server_identity(const config::Machine& machine) {
     auto& names = IpAddress::parse(name) ? identity.ip_addresses : identity.dns_names;
     if (std::ranges::find(names, name) == names.end()) names.push_back(name);
   };
-  add(machine.advertise_address);
-  for (const std::string& address : machine.addresses) add(address);
+  for (const std::string& address : machine.all_addresses()) add(address);
   for (const std::string& name : machine.extra_names) add(name);
   return identity;
 }
@@ -47,6 +46,7 @@ Pki::Identity kubelet_server_identity(const config::Machine& machine) {
                          .use = net::CertificateUse::kServer,
                          .dns_names = {machine.node_name, "localhost"},
                          .ip_addresses = machine.addresses};
+  std::ranges::copy(machine.public_addresses, std::back_inserter(identity.ip_addresses));
   identity.ip_addresses.emplace_back("127.0.0.1");
   return identity;
 }

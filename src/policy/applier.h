@@ -22,6 +22,11 @@ class Applier {
   /// This node has a pod with these addresses, whatever policies there are: from now on, while rules are in force, it
   /// and its neighbours on the same link reach each other by the addresses that policies know, and by no others.
   virtual Status guard_link(const std::vector<Address>& pod) = 0;
+  /// A second set of rules, which holds beside the first (offline_rules.h). An applier may lack it.
+  virtual Status replace_offline(const Changes& /*everything*/) { return Status::unavailable("no offline rules"); }
+  virtual Status remove_offline() { return {}; }
+  /// Whether the first set, perhaps that of an earlier run, isolates one of the addresses.
+  virtual bool isolates(const std::vector<Address>& /*pod*/) { return false; }
   /// Follows a successful `apply`. An applier that saves its rules calls `everything` when it needs a new snapshot.
   virtual void compact(const std::function<Changes()>& /*everything*/) {}
 };

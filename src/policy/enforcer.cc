@@ -21,6 +21,7 @@
 #include "client/informer_factory.h"
 #include "policy/kernel_table.h"
 #include "policy/model.h"
+#include "policy/offline_rules.h"
 #include "policy/peer_feed.h"
 
 namespace trireme::policy {
@@ -154,6 +155,7 @@ class EnforcerImpl final : public Enforcer {
     inbox_->collect(false);
     worker_.request_stop();
     worker_.join();
+    if (known_ && (active_ || !model_->has_policies())) save(/*is_last=*/true);
     feed_.reset();
     retry_.reset();
   }
@@ -168,9 +170,15 @@ class EnforcerImpl final : public Enforcer {
     std::unique_lock lock(mutex_);
     TRY(applier_->guard_link(addresses).with_context("network policies"));
     sandboxes_[pod->metadata.uid] = addresses;
-    model_->set_sandbox(pod->metadata.uid, std::move(addresses));
+    model_->set_sandbox(pod->metadata.uid, addresses);
+    // A pod from a file has no version.
+    const bool is_static = pod->metadata.resource_version.empty();
+    if (!known_ && !listed.ok() && is_static && !options_.saved_file.empty() && offline_.admit(pod, addresses).ok())
+      return {};
     TRY(wait(lock, options_.admit_timeout, [&] { return known_; }));
-    for (const auto& policy : listed) take_early(policy);
+    if (listed.ok()) {
+      for (const auto& policy : *listed) take_early(policy);
+    }
     if (!model_->has_policies()) return {};
     if (!active_) {
       inbox_->wake();
@@ -187,6 +195,7 @@ class EnforcerImpl final : public Enforcer {
     const auto& meta = pod.metadata;
     const std::lock_guard lock(mutex_);
     sandboxes_.erase(meta.uid);
+    offline_.forget(meta.uid);
     model_->set_sandbox(meta.uid, {});
     if (!active_) return;
     // The server may have forgotten the pod, and given its name away, before this node was done with it.
@@ -278,12 +287,12 @@ class EnforcerImpl final : public Enforcer {
 
   /// The server's own word on the policies of a namespace: the pod that is to run may be newer than what the informer
   /// has. Without an answer what is known must do, so that a node that is cut off can start its pods again.
-  std::vector<std::shared_ptr<const NetworkPolicy>> list_policies(const std::string& ns) {
+  Result<std::vector<std::shared_ptr<const NetworkPolicy>>> list_policies(const std::string& ns) {
     std::vector<std::shared_ptr<const NetworkPolicy>> out;
     auto list = client_.list<NetworkPolicy, networkingv1::NetworkPolicyList>(ns);
     if (!list.ok()) {
       log::warning("A pod starts under the network policies as they were last known", {{"error", list.status()}});
-      return out;
+      return list.status();
     }
     for (NetworkPolicy& policy : list->items) out.push_back(std::make_shared<const NetworkPolicy>(std::move(policy)));
     return out;
@@ -345,7 +354,30 @@ class EnforcerImpl final : public Enforcer {
         remove_rules();
       }
       changed_.notify_all();
+      if (lock.owns_lock()) lock.unlock();
+      if (!content->policies.empty() || !content->namespaces.empty()) saver_.note_change();
+      end_offline_rules();
+      save(/*is_last=*/false);
     }
+  }
+
+  void end_offline_rules() {
+    const std::lock_guard lock(mutex_);
+    if (active_ ? stale_ : model_->has_policies()) return;
+    if (const Status ended = offline_.end(); !ended.ok()) {
+      log::error("Could not remove the rules under which static pods have started", {{"error", ended}});
+      retry();
+    }
+  }
+
+  /// Called by the worker, which alone changes `active_`, or after its end.
+  void save(bool is_last) {
+    const auto present = [this] {
+      SavedPolicies saved{policies_.list()};
+      if (active_) saved.namespaces = factory_.informer<corev1::Namespace>().list();
+      return saved;
+    };
+    saver_.save(present, is_last);
   }
 
   /// What the informer has by now counts, and what the server said to a new pod when it is newer: never a step back.
@@ -420,6 +452,8 @@ class EnforcerImpl final : public Enforcer {
     // Of two listed pods with one address, the younger one owns it.
     std::ranges::sort(pods, {}, [](const auto& pod) { return pod->metadata.creation_timestamp; });
     for (const auto& pod : pods) model_->set_pod(pod);
+    offline_.hand_over(*model_);
+    saver_.note_change();
     // Without a time limit, because the rules of an earlier run are still in force.
     if (!changed_.wait(lock, stop, [this] { return update_peers() || needs_all_pods(); })) return false;
     if (feed_ && feed_->is_refused() && !follow_all_pods(lock, stop)) return false;
@@ -496,6 +530,8 @@ class EnforcerImpl final : public Enforcer {
   client::Informer<corev1::Pod>* all_pods_ = nullptr;  ///< Replaces the feed once the server has refused it.
   bool lacks_peers_ = false;
   std::optional<client::Subset<corev1::Node>> ingress_nodes_;
+  OfflineRules offline_{options_.node_name, options_.saved_file, *applier_};
+  PolicySaver saver_{options_.saved_file, clock_, [inbox = inbox_] { inbox->wake(); }};  ///< Of the worker.
   std::jthread worker_;
 };
 

@@ -26,6 +26,7 @@ struct EnforcerOptions {
   std::string node_name;
   /// How long a new pod waits for policies that cannot be read yet, before its agent is told to try again.
   Duration admit_timeout = std::chrono::seconds(10);
+  std::string saved_file = {};  ///< See offline_rules.h. Empty: static pods wait for the API server, too.
 };
 
 struct EnforcerDependencies {

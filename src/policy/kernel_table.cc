@@ -2,8 +2,10 @@
 
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <array>
 #include <map>
+#include <mutex>
 #include <set>
 #include <utility>
 
@@ -33,6 +35,16 @@ constexpr Family kFamilies[] = {Family::kIpv4, Family::kIpv6};
 const nft::Table& table() {
   static const nft::Table kTable{nft::Family::kInet, kTableName};
   return kTable;
+}
+
+nft::Table offline_table() { return {nft::Family::kInet, kOfflineTableName}; }
+
+/// An absent table costs no transaction.
+Status remove_table(nft::Socket& socket, const nft::Table& removed) {
+  if (Status there = socket.table(removed).status(); !there.ok()) return there.is(Reason::kNotFound) ? Status() : there;
+  nft::Batch batch;
+  batch.destroy_table(removed);
+  return socket.commit(batch);
 }
 
 nft::Type type_of(Family family) { return family == Family::kIpv4 ? nft::Type::kIpv4 : nft::Type::kIpv6; }
@@ -142,15 +154,15 @@ nft::Rule kernel_rule(const Rule& rule, Direction direction) {
 /// Every host makes itself an IPv6 address for its link, also where the cluster has none of that family. Policies do
 /// not know whose it is: by these addresses the pods of one bridge would call each other past them. Nobody else uses
 /// them here, because they are not routed. Groups (mDNS has one) are left alone: who listens to them is not told here.
-void add_link_local_rules(nft::Batch& batch, const std::string& chain) {
+void add_link_local_rules(nft::Batch& batch, const nft::Table& table, const std::string& chain) {
   static const Address kLinkLocal = *Address::parse("fe80::");
   static const Address kGroups = *Address::parse("ff00::");
   const auto between_pods = [] {
     return of_family(Family::kIpv6).match_set({nft::Field::kIifName}, bridges_set().name);
   };
-  batch.add_rule(table(), chain,
+  batch.add_rule(table, chain,
                  between_pods().match_prefix(nft::Field::kIp6Daddr, bytes_of(kLinkLocal), 10).verdict(nft::drop()));
-  batch.add_rule(table(), chain,
+  batch.add_rule(table, chain,
                  between_pods()
                      .match_prefix(nft::Field::kIp6Saddr, bytes_of(kLinkLocal), 10)
                      .match_prefix(nft::Field::kIp6Daddr, bytes_of(kGroups), 8, true)
@@ -158,79 +170,94 @@ void add_link_local_rules(nft::Batch& batch, const std::string& chain) {
 }
 
 /// The chain of a hook, which leads packets of isolated pods to those pods' chains.
-void add_base_chain(nft::Batch& batch, Direction direction) {
+void add_base_chain(nft::Batch& batch, const nft::Table& table, Direction direction) {
   const std::string name = name_of(direction);
   nft::Chain chain;
   chain.name = name;
   chain.hook = nft::Hook::kForward;
   chain.priority = direction == Direction::kEgress ? kEgressPriority : kIngressPriority;
-  batch.add_chain(table(), chain);
+  batch.add_chain(table, chain);
   batch.add_rule(
-      table(), name,
+      table, name,
       nft::Rule().match_bits(nft::Field::kCtState, nft::kCtEstablished | nft::kCtRelated).verdict(nft::accept()));
   auto discovery = [] { return of_family(Family::kIpv6).match(nft::Field::kL4Proto, nft::byte_of(IPPROTO_ICMPV6)); };
-  batch.add_rule(table(), name,
+  batch.add_rule(table, name,
                  discovery()
                      .match_range(nft::Field::kIcmpType, nft::byte_of(kFirstDiscovery), nft::byte_of(kLastDiscovery))
                      .verdict(nft::accept()));
-  batch.add_rule(table(), name,
+  batch.add_rule(table, name,
                  discovery().match(nft::Field::kIcmpType, nft::byte_of(kListenerReport)).verdict(nft::accept()));
-  if (direction == Direction::kEgress) add_link_local_rules(batch, name);  // the first of the two
+  if (direction == Direction::kEgress) add_link_local_rules(batch, table, name);  // the first of the two
   for (Family family : kFamilies) {
     batch.add_rule(
-        table(), name,
+        table, name,
         of_family(family).match_set({source(family), destination(family)}, self_set(family)).verdict(nft::accept()));
   }
   for (Family family : kFamilies) {
     const nft::Field own = direction == Direction::kEgress ? source(family) : destination(family);
-    batch.add_rule(table(), name, of_family(family).verdict_map({own}, pods_map(direction, family)));
+    batch.add_rule(table, name, of_family(family).verdict_map({own}, pods_map(direction, family)));
   }
 }
 
-void add_changes(nft::Batch& batch, const Changes& changes, bool with_base_chains) {
-  for (const std::string& counter : changes.new_counters) batch.add_counter(table(), counter);
+void add_changes(nft::Batch& batch, const nft::Table& table, const Changes& changes, bool with_base_chains) {
+  for (const std::string& counter : changes.new_counters) batch.add_counter(table, counter);
   for (const auto& change : changes.sets) {
-    if (change.is_new) batch.add_set(table(), kernel_set(change.set));
+    if (change.is_new) batch.add_set(table, kernel_set(change.set));
   }
   for (const auto& change : changes.chains) {
     if (!change.is_new) {
-      batch.flush_chain(table(), change.chain.name);
+      batch.flush_chain(table, change.chain.name);
       continue;
     }
     nft::Chain chain;
     chain.name = change.chain.name;
-    batch.add_chain(table(), chain);
+    batch.add_chain(table, chain);
   }
   if (with_base_chains) {
-    add_base_chain(batch, Direction::kEgress);
-    add_base_chain(batch, Direction::kIngress);
+    add_base_chain(batch, table, Direction::kEgress);
+    add_base_chain(batch, table, Direction::kIngress);
   }
   for (const auto& change : changes.chains) {
     for (const Rule& rule : change.chain.rules) {
       if (rule.verdict == Rule::Verdict::kDrop)
-        batch.add_rule(table(), change.chain.name, nft::Rule().verdict(nft::jump(kNoteDropChain)));
-      batch.add_rule(table(), change.chain.name, kernel_rule(rule, change.chain.direction));
+        batch.add_rule(table, change.chain.name, nft::Rule().verdict(nft::jump(kNoteDropChain)));
+      batch.add_rule(table, change.chain.name, kernel_rule(rule, change.chain.direction));
     }
   }
   for (const auto& change : changes.sets) {
     const nft::Set set = kernel_set(change.set);
-    if (!change.removed.empty()) batch.delete_elements(table(), set, kernel_elements(change.set, change.removed));
-    if (!change.added.empty()) batch.add_elements(table(), set, kernel_elements(change.set, change.added));
+    if (!change.removed.empty()) batch.delete_elements(table, set, kernel_elements(change.set, change.removed));
+    if (!change.added.empty()) batch.add_elements(table, set, kernel_elements(change.set, change.added));
   }
   // What is gone refers to one another: first all lose their rules, then they go.
-  for (const std::string& chain : changes.gone_chains) batch.flush_chain(table(), chain);
-  for (const std::string& chain : changes.gone_chains) batch.delete_chain(table(), chain);
-  for (const SetInfo& set : changes.gone_sets) batch.delete_set(table(), set.name);
-  for (const std::string& counter : changes.gone_counters) batch.delete_counter(table(), counter);
+  for (const std::string& chain : changes.gone_chains) batch.flush_chain(table, chain);
+  for (const std::string& chain : changes.gone_chains) batch.delete_chain(table, chain);
+  for (const SetInfo& set : changes.gone_sets) batch.delete_set(table, set.name);
+  for (const std::string& counter : changes.gone_counters) batch.delete_counter(table, counter);
 }
+
+/// The offline rules, which the watcher's thread restores, because the enforcer's waits for the API server meanwhile.
+struct OfflineTable {
+  std::mutex mutex;
+  nft::Batch batch;  ///< Empty: there are none.
+
+  void restore() {
+    const std::lock_guard lock(mutex);
+    auto socket = nft::Socket::open();
+    if (!socket.ok() || socket->table(offline_table()).ok()) return;
+    if (const Status restored = socket->commit(batch); !restored.ok())
+      log::error("Could not restore the network policies of static pods", {{"error", restored}});
+  }
+};
 
 class KernelTableImpl final : public KernelTable {
  public:
   KernelTableImpl(nft::Socket socket, linux::Netlink netlink, std::shared_ptr<nft::Journal> journal,
-                  std::unique_ptr<nft::Watcher> watcher)
+                  std::shared_ptr<OfflineTable> offline, std::unique_ptr<nft::Watcher> watcher)
       : socket_(std::move(socket)),
         netlink_(std::move(netlink)),
         journal_(std::move(journal)),
+        offline_(std::move(offline)),
         watcher_(std::move(watcher)) {
     // What an earlier run knew holds until it is told of the pods again.
     if (const auto known = socket_.elements(table(), bridges_set().name); known.ok()) {
@@ -240,7 +267,7 @@ class KernelTableImpl final : public KernelTable {
 
   Status replace(const Changes& everything) override {
     journal_->take_over(table());
-    const nft::Batch batch = snapshot_of(everything);
+    const nft::Batch batch = snapshot_of(table(), everything);
     TRY(socket_.commit(batch));
     journal_->save_snapshot(table(), batch);
     stands_ = true;
@@ -249,12 +276,12 @@ class KernelTableImpl final : public KernelTable {
 
   Status apply(const Changes& changes) override {
     nft::Batch batch;
-    add_changes(batch, changes, false);
+    add_changes(batch, table(), changes, false);
     return commit_change(batch);
   }
 
   void compact(const std::function<Changes()>& everything) override {
-    if (journal_->needs_snapshot(table())) journal_->save_snapshot(table(), snapshot_of(everything()));
+    if (journal_->needs_snapshot(table())) journal_->save_snapshot(table(), snapshot_of(table(), everything()));
   }
 
   Status guard_link(const std::vector<Address>& pod) override {
@@ -273,23 +300,40 @@ class KernelTableImpl final : public KernelTable {
   Status remove() override {
     stands_ = false;
     journal_->forget(kTableName);
-    if (Status there = socket_.table(table()).status(); !there.ok()) {
-      return there.is(Reason::kNotFound) ? Status() : there;
-    }
-    nft::Batch batch;
-    batch.destroy_table(table());
-    return socket_.commit(batch);
+    return remove_table(socket_, table());
+  }
+
+  Status replace_offline(const Changes& everything) override {
+    const std::lock_guard lock(offline_->mutex);
+    offline_->batch = snapshot_of(offline_table(), everything);
+    return socket_.commit(offline_->batch);
+  }
+
+  Status remove_offline() override {
+    const std::lock_guard lock(offline_->mutex);
+    offline_->batch.clear();
+    return remove_table(socket_, offline_table());
+  }
+
+  bool isolates(const std::vector<Address>& pod) override {
+    return std::ranges::any_of(pod, [&](const Address& address) {
+      return std::ranges::any_of(std::array{Direction::kIngress, Direction::kEgress}, [&](Direction direction) {
+        const std::string map = pods_map(direction, address.is_ipv6() ? Family::kIpv6 : Family::kIpv4);
+        return std::ranges::count(socket_.elements(table(), map).value_or({}), bytes_of(address), &nft::Element::key) >
+               0;
+      });
+    });
   }
 
  private:
-  nft::Batch snapshot_of(const Changes& everything) const {
+  nft::Batch snapshot_of(const nft::Table& table, const Changes& everything) const {
     nft::Batch batch;
-    batch.destroy_table(table());
-    batch.add_table(table());
-    batch.add_set(table(), bridges_set());
-    for (const std::string& bridge : bridges_) batch.add_element(table(), bridges_set(), {.key = bridge});
-    add_note_drop_chain(batch, table());
-    add_changes(batch, everything, true);
+    batch.destroy_table(table);
+    batch.add_table(table);
+    batch.add_set(table, bridges_set());
+    for (const std::string& bridge : bridges_) batch.add_element(table, bridges_set(), {.key = bridge});
+    add_note_drop_chain(batch, table);
+    add_changes(batch, table, everything, true);
     return batch;
   }
 
@@ -317,6 +361,7 @@ class KernelTableImpl final : public KernelTable {
   std::set<std::string> bridges_;
   bool stands_ = false;
   const std::shared_ptr<nft::Journal> journal_;
+  const std::shared_ptr<OfflineTable> offline_;
   const std::unique_ptr<nft::Watcher> watcher_;
 };
 
@@ -326,13 +371,16 @@ Result<std::unique_ptr<KernelTable>> KernelTable::open(std::function<void()> on_
                                                        std::shared_ptr<nft::Journal> journal) {
   TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
   TRY_ASSIGN(linux::Netlink netlink, linux::Netlink::open());
-  const auto on_change = [journal, on_lost = std::move(on_lost)](const auto& events, const std::stop_token& /*stop*/) {
+  const auto offline = std::make_shared<OfflineTable>();
+  const auto on_change = [journal, offline, on_lost = std::move(on_lost)](const auto& events,
+                                                                          const std::stop_token& /*stop*/) {
     journal->restore();
     if (nft::has_deletion(events, table().name)) on_lost();
+    if (nft::has_deletion(events, kOfflineTableName)) offline->restore();
   };
   TRY_ASSIGN(auto watcher, nft::Watcher::start("policy-nft", socket.port_id(), on_change));
-  return std::unique_ptr<KernelTable>(
-      std::make_unique<KernelTableImpl>(std::move(socket), std::move(netlink), std::move(journal), std::move(watcher)));
+  return std::unique_ptr<KernelTable>(std::make_unique<KernelTableImpl>(
+      std::move(socket), std::move(netlink), std::move(journal), offline, std::move(watcher)));
 }
 
 Result<std::vector<PolicyCount>> policy_counts() {
@@ -358,12 +406,8 @@ Result<std::vector<PolicyCount>> policy_counts() {
 
 Status remove_kernel_table() {
   TRY_ASSIGN(nft::Socket socket, nft::Socket::open());
-  if (Status there = socket.table(table()).status(); !there.ok()) {
-    return there.is(Reason::kNotFound) ? Status() : there;
-  }
-  nft::Batch batch;
-  batch.destroy_table(table());
-  return socket.commit(batch);
+  TRY(remove_table(socket, offline_table()));
+  return remove_table(socket, table());
 }
 
 }  // namespace trireme::policy

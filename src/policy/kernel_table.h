@@ -13,6 +13,8 @@ namespace trireme::policy {
 
 /// The node's own nftables table, of family inet.
 inline constexpr const char* kTableName = "trireme-policy";
+/// The one of offline_rules.h.
+inline constexpr const char* kOfflineTableName = "trireme-policy-offline";
 
 /// Rules in the kernel, in the network namespace of the thread that calls `open`.
 /// Packets are seen where they are forwarded, after service addresses were translated; what the machine itself sends
@@ -38,7 +40,7 @@ struct PolicyCount {
 /// Of all policies in the kernel, by namespace and name; none while no policy is in force.
 Result<std::vector<PolicyCount>> policy_counts();
 
-/// What `trireme reset` does: removes the table, if it is there.
+/// What `trireme reset` does: removes both tables, if they are there.
 Status remove_kernel_table();
 
 }  // namespace trireme::policy

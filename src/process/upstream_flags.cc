@@ -70,7 +70,7 @@ constexpr Group kGroups[] = {
      "debug-socket-path default-not-ready-toleration-seconds default-unreachable-toleration-seconds "
      "delete-collection-workers enable-garbage-collector? endpoint-reconciler-type "
      "etcd-count-metric-poll-period etcd-db-metric-poll-interval etcd-healthcheck-timeout "
-     "etcd-readycheck-timeout external-hostname kubelet-preferred-address-types kubelet-timeout "
+     "etcd-readycheck-timeout external-hostname kubelet-timeout "
      "kubernetes-service-node-port lease-reuse-duration-seconds livez-grace-period min-request-timeout "
      "request-timeout service-account-jwks-uri shutdown-send-retry-after? tracing-config-file"},
     {"kube-controller-manager", true, "one CA signs for all signers: --cluster-signing-cert-file",

@@ -10,6 +10,21 @@ namespace trireme::proxy {
 
 using api::discoveryv1::EndpointSlice;
 
+std::vector<SlicePointer> api_slices(const std::vector<std::string>& endpoints) {
+  std::vector<SlicePointer> slices;
+  for (const std::string& text : endpoints) {
+    const std::optional<HostPort> endpoint = parse_host_port(text, 0);
+    if (!endpoint) continue;
+    api::discoveryv1::EndpointSlice slice;
+    slice.address_type = endpoint->address.find(':') == std::string::npos ? "IPv4" : "IPv6";
+    slice.endpoints.emplace_back().addresses = {endpoint->address};
+    slice.ports.emplace_back().name = "https";
+    slice.ports.back().port = endpoint->port;
+    slices.push_back(std::make_shared<const api::discoveryv1::EndpointSlice>(std::move(slice)));
+  }
+  return slices;
+}
+
 std::vector<EndpointInfo> endpoints_of(const ServiceView& view, const api::corev1::ServicePort& port, bool ip6,
                                        const NodeView& node) {
   std::map<Target, EndpointInfo> found;

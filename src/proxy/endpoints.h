@@ -20,12 +20,16 @@ struct ServiceView {
   std::vector<SlicePointer> slices;
 };
 
+/// Slices of default/kubernetes that have these endpoints ("203.0.113.1:6443").
+std::vector<SlicePointer> api_slices(const std::vector<std::string>& endpoints);
+
 /// Who this node is, as far as it matters for choosing.
 struct NodeView {
   std::string name;
-  std::string zone;                    ///< topology.kubernetes.io/zone
-  std::vector<std::string> addresses;  ///< InternalIPs, bytes.
-  std::vector<Prefix> pod_ranges;      ///< Only where they tell who is a pod: Options::Local::kNodeRanges.
+  std::string zone;                             ///< topology.kubernetes.io/zone
+  std::vector<std::string> addresses;           ///< InternalIPs, bytes.
+  std::vector<Prefix> pod_ranges;               ///< Only where they tell who is a pod: Options::Local::kNodeRanges.
+  std::vector<std::string> nat_addresses = {};  ///< ExternalIPs that no interface has, bytes.
   auto operator<=>(const NodeView&) const = default;
 };
 

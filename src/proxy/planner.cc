@@ -207,7 +207,7 @@ Change Planner::update(const std::vector<std::string>& keys, const Look& look) {
   for (const std::string& key : keys) {
     ServiceView view = look(key);
     std::vector<std::string> wanted;
-    if (view.service && is_proxied(*view.service)) wanted = fronts_of(*view.service, ip6_);
+    if (view.service && is_proxied(*view.service)) wanted = fronts_of(*view.service, node_, ip6_);
     auto kept = kept_.find(key);
     if (kept != kept_.end()) {
       std::vector<std::string> gone;
@@ -220,7 +220,7 @@ Change Planner::update(const std::vector<std::string>& keys, const Look& look) {
   for (const std::string& key : keys) {
     const ServiceView& view = views.at(key);
     std::vector<std::string> wanted;
-    if (view.service && is_proxied(*view.service)) wanted = fronts_of(*view.service, ip6_);
+    if (view.service && is_proxied(*view.service)) wanted = fronts_of(*view.service, node_, ip6_);
     for (const std::string& front : wanted) {
       auto [owner, taken] = owners_.try_emplace(front, key);
       if (taken || owner->second == key) continue;

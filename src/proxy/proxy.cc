@@ -96,6 +96,8 @@ class Paths final : public net::Handler {
   WallTime started_;
 };
 
+constexpr const char* kApiService = "default/kubernetes";
+
 class RunningProxy final : public Proxy {
  public:
   RunningProxy(ProxyOptions options, ProxyDependencies dependencies)
@@ -148,6 +150,14 @@ class RunningProxy final : public Proxy {
     const uint64_t until = reported_;
     return applied_changed_.wait_for(lock, timeout, [&] { return started_ && applied_ >= until; });
   }
+  void set_api_endpoints(const std::vector<std::string>& endpoints) override {
+    {
+      const std::lock_guard lock(mutex_);
+      api_slices_ = api_slices(endpoints);
+    }
+    mark(kApiService);
+  }
+
   std::string metrics() const override { return metrics_.print(); }
   uint16_t healthz_port() const override { return healthz_server_ ? healthz_server_->port() : 0; }
   uint16_t metrics_port() const override { return metrics_server_ ? metrics_server_->port() : 0; }
@@ -279,8 +289,10 @@ class RunningProxy final : public Proxy {
       }
       if (const std::string* zone = label(node->metadata.labels, kZoneLabel)) view.zone = *zone;
       for (const auto& address : node->status.addresses) {
-        if (address.type != "InternalIP") continue;
-        if (auto bytes = parse_address(address.address)) view.addresses.push_back(std::move(*bytes));
+        const auto bytes = parse_address(address.address);
+        if (bytes && address.type == "InternalIP") view.addresses.push_back(*bytes);
+        if (bytes && address.type == "ExternalIP" && !linux::is_local_address(address_text(*bytes)))
+          view.nat_addresses.push_back(*bytes);
       }
       eligible = !node->metadata.deletion_timestamp;
       for (const auto& taint : node->spec.taints) {
@@ -476,6 +488,7 @@ class RunningProxy final : public Proxy {
     view.service = services_->get(key);
     const std::lock_guard lock(mutex_);
     if (auto at = slices_.find(key); at != slices_.end()) view.slices = at->second.all;
+    if (key == kApiService && !api_slices_.empty()) view.slices = api_slices_;
     return view;
   }
 
@@ -565,6 +578,7 @@ class RunningProxy final : public Proxy {
   };
   std::unordered_map<std::string, Slices> slices_;  ///< By service.
   NodeView node_view_;
+  std::vector<SlicePointer> api_slices_ = api_slices(options_.api_endpoints);
   bool node_changed_ = false;
   uint64_t reported_ = 0;
   uint64_t applied_ = 0;

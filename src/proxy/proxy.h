@@ -18,6 +18,7 @@ namespace trireme::proxy {
 struct ProxyOptions {
   std::string node_name;
   Options rules;
+  std::vector<std::string> api_endpoints;  ///< See Proxy::set_api_endpoints.
   bool ip4 = true;
   bool ip6 = true;  ///< Where the kernel has it.
   /// Of /healthz and /livez; none: off. All IPv4 addresses stand for all addresses, here and below, as to a Go program.
@@ -59,6 +60,9 @@ class Proxy {
 
   /// Waits until everything that had been reported when it was called stands in the rules. False: not in that time.
   virtual bool wait_applied(Duration timeout) = 0;
+  /// Leads default/kubernetes to these ("203.0.113.1:6443") on a node that cannot reach its endpoints. Empty: to its
+  /// endpoints.
+  virtual void set_api_endpoints(const std::vector<std::string>& endpoints) = 0;
   /// Prometheus text, by kube-proxy's names.
   virtual std::string metrics() const = 0;
   /// Of the servers; 0 when they are off.

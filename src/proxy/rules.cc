@@ -53,7 +53,7 @@ struct Addresses {
   std::vector<std::string> load_balancer;  ///< Of status.loadBalancer, unless they are a proxy's (KEP-1860).
 };
 
-Addresses addresses_of(const Service& service, bool ip6) {
+Addresses addresses_of(const Service& service, const NodeView& node, bool ip6) {
   Addresses out;
   std::vector<std::string> cluster = service.spec.cluster_ips;
   if (cluster.empty()) cluster.push_back(service.spec.cluster_ip);
@@ -65,6 +65,11 @@ Addresses addresses_of(const Service& service, bool ip6) {
       if (!ingress.ip.empty() && ingress.ip_mode.value_or("VIP") != "Proxy") texts.push_back(ingress.ip);
     }
     out.load_balancer = addresses_of(texts, ip6);
+  }
+  // Through 1:1 NAT, packets for the node's public address arrive for its own.
+  if (std::ranges::find_first_of(out.load_balancer, node.nat_addresses) != out.load_balancer.end()) {
+    std::ranges::copy_if(node.addresses, std::back_inserter(out.load_balancer),
+                         [&](const std::string& address) { return is_ip6(address) == ip6; });
   }
   return out;
 }
@@ -81,7 +86,7 @@ class Compiler {
       : view_(view), service_(*view.service), node_(node), ip6_(ip6), owns_(owns), before_(before) {}
 
   ServiceRules run() {
-    addresses_ = addresses_of(service_, ip6_);
+    addresses_ = addresses_of(service_, node_, ip6_);
     for (const std::string& address : addresses_.cluster) add(SetId::kClusterIps, address);
     for (const ServicePort& port : service_.spec.ports) compile_port(port);
     std::sort(out_.entries.begin(), out_.entries.end());
@@ -375,9 +380,9 @@ bool is_proxied(const Service& service) {
   return !service.spec.cluster_ip.empty() && service.spec.cluster_ip != "None";
 }
 
-std::vector<std::string> fronts_of(const Service& service, bool ip6) {
+std::vector<std::string> fronts_of(const Service& service, const NodeView& node, bool ip6) {
   std::set<std::string> out;
-  Addresses addresses = addresses_of(service, ip6);
+  Addresses addresses = addresses_of(service, node, ip6);
   for (const ServicePort& port : service.spec.ports) {
     uint8_t protocol = protocol_number(port.protocol);
     for (const auto* list : {&addresses.cluster, &addresses.external, &addresses.load_balancer}) {

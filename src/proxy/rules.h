@@ -134,7 +134,7 @@ struct ServiceRules {
 bool is_proxied(const api::corev1::Service& service);
 /// address . protocol . port and (for node ports) protocol . port of everything the service listens on: no two services
 /// can have the same.
-std::vector<std::string> fronts_of(const api::corev1::Service& service, bool ip6);
+std::vector<std::string> fronts_of(const api::corev1::Service& service, const NodeView& node, bool ip6);
 /// `owns` tells whether the service may have that front; `before` what `compile` gave last time.
 ServiceRules compile(const ServiceView& view, const NodeView& node, bool ip6,
                      const std::function<bool(const std::string&)>& owns, const Arrangements& before);

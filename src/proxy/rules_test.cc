@@ -93,6 +93,21 @@ TEST(RulesTest, NodePortsExternalIpsAndLoadBalancersAreMasqueraded) {
                   "masquerade-nodeports tcp . 30080"));
 }
 
+TEST(RulesTest, BehindNatALoadBalancerIsServedAndRestrictedAtTheNodesOwnAddress) {
+  auto service = make_service("web", {"10.96.0.10"});
+  set_load_balancer(*service, "203.0.113.9", 30080);
+  service->spec.load_balancer_source_ranges = {"198.51.100.0/24"};
+  const auto count = [&](const NodeView& node, const char* address) {
+    return std::ranges::count_if(lines({service, {make_slice("web", kTwo)}}, false, node),
+                                 [&](const std::string& line) { return line.find(address) != std::string::npos; });
+  };
+  NodeView behind = kNode;
+  behind.nat_addresses = {*parse_address("203.0.113.9")};
+  EXPECT_EQ(count(kNode, "192.0.2.1 "), 0);
+  EXPECT_EQ(count(behind, "192.0.2.1 "), count(kNode, "203.0.113.9 "));
+  EXPECT_EQ(fronts_of(*service, behind, false).size(), fronts_of(*service, kNode, false).size() + 1);
+}
+
 TEST(RulesTest, ALoadBalancerThatIsAProxyIsLeftToItself) {
   auto service = make_service("web", {"10.96.0.10"});
   set_load_balancer(*service, "203.0.113.9", 30080, "Proxy");
@@ -213,7 +228,7 @@ TEST(RulesTest, AFrontThatAnotherServiceHasIsLeftOut) {
               },
               {});
   EXPECT_THAT(describe(rules, false), Not(Contains(HasSubstr("198.51.100.7"))));
-  EXPECT_THAT(fronts_of(*service, false), ::testing::SizeIs(2));
+  EXPECT_THAT(fronts_of(*service, kNode, false), ::testing::SizeIs(2));
 }
 
 TEST(RulesTest, DatagramPortsRememberWhereFlowsMayGo) {

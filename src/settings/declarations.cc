@@ -8,6 +8,8 @@
 #include "api/cron.h"
 #include "controllers/runtime/flags.h"
 #include "dns/upstreams.h"
+#include "join/discovery.h"
+#include "join/prepared.h"
 #include "process/command_line.h"
 #include "process/component.h"
 #include "process/upstream_flags.h"
@@ -109,10 +111,10 @@ auto either_or(std::string_view one, std::string_view other) {
 
 /// A file is read later. A cluster publishes its network as JSON.
 Status check_backend(const std::string& text) {
-  constexpr std::string_view kNames[] = {"", "vxlan", "host-gw", "wireguard", "none"};
+  constexpr std::string_view kNames[] = {"", "vxlan", "host-gw", "wireguard", "alloc", "none"};
   if (std::ranges::count(kNames, text) > 0 || text.ends_with(".json") || text.starts_with('{')) return {};
   return Status::bad_request(
-      fmt::format("\"{}\" is neither vxlan, host-gw, wireguard, none nor the path of a net-conf.json", text));
+      fmt::format("\"{}\" is neither vxlan, host-gw, wireguard, alloc, none nor the path of a net-conf.json", text));
 }
 
 Status check_dns_addresses(const std::vector<std::string>& addresses) {
@@ -155,10 +157,15 @@ void declare_node(Table& table, Values& values) {
       .check_each(check_address);
   table
       .add("node-public-ip", &values.node_public_ip,
-           "addresses that the Node shows as its ExternalIP, and that load balancers get in place of node-ip")
+           "public addresses of this machine, also behind 1:1 NAT: for its certificates, its Node's ExternalIP, and "
+           "the statuses of load balancers and Ingresses")
       .check_each(check_address);
   table.add("overlay-interface", &values.overlay_interface,
-            "name or address of the interface that carries the overlay's packets (default: that of node-ip)");
+            "name or address of the interface that carries the overlay's packets, and has the default node-ip");
+  table
+      .add("overlay-trusted-sources", &values.overlay_trusted_sources,
+           "CIDR ranges from which VXLAN packets are accepted, besides the addresses of the nodes")
+      .check_each(check_network);
   table.add("node-labels", &values.node_labels, "labels of this node: KEY=VALUE");
   table.add("node-taints", &values.node_taints, "taints with which this node registers: KEY=VALUE:EFFECT");
   table.add("max-pods", &values.max_pods, "pods that may run on this node; 0: the kubelet's default of 110");
@@ -192,7 +199,8 @@ void declare_node(Table& table, Values& values) {
             "use a running containerd (unix:///run/containerd/containerd.sock) instead of starting one");
   table
       .add("network", &values.network,
-           "how pods of different machines reach each other: vxlan, host-gw, wireguard, the path of a flannel "
+           "how pods of different machines reach each other: vxlan, host-gw, wireguard, alloc (by a cloud's routes), "
+           "the path of a flannel "
            "net-conf.json, or "
            "none: a network plugin that is configured in /etc/cni/net.d (default: vxlan, or as the cluster has it)")
       .check(check_backend)
@@ -350,12 +358,31 @@ void declare_control_plane(Table& table, Values& values) {
   }
 }
 
+void declare_unattended_join(Table& table, Values& values, const char* about_servers) {
+  table.add("initial-servers", &values.invitation.initial_servers, about_servers).check_each(join::server_url);
+  table
+      .add("unsafe-skip-ca-verification", &values.invitation.skips_ca_verification,
+           "join without ca-hash; every holder of the token can then pose as the cluster")
+      .also("discovery-token-unsafe-skip-ca-verification");
+}
+
 void declare_joining_server(Table& table, Values& values) {
   table.section("More servers");
   table.add("join", &values.invitation.address,
             "ADDRESS:PORT of a server of a cluster that keeps its objects in etcd: become one more server of it");
-  table.add("token", &values.invitation.token, "what `trireme token create --control-plane` on that server printed");
+  table.add("token", &values.invitation.token,
+            "with join: what `trireme token create --control-plane` on that server printed; otherwise the token that a "
+            "new cluster accepts from nodes");
   table.add("ca-hash", &values.invitation.ca_hashes, "SHA-256 of the cluster CA's public key; may be repeated");
+  declare_unattended_join(
+      table, values,
+      "own addresses of the servers that form a new cluster; a blank server joins the cluster that one of them runs");
+  table
+      .add("server-token", &values.server_token,
+           "token that a new cluster accepts from servers, and by which they join it")
+      .check(unless_empty(join::BootstrapToken::parse));
+  table.add("initial-ca", &values.initial_ca, "certificate and key of a new cluster's CA, as PEM in base64")
+      .check(unless_empty(join::parse_prepared_authority));
 }
 
 void declare_joining_node(Table& table, Values& values) {
@@ -364,6 +391,8 @@ void declare_joining_node(Table& table, Values& values) {
             "bootstrap token that `trireme token create` or `trireme server` printed");
   table.add("ca-hash", &values.invitation.ca_hashes, "SHA-256 of the cluster CA's public key; may be repeated")
       .also("discovery-token-ca-cert-hash");
+  declare_unattended_join(table, values,
+                          "addresses of servers or of their balancer, which a new node tries until it has joined");
   table.section("Warm standby");
   table.add("standby", &values.standby,
             "keep a copy of the server's state and keys, from which `trireme promote` makes this machine the server");

@@ -30,6 +30,7 @@ Result<overlay::NetworkConfig> read_network(const std::string& network, const st
     (ipv6 ? config.ipv6_network : config.network) = range;
   }
   if (network == "host-gw") config.backend = overlay::Backend::kHostGw;
+  if (network == "alloc") config.backend = overlay::Backend::kAlloc;
   if (network == "wireguard") {
     config.backend = overlay::Backend::kWireGuard;
     config.keepalive_seconds = 25;  // Keeps the way through a NAT open.
@@ -77,7 +78,9 @@ proxy::ProxyOptions proxy_options(const Resolution& in, const config::Machine& m
   config.cluster_cidr = config::joined_ranges(machine.network.pod_ranges);
   config.service_cidr = config::joined_ranges(machine.network.service_ranges);
   config.nodeport_addresses = in.values.nodeport_addresses;
-  return in.take(proxy::options_of(config));
+  proxy::ProxyOptions options = in.take(proxy::options_of(config));
+  if (in.records.membership) options.api_endpoints = in.records.membership->api_endpoints;
+  return options;
 }
 
 node::NodeDnsOptions dns_options(const Resolution& in, const config::Machine& machine) {
@@ -101,7 +104,7 @@ ingress::IngressOptions ingress_options(const Resolution& in, const node::NodeSe
           .http_port = in.values.ingress_http_port,
           .https_port = in.values.ingress_https_port,
           .max_rules = in.values.ingress_max_rules,
-          .published = node.machine.addresses,
+          .published = node::shown_addresses(node.machine.addresses, in.values.node_public_ip),
           .resolvers = node.machine.network.dns_addresses,
           .trusted_proxies = in.values.ingress_trusted_proxies,
           .node_name = node.machine.node_name,
@@ -112,7 +115,7 @@ ingress::IngressOptions ingress_options(const Resolution& in, const node::NodeSe
 std::vector<std::string> reserved_ports(const Resolution& in, const node::NodeSettings& node, bool etcd_ports) {
   std::vector<std::string> ports = in.host.ssh_ports;
   ports.insert(ports.end(), in.values.reserved_ports.begin(), in.values.reserved_ports.end());
-  if (node.overlay && node.overlay->config.backend != overlay::Backend::kHostGw) ports.emplace_back("8472/UDP");
+  if (node.overlay && node.overlay->config.has_tunnel()) ports.emplace_back("8472/UDP");
   if (node.overlay && node.overlay->config.backend == overlay::Backend::kWireGuard)
     ports.insert(ports.end(), {"51820/UDP", "51821/UDP"});
   if (etcd_ports) ports.insert(ports.end(), {"2379", "2380"});
@@ -127,7 +130,7 @@ std::vector<std::string> reserved_ports(const Resolution& in, const node::NodeSe
   return {unique.begin(), unique.end()};
 }
 
-kubelet::KubeletOptions kubelet_defaults(const Resolution& in, const node::NodeSettings& node) {
+kubelet::KubeletOptions kubelet_defaults(const Resolution& in, const node::NodeSettings& node, bool has_other_servers) {
   const config::Machine& machine = node.machine;
   kubelet::KubeletOptions kubelet;
   if (!machine.in_default_folder()) {
@@ -141,6 +144,10 @@ kubelet::KubeletOptions kubelet_defaults(const Resolution& in, const node::NodeS
   kubelet.images_dir = machine.images_folder();
   kubelet.serves_ingress = node.ingress && node.overlay;
   kubelet.node_ip = node::published_addresses(node, machine.addresses);
+  kubelet.is_node_ip_detected = machine.follows_addresses && machine.address_interface.empty();
+  // The one server of a cluster reaches its own node directly.
+  kubelet.dials_back =
+      in.role == Role::kJoin ? !(in.records.membership && in.records.membership->facts.is_kubeadm) : has_other_servers;
   kubelet.external_ip = in.values.node_public_ip;
   kubelet.node_lease_duration_seconds = in.values.node_lease_duration_seconds;
   kubelet.cgroup_root = machine.cgroup_root();
@@ -187,6 +194,7 @@ kubelet::Configuration kubelet_configuration(const Resolution& in, const kubelet
   for (const std::string& argument : values.kubelet_arguments)
     words.push_back(argument.starts_with("--") ? argument : "--" + argument);
   in.check(flags.parse(words).status().with_context("--kubelet-arg"));
+  if (kubelet.node_ip != defaults.node_ip) kubelet.is_node_ip_detected = false;
   for (const auto& [key, value] : kubelet.node_labels) in.check(check_own_label(key));
   in.check(kubelet::validate(kubelet).with_context("the kubelet's settings"));
   return config;
@@ -204,16 +212,22 @@ node::NodeSettings node_settings(const Resolution& in, const config::Machine& ma
   in.check(config::check_node_name(machine.node_name));
   node::NodeSettings node{
       .machine = machine, .stop_pods = in.values.stop_pods, .enforces_policies = in.runs(BuiltIn::kNetworkPolicy)};
-  if (overlay)
+  if (overlay) {
     node.overlay = {*overlay, in.values.node_external_ip, in.values.iptables_forward_rules,
                     in.values.overlay_interface};
+    for (const std::string& text : in.values.overlay_trusted_sources) {
+      const IpPrefix host = IpPrefix::host(IpAddress::parse(text).value_or(IpAddress()));
+      node.overlay->trusted_sources.push_back(IpPrefix::parse(text).value_or(host));
+    }
+  }
   node.local_api_port = static_cast<uint16_t>(in.values.local_api_port);
   node.uses_usual_places = uses_usual_places(in, node);
   node.runtime = runtime_settings(in, node);
   if (in.runs(BuiltIn::kProxy)) node.proxy = proxy_options(in, machine);
   if (in.runs(BuiltIn::kDns) && !machine.network.dns_addresses.empty()) node.dns = dns_options(in, machine);
   if (in.runs(BuiltIn::kIngress) && in.values.ingress) node.ingress = ingress_options(in, node);
-  node.kubelet = kubelet_configuration(in, kubelet_defaults(in, node));
+  node.kubelet = kubelet_configuration(
+      in, kubelet_defaults(in, node, etcd_ports || !in.values.etcd_servers.empty() || in.records.joined_server));
   node.kubelet.options.reserved_ports = reserved_ports(in, node, etcd_ports);
   return node;
 }

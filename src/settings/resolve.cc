@@ -87,12 +87,27 @@ std::string node_name_of(const Resolution& in, const config::DataFolder& folder)
   return in.records.node_name.empty() ? in.host.name : in.records.node_name;
 }
 
+/// A server that has run at the default route's address stays there, because nodes and etcd know it by that.
+std::string address_interface_of(const Resolution& in) {
+  const std::string& recorded = in.records.server_address;
+  const bool has_run_elsewhere =
+      recorded.empty() ? in.records.cluster.has_value() : recorded == in.host.addresses.front();
+  return in.values.node_ip.empty() && !has_run_elsewhere ? in.values.overlay_interface : "";
+}
+
 config::Machine machine_of(const Resolution& in, const config::DataFolder& folder) {
   config::Machine machine{folder};
   machine.node_name = node_name_of(in, folder);
   machine.cluster_name = in.values.cluster_name;
   machine.follows_addresses = in.values.node_ip.empty();
   machine.addresses = machine.follows_addresses ? in.host.addresses : in.take(parse_node_addresses(in.values.node_ip));
+  machine.address_interface = address_interface_of(in);
+  if (auto found = linux::addresses_on(in.host.interfaces, machine.address_interface); !found.empty())
+    machine.addresses = std::move(found);
+  for (const auto* list : {&in.values.node_public_ip, &in.values.node_external_ip}) {
+    for (const std::string& text : *list)
+      machine.public_addresses.push_back(IpAddress::parse(text).value_or(IpAddress()).to_string());
+  }
   const std::string& advertised = in.values.advertise_address;
   machine.advertise_address = advertised.empty() ? machine.addresses.front() : advertised;
   machine.many_machines = in.role == Role::kServer || in.role == Role::kJoin;
@@ -156,6 +171,38 @@ AddonSettings addon_settings(const Resolution& in, const config::Machine& machin
           .fake_nodes = in.values.fake_nodes};
 }
 
+join::Prepared prepared_secrets(const Resolution& in) {
+  const Values& values = in.values;
+  join::Prepared prepared;
+  if (!values.initial_ca.empty()) prepared.authority = in.take(join::parse_prepared_authority(values.initial_ca));
+  if (!values.server_token.empty()) prepared.server_token = in.take(join::BootstrapToken::parse(values.server_token));
+  // On a server that joins by hand, `token` is the one of its own invitation.
+  const bool has_joined = in.records.joined_server && values.invitation.initial_servers.empty();
+  if (values.invitation.token.empty() || !values.invitation.address.empty() || has_joined) return prepared;
+  const auto token = join::BootstrapToken::parse(values.invitation.token);
+  if (!token.ok() && !in.records.cluster) in.check(token.status().with_context("flag --token"));
+  if (!token.ok()) return prepared;
+  prepared.node_token = *token;
+  if (const auto& other = prepared.server_token; other && (other->id == token->id || other->secret == token->secret))
+    in.check(
+        Status::bad_request("flag --server-token: both halves must differ from those of --token, which nodes have"));
+  return prepared;
+}
+
+/// A machine that waits for ever must not wait with settings that cannot work.
+Status check_unattended_join(const Resolution& in, const Settings& settings) {
+  if (in.role == Role::kInspect || in.records.membership || in.records.cluster || in.records.joined_server) return {};
+  join::Invitation invitation = settings.invitation;
+  if (in.role == Role::kServer) {
+    if (!invitation.address.empty()) return Status::bad_request("flag --initial-servers: it replaces --join");
+    if (in.values.server_token.empty())
+      return Status::bad_request("flag --initial-servers needs --server-token; `trireme token prepare` writes both");
+    invitation.token = in.values.server_token;
+    invitation.skips_ca_verification |= invitation.initial_servers.size() == 1;  // That server joins nothing.
+  }
+  return join::discovery_options(invitation).status();
+}
+
 }  // namespace
 
 Result<Settings> Resolved::checked() && {
@@ -203,7 +250,12 @@ Resolved resolve(const Input& input, const Host& host, const Records& records) {
         "`programs: host`"));
   }
   settings.facts = published_facts(bound, overlay);
+  if (!values.node_public_ip.empty()) settings.facts.public_address = values.node_public_ip.front();
   settings.invitation = values.invitation;
+  if (in.role == Role::kServer) settings.prepared = prepared_secrets(in);
+  if (const auto& authority = settings.prepared.authority)
+    settings.invitation.ca_hashes.push_back(in.take(net::public_key_fingerprint(authority->certificate_pem)));
+  if (!values.invitation.initial_servers.empty()) in.check(check_unattended_join(in, settings));
   if (values.standby) settings.standby_interval = values.standby_interval;
   if (values.standby && values.standby_interval < std::chrono::seconds(1))
     in.check(Status::bad_request("flag --standby-interval: at least 1s"));

@@ -55,7 +55,9 @@ controlplane::StoreSettings store_settings(const Resolution& in, const config::M
     servers = in.records.joined_server->etcd_servers;
   }
   store.member.join = servers;
-  store.runs_member = in.role != Role::kApiServer && (values.etcd || was_member);
+  const bool is_one_of_several =
+      values.invitation.initial_servers.size() > 1 && values.etcd_servers.empty() && !in.records.has_store_file;
+  store.runs_member = in.role != Role::kApiServer && (values.etcd || was_member || is_one_of_several);
   store.is_own_etcd =
       store.runs_member || (!servers.empty() && values.etcd_ca_file.empty() && in.records.has_etcd_authority);
   const std::optional<int64_t> quota = in.take(parse_quota(values.store_quota));
@@ -100,6 +102,8 @@ controlplane::ApiSettings api_settings(const Resolution& in, const config::Machi
   api.bind_address = machine.bind_address;
   api.port = static_cast<uint16_t>(values.https_port);
   api.advertise_address = machine.advertise_address;
+  api.serves_dial_back = true;
+  api.is_on_node = in.role == Role::kApiServer || !values.no_node;
   api.token_auth_file = values.token_auth_file;
   api.admission = {values.enable_admission_plugins, values.disable_admission_plugins,
                    values.admission_control_config_file};

@@ -8,6 +8,7 @@
 #include "controlplane/settings.h"
 #include "join/cluster_info.h"
 #include "join/joining.h"
+#include "join/prepared.h"
 #include "node/settings.h"
 
 namespace trireme::settings {
@@ -38,6 +39,7 @@ struct Settings {
   UpgradeSettings upgrade;
   join::ClusterFacts facts;  ///< The settings that a server publishes for the machines that join.
   join::Invitation invitation;
+  join::Prepared prepared;                   ///< Of a server.
   std::optional<Duration> standby_interval;  ///< Set on a standby.
   std::string ready_file;
 };

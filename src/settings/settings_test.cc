@@ -42,6 +42,23 @@ class ResolveTest : public testing::Test {
                                   .dns_hosts = "nas.example=192.0.2.9"};
 };
 
+TEST_F(ResolveTest, TheOverlaysInterfaceHasTheAddressOfAMachineThatHasNotRunElsewhere) {
+  host_.interfaces = {{"eth0", {"192.0.2.7"}}, {"eth1", {"10.0.0.7"}}};
+  EXPECT_EQ(settings({"--overlay-interface=eth1"}).machine.advertise_address, "10.0.0.7");
+  EXPECT_EQ(settings({"--overlay-interface=eth1", "--node-ip=192.0.2.7"}).machine.advertise_address, "192.0.2.7");
+  records_.server_address = "192.0.2.7";
+  EXPECT_EQ(settings({"--overlay-interface=eth1"}).machine.advertise_address, "192.0.2.7");
+}
+
+TEST_F(ResolveTest, AnUnattendedMachineDoesNotWaitWithSettingsThatCannotWork) {
+  const std::string servers = "--initial-servers=192.0.2.1,192.0.2.2";
+  const std::string token = "abcdef.0123456789abcdef";
+  EXPECT_THAT(errors({servers}), ElementsAre(HasSubstr("--server-token")));
+  EXPECT_THAT(errors({servers, "--token=" + token}, Role::kJoin), ElementsAre(HasSubstr("--ca-hash")));
+  EXPECT_THAT(errors({servers, "--token=" + token, "--unsafe-skip-ca-verification"}, Role::kJoin), IsEmpty());
+  EXPECT_THAT(errors({"--token=" + token, "--server-token=" + token}), ElementsAre(HasSubstr("must differ")));
+}
+
 TEST_F(ResolveTest, TheHostFillsInWhatIsNotGiven) {
   const config::Machine detected = settings({}).machine;
   EXPECT_EQ(detected.kubeconfig_file(), "/nowhere/cluster/admin.kubeconfig");

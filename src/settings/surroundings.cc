@@ -14,6 +14,7 @@
 #include "linux/file.h"
 #include "linux/own_addresses.h"
 #include "linux/process.h"
+#include "net/client_connection.h"
 #include "node/settings.h"
 
 namespace trireme::settings {
@@ -56,6 +57,7 @@ std::string api_version_of(const config::DataFolder& folder, const Records& reco
 Host probe_host() {
   Host host{.name = config::default_node_name(),
             .addresses = linux::own_addresses(),
+            .interfaces = linux::interface_addresses(),
             .has_ipv6 = linux::has_ipv6(),
             .has_cni_config = !linux::list_dir(node::kUsualCniConfigFolder).empty(),
             .program = linux::executable_of(::getpid()).value_or(""),
@@ -71,6 +73,8 @@ Records read_records(const config::DataFolder& folder) {
   // A folder that this user may not enter says nothing.
   if (::access(folder.data_dir.c_str(), R_OK | X_OK) != 0) return records;
   records.node_name = config::recorded_node_name(folder.data_dir);
+  records.server_address =
+      net::parse_base_url(linux::read_file(folder.server_address_file()).value_or("")).value_or({}).host;
   records.cluster = take_record(config::read_cluster_record(folder.data_dir), records);
   records.membership = take_record(join::read_membership(folder.membership_file()), records);
   records.joined_server = take_record(read_joined_server(folder.control_plane_file()), records);

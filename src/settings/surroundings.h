@@ -9,6 +9,7 @@
 #include "controlplane/etcd_roster.h"
 #include "join/control_plane.h"
 #include "join/membership.h"
+#include "linux/own_addresses.h"
 
 /// What the settings depend on besides flags and files. Reading it changes nothing.
 namespace trireme::settings {
@@ -16,6 +17,7 @@ namespace trireme::settings {
 struct Host {
   std::string name = "node";
   std::vector<std::string> addresses = {"127.0.0.1"};
+  linux::InterfaceAddresses interfaces = {};
   bool has_ipv6 = false;
   std::vector<std::string> ssh_ports = {"22"};
   bool has_cni_config = false;  ///< /etc/cni/net.d has a file.
@@ -28,6 +30,7 @@ Host probe_host();
 struct Records {
   std::vector<Status> damage;  ///< A failure for each record that cannot be read.
   std::string node_name;
+  std::string server_address;  ///< At which a server has last run.
   std::optional<config::ClusterRecord> cluster;
   std::string api_version;                      ///< Empty for a new cluster.
   std::optional<join::Membership> membership;   ///< Of a node that has joined.

@@ -29,6 +29,7 @@ struct Values {
   std::vector<std::string> node_external_ip;
   std::vector<std::string> node_public_ip;
   std::string overlay_interface;
+  std::vector<std::string> overlay_trusted_sources;
   std::vector<std::string> node_labels;
   std::vector<std::string> node_taints;
   int max_pods = 0;
@@ -115,6 +116,8 @@ struct Values {
 
   // Joining.
   join::Invitation invitation;
+  std::string server_token;
+  std::string initial_ca;
   bool standby = false;
   Duration standby_interval = std::chrono::seconds(10);
 };

@@ -26,7 +26,8 @@ TEST(PodLog, ComesFromThePodsNode) {
   LogKubelet kubelet;
   std::string reached;
   apiserver::Options options;
-  options.kubelet_transport = [&](const std::string& url) -> Result<std::unique_ptr<net::Transport>> {
+  options.kubelet_transport = [&](const std::string&,
+                                  const std::string& url) -> Result<std::unique_ptr<net::Transport>> {
     reached = url;
     return net::in_process_transport(kubelet, {});
   };

@@ -56,7 +56,7 @@ class Streaming : public testing::Test {
 
   apiserver::Options options() {
     apiserver::Options options;
-    options.kubelet_transport = [this](const std::string&) {
+    options.kubelet_transport = [this](const std::string&, const std::string&) {
       return net::http_transport({.base_url = kubelet_.url()});
     };
     return options;

@@ -8,6 +8,7 @@
 #include "api/types/corev1.h"
 #include "apiserver/admission/plugin_settings.h"
 #include "apiserver/admission/pod_security/policy.h"
+#include "apiserver/api_server.h"
 #include "base/result.h"
 
 /// Which admission plugins run, and their settings: the flags --enable-admission-plugins and
@@ -45,6 +46,7 @@ struct Configuration {
   WebhookUsers mutating_webhook_users;
   WebhookUsers validating_webhook_users;
   bool allow_privileged = true;
+  PodConnectors pod_connectors;  ///< For webhooks; see Options.
 };
 
 /// Reads the file, and those that it names (relative to its own folder). BadRequest in upstream's words for unknown

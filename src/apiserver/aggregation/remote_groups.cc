@@ -101,7 +101,7 @@ const Description& Snapshot::description(const ServicePointer& service) const {
 
 RemoteGroups::RemoteGroups(Dependencies dependencies)
     : dependencies_(std::move(dependencies)),
-      client_(dependencies_.caches),
+      client_(dependencies_.caches, dependencies_.pod_connectors),
       services_(dependencies_.caches, {&api::resource_of<APIService>()}, list_remote),
       descriptions_(std::make_shared<std::map<std::string, Description>>()) {}
 

@@ -45,6 +45,7 @@ class RemoteGroups {
     std::shared_ptr<Caches> caches;
     std::shared_ptr<Clock> clock;
     std::function<net::CertifiedKey()> identity;  ///< The front proxy's certificate; may be null.
+    PodConnectors pod_connectors;
     std::function<Status(const std::string& name, const Condition& condition)> write_condition;
   };
   explicit RemoteGroups(Dependencies dependencies);

@@ -21,6 +21,12 @@ class RecordedExchange final : public net::ForwardingExchange {
     record_->start(status, annotations_);
     wrapped()->start(status, std::move(headers));
   }
+  bool upgrade(net::Headers headers, Input input) override {
+    if (!wrapped()->upgrade(std::move(headers), std::move(input))) return false;
+    record_->start(101, annotations_);
+    return true;
+  }
+  void resume_input() override { wrapped()->resume_input(); }
 
  private:
   const std::shared_ptr<Record> record_;

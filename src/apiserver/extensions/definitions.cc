@@ -249,9 +249,9 @@ struct Definitions::State {
   }
 };
 
-Definitions::Definitions(std::shared_ptr<Caches> caches)
+Definitions::Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_connectors)
     : caches_(std::move(caches)),
-      webhooks_(std::make_shared<webhook::Client>(caches_)),
+      webhooks_(std::make_shared<webhook::Client>(caches_, std::move(pod_connectors))),
       state_(std::make_shared<State>()) {
   // Called while a cache is filled or follows the store: it must not wait for anything, and takes what is known.
   caches_->set_refine([state = state_](const api::ResourceInfo& resource, api::Object& object) {

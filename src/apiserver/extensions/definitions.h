@@ -81,7 +81,7 @@ struct Served {
 class Definitions {
  public:
   /// Fills in the defaults of custom objects that `caches` reads from the store, from then on.
-  explicit Definitions(std::shared_ptr<Caches> caches);
+  Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_connectors);
   ~Definitions();
 
   /// As of now, every acknowledged write included.

@@ -40,9 +40,6 @@ CachedPointer wrap(T object) {
 
 }  // namespace
 
-MetricsApi::MetricsApi(std::shared_ptr<Caches> caches, std::shared_ptr<Clock> clock, Dial dial)
-    : caches_(std::move(caches)), clock_(std::move(clock)), dial_(std::move(dial)) {}
-
 bool MetricsApi::serves(const api::ResourceInfo& resource) { return resource.group == metrics::kGroupName; }
 
 std::shared_ptr<MetricsApi::Kubelet> MetricsApi::kubelet_of(const std::string& node) {
@@ -53,9 +50,9 @@ std::shared_ptr<MetricsApi::Kubelet> MetricsApi::kubelet_of(const std::string& n
 }
 
 Status MetricsApi::refresh(const Node& node, Kubelet& kubelet, std::stop_token stop) {
-  TRY_ASSIGN(std::string url, kubelet_url(node));
+  TRY_ASSIGN(std::string url, kubelet_url(options_, node));
   if (!kubelet.transport || kubelet.url != url) {
-    TRY_ASSIGN(kubelet.transport, dial_(url));
+    TRY_ASSIGN(kubelet.transport, options_.kubelet_transport(node.metadata.name, url));
     kubelet.url = std::move(url);
   }
   net::Request request;
@@ -69,7 +66,7 @@ Status MetricsApi::refresh(const Node& node, Kubelet& kubelet, std::stop_token s
 }
 
 MetricsApi::UsagePointer MetricsApi::ask(const Node& node, std::stop_token stop) {
-  if (!dial_ || !is_ready(node)) return nullptr;
+  if (!may_wait() || !is_ready(node)) return nullptr;
   const std::shared_ptr<Kubelet> kubelet = kubelet_of(node.metadata.name);
   const std::scoped_lock lock(kubelet->mutex);
   if (kubelet->asked && clock_->monotonic() - *kubelet->asked < kFresh) return kubelet->usage;

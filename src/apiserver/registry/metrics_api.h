@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -10,6 +9,7 @@
 #include <vector>
 
 #include "api/scheme.h"
+#include "apiserver/api_server.h"
 #include "apiserver/http/context.h"
 #include "apiserver/registry/usage.h"
 #include "apiserver/watch/caches.h"
@@ -23,13 +23,12 @@ namespace trireme::apiserver {
 /// https://kubernetes.io/docs/tasks/debug/debug-cluster/resource-metrics-pipeline/
 class MetricsApi {
  public:
-  using Dial = std::function<Result<std::unique_ptr<net::Transport>>(const std::string& base_url)>;
-  /// `dial` opens a connection to a kubelet; without it there are no metrics.
-  MetricsApi(std::shared_ptr<Caches> caches, std::shared_ptr<Clock> clock, Dial dial);
+  /// `options` must outlive the object. Without their `kubelet_transport` there are no metrics.
+  explicit MetricsApi(const Options& options) : options_(options) {}
 
   static bool serves(const api::ResourceInfo& resource);
   /// Whether a request may have to wait for kubelets.
-  bool may_wait() const { return dial_ != nullptr; }
+  bool may_wait() const { return options_.kubelet_transport != nullptr; }
   /// Answers a get or a list. Blocks until the kubelets have answered.
   void serve(RequestContext& context, const api::ResourceInfo& resource, std::stop_token stop);
 
@@ -57,9 +56,9 @@ class MetricsApi {
   Result<std::vector<CachedPointer>> measure_pods(const RequestContext& context, const api::ResourceInfo& resource,
                                                   std::stop_token stop);
 
-  const std::shared_ptr<Caches> caches_;
-  const std::shared_ptr<Clock> clock_;
-  const Dial dial_;
+  const Options& options_;
+  const std::shared_ptr<Caches> caches_ = options_.caches;
+  const std::shared_ptr<Clock> clock_ = options_.clock;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Kubelet>> kubelets_;  ///< By node.
 };

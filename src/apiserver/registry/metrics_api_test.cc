@@ -67,7 +67,8 @@ class MetricsApiTest : public testing::Test {
     Options options;
     options.clock = clock_;
     options.store = store::memory_store(clock_);
-    options.kubelet_transport = [this](const std::string& url) -> Result<std::unique_ptr<net::Transport>> {
+    options.kubelet_transport = [this](const std::string&,
+                                       const std::string& url) -> Result<std::unique_ptr<net::Transport>> {
       EXPECT_EQ(url, "https://10.0.0.1:10250");
       ++dialled_;
       return net::in_process_transport(kubelet_, {});

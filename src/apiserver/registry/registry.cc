@@ -102,15 +102,15 @@ Status may_create(authz::Authorizer& authorizer, const RequestContext& context) 
 Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
     : options_(options),
       clock_(options.clock),
-      definitions_(std::make_shared<extensions::Definitions>(options.caches)),
+      definitions_(std::make_shared<extensions::Definitions>(options.caches, options.pod_connectors)),
       lifecycle_(std::make_shared<extensions::Lifecycle>(options.caches, definitions_, options.clock)),
       storage_(std::make_shared<Storage>(options.caches, options.clock, options.event_ttl)),
       reader_(options.caches, options.clock, std::move(metrics), options.random),
-      usage_(options.caches, options.clock, options.kubelet_transport),
+      usage_(options),
       components_(options.caches),
       streams_(options.max_streams_per_user),
       streaming_(options, streams_),
-      remote_groups_({options.caches, options.clock, options.front_proxy_identity,
+      remote_groups_({options.caches, options.clock, options.front_proxy_identity, options.pod_connectors,
                       [this](const auto& name, const auto& condition) {
                         return api_services_->write_condition(name, condition);
                       }}) {

@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <array>
-
 #include "base/host_port.h"
 
 namespace trireme::apiserver {
@@ -16,12 +14,10 @@ constexpr int32_t kKubeletPort = 10250;
 
 }  // namespace
 
-Result<std::string> kubelet_url(const corev1::Node& node) {
-  constexpr std::array<std::string_view, 3> kPreferred = {corev1::kNodeInternalIP, corev1::kNodeExternalIP,
-                                                          corev1::kNodeHostName};
+Result<std::string> kubelet_url(const Options& options, const corev1::Node& node) {
   int32_t port = node.status.daemon_endpoints.kubelet_endpoint.port;
   if (port == 0) port = kKubeletPort;
-  for (std::string_view type : kPreferred) {
+  for (const std::string& type : options.kubelet_address_types) {
     for (const auto& address : node.status.addresses) {
       if (address.type != type) continue;
       return "https://" + host_port(address.address, port);
@@ -35,8 +31,8 @@ Result<std::shared_ptr<net::Transport>> connect_to_kubelet(const Options& option
     return Status(Reason::kMethodNotAllowed, "this server has no way to reach kubelets").with_code(501);
   }
   TRY_ASSIGN(const auto node, options.caches->get<corev1::Node>("", name));
-  TRY_ASSIGN(const std::string url, kubelet_url(*node));
-  TRY_ASSIGN(auto transport, options.kubelet_transport(url));
+  TRY_ASSIGN(const std::string url, kubelet_url(options, *node));
+  TRY_ASSIGN(auto transport, options.kubelet_transport(name, url));
   return std::shared_ptr<net::Transport>(std::move(transport));
 }
 

@@ -94,13 +94,14 @@ void Streaming::proxy(const Context& context, const api::ResourceInfo& resource)
   auto prepare = [&]() -> Status {
     TRY_ASSIGN(const ProxyTarget target,
                find_proxy_target(*options_.caches, resource, context->info.ns, context->info.name, options_.random));
-    if (!target.kubelet_of.empty()) {
-      TRY_ASSIGN(transport, connect_to_kubelet(options_, target.kubelet_of));
+    if (target.base_url.empty()) {
+      TRY_ASSIGN(transport, connect_to_kubelet(options_, target.node));
       return {};
     }
     prefix.target_host = target.base_url.substr(target.base_url.find("://") + 3);
     net::HttpTransportOptions options;
     options.base_url = target.base_url;
+    if (options_.pod_connectors && !target.node.empty()) options.connector = options_.pod_connectors(target.node);
     options.upgraded_bytes_per_second = options_.max_connection_bytes_per_second;
     options.timeout = Duration::zero();       // the client decides how long it waits
     options.tls.insecure_skip_verify = true;  // a pod's certificate is for names that its own clients use

@@ -16,12 +16,13 @@ namespace corev1 = api::corev1;
 
 namespace {
 
-Result<ProxyTarget> target_at(const SchemeNamePort& asked, const std::string& address, std::string_view port) {
+Result<ProxyTarget> target_at(const SchemeNamePort& asked, const std::string& node, const std::string& address,
+                              std::string_view port) {
   const auto ip = IpAddress::parse(address);
   if (!ip || !ip->is_global_unicast()) return Status::bad_request("address not allowed");
   std::string host = ip->is_ipv6() ? "[" + address + "]" : address;
   if (!port.empty()) host.append(":").append(port);
-  return ProxyTarget{.base_url = (asked.scheme.empty() ? "http" : asked.scheme) + "://" + host, .kubelet_of = {}};
+  return ProxyTarget{.base_url = (asked.scheme.empty() ? "http" : asked.scheme) + "://" + host, .node = node};
 }
 
 Result<ProxyTarget> pod_target(Caches& caches, const std::string& ns, const SchemeNamePort& asked) {
@@ -31,18 +32,20 @@ Result<ProxyTarget> pod_target(Caches& caches, const std::string& ns, const Sche
     if (!port.empty()) break;
     if (!container.ports.empty()) port = std::to_string(container.ports.front().container_port);
   }
-  return target_at(asked, pod->status.pod_ip, port);
+  return target_at(asked, pod->spec.node_name, pod->status.pod_ip, port);
 }
 
-/// Whether the endpoint is a pod of the service's own namespace with that address. What somebody wrote into an
+/// The pod of the service's own namespace that has the endpoint's address, or null. What somebody wrote into an
 /// Endpoints object by hand is not reached through this server.
-bool is_pod(Caches& caches, const std::string& ns, const corev1::EndpointAddress& address) {
-  if (!address.target_ref || address.target_ref->namespace_ != ns) return false;
+std::shared_ptr<const corev1::Pod> pod_of(Caches& caches, const std::string& ns,
+                                          const corev1::EndpointAddress& address) {
+  if (!address.target_ref || address.target_ref->namespace_ != ns) return nullptr;
   const auto pod = caches.get<corev1::Pod>(ns, address.target_ref->name);
-  if (!pod.ok()) return false;
-  const auto& ips = (*pod)->status.pod_ips;
-  return (*pod)->status.pod_ip == address.ip ||
-         std::any_of(ips.begin(), ips.end(), [&](const corev1::PodIP& each) { return each.ip == address.ip; });
+  if (!pod.ok()) return nullptr;
+  const corev1::PodStatus& status = (*pod)->status;
+  const bool has_address =
+      status.pod_ip == address.ip || std::ranges::count(status.pod_ips, address.ip, &corev1::PodIP::ip) > 0;
+  return has_address ? *pod : nullptr;
 }
 
 Result<ProxyTarget> service_target(Caches& caches, const std::string& ns, SchemeNamePort asked,
@@ -74,7 +77,8 @@ Result<ProxyTarget> service_target(Caches& caches, const std::string& ns, Scheme
   while (!choices.empty()) {
     const size_t at = random() % choices.size();
     const Choice choice = choices[at];
-    if (is_pod(caches, ns, *choice.address)) return target_at(asked, choice.address->ip, std::to_string(choice.port));
+    if (const auto pod = pod_of(caches, ns, *choice.address))
+      return target_at(asked, pod->spec.node_name, choice.address->ip, std::to_string(choice.port));
     choices.erase(choices.begin() + static_cast<std::ptrdiff_t>(at));
   }
   return Status::unavailable(fmt::format("no endpoints available for service \"{}\"", asked.name));
@@ -83,10 +87,10 @@ Result<ProxyTarget> service_target(Caches& caches, const std::string& ns, Scheme
 Result<ProxyTarget> node_target(Caches& caches, const SchemeNamePort& asked) {
   TRY_ASSIGN(const auto node, caches.get<corev1::Node>("", asked.name));
   if (asked.port.empty() || asked.port == std::to_string(node->status.daemon_endpoints.kubelet_endpoint.port)) {
-    return ProxyTarget{.base_url = {}, .kubelet_of = asked.name};
+    return ProxyTarget{.base_url = {}, .node = asked.name};
   }
   for (const auto& address : node->status.addresses) {
-    if (address.type == corev1::kNodeInternalIP) return target_at(asked, address.address, asked.port);
+    if (address.type == corev1::kNodeInternalIP) return target_at(asked, asked.name, address.address, asked.port);
   }
   return Status::internal(fmt::format("no preferred addresses found for node \"{}\"", asked.name));
 }

@@ -12,8 +12,8 @@ namespace trireme::apiserver {
 
 /// Where a request below .../proxy goes.
 struct ProxyTarget {
-  std::string base_url;    ///< "http://10.244.0.5:8080"
-  std::string kubelet_of;  ///< The node whose kubelet is meant, reached with this server's certificate; else empty.
+  std::string base_url;  ///< "http://10.244.0.5:8080". Empty for the kubelet, which gets this server's certificate.
+  std::string node;
 };
 
 /// "[scheme:]name[:port]" as such requests name a pod, a service or a node.

@@ -30,7 +30,7 @@ std::string Target::shown() const {
   return url.empty() ? fmt::format("https://{}.{}.svc:{}{}", service, ns, port, path.empty() ? "/" : path) : url;
 }
 
-Result<std::string> Client::locate(const Target& target) {
+Result<Client::Location> Client::locate(const Target& target) {
   const auto service = caches_->get<api::corev1::Service>(target.ns, target.service);
   if (service.status().is(Reason::kNotFound)) {
     return Status::not_found(fmt::format("service \"{}\" not found", target.service));
@@ -38,7 +38,7 @@ Result<std::string> Client::locate(const Target& target) {
   TRY(service.status());
   const api::corev1::ServiceSpec& spec = (*service)->spec;
   if (spec.type == api::corev1::kServiceTypeExternalName) {
-    return fmt::format("https://{}:{}", spec.external_name, target.port);
+    return Location{fmt::format("https://{}:{}", spec.external_name, target.port)};
   }
   const auto port = std::ranges::find(spec.ports, target.port, &api::corev1::ServicePort::port);
   if (port == spec.ports.end()) {
@@ -47,7 +47,7 @@ Result<std::string> Client::locate(const Target& target) {
   const api::Map<std::string> labels = {{std::string(api::discoveryv1::kLabelServiceName), target.service}};
   TRY_ASSIGN(const auto slices,
              caches_->list<api::discoveryv1::EndpointSlice>(target.ns, api::LabelSelector::from_map(labels)));
-  std::vector<std::string> ready;
+  std::vector<Location> ready;
   for (const auto& slice : slices) {
     // Only the addresses of these types have been validated: they are neither loopback nor link-local.
     if (slice->address_type == api::discoveryv1::kAddressTypeFQDN) continue;
@@ -56,30 +56,36 @@ Result<std::string> Client::locate(const Target& target) {
       if (each.name.value_or("") != port->name || !each.port) continue;
       for (const auto& endpoint : slice->endpoints) {
         if (!endpoint.conditions.ready.value_or(true) || endpoint.addresses.empty()) continue;
-        ready.push_back(host_port(endpoint.addresses.front(), static_cast<uint16_t>(*each.port)));
+        const bool is_pod = endpoint.target_ref && endpoint.target_ref->kind == "Pod";
+        ready.push_back({"https://" + host_port(endpoint.addresses.front(), static_cast<uint16_t>(*each.port)),
+                         is_pod ? endpoint.node_name.value_or("") : ""});
       }
     }
   }
   if (ready.empty())
     return Status::unavailable(fmt::format("no endpoints available for service \"{}\"", target.service));
-  return "https://" + ready[api::system_random() % ready.size()];
+  return ready[api::system_random() % ready.size()];
 }
 
 Result<std::shared_ptr<net::Transport>> Client::connect(const Target& target, Duration timeout,
                                                         const net::CertifiedKey& identity) {
   net::HttpTransportOptions options;
+  std::string node;
   if (target.url.empty()) {
-    TRY_ASSIGN(options.base_url, locate(target));
+    TRY_ASSIGN(Location location, locate(target));
+    options.base_url = std::move(location.base_url);
+    node = std::move(location.node);
     options.tls.server_name = fmt::format("{}.{}.svc", target.service, target.ns);
   } else {
     TRY_ASSIGN(const net::Url url, net::Url::parse(target.url));
     options.base_url = url.origin();
     options.use_proxy = true;
   }
-  Key key(options.base_url, options.tls.server_name, target.ca_bundle, identity.certificate_pem, target.insecure,
+  Key key(options.base_url, node, options.tls.server_name, target.ca_bundle, identity.certificate_pem, target.insecure,
           timeout);
   const std::lock_guard lock(mutex_);
   if (const auto known = transports_.find(key); known != transports_.end()) return known->second;
+  if (!node.empty() && pod_connectors_) options.connector = pod_connectors_(node);
   options.tls.ca_pem = target.ca_bundle;
   options.tls.insecure_skip_verify = target.insecure;
   options.tls.certificate_pem = identity.certificate_pem;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "api/value.h"
+#include "apiserver/api_server.h"
 #include "apiserver/watch/caches.h"
 #include "base/clock.h"
 #include "base/result.h"
@@ -54,8 +55,9 @@ struct Target {
 class Client {
  public:
   /// `users`: the credentials for `post`, by host. A host may begin with "*." or be "*", and may have a port.
-  explicit Client(std::shared_ptr<Caches> caches, std::map<std::string, client::KubeconfigUser> users = {})
-      : caches_(std::move(caches)), users_(std::move(users)) {}
+  Client(std::shared_ptr<Caches> caches, PodConnectors pod_connectors,
+         std::map<std::string, client::KubeconfigUser> users = {})
+      : caches_(std::move(caches)), pod_connectors_(std::move(pod_connectors)), users_(std::move(users)) {}
 
   /// Sends a review, which is JSON, and returns the answer, which is a JSON object. Failures are in upstream's words.
   Result<api::Value> post(const Target& target, std::string review, std::chrono::seconds timeout);
@@ -64,19 +66,24 @@ class Client {
   Result<std::shared_ptr<net::Transport>> connect(const Target& target, Duration timeout,
                                                   const net::CertifiedKey& identity = {});
 
-  /// "https://HOST:PORT" of a ready endpoint of the target's service. NotFound without the service, BadRequest without
-  /// the port, ServiceUnavailable without an endpoint.
-  Result<std::string> locate(const Target& target);
+  struct Location {
+    std::string base_url;   ///< "https://HOST:PORT"
+    std::string node = {};  ///< Empty unless the endpoint is a pod.
+  };
+  /// A ready endpoint of the target's service. NotFound without the service, BadRequest without the port,
+  /// ServiceUnavailable without an endpoint.
+  Result<Location> locate(const Target& target);
 
  private:
-  /// Base URL, server name, authorities, client certificate, insecure, timeout.
-  using Key = std::tuple<std::string, std::string, std::string, std::string, bool, Duration>;
+  /// Base URL, node, server name, authorities, client certificate, insecure, timeout.
+  using Key = std::tuple<std::string, std::string, std::string, std::string, std::string, bool, Duration>;
 
   Result<net::Response> send(const Target& target, const std::string& url, net::Request review,
                              std::chrono::seconds timeout);
   const client::KubeconfigUser& user_for(const Target& target) const;
 
   const std::shared_ptr<Caches> caches_;
+  const PodConnectors pod_connectors_;
   const std::map<std::string, client::KubeconfigUser> users_;
   std::mutex mutex_;
   std::map<Key, std::shared_ptr<net::Transport>> transports_;

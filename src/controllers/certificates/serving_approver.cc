@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "api/refused_addresses.h"
 #include "api/types/networkingv1.h"
 #include "base/ip_address.h"
 #include "base/log.h"
@@ -241,6 +242,27 @@ Result<ReservedNames> ServingApprovingController::reserved_names(const net::Cert
   return reserved;
 }
 
+Status ServingApprovingController::note_refused_addresses(const CertificateSigningRequest& request,
+                                                          const net::CertificateInfo& info, const Node& node,
+                                                          const ReservedNames& reserved) {
+  const NodePointers holders = holders_of(info, nodes_);
+  if (info.dns_names.empty() || !check_serving_names({.dns_names = info.dns_names}, node, holders, reserved).ok())
+    return {};
+  std::vector<std::string> addresses;
+  std::vector<std::string> reasons;
+  for (const std::string& address : info.ip_addresses) {
+    const Status fits = check_serving_address(address, node, holders, reserved);
+    if (fits.ok()) continue;
+    addresses.push_back(address);
+    reasons.push_back(fits.message());
+  }
+  CertificateSigningRequest noted = request;
+  noted.metadata.annotations[api::kRefusedAddresses] = join_texts(addresses, ",");
+  noted.metadata.annotations[api::kRefusalReason] = join_texts(reasons, "; ");
+  if (noted.metadata.annotations == request.metadata.annotations) return {};
+  return client().update_subresource(noted, "approval").status();
+}
+
 Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   const auto request = requests_.get(key);
   if (!request || !is_waiting(*request)) return Outcome::done();
@@ -257,6 +279,7 @@ Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   if (!fits.ok()) {
     log::info("A node's serving certificate request needs manual approval",
               {{"request", key}, {"node", node->metadata.name}, {"reason", fits}});
+    if (reserved.ok()) TRY(note_refused_addresses(*request, *info, *node, *reserved));
     return Outcome::done();
   }
   CertificateSigningRequest approved = *request;

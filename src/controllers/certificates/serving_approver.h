@@ -29,8 +29,8 @@ Status check_serving_names(const net::CertificateInfo& info, const api::corev1::
 /// Approves the serving certificates that kubelets ask for, when the node asks for itself and `check_serving_names`
 /// holds. Upstream leaves this signer's approval to people or to an add-on; without it no log of a joined node could be
 /// read before somebody ran `kubectl certificate approve`. What does not fit stays undecided: the node's status may
-/// follow, and people may decide otherwise. Keys are names of requests.
-/// https://kubernetes.io/docs/reference/access-authn-authz/kubelet-tls-bootstrapping/#certificate-rotation
+/// follow, and people may decide otherwise. Meanwhile an annotation lets the node ask for less. Keys are names of
+/// requests. https://kubernetes.io/docs/reference/access-authn-authz/kubelet-tls-bootstrapping/#certificate-rotation
 class ServingApprovingController final : public Controller {
  public:
   explicit ServingApprovingController(const ControllerContext& context);
@@ -41,6 +41,10 @@ class ServingApprovingController final : public Controller {
   Result<std::vector<std::string>> server_names();
   /// Of the Services, only those that may have one of the names or addresses in `info`.
   Result<ReservedNames> reserved_names(const net::CertificateInfo& info);
+  /// Tells the node which addresses to leave out, if the rest of the request would be approved.
+  Status note_refused_addresses(const api::certificatesv1::CertificateSigningRequest& request,
+                                const net::CertificateInfo& info, const api::corev1::Node& node,
+                                const ReservedNames& reserved);
   void enqueue_waiting();
 
   client::Informer<api::certificatesv1::CertificateSigningRequest>& requests_;

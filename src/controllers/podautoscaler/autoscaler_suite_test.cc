@@ -59,7 +59,8 @@ class Adapter final : public apiserver::PathHandler {
 class AutoscalerSuite : public ControllersSuite {
  protected:
   void configure(apiserver::Options& options) override {
-    options.kubelet_transport = [this](const std::string&) -> Result<std::unique_ptr<net::Transport>> {
+    options.kubelet_transport = [this](const std::string&,
+                                       const std::string&) -> Result<std::unique_ptr<net::Transport>> {
       return net::in_process_transport(kubelet_, {});
     };
   }

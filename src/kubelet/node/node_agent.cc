@@ -5,6 +5,7 @@
 
 #include "api/codec.h"
 #include "api/conditions.h"
+#include "api/dial_back.h"
 #include "api/ingress_source.h"
 #include "api/validation/resources.h"
 #include "api/value.h"
@@ -197,8 +198,10 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
   for (const auto& [key, value] : node_annotations(facts)) {
     if (present.metadata.annotations.get(key) != value) missing["annotations"][key] = value;
   }
-  if (!options_.serves_ingress && present.metadata.annotations.contains(api::kServesIngress))
-    missing["annotations"][api::kServesIngress] = nullptr;
+  for (const std::string_view key : {api::kServesIngress, api::kDialsBack}) {
+    if (present.metadata.annotations.contains(key) && !wanted.metadata.annotations.contains(key))
+      missing["annotations"][key] = nullptr;
+  }
   if (!missing.as_object().empty()) {
     api::Value patch = api::Value::object();
     patch["metadata"] = std::move(missing);

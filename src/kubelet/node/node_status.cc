@@ -6,6 +6,7 @@
 
 #include "api/codec.h"
 #include "api/declared_features.h"
+#include "api/dial_back.h"
 #include "api/ingress_source.h"
 #include "api/local_path.h"
 #include "api/reserved_ports.h"
@@ -182,7 +183,9 @@ std::map<std::string, std::string> node_annotations(const NodeFacts& facts) {
     annotations[std::string(api::kReservedPorts)] = join_texts(ports, ",");
   }
   if (facts.options.serves_ingress) annotations[std::string(api::kServesIngress)] = "true";
-  if (const auto& ips = facts.options.node_ip; facts.options.has_cloud_controller() && !ips.empty())
+  if (facts.options.dials_back) annotations[std::string(api::kDialsBack)] = "true";
+  if (const auto& ips = facts.options.node_ip;
+      facts.options.has_cloud_controller() && !ips.empty() && !facts.options.is_node_ip_detected)
     annotations["alpha.kubernetes.io/provided-node-ip"] = join_texts(ips, ",");
   return annotations;
 }

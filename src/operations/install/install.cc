@@ -4,6 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <map>
@@ -68,6 +70,7 @@ class Installer {
     steps_.push_back({"", [this] { return linux::sync_file_system(given_.program); }, [] { return Status(); }});
     if (given_.service != Installation::Service::kUntouched) add_enabling();
     if (given_.service == Installation::Service::kStarted) add_start();
+    if (given_.service == Installation::Service::kQueued) add_queued_start();
     return {.command = "trireme install",
             .steps = std::move(steps_),
             .verify = [this] { return verify(); },
@@ -97,7 +100,10 @@ class Installer {
     const FileState before = FileState::of(file);
     const std::string text = config::with_more_settings(before.text.value_or(std::string(embedded::example_settings())),
                                                         given_.more_settings);
-    if (text != before.text) add_file(file, text, text.find("\ntoken:") == std::string::npos ? before.mode : 0600);
+    const bool has_secret =
+        std::ranges::any_of(std::array{"\ntoken:", "\nserver-token:", "\ninitial-ca:"},
+                            [&](const char* key) { return ("\n" + text).find(key) != std::string::npos; });
+    if (text != before.text) add_file(file, text, has_secret ? 0600 : before.mode);
     if (!given_.join_arguments.empty())
       add_file(host_.path("/etc/default/trireme-node"), fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600);
   }
@@ -167,6 +173,13 @@ class Installer {
                }};
     if (changes_files_ && host_.main_process(unit_) != 0) start.undo = [] { return Status(); };
     steps_.push_back(std::move(start));
+  }
+
+  void add_queued_start() {
+    steps_.push_back({"run systemctl restart --no-block " + unit_, [this]() -> Status {
+                        TRY(host_.systemctl({"daemon-reload"}));
+                        return host_.systemctl({"restart", "--no-block", unit_});
+                      }});
   }
 
   Status restart() const {

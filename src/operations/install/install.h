@@ -10,7 +10,8 @@
 namespace trireme::operations {
 
 struct Installation {
-  enum class Service : uint8_t { kUntouched, kEnabled, kStarted };
+  /// With kQueued, systemd starts the service, and the command does not wait for that.
+  enum class Service : uint8_t { kUntouched, kEnabled, kQueued, kStarted };
 
   std::string program;
   bool is_node = false;

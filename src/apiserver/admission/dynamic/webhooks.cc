@@ -122,13 +122,13 @@ Status denial(const Hook& hook, const AdmissionResponse& response) {
 template <typename Configuration>
 class WebhookPlugin : public Plugin {
  public:
-  WebhookPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer, WebhookUsers users,
-                std::shared_ptr<WebhookMetrics> metrics)
+  WebhookPlugin(std::shared_ptr<Caches> caches, std::shared_ptr<authz::Authorizer> authorizer,
+                PodConnectors pod_connectors, WebhookUsers users, std::shared_ptr<WebhookMetrics> metrics)
       : hooks_(caches, {&api::resource_of<Configuration>()}, HookLister<Configuration>()),
         metrics_(std::move(metrics)),
         caches_(caches),
         authorizer_(std::move(authorizer)),
-        client_(std::move(caches), std::move(users)) {}
+        client_(std::move(caches), std::move(pod_connectors), std::move(users)) {}
 
   bool sees_connections() const override { return true; }
 
@@ -294,8 +294,10 @@ WebhookPlugins webhook_plugins(const std::shared_ptr<Caches>& caches,
                                const std::shared_ptr<authz::Authorizer>& authorizer,
                                const Configuration& configuration) {
   const auto metrics = std::make_shared<WebhookMetrics>();
-  return {std::make_shared<MutatingWebhooks>(caches, authorizer, configuration.mutating_webhook_users, metrics),
-          std::make_shared<ValidatingWebhooks>(caches, authorizer, configuration.validating_webhook_users, metrics)};
+  return {std::make_shared<MutatingWebhooks>(caches, authorizer, configuration.pod_connectors,
+                                             configuration.mutating_webhook_users, metrics),
+          std::make_shared<ValidatingWebhooks>(caches, authorizer, configuration.pod_connectors,
+                                               configuration.validating_webhook_users, metrics)};
 }
 
 }  // namespace trireme::apiserver::admission
