@@ -6,6 +6,7 @@
     TRIREME_E2E_DIR      a folder with e2e.test and ginkgo, and perhaps kubectl
     TRIREME_E2E_IMAGES   a folder of tools/images/serve.sh whose registry has the suite's images
     TRIREME_E2E_FOCUS    optional: a regular expression that the tests' names must match, too
+    TRIREME_E2E_CLOSED   optional: if set, the server has no node, and the two nodes accept no TCP connection
 
 Exits 0 only if every selected test has passed. OUTPUT_FOLDER gets Ginkgo's logs and reports.
 """
@@ -75,7 +76,8 @@ def main():
     output.mkdir(parents=True, exist_ok=True)
     os.environ["PATH"] = f"{suite}:{os.environ['PATH']}"
     exit_on_sigterm()
-    with nodes.Cluster(sys.argv[1], images) as cluster:
+    closed = {"flags": ["--no-node"], "networks": ["lan", "closed", "closed"]} if os.environ.get("TRIREME_E2E_CLOSED") else {}
+    with nodes.Cluster(sys.argv[1], images, **closed) as cluster:
         passes = [run_pass(cluster, suite, output, serial, os.environ.get("TRIREME_E2E_FOCUS", "")) for serial in (False, True)]
     specs = [spec for found, _ in passes for spec in found]
     print(*summary(specs), sep="\n")

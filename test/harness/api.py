@@ -23,7 +23,8 @@ def endpoint(kubeconfig=None):
     text = kubeconfig or pathlib.Path(os.environ["KUBECONFIG"]).read_text(encoding="utf-8")
     found = {name: value.strip('"') for name, value in re.findall(r"([\w-]+): (\S+)", text)}
     server = urllib.parse.urlsplit(found["server"])
-    context = ssl.create_default_context(cadata=base64.b64decode(found["certificate-authority-data"]).decode())
+    context = ssl.create_default_context(cafile=found.get("certificate-authority"),
+                                         cadata=base64.b64decode(found.get("certificate-authority-data", "")).decode() or None)
     with tempfile.NamedTemporaryFile() as pair:
         pair.write(base64.b64decode(found["client-certificate-data"]) + b"\n" + base64.b64decode(found["client-key-data"]))
         pair.flush()

@@ -10,8 +10,9 @@ import subprocess
 import sys
 import tempfile
 
-from . import machines
+from . import kubeconfigs, machines
 from .crashes import Crashes
+from .networks import NETWORKS
 from .processes import (ROOT, START_TIMEOUT, STOP_TIMEOUT, Registry, StartTimeout, choose_kubectl, last_lines, wait_until, why_no_images,
                         why_no_node)
 
@@ -70,12 +71,8 @@ class Node:
         own = self.data_dir / "admin.kubeconfig"
         if not own.exists():
             return
-        public = self.machine.folder.parent / "kubeconfig"
-        # Clients read the file while a server restarts, so it is replaced in one step.
-        draft = public.with_name(f"kubeconfig.{self.name}")
-        draft.write_text(own.read_text().replace("https://127.0.0.1:", f"https://{self.machine.address}:"))
-        draft.chmod(0o600)
-        draft.replace(public)
+        kubeconfigs.publish(own.read_text().replace("https://127.0.0.1:", f"https://{self.machine.address}:"),
+                            self.machine.folder.parent / "kubeconfig")
 
     def start(self, first=()):
         self.begin_start(first)
@@ -110,15 +107,17 @@ class Cluster:
     `cluster.nodes["node-2"]`, `cluster.switch`, `cluster.environment` (KUBECONFIG and more, for programs that
     `cluster.run` starts outside the nodes, in the switch)."""
 
-    def __init__(self, trireme, images, count=3, flags=(), node_flags=(), joined=None, crashes=None):
+    def __init__(self, trireme, images, count=3, flags=(), node_flags=(), joined=None, crashes=None, networks=()):
         """`flags`: more of them for `trireme server`; `node_flags`: for every node. `joined`: how many of the machines are
-        nodes at the beginning (all); the others stand by. Leaving the context raises if a node has crashed."""
+        nodes at the beginning (all); the others stand by. `networks`: for each machine in turn, "lan" or a name in networks.py.
+        Leaving the context raises if a node has crashed."""
         self.crashes = Crashes() if crashes is None else crashes
         self.trireme = os.path.abspath(trireme)
         self.images = images
         self.count = count
         self.flags = list(flags)
         self.node_flags = list(node_flags)
+        self.networks = dict(enumerate(networks, 1))
         self.joined = count if joined is None else joined
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-"))
         self.folder.chmod(0o755)  # what runs as another user in a pod passes through
@@ -142,8 +141,13 @@ class Cluster:
 
     def _create(self):
         self.switch = machines.Switch.create(self.trireme, self.folder / "switch")
+        kubeconfigs.prepare(self.folder)
+        kubeconfigs.admit(self.switch.machine)
         for number in range(1, self.count + 1):
             machine = self.switch.add_machine(f"node-{number}", number, self.folder / f"node-{number}")
+            kubeconfigs.admit(machine)
+            if (network := self.networks.get(number, "lan")) != "lan":
+                NETWORKS[network](self.switch.machine, machine)
             # On the machine's own loopback: images are there also when it is cut off.
             registry = Registry(self.images, machine.folder / "images", 5000, machine.enter())
             node = Node(machine, self.trireme)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Starts a cluster of several machines made of namespaces, runs a command outside them, and removes every trace.
 
-    with_nodes.py --trireme PATH --images DIR [--nodes 3] [--joined 3] [--server-flag=FLAG]... COMMAND...
+    with_nodes.py --trireme PATH --images DIR [--nodes 3] [--joined 3] [--networks lan,nat,home] [--server-flag=FLAG]... COMMAND...
 
 A script of run_script.py may choose these options itself, in lines that begin with "#! ".
 
@@ -24,6 +24,7 @@ def main():
     parser.add_argument("--images", required=True)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--joined", type=int, help="how many of them are nodes from the beginning (default: all)")
+    parser.add_argument("--networks", default="lan", help="for each machine in turn: lan, private, nat, home or closed")
     parser.add_argument("--node-flag", action="append", default=[], help="one more flag of every node")
     parser.add_argument("--server-flag", action="append", default=[], help="one more flag of trireme server")
     parser.add_argument("--uses-kubepods", action="store_true", help="skip if this machine has pods' usual control group")
@@ -36,7 +37,7 @@ def main():
         return SKIPPED
     exit_on_sigterm()
     with nodes.Cluster(options.trireme, options.images, options.nodes, options.server_flag, options.node_flag,
-                       options.joined, Crashes(options.expect_crash)) as cluster:
+                       options.joined, Crashes(options.expect_crash), options.networks.split(",")) as cluster:
         code = cluster.run(options.command).returncode
         if code != 0:
             for node in cluster.nodes.values():

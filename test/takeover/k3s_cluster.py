@@ -5,6 +5,7 @@ import json
 import shutil
 import subprocess
 
+from harness import kubeconfigs
 from harness.processes import ROOT
 from harness.takeover.testbed import containerd_config, expect, tag_busybox, unit
 from harness.takeover.workloads import ENCRYPTION, KUBELET, LOCAL_IMAGE, deployment, make_chart, named
@@ -47,10 +48,10 @@ def make_keys(bed, servers):
     def inline(name):
         return base64.b64encode((tls / name).read_bytes()).decode()
 
-    bed.kubeconfig.write_text(json.dumps({
+    kubeconfigs.publish(json.dumps({
         "apiVersion": "v1", "kind": "Config", "current-context": "default", "contexts": [{"name": "default", "context": {"cluster": "default", "user": "default"}}],
         "clusters": [{"name": "default", "cluster": {"server": f"https://{bed.hosts[0].address}:6443", "certificate-authority-data": inline("server-ca.crt")}}],
-        "users": [{"name": "default", "user": {"client-certificate-data": inline("client-admin.crt"), "client-key-data": inline("client-admin.key")}}]}))
+        "users": [{"name": "default", "user": {"client-certificate-data": inline("client-admin.crt"), "client-key-data": inline("client-admin.key")}}]}), bed.kubeconfig)
     return tls
 
 

@@ -3,6 +3,7 @@
 import json
 import re
 
+from .. import kubeconfigs
 from .testbed import containerd_config, expect, tag_busybox, unit
 from .workloads import ENCRYPTION, KUBELET, LOCAL_IMAGE
 
@@ -22,7 +23,8 @@ exec /usr/bin/etcd "$@"
 WITHOUT_PROBES = [{"op": "remove", "path": f"/spec/containers/0/{kind}Probe"} for kind in ("liveness", "readiness", "startup")]
 
 
-def prepare(bed, host):
+def prepare_runtime(host):
+    """Returns the release of kubeadm."""
     spec = json.loads(host.output("ctr oci spec"))
     spec["process"].pop("rlimits", None)
     spec["mounts"] += [{"destination": path, "type": "bind", "source": path, "options": ["rbind", "rprivate"]}
@@ -30,26 +32,36 @@ def prepare(bed, host):
     host.write("/etc/containerd/base.json", spec)
     containerd_config(host, "/etc/containerd/config.toml", 'base_runtime_spec = "/etc/containerd/base.json"\noptions = {SystemdCgroup = true}')
     host.write("/etc/systemd/system/containerd.service", unit("/usr/bin/containerd"))
+    host.run("systemctl start containerd")
+    release = host.output("kubeadm version -o short")
+    tag_busybox(host, "/run/containerd/containerd.sock", [LOCAL_IMAGE, *host.output(f"kubeadm config images list --kubernetes-version={release} | grep -v pause").split()])
+    return release
+
+
+def prepare(host):
     host.write("/etc/systemd/system/kubelet.service", unit("/usr/local/bin/kubelet"))
     host.write("/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", KUBELET_UNIT)
     host.write("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--max-pods=77\n")
     host.write("/usr/local/bin/etcd", ETCD, 0o755)
-    # The network plugin: a bridge on each node, and routes between them.
+    host.run("systemctl enable kubelet")
+    return prepare_runtime(host)
+
+
+def prepare_network(bed, host):
+    """The network plugin: a bridge on each node, and routes between them."""
     number = host.machine.number
     host.write("/etc/cni/net.d/10-foreign.conf", {"cniVersion": "0.4.0", "name": "foreign", "type": "bridge", "bridge": "foreign0", "isDefaultGateway": True,
                                                   "ipam": {"type": "host-local", "subnet": f"10.200.{number}.0/24"}})
     for other in bed.hosts:
         if other is not host:
             host.run(f"ip route add 10.200.{other.machine.number}.0/24 via {other.address}")
-    host.run("systemctl start containerd; systemctl enable kubelet")
-    release = host.output("kubeadm version -o short")
-    tag_busybox(host, "/run/containerd/containerd.sock", [LOCAL_IMAGE, *host.output(f"kubeadm config images list --kubernetes-version={release} | grep -v pause").split()])
-    return release
 
 
 def create(bed):
     server, *workers = bed.hosts
-    release = [prepare(bed, host) for host in bed.hosts][0]
+    for host in bed.hosts:
+        prepare_network(bed, host)
+    release = [prepare(host) for host in bed.hosts][0]
     server.write("/etc/kubernetes/pki/encryption.json", ENCRYPTION)
     server.write("/etc/patches/etcd+json.json", WITHOUT_PROBES)
     server.write("/etc/kubeadm.yaml", "\n---\n".join(map(json.dumps, [
@@ -61,7 +73,7 @@ def create(bed):
         {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
          "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"}}])))
     server.run("kubeadm init --config=/etc/kubeadm.yaml --ignore-preflight-errors=all")
-    bed.kubeconfig.write_text(server.path("/etc/kubernetes/admin.conf").read_text())
+    kubeconfigs.publish(server.path("/etc/kubernetes/admin.conf").read_text(), bed.kubeconfig)
     # conda-forge's CoreDNS is older than kubeadm's.
     corefile = re.sub(r" *disable .*\n", "", bed.get("-n", "kube-system", "configmap/coredns")["data"]["Corefile"])
     bed.kubectl("-n", "kube-system", "patch", "configmap/coredns", "-p", json.dumps({"data": {"Corefile": corefile}}))

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import tempfile
 
-from .. import machines, nodes
+from .. import kubeconfigs, machines, nodes
 from ..processes import ROOT, SLOWDOWN, START_TIMEOUT, Registry, last_lines, wait_until
 
 IMAGES = ROOT / "build/images"
@@ -106,6 +106,7 @@ class Testbed:
             cleanup.callback(shutil.rmtree, self.folder, ignore_errors=True)
             self.switch = machines.Switch.create(self.trireme, self.folder / "switch")
             cleanup.callback(self.switch.machine.close)
+            kubeconfigs.prepare(self.folder)
             for number in range(1, self.count + 1):
                 self.hosts.append(self._add_host(number, cleanup))
             self._cleanup = cleanup.pop_all()
