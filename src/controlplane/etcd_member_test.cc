@@ -61,7 +61,7 @@ class EtcdMemberTest : public testing::Test {
     out.name = name;
     out.address = "127.0.0.1";
     // One authority for all, as the servers of a cluster have it.
-    const config::Machine machine{{folder_}, "test", "trireme", {out.address}, out.address};
+    const config::Machine machine{{folder_}, "test", "trireme", {out.address}, {}, out.address};
     const Status made = ensure_etcd_certificates(machine, *clock_);
     EXPECT_TRUE(made.ok()) << made.to_string();
     out.files = etcd_files(machine);
@@ -91,7 +91,7 @@ class EtcdMemberTest : public testing::Test {
 };
 
 TEST_F(EtcdMemberTest, AMissingCaCertificateDoesNotReplaceItsKey) {
-  const config::Machine machine{{folder_}, "test", "trireme", {"127.0.0.1"}, "127.0.0.1"};
+  const config::Machine machine{{folder_}, "test", "trireme", {"127.0.0.1"}, {}, "127.0.0.1"};
   ASSERT_TRUE(ensure_etcd_certificates(machine, *clock_).ok());
   const std::string key = linux::read_file(folder_ + "/pki/etcd/ca.key").value();
   ASSERT_TRUE(linux::remove_tree(folder_ + "/pki/etcd/ca.crt").ok());
