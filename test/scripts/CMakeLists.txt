@@ -18,6 +18,13 @@ add_script_test(api with_cluster.py 15)
 add_script_test(node with_cluster.py 30 --node --isolated --images "${CMAKE_SOURCE_DIR}/build/images")
 add_script_test(nodes with_nodes.py 40 --images "${CMAKE_SOURCE_DIR}/build/images")
 add_script_test(clusters with_host.py 40 --images "${CMAKE_SOURCE_DIR}/build/images")
+# These run once more with nodes that accept no connections.
+foreach(name operator upgrade-command)
+  add_test(NAME scripts.nodes.${name}-at-home
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/with_nodes.py" --trireme $<TARGET_FILE:trireme> --images "${CMAKE_SOURCE_DIR}/build/images"
+            --networks=lan,home,home "${CMAKE_CURRENT_SOURCE_DIR}/run_script.py" "${CMAKE_CURRENT_SOURCE_DIR}/nodes/${name}.test")
+  set_tests_properties(scripts.nodes.${name}-at-home PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 COST 40 LABELS "scripts;nodes")
+endforeach()
 # ./check runs a script for each main job.
 foreach(name api.access api.backup api.configmap api.custom-resources api.kubecfg node.batch node.dns node.exec node.ingress node.redis
              node.restart node.rollout node.volumes nodes.guestbook nodes.policy-nodes nodes.why clusters.lifecycle)

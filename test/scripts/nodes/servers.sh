@@ -9,11 +9,11 @@ serve() { start-node "node$1" server --etcd --no-node; }
 members() { t "$1" server list | awk 'NR > 1 {print $1, $4, $5}'; }
 problems() { t "$1" status -o json | jq -r '.unhealthyParts[] | "\(.part): \(.cause). \(.remedy)"'; }
 
-# join_through MACHINE SERVER
+# join_through MACHINE SERVER [FLAG...]
 join_through() {
   local words
   read -ra words < <(t "$2" token create --control-plane --print-join-command)
-  start-node "node$1" "${words[@]:1}" --no-node
+  start-node "node$1" "${words[@]:1}" --no-node "${@:3}"
 }
 
 # The machine is gone, with its member of etcd.
