@@ -5,8 +5,9 @@ import pathlib
 import time
 
 from harness.crashes import Crashes
+from harness.manual import commands_of
 from harness.processes import wait_until
-from inputs import archive_of, commands_of
+from inputs import archive_of
 from machine import ADDRESS, HERE, HOST_TIMEOUT, Failure
 
 DATA = "/var/lib/trireme"

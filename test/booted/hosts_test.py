@@ -15,8 +15,9 @@ import tempfile
 import time
 
 from foreign_files import files_for, image_of, unpack_packages
+from harness.manual import commands_of
 from harness.processes import ROOT, SKIPPED, exit_on_sigterm
-from inputs import archive_of, commands_of, newest, tar_of
+from inputs import archive_of, newest, tar_of
 from machine import HERE, Failure, VirtualMachine, why_no_machine
 
 WORK = ROOT / "build/booted"

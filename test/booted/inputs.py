@@ -6,13 +6,11 @@ import hashlib
 import io
 import json
 import pathlib
-import re
 import shutil
 import subprocess
 import tarfile
 
 from harness.processes import ROOT, Registry
-from machine import Failure
 
 RELEASES = {"bookworm": "12", "trixie": "13"}
 OLD_COMMIT = "8c3618ad1a490f194e9ec9b771b85763d35b1f9c"
@@ -141,11 +139,3 @@ def archive_of(images):
         files |= {config: image.config, **layers}
         manifest.append({"Config": config, "RepoTags": [name], "Layers": list(layers)})
     return gzip.compress(tar_of({**files, "manifest.json": json.dumps(manifest).encode()}), 1)
-
-
-def commands_of(page, words):
-    """The lines of the first shell block in docs/PAGE that contains `words`."""
-    for block in re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.M | re.S):
-        if words in block:
-            return [line for line in block.splitlines() if line.strip() and not line.startswith("#")]
-    raise Failure(f'docs/{page} has no shell block with "{words}"')
