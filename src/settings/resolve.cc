@@ -7,6 +7,8 @@
 #include "base/text.h"
 #include "config/named_files.h"
 #include "controllers/servicelb/balancer_addresses.h"
+#include "join/discovery.h"
+#include "net/client_connection.h"
 #include "settings/components.h"
 #include "settings/declarations.h"
 
@@ -114,6 +116,8 @@ config::Machine machine_of(const Resolution& in, const config::DataFolder& folde
   machine.bind_address = in.values.bind_address;
   machine.extra_names = in.values.extra_names;
   if (const auto address = IpAddress::parse(in.values.api_address)) machine.extra_names.push_back(address->to_string());
+  for (const std::string& server : in.values.invitation.initial_servers)
+    machine.extra_names.push_back(net::parse_base_url(join::server_url(server).value_or("")).value_or({}).host);
   machine.network = cluster_network(in);
   return machine;
 }

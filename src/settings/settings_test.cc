@@ -50,6 +50,12 @@ TEST_F(ResolveTest, TheOverlaysInterfaceHasTheAddressOfAMachineThatHasNotRunElse
   EXPECT_EQ(settings({"--overlay-interface=eth1"}).machine.advertise_address, "192.0.2.7");
 }
 
+TEST_F(ResolveTest, AServersCertificateHasTheNamesByWhichNewMachinesCallIt) {
+  const Words words = {"--initial-servers=a.example:7443,[2001:db8::2]:6443", "--server-token=abcdef.0123456789abcdef",
+                       "--unsafe-skip-ca-verification"};
+  EXPECT_THAT(settings(words).machine.extra_names, ElementsAre("a.example", "2001:db8::2"));
+}
+
 TEST_F(ResolveTest, AnUnattendedMachineDoesNotWaitWithSettingsThatCannotWork) {
   const std::string servers = "--initial-servers=192.0.2.1,192.0.2.2";
   const std::string token = "abcdef.0123456789abcdef";
