@@ -45,13 +45,14 @@ std::vector<std::string> next_servers(std::vector<std::string> used, const std::
   return used;
 }
 
-std::string substitute_server(const std::vector<std::string>& used, const std::vector<std::string>& live,
-                              const ServerProbe& answers) {
+std::optional<std::string> substitute_server(const std::vector<std::string>& used, const std::vector<std::string>& live,
+                                             const ServerProbe& answers) {
   const auto is_live = [&](const std::string& url) { return std::ranges::count(live, url) > 0; };
   // On a LAN the node has joined by an endpoint, and probes nothing.
-  if (live.empty() || used.empty() || is_live(used.front()) || std::ranges::any_of(live, answers)) return {};
+  if (live.empty() || used.empty()) return std::nullopt;
+  if (is_live(used.front()) || std::ranges::any_of(live, answers)) return "";
   const auto found = std::ranges::find_if(used, [&](const std::string& url) { return !is_live(url) && answers(url); });
-  return found == used.end() ? "" : *found;
+  return found == used.end() ? std::nullopt : std::optional(*found);
 }
 
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice) {
@@ -96,7 +97,7 @@ void ServerFollower::run(const std::stop_token& stop) {
   const auto answers = [&](const std::string& url) { return !stop.stop_requested() && answers_(url); };
   std::vector<std::string> used;
   std::vector<std::string> live;
-  std::string substitute;
+  std::optional<std::string> substitute;
   while (true) {
     const std::vector<std::string> live_before = live;
     {
@@ -115,9 +116,9 @@ void ServerFollower::run(const std::stop_token& stop) {
         next_servers(used.empty() ? initial : used, known_servers(joined_by_, facts->servers, live), answers);
     if (known != used) use_(known);
     used = std::move(known);
-    if (!substitute_ || (live == live_before && substitute.empty())) continue;
+    if (!substitute_ || (live == live_before && substitute == "")) continue;
     substitute = substitute_server(used, live, answers);
-    if (!stop.stop_requested()) substitute_(substitute);
+    if (substitute && !stop.stop_requested()) substitute_(*substitute);
   }
 }
 

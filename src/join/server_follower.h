@@ -32,9 +32,10 @@ std::vector<std::string> next_servers(std::vector<std::string> used, const std::
                                       const ServerProbe& answers);
 
 /// The server to which a node's pods must go in place of the endpoints of default/kubernetes (`live`), because none of
-/// these answers here: a public address, or a balancer's. Empty if they can use the endpoints.
-std::string substitute_server(const std::vector<std::string>& used, const std::vector<std::string>& live,
-                              const ServerProbe& answers);
+/// these answers here: a public address, or a balancer's. Empty if they can use the endpoints, and nothing
+/// while no server answers.
+std::optional<std::string> substitute_server(const std::vector<std::string>& used, const std::vector<std::string>& live,
+                                             const ServerProbe& answers);
 
 /// "https://192.0.2.1:6443" of each endpoint, without those on loopback, which other machines cannot reach.
 std::vector<std::string> server_urls(const api::discoveryv1::EndpointSlice& slice);

@@ -30,7 +30,7 @@ TEST(SubstituteServer, IsTheAddressThatAnswersWhileNoEndpointDoes) {
   };
   EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({outer})), outer);
   EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({outer, inner})), "");
-  EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({})), "");
+  EXPECT_EQ(substitute_server({outer, inner}, {inner}, only({})), std::nullopt) << "an outage changes nothing";
   EXPECT_EQ(substitute_server({inner, outer}, {inner}, only({outer})), "") << "the node has joined by an endpoint";
 }
 

@@ -348,6 +348,9 @@ class JoinedNode {
     for (const node::Destination& each : node::destinations_of(server)) {
       if (each.address.is_global_unicast()) endpoints.push_back(host_port(each.address.to_string(), each.port));
     }
+    if (!server.empty() && endpoints.empty())
+      log::warning("Pods of this node cannot reach the API server; join by an address that is not loopback",
+                   {{"server", server}});
     std::ranges::sort(endpoints);
     if (endpoints == membership_.api_endpoints) return;
     log::info("Pods of this node reach the API server by another address",
