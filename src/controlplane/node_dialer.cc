@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
+#include <cstring>
 #include <utility>
 
 #include "api/conditions.h"
@@ -129,7 +131,16 @@ net::Connector NodeDialer::connector(std::string node, bool is_kubelet) {
 }
 
 Result<NodeDialer::Connection> NodeDialer::connect(const Destination& to, const net::Patience& patience) {
-  const auto direct = [&](const net::Patience& limit) { return connect_directly(to.endpoint, to.tls, limit); };
+  const auto direct = [&](const net::Patience& limit) -> Result<Connection> {
+    Result<Connection> connection = connect_directly(to.endpoint, to.tls, limit);
+    const bool is_offline = !connection.ok() && connection.status().message().ends_with(std::strerror(ENETUNREACH));
+    if (!is_offline || !to.is_kubelet || !options_.verifies_kubelets) return connection;
+    // This machine may have lost the address that its Node shows. The certificate tells whether it is that node.
+    net::Endpoint loopback = to.endpoint;
+    loopback.host = "127.0.0.1";
+    Result<Connection> own = connect_directly(loopback, to.tls, limit);
+    return std::move(own.ok() ? own : connection);
+  };
   if (!options_.serves_dial_back) return direct(patience);
   const auto found = options_.caches->get<api::corev1::Node>("", to.node);
   if (!found.ok() || (*found)->metadata.annotations.get(api::kDialsBack) != "true") return direct(patience);

@@ -196,6 +196,11 @@ Status NodeParts::start_ingress() {
   return {};
 }
 
+void NodeParts::set_api_endpoints(const std::vector<std::string>& endpoints) {
+  const std::lock_guard lock(mutex_);
+  if (node_) node_->set_api_endpoints(endpoints);
+}
+
 void NodeParts::set_addresses(const std::vector<std::string>& addresses) {
   const std::lock_guard lock(mutex_);
   addresses_ = addresses;

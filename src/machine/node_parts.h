@@ -46,6 +46,8 @@ class NodeParts {
 
   /// The machine's addresses have changed. Thread-safe.
   void set_addresses(const std::vector<std::string>& addresses);
+  /// See node::Node::set_api_endpoints. Thread-safe.
+  void set_api_endpoints(const std::vector<std::string>& endpoints);
   /// See node::Node::begin_stop. Thread-safe.
   void begin_stop();
   /// After the parts have stopped.

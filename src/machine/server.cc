@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <functional>
 #include <memory>
 #include <optional>
 
+#include "base/host_port.h"
 #include "base/log.h"
 #include "base/stop_delay.h"
 #include "base/version.h"
@@ -260,9 +262,10 @@ class Server {
     parts_.add({.name = PartName::kAddresses,
                 .remedy = "Check that the folder pki can be written, and that the store accepts writes",
                 .reconcile = [this](const std::stop_token&) -> Status {
-                  TRY_ASSIGN(watcher_, node::AddressWatcher::start({machine_.addresses, machine_.network.pod_ranges,
-                                                                    machine_.address_interface},
-                                                                   [this](const auto& now) { return move_to(now); }));
+                  TRY_ASSIGN(watcher_, node::AddressWatcher::start(
+                                           {machine_.addresses, machine_.network.pod_ranges, machine_.address_interface,
+                                            std::bind_front(&Server::serve_own_pods_at, this)},
+                                           [this](const auto& now) { return move_to(now); }));
                   return {};
                 },
                 .check = [this](const std::stop_token&) { return watcher_->check(); }});
@@ -298,6 +301,13 @@ class Server {
   void note_address(const std::string& address) const {
     if (const Status noted = recovery::record_server_address(machine_, address, plane_->port()); !noted.ok())
       log::warning("A copy of this disk would not recognize this server", {{"error", noted}});
+  }
+
+  /// While the machine is offline, the endpoint of default/kubernetes leads nowhere. Empty: it is online again.
+  void serve_own_pods_at(const std::string& address) {
+    if (!node_) return;
+    node_->set_api_endpoints(address.empty() ? std::vector<std::string>()
+                                             : std::vector{host_port(address, plane_->port())});
   }
 
   Status move_to(const std::vector<std::string>& addresses) {

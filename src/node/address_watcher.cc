@@ -57,6 +57,15 @@ class KernelWatcher final : public AddressWatcher {
     failure_ = std::move(outcome);
   }
 
+  void note_offline(bool is_offline) {
+    if (!options_.on_offline) return;
+    std::string local;
+    for (const auto& [name, addresses] : is_offline ? linux::interface_addresses() : linux::InterfaceAddresses()) {
+      if (!is_machine_address(addresses.front(), options_.pod_ranges)) local = addresses.front();
+    }
+    if (std::exchange(offline_address_, local) != local) options_.on_offline(local);
+  }
+
   /// False when it is time to stop. `milliseconds` -1: until something happens.
   bool wait(int milliseconds) {
     std::array<pollfd, 2> files{pollfd{wake_.fd(), POLLIN, 0}, pollfd{socket_.fd(), POLLIN, 0}};
@@ -75,6 +84,7 @@ class KernelWatcher final : public AddressWatcher {
       const std::vector<std::string> now = options_.interface.empty()
                                                ? linux::own_addresses()
                                                : linux::addresses_on(linux::interface_addresses(), options_.interface);
+      note_offline(now.empty() || !is_machine_address(now.front(), options_.pod_ranges));
       if (now.empty()) continue;
       if (now == present_) note({});
       if (now == present_ || !is_machine_address(now.front(), options_.pod_ranges)) continue;
@@ -94,6 +104,7 @@ class KernelWatcher final : public AddressWatcher {
   const AddressWatcherOptions options_;
   const Changed changed_;
   std::vector<std::string> present_;
+  std::string offline_address_;
   mutable std::mutex mutex_;
   Status failure_;
   const linux::NetlinkSocket socket_{NETLINK_ROUTE, kNotices};

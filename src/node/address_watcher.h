@@ -17,6 +17,9 @@ struct AddressWatcherOptions {
   std::vector<std::string> present;  ///< What the caller knows.
   std::vector<IpPrefix> pod_ranges;  ///< Addresses of pods and of their bridges are no machine's.
   std::string interface = {};        ///< Whose addresses count; empty: that of the default route.
+  /// Called on the watcher's thread with a local address of the pod network when the machine has lost its own, and
+  /// with an empty one when it has an address again. May be null.
+  std::function<void(const std::string& address)> on_offline = nullptr;
 };
 
 /// Tells when the addresses by which others reach this machine change, by the kernel's events; between those nothing

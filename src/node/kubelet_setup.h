@@ -27,7 +27,7 @@ Status remove_kubelet_folders(const config::DataFolder& options, bool keep_data)
 /// unless the cluster has its family or the node serves Ingresses, because nothing would answer there.
 std::vector<std::string> published_addresses(const NodeSettings& node, std::vector<std::string> addresses);
 
-/// What clients outside the cluster are told: the public addresses, and the own one of a family that has none.
+/// The addresses for clients outside the cluster: the public ones, and the own one of a family that has none.
 std::vector<std::string> shown_addresses(const std::vector<std::string>& own, std::vector<std::string> public_ones);
 
 }  // namespace trireme::node

@@ -208,7 +208,7 @@ void Node::follow_own_node(const NodeIdentity& identity) {
       return;
     if (notify) notify(addresses_in_status(*after, "InternalIP ExternalIP"));
     if (!settings_.kubelet.options.has_cloud_controller()) return;
-    // Pods are told the addresses that the cloud controller has chosen: the first of each family.
+    // Pods get the addresses that the cloud controller has chosen: the first of each family.
     std::vector<std::string> chosen;
     for (const std::string& address : addresses_in_status(*after, "InternalIP"))
       chosen = shown_addresses({address}, chosen);
