@@ -54,7 +54,7 @@ std::vector<health::Problem> check_pairs(client::Client cluster, std::vector<api
   const auto dials_back = [&](const api::corev1::Node& node) {
     return std::ranges::count(names, node.metadata.name) > 0;
   };
-  std::ranges::stable_partition(nodes, dials_back);
+  std::stable_partition(nodes.begin(), nodes.end(), dials_back);
   nodes.resize(std::min(nodes.size(), kMaxPairedNodes));
   std::ranges::sort(nodes, {}, [&](const auto& node) { return std::pair(!dials_back(node), node.metadata.name); });
   std::vector<std::future<std::optional<health::Problem>>> answers;

@@ -32,7 +32,7 @@ class Broker {
     /// Verifies that server, and proves that this is one.
     std::function<Result<std::shared_ptr<net::Transport>>(const std::string& url)> connect;
   };
-  /// Who has made a request. The caller of `serve` has authenticated it.
+  /// The sender of a request. The caller of `serve` has authenticated it.
   struct Peer {
     std::string node;  ///< A node itself, or the one for which a server speaks.
     bool is_server = false;

@@ -46,7 +46,7 @@ class TestServer final : public net::Handler {
   std::unique_ptr<net::Server> listener_ = net::start_server(*this);
 };
 
-/// Stands for a node's client certificate.
+/// Replaces a node's client certificate.
 class AsNode final : public net::Transport {
  public:
   AsNode(const TestServer& server, std::string name)

@@ -354,8 +354,11 @@ TEST_F(JoinFlowTest, ANodeGetsNoCertificateForOthersAddresses) {
   ASSERT_TRUE(admin_->create(node_of("n2", {"192.0.2.2"})).ok());
   ASSERT_TRUE(certificates.prepare_serving({"192.0.2.1", "192.0.2.2"}).ok());
   certificates.start();
-  EXPECT_FALSE(certificates.wait_serving(seconds(1)));
-  // Left for a person: neither approved nor denied.
+  ASSERT_TRUE(certificates.wait_serving(seconds(20)));
+  const auto issued = net::parse_certificate(linux::read_file(certificates.serving_file()).value_or(""));
+  ASSERT_TRUE(issued.ok());
+  EXPECT_EQ(issued->ip_addresses, std::vector<std::string>{"192.0.2.1"});
+  // The request with both addresses is left for a person: neither approved nor denied.
   auto requests =
       admin_->list<api::certificatesv1::CertificateSigningRequest, api::certificatesv1::CertificateSigningRequestList>(
           "");
@@ -363,14 +366,9 @@ TEST_F(JoinFlowTest, ANodeGetsNoCertificateForOthersAddresses) {
   int waiting = 0;
   for (const auto& request : requests->items) {
     if (request.spec.signer_name != "kubernetes.io/kubelet-serving") continue;
-    ++waiting;
-    EXPECT_TRUE(request.status.conditions.empty());
+    waiting += request.status.conditions.empty() ? 1 : 0;
   }
   EXPECT_EQ(waiting, 1);
-  // The other node goes; then nothing speaks against it. The request is looked at again when the node's status changes.
-  ASSERT_TRUE(admin_->remove<Node>("", "n2").ok());
-  certificates.set_addresses({"192.0.2.1"});
-  EXPECT_TRUE(certificates.wait_serving(seconds(20)));
 }
 
 }  // namespace

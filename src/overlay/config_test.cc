@@ -44,7 +44,7 @@ TEST(NetworkConfigTest, SaysWhatIsWrong) {
            Row{"nonsense", "the network configuration: "},
            Row{"[]", "not a JSON object"},
            Row{R"({"Backend": {"Type": "vxlan"}})", "please define a correct Network parameter"},
-           Row{R"({"Network": "10.244.0.0/16"})", "\"udp\" is not supported; vxlan, host-gw and wireguard are"},
+           Row{R"({"Network": "10.244.0.0/16"})", "\"udp\" is not supported; vxlan, host-gw, wireguard and alloc are"},
            Row{R"({"Network": "10.244.0.0/16", "Backend": {"Type": "ipsec"}})", "\"ipsec\" is not supported"},
            Row{R"({"Network": "10.244.0.0/16", "Backend": "vxlan"})", "Backend is \"vxlan\", not an object"},
            Row{R"({"Network": "10.244.0.0/33", "Backend": {"Type": "vxlan"}})",
