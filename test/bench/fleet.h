@@ -36,6 +36,7 @@ enum class Role {
   kKubelet,
   /// For each pod also a token, a list of policies, four events and a status while it is created. Lists and watches of
   /// all EndpointSlices, nodes and network policies, in their network view. Single requests use a second connection.
+  /// It listens for the servers' calls.
   kWholeNode,
   /// Each namespace has a policy that admits its own pods. A node also watches all namespaces, its pods a second time,
   /// and the peer set of each namespace of its pods.
@@ -206,6 +207,7 @@ class Kubelet {
   void begin() {
     renew_lease();
     after(loop_.between(seconds(0), seconds(300)), [this] { report_status(); });
+    if (loop_.role != Role::kKubelet) connection_->start({.path = "/trireme/dial-back/calls"});
     if (!watches_.empty()) {
       for (Watch& each : watches_) open(each);
       return watch_peers();

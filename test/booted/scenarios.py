@@ -7,8 +7,9 @@ import tarfile
 import time
 
 from bench import COMPONENTS, CURL, DATA, JOURNAL, KEEPER
+from harness.manual import commands_of
 from harness.processes import ROOT
-from inputs import archive_of, commands_of
+from inputs import archive_of
 from machine import ADDRESS
 from power_cuts import power_cuts
 
@@ -92,10 +93,22 @@ trireme kubeconfig --output-file far.kubeconfig
 systemd-run --unit=far --setenv=NODE_NAME=far --setenv=WIREGUARD_KEY_FILE=/run/far.key ip netns exec far /opt/kubernetes/bin/overlay \\
   --kube-subnet-mgr --kubeconfig-file=/root/far.kubeconfig --net-config-path=/var/lib/trireme/cni/net-conf.json --subnet-file=/run/far.env
 """
+# It has the far node as its router, which lets nothing in unasked.
+WIREGUARD_PEER_AT_HOME = """
+ip netns add home; ip -n far link add lan type veth peer name eth0 netns home
+ip -n far address add 192.168.1.1/24 dev lan; ip -n far link set lan up
+ip -n home address add 192.168.1.10/24 dev eth0; ip -n home link set eth0 up; ip -n home link set lo up
+ip -n home route add default via 192.168.1.1
+ip netns exec far sysctl -q net.ipv4.ip_forward=1
+ip netns exec far nft 'add chain ip wire out { type nat hook postrouting priority 100; }; add rule ip wire out ip saddr 192.168.1.10 masquerade random'
+echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "home"}}' | kubectl create -f -
+systemd-run --unit=home --setenv=NODE_NAME=home --setenv=WIREGUARD_KEY_FILE=/run/home.key ip netns exec home /opt/kubernetes/bin/overlay \\
+  --kube-subnet-mgr --kubeconfig-file=/root/far.kubeconfig --net-config-path=/var/lib/trireme/cni/net-conf.json --subnet-file=/run/home.env
+"""
 
 
 def wireguard(bench):
-    """a second node in a network namespace, whose link drops plain TCP, reaches a pod through WireGuard"""
+    """two more nodes in network namespaces, one with a link that drops plain TCP and one behind NAT, reach a pod through WireGuard"""
     machine = bench.machine
     install_tarball(bench, " --network wireguard")
     bench.wait("the default namespace takes pods", lambda: bench.api.get("serviceaccounts/default"))
@@ -109,7 +122,13 @@ def wireguard(bench):
     bench.say("the tunnel outlasts a restart")
     machine.run("ip link delete flannel-wg")
     bench.wait("a deleted device is restored", fetch)
-    machine.run("systemctl stop far; kubectl delete node far")
+    machine.run(WIREGUARD_PEER_AT_HOME)
+    knock = "kubectl exec web -- timeout 5 nc 10.244.2.0 81 2>&1 | grep refused"
+    bench.wait("the pod reaches the node behind NAT, which has sent only keep-alives", knock)
+    bench.wait("that node fetches the large page", fetch.replace("exec far", "exec home"))
+    machine.run("systemctl restart trireme")
+    bench.wait("the pod reaches it after a restart", knock)
+    machine.run("systemctl stop far home; kubectl delete node far home")
     bench.wait("the route to a deleted node is removed", "! ip route show proto 116 | grep 10.244.1.0")
     machine.run("systemctl stop trireme; trireme reset; ! ip link show flannel-wg")
     bench.say("trireme reset removes the device")
