@@ -137,8 +137,8 @@ TEST_F(DialBackTest, AReaderThatStopsDelaysNoOtherConnectionAndLosesNothing) {
   const auto kubelet = to_kubelet();
   const auto stalled = kubelet->open({.target = "/large"});
   ASSERT_TRUE(stalled.ok());
-  for (int i = 0; i < 5; ++i)
-    EXPECT_EQ(to_kubelet()->round_trip({.target = "/large"}).value_or({}).body.size(), kLargeBytes);
+  const net::Request echo{.method = "POST", .target = "/", .body = std::string(300'000, 'e')};
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(to_kubelet()->round_trip(echo).value_or({}).body, echo.body);
   size_t total = 0;
   while (const size_t count = (*stalled)->read({}).value_or("").size()) total += count;
   EXPECT_EQ(total, kLargeBytes);
