@@ -10,15 +10,15 @@ start_cloud() {
   start-node node1 server --no-node --node-ip=10.0.0.1 --apiserver-cert-extra-sans=192.0.2.1 --disable=servicelb "$@"
   mkdir machines
   BALANCER_ADDRESS=192.0.2.254 "$MOCK" "$KUBECONFIG" machines 10.244.0.0/16 >mock.out 2>&1 &
-  JOIN=$(t 1 token create --print-join-command | cut -d' ' -f2-)
+  JOIN=$(t 1 token create --print-join-command | cut -d' ' -f4-)
   export JOIN
 }
 
-# launch MACHINE NAME [FLAG...]
+# launch MACHINE NAME [FLAG...]: the machine waits while a terminated one's Node has its name.
 launch() {
   echo "{\"ID\": \"$2-$RANDOM\", \"Zone\": \"zone-$1\", \"Private\": \"10.0.0.$1\", \"Public\": \"192.0.2.$1\"}" >"machines/$2.json"
   # shellcheck disable=SC2086
-  start-node "node$1" $JOIN --node-name="$2" --kubelet-arg=cloud-provider=external "${@:3}"
+  start-node "node$1" join --initial-servers=10.0.0.1 $JOIN --node-name="$2" --kubelet-arg=cloud-provider=external "${@:3}"
 }
 
 # terminate MACHINE NAME: the machine says no goodbye, and is blank afterwards.
