@@ -9,7 +9,7 @@ start_cloud() {
     ip daddr { 169.254.0.0/16, 100.100.100.200 } counter name calls drop; ip6 daddr fd00:ec2::254 counter name calls drop; }; }'
   start-node node1 server --no-node --node-ip=10.0.0.1 --apiserver-cert-extra-sans=192.0.2.1 --disable=servicelb "$@"
   mkdir machines
-  BALANCER_ADDRESS=192.0.2.254 "$MOCK" "$KUBECONFIG" machines 10.244.0.0/16 >mock.out 2>&1 &
+  BALANCER_ADDRESS=192.0.2.254 on switch: "$MOCK" "$KUBECONFIG" "$PWD/machines" 10.244.0.0/16 >mock.out 2>&1 &
   JOIN=$(t 1 token create --print-join-command | cut -d' ' -f4-)
   export JOIN
 }
