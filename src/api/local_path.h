@@ -27,6 +27,8 @@ inline constexpr std::string_view kLocalPathBuiltIn = "local-path.trireme.io/bui
 inline constexpr std::string_view kLocalPathNode = "local-path.trireme.io/node";
 /// On a volume, until its node has restored it (offsite/record.h). No pod can mount it meanwhile.
 inline constexpr std::string_view kLocalPathRestore = "backup.trireme.io/restore";
+/// On a node: it copies and restores its volumes. A node of an earlier release does not, nor does a bare kubelet.
+inline constexpr std::string_view kLocalPathCopier = "backup.trireme.io/copies-volumes";
 /// On a node: the absolute folder below which its directories stand.
 inline constexpr std::string_view kLocalPathRoot = "local-path.trireme.io/root";
 /// On a node, with the volume's name behind it: the name of the directory to remove, then `kLocalPathRemoved`.

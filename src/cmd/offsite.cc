@@ -111,8 +111,8 @@ class OffsiteCommand {
     if (item.restore) return Failure("it waits for its restore");
     if (!view.awaits(item)) return Failure(item.is_excluded ? "" : item.entry.backup.error);
     if (item.volume.empty()) return Failure();
-    TRY_ASSIGN(const bool is_ready, operations::is_node_ready(admin_, item.entry.node));
-    return is_ready ? Failure() : Failure(fmt::format("node {} is not Ready", item.entry.node));
+    TRY_ASSIGN(std::string obstacle, operations::obstacle_on_node(admin_, item.entry.node));
+    return obstacle.empty() ? Failure() : Failure(std::move(obstacle));
   }
 
   Result<std::vector<std::string>> volumes_of(const std::string& claim) const {

@@ -49,6 +49,7 @@ struct KubeletOptions {
   std::string provider_id;
   std::string cloud_provider;
   bool has_cloud_controller() const { return cloud_provider == "external"; }
+  bool copies_volumes = false;              ///< For the annotation of api/local_path.h.
   bool dials_back = false;                  ///< For the annotation of api/dial_back.h.
   bool serves_ingress = false;              ///< For the annotation of api/ingress_source.h.
   std::vector<std::string> reserved_ports;  ///< "22/TCP": for the annotation of api/reserved_ports.h.

@@ -293,7 +293,8 @@ Status go_back(TestMachine& m, const Runner& runner) {
 /// The claims shop/a and shop/b have volumes on the node "lost".
 void create_volumes(TestMachine& m) {
   m.create<api::corev1::Node>(
-      "{metadata: {name: new, annotations: {local-path.trireme.io/root: /new}}, status: {conditions: [{type: Ready, "
+      "{metadata: {name: new, annotations: {local-path.trireme.io/root: /new, backup.trireme.io/copies-volumes: "
+      "'true'}}, status: {conditions: [{type: Ready, "
       "status: 'True'}]}}");
   m.create<api::storagev1::StorageClass>("{metadata: {name: local}, provisioner: trireme.io/local-path}");
   for (const char* name : {"a", "b"}) {

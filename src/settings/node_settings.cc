@@ -140,6 +140,7 @@ kubelet::KubeletOptions kubelet_defaults(const Resolution& in, const node::NodeS
   }
   kubelet.node_name = machine.node_name;
   kubelet.local_path_dir = machine.local_path_folder();
+  kubelet.copies_volumes = true;
   kubelet.static_pod_path = machine.static_pods_folder();
   kubelet.images_dir = machine.images_folder();
   kubelet.serves_ingress = node.ingress && node.overlay;

@@ -7,6 +7,7 @@
 #include "api/conditions.h"
 #include "api/dial_back.h"
 #include "api/ingress_source.h"
+#include "api/local_path.h"
 #include "api/validation/resources.h"
 #include "api/value.h"
 #include "base/log.h"
@@ -198,7 +199,7 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
   for (const auto& [key, value] : node_annotations(facts)) {
     if (present.metadata.annotations.get(key) != value) missing["annotations"][key] = value;
   }
-  for (const std::string_view key : {api::kServesIngress, api::kDialsBack}) {
+  for (const std::string_view key : {api::kServesIngress, api::kDialsBack, api::kLocalPathCopier}) {
     if (present.metadata.annotations.contains(key) && !wanted.metadata.annotations.contains(key))
       missing["annotations"][key] = nullptr;
   }

@@ -183,6 +183,7 @@ std::map<std::string, std::string> node_annotations(const NodeFacts& facts) {
     annotations[std::string(api::kReservedPorts)] = join_texts(ports, ",");
   }
   if (facts.options.serves_ingress) annotations[std::string(api::kServesIngress)] = "true";
+  if (facts.options.copies_volumes) annotations[std::string(api::kLocalPathCopier)] = "true";
   if (facts.options.dials_back) annotations[std::string(api::kDialsBack)] = "true";
   if (const auto& ips = facts.options.node_ip;
       facts.options.has_cloud_controller() && !ips.empty() && !facts.options.is_node_ip_detected)

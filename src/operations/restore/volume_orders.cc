@@ -27,12 +27,31 @@ using Names = std::vector<std::string>;
 /// In the record, while a PersistentVolume is recreated for another node: the new object.
 constexpr std::string_view kMovingPrefix = "moving.";
 
+bool has_ready_condition(const api::corev1::Node& node) {
+  return api::is_condition_true(node.status.conditions, api::corev1::kNodeReady);
+}
+
+Result<bool> is_node_ready(client::Client admin, const std::string& name) {
+  const auto node = admin.get<api::corev1::Node>("", name);
+  if (node.status().is(Reason::kNotFound)) return false;
+  TRY(node.status());
+  return has_ready_condition(*node);
+}
+
+/// A node without the copier would also start pods on a volume that waits for its data.
+Status check_has_copier(const api::corev1::Node& node) {
+  if (node.metadata.annotations.contains(api::kLocalPathCopier)) return {};
+  return Status::bad_request(
+      fmt::format("node {} runs a release without off-site backups: upgrade it first", node.metadata.name));
+}
+
 Result<api::corev1::Node> node_with_volumes(client::Client& admin, const std::string& name) {
   auto node = admin.get<api::corev1::Node>("", name);
   if (node.status().is(Reason::kNotFound))
     return Status::not_found(fmt::format("there is no node {}: join it first, or name another with --to", name));
   if (node.ok() && !node->metadata.annotations.get(api::kLocalPathRoot).starts_with('/'))
     return Status::bad_request(fmt::format("node {} offers no local volumes", name));
+  if (node.ok()) TRY(check_has_copier(*node));
   return node;
 }
 
@@ -140,11 +159,11 @@ Result<std::map<std::string, PersistentVolume>> volumes_to_restore(client::Clien
 
 }  // namespace
 
-Result<bool> is_node_ready(client::Client admin, const std::string& name) {
+Result<std::string> obstacle_on_node(client::Client admin, const std::string& name) {
   const auto node = admin.get<api::corev1::Node>("", name);
-  if (node.status().is(Reason::kNotFound)) return false;
-  TRY(node.status());
-  return api::is_condition_true(node->status.conditions, api::corev1::kNodeReady);
+  if (!node.status().is(Reason::kNotFound)) TRY(node.status());
+  if (!node.ok() || !has_ready_condition(*node)) return fmt::format("node {} is not Ready", name);
+  return check_has_copier(*node).message();
 }
 
 Result<Names> restore_claim(const Runner& runner, client::Client admin, const ClaimRestore& request) {
@@ -191,6 +210,7 @@ Result<Names> restore_claim(const Runner& runner, client::Client admin, const Cl
         "node {0} is not Ready. If it is lost: `trireme offsite restore-node {0} --to NODE`, or --to for a new claim",
         node));
   }
+  TRY(node_with_volumes(admin, node).status());
   TRY(runner.run({.command = "trireme offsite restore",
                   .steps = {step, {"", [&] { return offsite::wake_node(admin, node, order.id); }}},
                   .verify = [&] { return verify_placed(admin, {volume}, node); }}));

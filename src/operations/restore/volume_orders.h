@@ -32,7 +32,7 @@ Result<std::vector<std::string>> restore_node(const Runner& runner, client::Clie
 /// Prints each volume's outcome as it comes. Fails if any has failed, or waits for a node that is not Ready.
 Status await_restores(const client::Client& admin, std::vector<std::string> volumes, Clock& clock);
 
-/// Whether the node exists and is Ready.
-Result<bool> is_node_ready(client::Client admin, const std::string& name);
+/// Why the node cannot copy or restore a volume now; empty if it can.
+Result<std::string> obstacle_on_node(client::Client admin, const std::string& name);
 
 }  // namespace trireme::operations
