@@ -160,6 +160,33 @@ TEST_F(UnknownOutcomeTest, ARemovedInitContainerDoesNotRunAgainBesideTheNext) {
   EXPECT_EQ(std::ranges::count(runtime_->calls(), "start:wipe"), 1);
 }
 
+TEST_F(UnknownOutcomeTest, InitContainersDoNotRunAgainAfterEveryDeadContainerWasRemoved) {
+  create_pod("app", "initContainers: [{name: wipe, image: 'app:1'}]", "");
+  ASSERT_TRUE(soon([&] { return is_running("wipe"); }));
+  runtime_->exit(runtime_->container_id("wipe"), 0);
+  ASSERT_TRUE(runs("app"));
+  kubelet_.reset();
+  runtime_->exit(runtime_->container_id("app"), 1);
+  for (const char* name : {"wipe", "app"}) ASSERT_TRUE(runtime_->remove_container(runtime_->container_id(name)).ok());
+  restart();
+  EXPECT_TRUE(in_time([&] { return is_running("app"); }));
+  EXPECT_EQ(std::ranges::count(runtime_->calls(), "start:wipe"), 1);
+}
+
+TEST_F(UnknownOutcomeTest, TheRemainingContainersDecideWithoutTheRecordOfInitContainers) {
+  const Pod pod = create_pod("app", "initContainers: [{name: wipe, image: 'app:1'}]", "");
+  ASSERT_TRUE(soon([&] { return is_running("wipe"); }));
+  runtime_->exit(runtime_->container_id("wipe"), 0);
+  ASSERT_TRUE(runs("app"));
+  kubelet_.reset();
+  ASSERT_TRUE(std::filesystem::remove(fmt::format("{}/pods/{}/init-progress.json", root_.path(), pod.metadata.uid)));
+  ASSERT_TRUE(runtime_->remove_container(runtime_->container_id("wipe")).ok());
+  runtime_->exit(runtime_->container_id("app"), 1);
+  restart();
+  EXPECT_TRUE(in_time([&] { return is_running("app"); }));
+  EXPECT_EQ(std::ranges::count(runtime_->calls(), "start:wipe"), 1);
+}
+
 TEST_F(UnknownOutcomeTest, AHalfWrittenManifestKeepsItsStaticPodThroughARestart) {
   const std::string rest = "  - {name: second, image: 'app:1'}\n";
   run_static("app", rest);

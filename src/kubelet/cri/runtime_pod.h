@@ -15,6 +15,7 @@ namespace trireme::kubelet {
 struct RuntimePod {
   std::vector<cri::SandboxStatus> sandboxes;
   std::vector<cri::ContainerStatus> containers;
+  size_t recorded_init_progress = 0;  ///< Not from the runtime: see `InitRecord`.
 
   /// The newest container called `name`; null when there is none.
   const cri::ContainerStatus* latest(std::string_view name) const;

@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <span>
 
 #include "api/pod_resources.h"
 #include "api/restart_rules.h"
 #include "kubelet/cri/labels.h"
+#include "kubelet/pods/init_progress.h"
 #include "kubelet/pods/restart_round.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/environment.h"
@@ -74,19 +74,6 @@ std::optional<PodActions::Kill> replacement(const Container& container, const cr
                             probe_grace(container.liveness_probe)};
   }
   return std::nullopt;
-}
-
-/// Whether one of `containers` has run in the sandbox. The init containers before it have then finished, even if the
-/// runtime no longer has them.
-bool any_has_run(std::span<const Container> containers, const RuntimePod& runtime, const RestartRound& round,
-                 const std::string& sandbox_id) {
-  for (const Container& container : containers) {
-    const cri::ContainerStatus* status = runtime.latest(container.name);
-    if (round.is_outdated(status)) continue;
-    if (status != nullptr && status->sandbox_id == sandbox_id && status->state != cri::ContainerState::kCreated)
-      return true;
-  }
-  return false;
 }
 
 /// Handles one container that shall run: kills it, starts it or leaves it. Returns whether it runs or will run.
@@ -157,22 +144,22 @@ void start_ephemeral(const Pod& pod, const RuntimePod& runtime, PodActions& acti
 /// Walks the init containers in order. Returns whether regular containers may run.
 bool walk_init_containers(const Pod& pod, const RuntimePod& runtime, const RestartRound& round,
                           const std::string& sandbox_id, const ProbeResults& probes, PodActions& actions) {
-  bool initialized = any_has_run(pod.spec.containers, runtime, round, sandbox_id);
-  std::span<const Container> later = pod.spec.init_containers;
+  const size_t progress = sandbox_id.empty() ? 0 : init_progress(pod, runtime);
+  const bool initialized = progress > pod.spec.init_containers.size();
+  size_t position = 0;
   for (const Container& container : pod.spec.init_containers) {
-    later = later.subspan(1);
+    const bool had_its_turn = position++ < progress;
     const cri::ContainerStatus* status = runtime.latest(container.name);
     const bool outdated = round.is_outdated(status);
-    bool current = status != nullptr && status->sandbox_id == sandbox_id && !outdated;
     if (is_restartable_init(container)) {
+      const bool current = status != nullptr && status->sandbox_id == sandbox_id && !outdated;
       reconcile(pod, container, true, runtime, round, sandbox_id, probes, actions);
       if (initialized) continue;
       if (!current || status->state != cri::ContainerState::kRunning) return false;
       if (container.startup_probe && probes.get(status->id, ProbeKind::kStartup) != true) return false;
       continue;
     }
-    if (initialized || any_has_run(later, runtime, round, sandbox_id)) continue;
-    if (current && status->state == cri::ContainerState::kExited && status->exit_code == 0) continue;
+    if (had_its_turn) continue;
     const int32_t exit_code = outdated ? 0 : last_exit_code(pod, runtime, container.name).value_or(0);
     if (exit_code != 0 && !should_restart(pod, container, true, exit_code)) {
       actions.finished = true;

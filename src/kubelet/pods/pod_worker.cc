@@ -345,6 +345,7 @@ std::optional<RuntimePod> PodWorker::observe(const Pod& pod) {
     return std::nullopt;
   }
   recheck_exits(*runtime);
+  init_record_.update(node_.options.root_dir, pod, *runtime);
   read_termination_messages(pod, *runtime);
   std::lock_guard lock(mutex_);
   track_containers(pod, *runtime, resize_.applied);

@@ -14,6 +14,7 @@
 #include "api/types/corev1.h"
 #include "kubelet/pods/actions.h"
 #include "kubelet/pods/container_runner.h"
+#include "kubelet/pods/init_progress.h"
 #include "kubelet/pods/node_services.h"
 #include "kubelet/pods/resize.h"
 #include "kubelet/pods/status.h"
@@ -187,6 +188,7 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   std::atomic<Stage> stage_ = Stage::kRunning;  ///< Only the run changes it.
 
   // Only the run's own:
+  InitRecord init_record_;
   PodVolumes volumes_;
   bool volumes_complete_ = false;  ///< All have been set up once.
   std::map<std::string, WaitingReason> waiting_;

@@ -700,6 +700,36 @@ TEST(PodStatus, ARepeatedInitContainerKeepsItsSuccess) {
   EXPECT_EQ(condition(fixture.make(), "Initialized"), "True");
 }
 
+TEST(PodStatus, IsPendingWhileInitContainersRunAgainForANewSandbox) {
+  using enum cri::ContainerState;
+  StatusFixture fixture;
+  auto& init = fixture.pod.spec.init_containers.emplace_back();
+  init.name = "init";
+  RuntimeView view;
+  view.add(init, kExited, 0).add(fixture.pod.spec.containers[0], kExited, 255);
+  fixture.runtime = view.pod;
+  fixture.pod.status = fixture.make();
+  EXPECT_EQ(fixture.pod.status.phase, "Running");
+  fixture.runtime = view.add(init, kRunning, 0, 1).pod;
+  fixture.runtime.sandboxes[0].id = fixture.runtime.containers[0].sandbox_id = "s2";
+  EXPECT_EQ(fixture.make().phase, "Pending");
+  fixture.runtime.containers[0].state = kExited;
+  EXPECT_EQ(fixture.make().phase, "Running");
+}
+
+TEST(PodStatus, AnInitContainerThatWasRemovedBeforeItsEndWasReportedHasCompleted) {
+  StatusFixture fixture;
+  fixture.pod = make_pod("Never");
+  auto& inits = fixture.pod.spec.init_containers;
+  for (const char* name : {"init1", "init2"}) inits.emplace_back().name = name;
+  fixture.runtime = RuntimeView().add(inits[0], cri::ContainerState::kRunning).pod;
+  fixture.pod.status = fixture.make();
+  fixture.runtime = RuntimeView().add(inits[1], cri::ContainerState::kRunning).pod;
+  const auto status = fixture.make();
+  EXPECT_EQ(status.phase, "Pending");
+  EXPECT_EQ(status.init_container_statuses[0].state.terminated->reason, "Completed");
+}
+
 TEST(PodStatus, ARunningInitContainerIsIncomplete) {
   StatusFixture fixture;
   auto& inits = fixture.pod.spec.init_containers;

@@ -10,6 +10,7 @@
 #include "api/restart_rules.h"
 #include "base/text.h"
 #include "kubelet/pods/actions.h"
+#include "kubelet/pods/init_progress.h"
 #include "kubelet/pods/restart_round.h"
 #include "kubelet/spec/container_config.h"
 #include "kubelet/spec/environment.h"
@@ -43,7 +44,11 @@ const ContainerStatus* find_status(const std::vector<ContainerStatus>& list, std
 class StatusMaker {
  public:
   explicit StatusMaker(const StatusInputs& inputs)
-      : in_(inputs), pod_(inputs.pod), old_(inputs.pod.status), round_(inputs.pod, inputs.runtime) {}
+      : in_(inputs),
+        pod_(inputs.pod),
+        old_(inputs.pod.status),
+        round_(inputs.pod, inputs.runtime),
+        progress_(init_progress(inputs.pod, inputs.runtime)) {}
 
   PodStatus make() {
     initialized_ = init_containers_done();
@@ -84,9 +89,27 @@ class StatusMaker {
     return false;
   }
 
+  /// Whether an init container that is not a sidecar has completed in the newest sandbox.
+  bool has_completed(const Container& init) const {
+    return !is_restartable_init(init) && static_cast<size_t>(&init - pod_.spec.init_containers.data()) < progress_;
+  }
+
+  /// Whether the init containers are running again for a new sandbox, as after a reboot.
+  bool repeats_initialization() const {
+    const cri::SandboxStatus* sandbox = in_.runtime.newest_sandbox();
+    if (sandbox == nullptr || sandbox->state != cri::SandboxState::kReady) return false;
+    return progress_ <= pod_.spec.init_containers.size() &&
+           std::ranges::any_of(pod_.spec.init_containers, [this](const Container& init) {
+             const cri::ContainerStatus* status = in_.runtime.latest(init.name);
+             if (!is_restartable_init(init)) return !has_completed(init);
+             return status == nullptr || !container_started(init, *status, in_.probes);
+           });
+  }
+
   bool init_containers_done() const {
-    if (ran_before()) return true;
+    if (ran_before() || progress_ > pod_.spec.init_containers.size()) return true;
     for (const Container& container : pod_.spec.init_containers) {
+      if (has_completed(container)) continue;
       const cri::ContainerStatus* status = in_.runtime.latest(container.name);
       if (status == nullptr || awaits_restart(status)) return false;
       if (is_restartable_init(container)) {
@@ -249,7 +272,12 @@ class StatusMaker {
   /// The runtime has no trace of the container: either it was never made, or it was removed behind our back.
   void make_without_container(const Container& container, const ContainerStatus* old, Kind kind,
                               ContainerStatus& status) const {
-    if (old != nullptr) {
+    const bool is_complete = kind == Kind::kInit && has_completed(container);
+    if (old != nullptr && is_complete && !(old->state.terminated && old->state.terminated->exit_code == 0)) {
+      // It was removed before its success was reported.
+      status.container_id = old->container_id;
+      status.restart_count = old->restart_count;
+    } else if (old != nullptr) {
       ContainerStatus lost = *old;
       if (old->state.running) {
         lost.ready = false;
@@ -269,7 +297,7 @@ class StatusMaker {
       status.restart_count = old->restart_count;
       status.last_state = lost.state.terminated ? lost.state : old->last_state;
     }
-    if (kind == Kind::kInit && initialized_ && !is_restartable_init(container)) {
+    if (is_complete || (kind == Kind::kInit && initialized_ && !is_restartable_init(container))) {
       // Collected after the pod was initialized: what it reported last stays true.
       status.ready = true;
       auto& done = status.state.terminated.emplace();
@@ -337,7 +365,7 @@ class StatusMaker {
       return "Succeeded";
     }
     if (!initialized_ && !pod_.spec.init_containers.empty()) return "Pending";
-    if (waiting > 0) return "Pending";
+    if (waiting > 0 || (running == 0 && repeats_initialization())) return "Pending";
     if (running > 0) return "Running";
     if (stopped == 0) return "Pending";
     if (in_.runtime.any_running()) return "Running";  // Sidecars are still ending.
@@ -489,6 +517,7 @@ class StatusMaker {
   const Pod& pod_;
   const PodStatus& old_;
   const RestartRound round_;
+  const size_t progress_;
   PodStatus status_;
   bool initialized_ = false;
 };
