@@ -77,6 +77,7 @@ class KubeletImpl final : public Kubelet {
         images_(
             runtime_, clock_, &events_, options_.images_dir.empty() ? nullptr : &image_folder_,
             pull_settings(options_, std::move(providers), &unpack_journal_, [this] { node_agent_.images_changed(); })) {
+    node_.broadcaster = &broadcaster_;
     node_.network = std::move(dependencies.network);
     node_.network.ready = [this] { return node_agent_.network(); };
     node_.client = &client_;

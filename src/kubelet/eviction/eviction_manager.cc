@@ -24,6 +24,21 @@ void observe_filesystem(const std::string& name, const std::string& path, Observ
   if (space.inodes > 0) observations[name + ".inodesFree"] = {space.inodes_free, space.inodes};
 }
 
+void announce_eviction(NodeServices& node, const Breach& breach, const Consumer& victim, const PodFailure& failure) {
+  if (node.broadcaster == nullptr) return;
+  api::corev1::Event event;
+  event.metadata.namespace_ = victim.pod->metadata.namespace_;
+  for (const auto& [key, value] : eviction_annotations(breach, victim)) event.metadata.annotations[key] = value;
+  event.involved_object = client::reference_to(*victim.pod);
+  event.type = api::corev1::kEventTypeWarning;
+  event.reason = failure.reason;
+  event.message = failure.message;
+  event.source.component = event.reporting_component = "kubelet";
+  event.source.host = event.reporting_instance = node.options.node_name;
+  event.last_timestamp = api::Time(node.clock->now());
+  node.broadcaster->post(std::move(event));
+}
+
 }  // namespace
 
 Observations EvictionManager::observe() {
@@ -127,7 +142,7 @@ void EvictionManager::evict(const Breach& breach) {
   log::info(
       "Evicting pod",
       {{"pod", first->pod->metadata.name}, {"namespace", first->pod->metadata.namespace_}, {"signal", breach.signal}});
-  node_.events->warning(*first->pod, failure.reason, failure.message);
+  announce_eviction(node_, breach, *first, failure);
   node_.metrics->evictions.add({breach.signal});
   victim_->fail(failure);
   victim_deadline_ = node_.clock->monotonic() + grace + kVictimPatience;

@@ -85,6 +85,14 @@ TEST(EvictionRanking, TheMessageNamesTheContainer) {
             "request is 10Mi, has larger consumption of memory. ");
 }
 
+TEST(EvictionMessage, HasItsFactsAsAnnotations) {
+  using testing::Pair;
+  EXPECT_THAT(
+      eviction_annotations({"memory.available", 100 * kMebibyte, 50 * kMebibyte, true}, consumer("a", 0, 10, 64)),
+      testing::ElementsAre(Pair("offending_containers", "main"), Pair("offending_containers_usage", "64Mi"),
+                           Pair("starved_resource", "memory")));
+}
+
 TEST(EvictionMessage, NamesThePodsOwnRequest) {
   auto pod = std::make_shared<api::corev1::Pod>();
   pod->metadata.name = "a";

@@ -23,5 +23,7 @@ const Consumer* first_to_evict(const std::vector<Consumer>& consumers, std::stri
 
 /// The message of the pod's status and event, in upstream's words.
 std::string eviction_message(const Breach& breach, const Consumer& victim);
+/// The same facts for programs, as the annotations of that event.
+std::map<std::string, std::string> eviction_annotations(const Breach& breach, const Consumer& victim);
 
 }  // namespace trireme::kubelet

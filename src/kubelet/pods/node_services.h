@@ -85,6 +85,7 @@ struct NodeServices {
   /// Runs the workers of pods that are rejected or finished when the kubelet first sees them.
   TaskPool* cleanup_pool = &pool;
   // Null in tests that need none:
+  client::EventBroadcaster* broadcaster = nullptr;  ///< For events with annotations.
   Allocator* allocator = nullptr;
   ResourceClaims* claims = nullptr;
   UserNamespaces* user_namespaces = nullptr;
