@@ -77,6 +77,12 @@ constexpr std::string_view kSliceSuffix = ".slice";
 /// cgroup v1 shows "no limit" as a number near 2^63.
 constexpr uint64_t kNoMemoryLimit = uint64_t{1} << 62;
 
+/// 0 for no limit, which v2 shows as "max".
+uint64_t read_memory_limit(const std::string& path) {
+  const uint64_t limit = read_number(path);
+  return limit < kNoMemoryLimit ? limit : 0;
+}
+
 /// v2's lines are "254:0 rbytes=1 wbytes=2 rios=3 wios=4".
 void read_disks_v2(std::string_view text, CgroupDetails& details) {
   for (const std::string_view line : split_list(text, '\n')) {
@@ -339,6 +345,10 @@ std::optional<Pressure> Cgroups::pressure(std::string_view path, std::string_vie
   return parse_pressure(read_file(fmt::format("{}/{}.pressure", join(root, folder_of(path)), resource)).value_or(""));
 }
 
+uint64_t Cgroups::memory_limit(std::string_view path) const {
+  return read_memory_limit(file("memory", path, v2() ? "memory.max" : "memory.limit_in_bytes"));
+}
+
 CgroupDetails Cgroups::details(std::string_view path) const {
   const auto text = [&](std::string_view controller, std::string_view name) {
     return read_file(file(controller, path, name)).value_or("");
@@ -348,6 +358,12 @@ CgroupDetails Cgroups::details(std::string_view path) const {
   CgroupDetails details;
   details.cpu_periods = stat_value(cpu, "nr_periods");
   details.throttled_periods = stat_value(cpu, "nr_throttled");
+  details.memory_limit_bytes = memory_limit(path);
+  details.memory_reservation_bytes =
+      read_memory_limit(file("memory", path, v2() ? "memory.min" : "memory.soft_limit_in_bytes"));
+  details.swap_limit_bytes =
+      read_memory_limit(file("memory", path, v2() ? "memory.swap.max" : "memory.memsw.limit_in_bytes"));
+  details.threads_limit = parse_number(text("pids", "pids.max"));
   if (v2()) {
     details.user_nanoseconds = stat_value(cpu, "user_usec") * 1000;
     details.system_nanoseconds = stat_value(cpu, "system_usec") * 1000;
@@ -357,7 +373,6 @@ CgroupDetails Cgroups::details(std::string_view path) const {
     const std::string bandwidth = text("", "cpu.max");
     details.cpu_quota_us = parse_number(bandwidth);
     details.cpu_period_us = parse_number(std::string_view(bandwidth).substr(bandwidth.find(' ') + 1));
-    details.memory_limit_bytes = parse_number(text("", "memory.max"));
     details.memory_peak_bytes = parse_number(text("", "memory.peak"));
     details.memory_cache_bytes = stat_value(memory, "file");
     details.memory_mapped_bytes = stat_value(memory, "file_mapped");
@@ -376,8 +391,6 @@ CgroupDetails Cgroups::details(std::string_view path) const {
   details.cpu_shares = parse_number(text("cpu", "cpu.shares"));
   details.cpu_quota_us = parse_number(text("cpu", "cpu.cfs_quota_us"));
   details.cpu_period_us = parse_number(text("cpu", "cpu.cfs_period_us"));
-  const uint64_t limit = parse_number(text("memory", "memory.limit_in_bytes"));
-  details.memory_limit_bytes = limit < kNoMemoryLimit ? limit : 0;
   details.memory_peak_bytes = parse_number(text("memory", "memory.max_usage_in_bytes"));
   details.memory_cache_bytes = stat_value(memory, "total_cache");
   details.memory_mapped_bytes = stat_value(memory, "total_mapped_file");

@@ -47,6 +47,9 @@ struct CgroupDetails {
   uint64_t cpu_quota_us = 0;
   uint64_t cpu_period_us = 0;
   uint64_t memory_limit_bytes = 0;
+  uint64_t memory_reservation_bytes = 0;
+  uint64_t swap_limit_bytes = 0;  ///< With v1, of memory and swap together.
+  uint64_t threads_limit = 0;
   uint64_t memory_peak_bytes = 0;
   uint64_t memory_cache_bytes = 0;
   uint64_t memory_mapped_bytes = 0;
@@ -94,6 +97,8 @@ class Cgroups {
   std::vector<pid_t> processes(std::string_view path) const;
   Result<CgroupUsage> usage(std::string_view path) const;
   CgroupDetails details(std::string_view path) const;
+  /// The group's own limit in bytes; 0: none.
+  uint64_t memory_limit(std::string_view path) const;
   /// `resource` is "cpu", "memory" or "io". Nothing when the group is not in a v2 hierarchy or the kernel has no PSI.
   std::optional<Pressure> pressure(std::string_view path, std::string_view resource) const;
 

@@ -1,16 +1,23 @@
 #include "kubelet/server/container_metrics.h"
 
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include <charconv>
 #include <filesystem>
+#include <set>
 
 #include "api/containers.h"
+#include "base/text.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/node/machine.h"
 #include "kubelet/server/metric_text.h"
 #include "kubelet/server/network_usage.h"
 #include "kubelet/server/swap_usage.h"
 #include "kubelet/spec/resources.h"
+#include "linux/file.h"
+#include "linux/process_usage.h"
 
 namespace trireme::kubelet {
 namespace {
@@ -32,6 +39,30 @@ std::string device_file(const std::string& number) {
   return error ? number : "/dev/" + link.filename().string();
 }
 
+/// "254:0" for a path on that device; empty if the path cannot be read.
+std::string device_number(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? fmt::format("{}:{}", major(info.st_dev), minor(info.st_dev)) : "";
+}
+
+/// A column of a block device's file `stat`: https://docs.kernel.org/block/stat.html
+struct DiskColumn {
+  size_t index;
+  const char* name;
+  const char* help;
+  double divisor = 1;
+};
+constexpr DiskColumn kDiskColumns[] = {
+    {1, "container_fs_reads_merged_total", "Reads that were merged."},
+    {2, "container_fs_sector_reads_total", "Sectors read."},
+    {3, "container_fs_read_seconds_total", "Time spent on reads.", 1000},
+    {5, "container_fs_writes_merged_total", "Writes that were merged."},
+    {6, "container_fs_sector_writes_total", "Sectors written."},
+    {7, "container_fs_write_seconds_total", "Time spent on writes.", 1000},
+    {8, "container_fs_io_current", "Requests in progress."},
+    {9, "container_fs_io_time_seconds_total", "Time in which the device was busy.", 1000},
+    {10, "container_fs_io_time_weighted_seconds_total", "Time that all requests have waited.", 1000}};
+
 class CadvisorText {
  public:
   CadvisorText(const linux::Cgroups& cgroups, WallTime now) : cgroups_(cgroups), now_(now) {}
@@ -46,15 +77,51 @@ class CadvisorText {
     add_pressure(subject.group, labels);
     out.add("container_threads", "Threads in the container.", labels, usage->processes);
     out.add("container_last_seen", "When the container was last seen.", labels, unix_milliseconds(now_) / 1000);
-    if (!subject.container.empty())
-      out.add("container_processes", "Processes in the container.", labels, cgroups_.processes(subject.group).size());
+    out.add("container_threads_max", "Limit of threads; 0: none.", labels, details.threads_limit);
+    if (!subject.container.empty()) add_processes(subject);
     for (const auto& [number, disk] : details.disks) {
-      const std::string of_disk = labels_of(subject, fmt::format("device=\"{}\"", device_file(number)));
+      const std::string device = fmt::format("device=\"{}\"", device_file(number));
+      const std::string of_disk = labels_of(subject, device);
+      const size_t colon = number.find(':');
+      for (const auto& [operation, bytes] : {std::pair("Read", disk.read_bytes), {"Write", disk.written_bytes}}) {
+        out.add("container_blkio_device_usage_total", "Bytes read or written.",
+                labels_of(subject, fmt::format(R"({},major="{}",minor="{}",operation="{}")", device,
+                                               number.substr(0, colon), number.substr(colon + 1), operation)),
+                bytes);
+      }
       out.add("container_fs_reads_total", "Completed reads.", of_disk, disk.reads);
       out.add("container_fs_writes_total", "Completed writes.", of_disk, disk.writes);
       out.add("container_fs_reads_bytes_total", "Bytes read.", of_disk, disk.read_bytes);
       out.add("container_fs_writes_bytes_total", "Bytes written.", of_disk, disk.written_bytes);
     }
+  }
+
+  /// The machine's file systems that hold `paths`, each once.
+  void add_file_systems(const std::vector<std::string>& paths) {
+    std::set<std::string> seen;
+    for (const std::string& path : paths) {
+      const std::string number = device_number(path);
+      if (number.empty() || !seen.insert(number).second) continue;
+      const std::string labels = labels_of({"/"}, fmt::format("device=\"{}\"", device_file(number)));
+      const FilesystemSpace space = filesystem_space(path);
+      add_space(labels, space.used_bytes, space.capacity_bytes);
+      out.add("container_fs_inodes_total", "Inodes of the file system.", labels, space.inodes);
+      out.add("container_fs_inodes_free", "Free inodes.", labels, space.inodes_free);
+      const std::string stat = linux::read_file("/sys/dev/block/" + number + "/stat").value_or("");
+      const auto columns = split_list(stat, ' ');
+      for (const DiskColumn& column : kDiskColumns) {
+        if (column.index >= columns.size()) break;
+        const std::string_view text = columns[column.index];
+        uint64_t value = 0;
+        std::from_chars(text.data(), text.data() + text.size(), value);
+        out.add(column.name, column.help, labels, static_cast<double>(value) / column.divisor);
+      }
+    }
+  }
+
+  void add_space(const std::string& labels, uint64_t used_bytes, uint64_t capacity_bytes) {
+    out.add("container_fs_usage_bytes", "Bytes in use; of a container, its writable layer.", labels, used_bytes);
+    out.add("container_fs_limit_bytes", "Size of the file system.", labels, capacity_bytes);
   }
 
   void add_network(const Subject& subject, const NetworkUsage& network) {
@@ -84,6 +151,25 @@ class CadvisorText {
   MetricText out;
 
  private:
+  void add_processes(const Subject& subject) {
+    const std::string labels = labels_of(subject);
+    const std::vector<pid_t> processes = cgroups_.processes(subject.group);
+    linux::OpenFiles all;
+    for (const pid_t pid : processes) {
+      const linux::OpenFiles own = linux::open_files(fmt::format("/proc/{}", pid));
+      all.descriptors += own.descriptors;
+      all.sockets += own.sockets;
+    }
+    out.add("container_processes", "Processes in the container.", labels, processes.size());
+    out.add("container_file_descriptors", "Open file descriptors.", labels, all.descriptors);
+    out.add("container_sockets", "Open sockets.", labels, all.sockets);
+    if (processes.empty()) return;
+    if (const auto limit = linux::open_files_limit(fmt::format("/proc/{}", processes.front()))) {
+      out.add("container_ulimits_soft", "Soft limit of the container's first process.",
+              labels_of(subject, "ulimit=\"max_open_files\""), *limit);
+    }
+  }
+
   void add_cpu(const Subject& subject, const linux::CgroupUsage& usage, const linux::CgroupDetails& details) {
     const std::string labels = labels_of(subject);
     out.add("container_cpu_usage_seconds_total", "CPU time used.", labels_of(subject, "cpu=\"total\""),
@@ -117,6 +203,10 @@ class CadvisorText {
     out.add("container_memory_failcnt", "How often the memory limit was reached.", labels, details.limit_hits);
     out.add("container_oom_events_total", "Processes killed for lack of memory.", labels, details.oom_kills);
     out.add("container_spec_memory_limit_bytes", "Memory limit; 0: none.", labels, details.memory_limit_bytes);
+    out.add("container_spec_memory_reservation_limit_bytes", "Memory that is protected from reclaim.", labels,
+            details.memory_reservation_bytes);
+    out.add("container_spec_memory_swap_limit_bytes", "Limit of swap; with cgroup v1, of memory and swap.", labels,
+            details.swap_limit_bytes);
     for (const auto& [type, count] :
          {std::pair("pgfault", usage.page_faults), std::pair("pgmajfault", usage.major_page_faults)}) {
       out.add("container_memory_failures_total", "Page faults.",
@@ -161,6 +251,24 @@ std::vector<RunningContainer> running_containers(const api::corev1::Pod& pod) {
   return running;
 }
 
+/// The containers' writable layers. Empty while the runtime does not answer, because the other series need no runtime.
+struct WritableLayers {
+  explicit WritableLayers(cri::Runtime& runtime) {
+    const auto filesystems = runtime.image_filesystems();
+    if (!filesystems.ok() || filesystems->empty()) return;
+    folder = filesystems->front().mountpoint;
+    device_label = fmt::format("device=\"{}\"", device_file(device_number(folder)));
+    capacity_bytes = filesystem_space(folder).capacity_bytes;
+    const auto containers = runtime.container_stats({});
+    if (!containers.ok()) return;
+    for (const cri::ContainerStats& stats : *containers) bytes[stats.id] = stats.writable_layer_bytes;
+  }
+
+  std::string folder, device_label;
+  uint64_t capacity_bytes = 0;
+  std::map<std::string, uint64_t> bytes;  ///< By container id.
+};
+
 Status no_cgroups() { return Status::unavailable("these metrics need cgroupsPerQOS"); }
 
 }  // namespace
@@ -171,7 +279,9 @@ Result<std::string> cadvisor_metrics(NodeServices& node, PodManager& pods) {
   CadvisorText text(cgroups, node.clock->now());
   text.out.add("machine_cpu_cores", "Logical CPUs.", "", ::sysconf(_SC_NPROCESSORS_ONLN));
   text.out.add("machine_memory_bytes", "Memory installed.", "", node.node.memory_capacity);
+  const WritableLayers layers(*node.runtime);
   text.add_group({"/"});
+  text.add_file_systems({"/", node.options.root_dir, node.options.pod_logs_dir, layers.folder});
   text.add_network({"/"}, node_network_usage());
   for (const QosClass qos : {QosClass::kGuaranteed, QosClass::kBurstable, QosClass::kBestEffort})
     text.add_group({qos_cgroup(node.options.cgroup_root, qos)});
@@ -187,6 +297,8 @@ Result<std::string> cadvisor_metrics(NodeServices& node, PodManager& pods) {
                         subject.ns,
                         subject.pod};
       text.add_group(own);
+      if (const auto layer = layers.bytes.find(container.id); layer != layers.bytes.end())
+        text.add_space(text.labels_of(own, layers.device_label), layer->second, layers.capacity_bytes);
       text.out.add("container_start_time_seconds", "When the container was started.", text.labels_of(own),
                    container.started);
     }

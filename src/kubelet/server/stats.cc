@@ -17,21 +17,29 @@ using api::Value;
 
 Value count_value(uint64_t value) { return Value(static_cast<int64_t>(value)); }
 
+/// Nothing is added for a file system that could not be read.
+void add_space(const FilesystemSpace& space, Value& value) {
+  if (space.capacity_bytes == 0) return;
+  value["availableBytes"] = count_value(space.available_bytes);
+  value["capacityBytes"] = count_value(space.capacity_bytes);
+  value["inodesFree"] = count_value(space.inodes_free);
+  value["inodes"] = count_value(space.inodes);
+}
+
 Value filesystem_value(const FilesystemSpace& space, const std::string& time) {
   Value value;
   value["time"] = time;
-  value["availableBytes"] = count_value(space.available_bytes);
-  value["capacityBytes"] = count_value(space.capacity_bytes);
+  add_space(space, value);
   value["usedBytes"] = count_value(space.capacity_bytes - std::min(space.available_bytes, space.capacity_bytes));
-  value["inodesFree"] = count_value(space.inodes_free);
-  value["inodes"] = count_value(space.inodes);
   value["inodesUsed"] = count_value(space.inodes - std::min(space.inodes_free, space.inodes));
   return value;
 }
 
-Value memory_value(const linux::CgroupUsage& usage, const std::string& time) {
+/// `limit` is 0 for a group without one, which has no "availableBytes".
+Value memory_value(const linux::CgroupUsage& usage, uint64_t limit, const std::string& time) {
   Value value;
   value["time"] = time;
+  if (limit > 0) value["availableBytes"] = count_value(limit - std::min(usage.memory_working_set_bytes, limit));
   value["usageBytes"] = count_value(usage.memory_usage_bytes);
   value["workingSetBytes"] = count_value(usage.memory_working_set_bytes);
   value["rssBytes"] = count_value(usage.memory_rss_bytes);
@@ -86,10 +94,25 @@ void add_pressure(const linux::Cgroups& cgroups, const std::string& group, const
   }
 }
 
+/// The processes of the kubelet and of its runtime. Their control group would not tell them apart.
+std::map<std::string, linux::ProcessUsage> daemon_usage(std::string_view runtime_endpoint) {
+  constexpr std::string_view kScheme = "unix://";
+  std::map<std::string, linux::ProcessUsage> daemons;
+  if (auto own = linux::process_usage("/proc/self"); own.ok()) daemons.emplace("kubelet", std::move(*own));
+  if (runtime_endpoint.starts_with(kScheme)) runtime_endpoint.remove_prefix(kScheme.size());
+  // With socket activation, process 1 has opened the socket.
+  const pid_t pid = linux::listening_process(std::string(runtime_endpoint)).value_or(0);
+  if (pid <= 1) return daemons;
+  if (auto runtime = linux::process_usage(fmt::format("/proc/{}", pid)); runtime.ok())
+    daemons.emplace("runtime", std::move(*runtime));
+  return daemons;
+}
+
 }  // namespace
 
-void StatsProvider::add_pod_details(const api::corev1::Pod& pod, const std::string& time, Value& entry) const {
-  add_file_systems(pod, entry);
+void StatsProvider::add_pod_details(const api::corev1::Pod& pod, const Disks& disks, const std::string& time,
+                                    Value& entry) const {
+  add_file_systems(pod, disks, entry);
   if (node_.cgroups)
     entry["network"] =
         network_value(pod_network_usage(*node_.cgroups, pod_cgroup(node_.options.cgroup_root, pod)), time);
@@ -115,6 +138,12 @@ Result<StatsProvider::Look> StatsProvider::look() {
       measured("/", usage->cpu_nanoseconds, now());
       out.node = *usage;
     }
+    if (auto usage = node_.cgroups->usage(qos_cgroup(node_.options.cgroup_root, QosClass::kGuaranteed)); usage.ok()) {
+      measured("pods", usage->cpu_nanoseconds, now());
+      out.all_pods = *usage;
+    }
+    out.daemons = daemon_usage(node_.options.container_runtime_endpoint);
+    for (const auto& [name, daemon] : out.daemons) measured(name, daemon.usage.cpu_nanoseconds, now());
     for (const api::corev1::Pod& pod : out.pods) {
       auto usage = node_.cgroups->usage(pod_cgroup(node_.options.cgroup_root, pod));
       if (!usage.ok()) continue;
@@ -152,7 +181,31 @@ Value StatsProvider::container_value(const cri::ContainerStats& stats) const {
   return container;
 }
 
-void StatsProvider::add_file_systems(const api::corev1::Pod& pod, Value& entry) const {
+Value StatsProvider::system_containers(const Look& now, bool with_pressure, const std::string& time) const {
+  Value::Array list;
+  const auto add = [&](const std::string& name, WallTime started, const linux::CgroupUsage& usage, uint64_t limit) {
+    list.emplace_back(Value::Map{{"name", name},
+                                 {"startTime", api::Time(started).to_string()},
+                                 {"cpu", cpu_value(name, usage.cpu_nanoseconds, time)},
+                                 {"memory", memory_value(usage, limit, time)}});
+  };
+  for (const auto& [name, daemon] : now.daemons) {
+    add(name, daemon.started, daemon.usage, 0);
+    list.back()["swap"] = swap_value(daemon.swap_bytes, time);
+    if (!with_pressure || daemon.cgroup.empty()) continue;
+    // The kernel names the group by its folder, which `node_.cgroups` might translate to a slice once more.
+    if (const auto plain = linux::Cgroups::detect(); plain.ok()) add_pressure(*plain, daemon.cgroup, time, list.back());
+  }
+  if (now.all_pods) {
+    const std::string group = qos_cgroup(node_.options.cgroup_root, QosClass::kGuaranteed);
+    add("pods", started_, *now.all_pods, node_.cgroups->memory_limit(group));
+    list.back()["swap"] = swap_value(SwapUsage(node_).of_pod(group), time);
+    if (with_pressure) add_pressure(*node_.cgroups, group, time, list.back());
+  }
+  return list;
+}
+
+void StatsProvider::add_file_systems(const api::corev1::Pod& pod, const Disks& disks, Value& entry) const {
   const std::string logs =
       pod_log_directory(node_.options.pod_logs_dir, pod.metadata.namespace_, pod.metadata.name, pod.metadata.uid);
   linux::TreeUsage disk;
@@ -165,6 +218,8 @@ void StatsProvider::add_file_systems(const api::corev1::Pod& pod, Value& entry) 
     container["logs"]["time"] = container["rootfs"]["time"];
     container["logs"]["usedBytes"] = count_value(usage.bytes);
     container["logs"]["inodesUsed"] = count_value(usage.inodes);
+    add_space(disks.logs, container["logs"]);
+    add_space(disks.images, container["rootfs"]);
     count(usage);
     count({static_cast<uint64_t>(container["rootfs"]["usedBytes"].as_int()),
            static_cast<uint64_t>(container["rootfs"]["inodesUsed"].as_int())});
@@ -178,16 +233,21 @@ void StatsProvider::add_file_systems(const api::corev1::Pod& pod, Value& entry) 
   entry["ephemeral-storage"]["time"] = api::Time(node_.clock->now()).to_string();
   entry["ephemeral-storage"]["usedBytes"] = count_value(disk.bytes);
   entry["ephemeral-storage"]["inodesUsed"] = count_value(disk.inodes);
+  add_space(disks.root, entry["ephemeral-storage"]);
 }
 
-void StatsProvider::add_node_file_systems(const std::string& time, Value& node) const {
-  node["fs"] = filesystem_value(filesystem_space(node_.options.root_dir), time);
+StatsProvider::Disks StatsProvider::add_node_file_systems(const std::string& time, Value& node) const {
+  Disks disks{.root = filesystem_space(node_.options.root_dir), .logs = filesystem_space(node_.options.pod_logs_dir)};
+  node["fs"] = filesystem_value(disks.root, time);
   auto filesystems = node_.runtime->image_filesystems();
-  if (!filesystems.ok() || filesystems->empty()) return;
-  Value image = filesystem_value(filesystem_space(filesystems->front().mountpoint), time);
+  if (!filesystems.ok() || filesystems->empty()) return disks;
+  disks.images = filesystem_space(filesystems->front().mountpoint);
+  Value image = filesystem_value(disks.images, time);
   image["usedBytes"] = count_value(filesystems->front().used_bytes);
   image["inodesUsed"] = count_value(filesystems->front().inodes_used);
+  node["runtime"]["containerFs"] = image;  // containerd keeps writable layers beside the images.
   node["runtime"]["imageFs"] = std::move(image);
+  return disks;
 }
 
 Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_token stop) {
@@ -207,12 +267,14 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
   node["swap"]["swapAvailableBytes"] = count_value(swap.of_node().free_bytes);
   if (now.node) {
     node["cpu"] = cpu_value("/", now.node->cpu_nanoseconds, time);
-    node["memory"] = memory_value(*now.node, time);
+    node["memory"] = memory_value(*now.node, 0, time);
     node["memory"]["availableBytes"] = count_value(available_memory());
     if (with_pressure) add_pressure(*node_.cgroups, "/", time, node);
   }
+  if (node_.cgroups) node["systemContainers"] = system_containers(now, with_pressure, time);
+  Disks disks;
   if (!only_cpu_and_memory) {
-    add_node_file_systems(time, node);
+    disks = add_node_file_systems(time, node);
     node["network"] = network_value(node_network_usage(), time);
     const ProcessCounts processes = process_counts();
     node["rlimit"] = Value::Map{
@@ -234,8 +296,12 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     for (const cri::ContainerStats* stats : by_pod[pod.metadata.uid]) {
       Value container = container_value(*stats);
       container["swap"] = swap_value(swap.of_container(cgroup, stats->id), time);
-      if (with_pressure)
-        add_pressure(*node_.cgroups, container_cgroup(*node_.cgroups, cgroup, stats->id), time, container);
+      if (node_.cgroups) {
+        const std::string group = container_cgroup(*node_.cgroups, cgroup, stats->id);
+        if (const auto usage = node_.cgroups->usage(group); usage.ok())
+          container["memory"] = memory_value(*usage, node_.cgroups->memory_limit(group), time);
+        if (with_pressure) add_pressure(*node_.cgroups, group, time, container);
+      }
       const auto* status = api::find_container_status(pod.status, stats->name);
       if (status != nullptr && status->state.running)
         container["startTime"] = status->state.running->started_at.to_string();
@@ -244,12 +310,12 @@ Result<std::string> StatsProvider::summary(bool only_cpu_and_memory, std::stop_t
     entry["containers"] = std::move(container_list);
     if (const auto group = now.pod_groups.find(pod.metadata.uid); group != now.pod_groups.end()) {
       entry["cpu"] = cpu_value(pod.metadata.uid, group->second.cpu_nanoseconds, time);
-      entry["memory"] = memory_value(group->second, time);
+      entry["memory"] = memory_value(group->second, node_.cgroups->memory_limit(cgroup), time);
       entry["swap"] = swap_value(swap.of_pod(cgroup), time);
       entry["process_stats"]["process_count"] = count_value(group->second.processes);
       if (with_pressure) add_pressure(*node_.cgroups, cgroup, time, entry);
     }
-    if (!only_cpu_and_memory) add_pod_details(pod, time, entry);
+    if (!only_cpu_and_memory) add_pod_details(pod, disks, time, entry);
     pod_list.push_back(std::move(entry));
   }
   summary["pods"] = std::move(pod_list);

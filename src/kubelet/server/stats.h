@@ -10,10 +10,12 @@
 #include "api/types/corev1.h"
 #include "api/value.h"
 #include "kubelet/cri/types.h"
+#include "kubelet/node/machine.h"
 #include "kubelet/pods/node_services.h"
 #include "kubelet/pods/pod_manager.h"
 #include "kubelet/server/cpu_meters.h"
 #include "linux/cgroup.h"
+#include "linux/process_usage.h"
 
 namespace trireme::kubelet {
 
@@ -37,14 +39,22 @@ class StatsProvider {
     std::vector<api::corev1::Pod> pods;
     std::optional<linux::CgroupUsage> node;
     std::map<std::string, linux::CgroupUsage> pod_groups;  ///< By the pod's uid.
+    std::optional<linux::CgroupUsage> all_pods;
+    std::map<std::string, linux::ProcessUsage> daemons;  ///< "kubelet" and "runtime".
     bool all_rates = true;
+  };
+  /// The file systems of the pods' folders, of their logs, and of images and writable layers.
+  struct Disks {
+    FilesystemSpace root, logs, images;
   };
   Result<Look> look();
   api::Value cpu_value(const std::string& key, uint64_t cpu_nanoseconds, const std::string& time) const;
   api::Value container_value(const cri::ContainerStats& stats) const;
-  void add_file_systems(const api::corev1::Pod& pod, api::Value& entry) const;
-  void add_pod_details(const api::corev1::Pod& pod, const std::string& time, api::Value& entry) const;
-  void add_node_file_systems(const std::string& time, api::Value& node) const;
+  api::Value system_containers(const Look& now, bool with_pressure, const std::string& time) const;
+  void add_file_systems(const api::corev1::Pod& pod, const Disks& disks, api::Value& entry) const;
+  void add_pod_details(const api::corev1::Pod& pod, const Disks& disks, const std::string& time,
+                       api::Value& entry) const;
+  Disks add_node_file_systems(const std::string& time, api::Value& node) const;
 
   NodeServices& node_;
   PodManager& pods_;
