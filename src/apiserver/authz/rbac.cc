@@ -54,10 +54,7 @@ std::vector<std::string> subject_terms(const api::Object& object) {
 template <typename RoleKind>
 Result<std::shared_ptr<const std::vector<PolicyRule>>> rules_of_role(Caches& caches, std::string_view ns,
                                                                      std::string_view name) {
-  const api::ResourceInfo& resource = api::resource_of<RoleKind>();
-  TRY_ASSIGN(const auto cache, caches.of(resource));
-  TRY_ASSIGN(const auto snapshot, cache->recent());
-  const CachedPointer role = snapshot.tree.find(object_key(cache->prefix(), resource, ns, name));
+  TRY_ASSIGN(const CachedPointer role, caches.find(api::resource_of<RoleKind>(), ns, name));
   using Rules = std::shared_ptr<const std::vector<PolicyRule>>;
   return role ? Rules(role, &role->object().template as<RoleKind>()->rules) : Rules();
 }

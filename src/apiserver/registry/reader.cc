@@ -112,15 +112,15 @@ struct Reader::ListRequest {
     TRY_ASSIGN(std::optional<int64_t> limit, query.number("limit"));
     request.limit = std::max<int64_t>(limit.value_or(0), 0);
     const std::string& version = query.get("resourceVersion");
-    if (!version.empty()) {
-      TRY_ASSIGN(request.revision, parse_revision(version));
-    }
     const std::string& token = query.get("continue");
     if (!token.empty()) {
       TRY_ASSIGN(request.token, ContinueToken::decode(token));
-      if (request.revision && *request.revision != 0) {
+      if (!version.empty() && version != "0") {
         return Status::bad_request("specifying resource version is not allowed when using continue");
       }
+    }
+    if (!version.empty()) {
+      TRY_ASSIGN(request.revision, parse_revision(version));
     }
     // A request for any version gets the whole cached list, as from upstream's watch cache, which has no events.
     const bool of_events = !context.custom && context.info.resource == "events";
@@ -135,15 +135,18 @@ Reader::Reader(std::shared_ptr<Caches> caches, std::shared_ptr<Clock> clock, std
 
 void Reader::get(RequestContext& context, const api::ResourceInfo& resource) {
   auto found = [&]() -> Result<CachedPointer> {
+    if (context.query.flag("export"))
+      return Status::bad_request("the export parameter, deprecated since v1.14, is no longer supported");
     const std::string& version = context.query.get("resourceVersion");
     if (version.empty()) return caches_->get_current(resource, context.info.ns, context.info.name);
     TRY_ASSIGN(store::Revision revision, parse_revision(version));
-    TRY_ASSIGN(auto cache, caches_->of(resource));
-    TRY_ASSIGN(const auto snapshot, revision == 0 ? Result(cache->latest()) : cache->not_older_than(revision));
-    CachedPointer object =
-        snapshot.tree.find(object_key(cache->prefix(), resource, context.info.ns, context.info.name));
-    if (!object) return api::not_found(resource, context.info.name);
-    return object;
+    return caches_->read(resource, [&](const auto& cache) -> Result<CachedPointer> {
+      TRY_ASSIGN(const auto snapshot, revision == 0 ? Result(cache->latest()) : cache->not_older_than(revision));
+      CachedPointer object =
+          snapshot.tree.find(object_key(cache->prefix(), resource, context.info.ns, context.info.name));
+      if (!object) return api::not_found(resource, context.info.name);
+      return object;
+    });
   }();
   if (!found.ok()) return context.fail(found.status());
   respond_cached(context, 200, resource, *found, *clock_);
@@ -180,9 +183,8 @@ Result<ResourceCache::Snapshot> Reader::snapshot_for(const api::ResourceInfo& re
   return cache.not_older_than(*request.revision);
 }
 
-Result<ListPage> Reader::page(const api::ResourceInfo& resource, const ListRequest& request,
-                              std::string& expired_continue) {
-  TRY_ASSIGN(auto cache, caches_->of(resource));
+Result<ListPage> Reader::page(const api::ResourceInfo& resource, const std::shared_ptr<ResourceCache>& cache,
+                              const ListRequest& request, std::string& expired_continue) {
   TRY_ASSIGN(Selection selection,
              Selection::parse(resource, request.ns, *request.query, cache->prefix(), request.custom));
   auto snapshot = snapshot_for(resource, *cache, request, selection);
@@ -246,15 +248,15 @@ void Reader::list(RequestContext& context, const api::ResourceInfo& resource) {
   const bool is_reduced = NetworkView::is_asked(context, resource);
   // Each node that starts asks exactly this.
   if (is_reduced && context.query.pairs().size() == 1 && context.accepted.media == Media::kProto) {
-    const auto cache = caches_->of(resource);
-    const Status current = cache.ok() ? (*cache)->current().status() : cache.status();
-    if (!current.ok()) return context.fail(current);
+    const auto cache = caches_->current(resource);
+    if (!cache.ok()) return context.fail(cache.status());
     return context.respond(200, content_type(Media::kProto), network_view_->proto_list(*cache));
   }
   std::string expired_continue;
   auto page = [&]() -> Result<ListPage> {
     TRY_ASSIGN(ListRequest request, ListRequest::parse(context));
-    return this->page(resource, request, expired_continue);
+    return caches_->read(resource,
+                         [&](const auto& cache) { return this->page(resource, cache, request, expired_continue); });
   }();
   if (page.ok() && is_reduced) network_view_->reduce(page->items);
   if (page.ok()) return respond_list(context, resource, std::move(*page), *clock_);
@@ -284,9 +286,8 @@ ResourceCache::Snapshot narrowed(ResourceCache::Snapshot snapshot, ResourceCache
 }  // namespace
 
 Result<std::vector<CachedPointer>> Reader::select(const api::ResourceInfo& resource, const Selection& selection) {
-  TRY_ASSIGN(auto cache, caches_->of(resource));
-  TRY_ASSIGN(auto snapshot, cache->current());
-  snapshot = narrowed(std::move(snapshot), *cache, selection);
+  TRY_ASSIGN(const auto cache, caches_->current(resource));
+  const ResourceCache::Snapshot snapshot = narrowed(cache->latest(), *cache, selection);
   return selection.pick(ObjectTree::Cursor(snapshot.tree, selection.start(), selection.end()), /*limit=*/0);
 }
 
@@ -333,22 +334,21 @@ void Reader::watch(const std::shared_ptr<RequestContext>& context, const api::Re
     TRY_ASSIGN(store::Revision revision, parse_revision(version));
     bool send_initial = query.flag("sendInitialEvents");
     bool initial = query.has("sendInitialEvents") ? send_initial : revision == 0;
-    if (initial) {
-      Result<ResourceCache::Snapshot> snapshot = version.empty() ? cache->current()
-                                                 : revision == 0 ? Result(cache->latest())
-                                                                 : cache->not_older_than(revision);
-      TRY(snapshot.status());
-      snapshot = narrowed(std::move(*snapshot), *cache, selection);
-      options.initial = snapshot->tree;
-      options.after = snapshot->revision;
-      options.bookmark_after_initial = send_initial && options.bookmarks;
-    } else if (revision == 0) {
-      TRY_ASSIGN(auto snapshot, cache->current());
+    options.after = revision;
+    if (!initial && revision != 0) return {};
+    return caches_->read(resource, [&](const auto& running) -> Status {
+      cache = running;
+      TRY_ASSIGN(auto snapshot, revision != 0                 ? cache->not_older_than(revision)
+                                : version.empty() || !initial ? cache->current()
+                                                              : Result(cache->latest()));
+      if (initial) {
+        snapshot = narrowed(std::move(snapshot), *cache, selection);
+        options.initial = snapshot.tree;
+        options.bookmark_after_initial = send_initial && options.bookmarks;
+      }
       options.after = snapshot.revision;
-    } else {
-      options.after = revision;
-    }
-    return {};
+      return {};
+    });
   }();
   if (!prepared.ok()) return context->fail(prepared);
 

@@ -33,7 +33,8 @@ class Reader {
 
  private:
   struct ListRequest;
-  Result<ListPage> page(const api::ResourceInfo& resource, const ListRequest& request, std::string& expired_continue);
+  Result<ListPage> page(const api::ResourceInfo& resource, const std::shared_ptr<ResourceCache>& cache,
+                        const ListRequest& request, std::string& expired_continue);
   Result<ResourceCache::Snapshot> snapshot_for(const api::ResourceInfo& resource, ResourceCache& cache,
                                                const ListRequest& request, const Selection& selection);
   Result<ResourceCache::Snapshot> read_store(const api::ResourceInfo& resource, const Selection& selection,

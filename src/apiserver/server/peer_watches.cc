@@ -46,8 +46,7 @@ void PeerWatches::serve(RequestContext& context) {
 Status PeerWatches::open(RequestContext& context) {
   // A server that has fallen behind the others must not take a node back to older members.
   for (const api::ResourceInfo* resource : sources_of_peers()) {
-    TRY_ASSIGN(const auto cache, caches_->of(*resource));
-    TRY((caches_->options().sole_writer ? cache->recent() : cache->current()).status());
+    TRY((caches_->options().sole_writer ? caches_->recent(*resource) : caches_->current(*resource)).status());
   }
   const client::PeerDigests known = client::asked_peer_sets(context.request());
   Watch watch{.exchange = context.exchange(), .ends_at = clock_->monotonic() + kPeerWatchLifetime};

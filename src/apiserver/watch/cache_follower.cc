@@ -4,11 +4,7 @@
 
 namespace trireme::apiserver {
 
-Result<std::shared_ptr<ResourceCache>> CacheFollower::recent_cache() const {
-  TRY_ASSIGN(auto cache, caches_->of(resource_));
-  TRY(cache->recent().status());
-  return cache;
-}
+Result<std::shared_ptr<ResourceCache>> CacheFollower::recent_cache() const { return caches_->recent(resource_); }
 
 ObjectTree CacheFollower::catch_up(const std::shared_ptr<ResourceCache>& cache) {
   const bool is_followed = followed_.lock() == cache;

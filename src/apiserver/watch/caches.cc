@@ -66,10 +66,20 @@ std::shared_ptr<Caches::Slot> Caches::slot_of(const api::ResourceInfo& resource)
   return known;
 }
 
+std::pair<std::shared_ptr<Caches::Slot>, std::unique_lock<std::mutex>> Caches::lock_slot(
+    const api::ResourceInfo& resource) {
+  while (std::shared_ptr<Slot> slot = slot_of(resource)) {
+    std::unique_lock lock(slot->mutex);
+    if (!slot->is_retired) return {std::move(slot), std::move(lock)};
+  }
+  return {};
+}
+
+bool Caches::is_replaced(const ResourceCache& cache) { return cache.broken(); }
+
 Result<std::shared_ptr<ResourceCache>> Caches::of(const api::ResourceInfo& resource) {
-  std::shared_ptr<Slot> slot = slot_of(resource);
+  const auto [slot, lock] = lock_slot(resource);
   if (!slot) return Status::unavailable("the server is shutting down");
-  std::scoped_lock lock(slot->mutex);
   TRY(fill(*slot, resource));
   slot->was_read = true;
   if (!slot->release_timer && api::is_event(resource)) release_when_unread(slot, *options_.clock);
@@ -77,9 +87,8 @@ Result<std::shared_ptr<ResourceCache>> Caches::of(const api::ResourceInfo& resou
 }
 
 Result<std::shared_ptr<ResourceCache>> Caches::for_one_object(const api::ResourceInfo& resource) {
-  std::shared_ptr<Slot> slot = slot_of(resource);
+  const auto [slot, lock] = lock_slot(resource);
   if (!slot) return Status::unavailable("the server is shutting down");
-  std::scoped_lock lock(slot->mutex);
   if (slot->cache || !api::is_event(resource)) TRY(fill(*slot, resource));
   return slot->cache;
 }
@@ -138,11 +147,31 @@ Result<CachedPointer> Caches::read_from_store(const api::ResourceInfo& resource,
 
 Result<CachedPointer> Caches::get(const api::ResourceInfo& resource, std::string_view ns, std::string_view name) {
   if (!options_.sole_writer) {
-    TRY_ASSIGN(auto cache, of(resource));
-    TRY_ASSIGN(const auto snapshot, cache->recent());
-    if (CachedPointer known = snapshot.tree.find(object_key(cache->prefix(), resource, ns, name))) return known;
+    TRY_ASSIGN(CachedPointer known, find(resource, ns, name));
+    if (known) return known;
   }
   return get_current(resource, ns, name);
+}
+
+Result<CachedPointer> Caches::find(const api::ResourceInfo& resource, std::string_view ns, std::string_view name) {
+  return read(resource, [&](const auto& cache) -> Result<CachedPointer> {
+    TRY_ASSIGN(const auto snapshot, cache->recent());
+    return snapshot.tree.find(object_key(cache->prefix(), resource, ns, name));
+  });
+}
+
+Result<std::shared_ptr<ResourceCache>> Caches::recent(const api::ResourceInfo& resource) {
+  return read(resource, [](const auto& cache) -> Result<std::shared_ptr<ResourceCache>> {
+    TRY(cache->recent().status());
+    return cache;
+  });
+}
+
+Result<std::shared_ptr<ResourceCache>> Caches::current(const api::ResourceInfo& resource) {
+  return read(resource, [](const auto& cache) -> Result<std::shared_ptr<ResourceCache>> {
+    TRY(cache->current().status());
+    return cache;
+  });
 }
 
 Result<CachedPointer> Caches::get_current(const api::ResourceInfo& resource, std::string_view ns,
@@ -150,8 +179,9 @@ Result<CachedPointer> Caches::get_current(const api::ResourceInfo& resource, std
   TRY_ASSIGN(auto cache, for_one_object(resource));
   const std::string key =
       object_key(cache ? cache->prefix() : key_prefix(options_.prefix, resource), resource, ns, name);
-  TRY_ASSIGN(CachedPointer found, cache ? cache->get(key) : read_from_store(resource, key));
-  if (!found) return api::not_found(resource, name);
+  Result<CachedPointer> found = cache ? cache->get(key) : read_from_store(resource, key);
+  if (!found.ok() && cache && cache->broken()) found = read(resource, [&](const auto& next) { return next->get(key); });
+  if (found.ok() && !*found) return api::not_found(resource, name);
   return found;
 }
 
@@ -163,8 +193,8 @@ void Caches::await(const api::ResourceInfo& resource, std::string_view ns, std::
 
 Result<std::vector<CachedPointer>> Caches::list(const api::ResourceInfo& resource, std::string_view ns,
                                                 const api::LabelSelector& selector) {
-  TRY_ASSIGN(auto cache, of(resource));
-  TRY_ASSIGN(auto snapshot, cache->recent());
+  TRY_ASSIGN(const auto cache, recent(resource));
+  const ResourceCache::Snapshot snapshot = cache->latest();
   std::string start = cache->prefix();
   if (!ns.empty()) start.append(ns) += '/';
   const std::string end = store::prefix_end(start);
@@ -180,8 +210,7 @@ Result<std::vector<CachedPointer>> Caches::list(const api::ResourceInfo& resourc
 }
 
 Result<store::Revision> Caches::changed_at(const api::ResourceInfo& resource) {
-  TRY_ASSIGN(auto cache, of(resource));
-  TRY_ASSIGN(auto snapshot, cache->recent());
+  TRY_ASSIGN(const auto cache, recent(resource));
   return cache->changed_at();
 }
 
@@ -209,6 +238,7 @@ void Caches::forget(const api::ResourceInfo& resource) {
     std::erase_if(known_, [&](const auto& each) { return each.second == slot; });
   }
   std::scoped_lock lock(slot->mutex);
+  slot->is_retired = true;
   if (slot->cache) slot->cache->stop();
   slot->cache.reset();
 }

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "api/object.h"
@@ -50,7 +51,20 @@ class Caches {
 
   /// The running cache of `resource` (any of its versions). Fails when the store cannot be read.
   Result<std::shared_ptr<ResourceCache>> of(const api::ResourceInfo& resource);
-  /// The same for reading or writing one object. Null while events have no cache.
+  /// Calls `use` with that cache and returns its result. If it fails because the cache was replaced meanwhile, as when
+  /// a definition changes, `use` is called again with the new one.
+  template <typename Use>
+  auto read(const api::ResourceInfo& resource, Use use) -> decltype(use(std::shared_ptr<ResourceCache>())) {
+    for (int attempt = 1;; ++attempt) {
+      TRY_ASSIGN(const auto cache, of(resource));
+      auto result = use(cache);
+      if (result.ok() || attempt == kMaxReadAttempts || !is_replaced(*cache)) return result;
+    }
+  }
+  /// The cache once it has reached the state of `ResourceCache::recent`, or of `current`.
+  Result<std::shared_ptr<ResourceCache>> recent(const api::ResourceInfo& resource);
+  Result<std::shared_ptr<ResourceCache>> current(const api::ResourceInfo& resource);
+  /// The running cache, for reading or writing one object. Null while events have no cache.
   Result<std::shared_ptr<ResourceCache>> for_one_object(const api::ResourceInfo& resource);
   store::Store& store_of(const api::ResourceInfo& resource) const;
 
@@ -61,6 +75,8 @@ class Caches {
   Result<CachedPointer> get(const api::ResourceInfo& resource, std::string_view ns, std::string_view name);
   /// The same with every acknowledged write included.
   Result<CachedPointer> get_current(const api::ResourceInfo& resource, std::string_view ns, std::string_view name);
+  /// Null if the cache has no such object. It never asks the store.
+  Result<CachedPointer> find(const api::ResourceInfo& resource, std::string_view ns, std::string_view name);
   /// Waits until there is such an object, up to `limit` of real time.
   void await(const api::ResourceInfo& resource, std::string_view ns, std::string_view name,
              std::chrono::milliseconds limit);
@@ -115,9 +131,16 @@ class Caches {
   struct Slot {
     std::mutex mutex;
     std::shared_ptr<ResourceCache> cache;
-    bool was_read = false;  ///< Since `release_timer` was armed.
+    bool is_retired = false;  ///< `forget` has taken it out of use.
+    bool was_read = false;    ///< Since `release_timer` was armed.
     std::unique_ptr<Clock::Timer> release_timer;
   };
+  /// A store that ends every watch at once must not keep a request in a loop.
+  static constexpr int kMaxReadAttempts = 8;
+
+  static bool is_replaced(const ResourceCache& cache);
+  /// The slot that is in use, and its lock. Null after `stop`.
+  std::pair<std::shared_ptr<Slot>, std::unique_lock<std::mutex>> lock_slot(const api::ResourceInfo& resource);
   /// Starts the cache, or replaces a broken one. Called with the slot locked.
   Status fill(Slot& slot, const api::ResourceInfo& resource);
   /// Ends the slot's cache after an interval without readers. Called with the slot locked.

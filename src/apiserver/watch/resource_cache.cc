@@ -58,6 +58,10 @@ ScopeHashes scope_hashes(const Change& change) {
 
 size_t bytes_to_keep(const Change& change) { return kChangeBytes + (change.before ? change.before->size() : 0); }
 
+Status cache_replaced() {
+  return Status::unavailable("the watch cache is being rebuilt").with_details({.retry_after_seconds = 1});
+}
+
 }  // namespace
 
 const std::string& node_of(const api::Object& object) {
@@ -604,7 +608,7 @@ void ResourceCache::wake_waiting() {
 Result<ResourceCache::Snapshot> ResourceCache::wait_for(store::Revision revision, std::chrono::milliseconds limit) {
   std::unique_lock lock(mutex_);
   if (wait_until(lock, revision, std::chrono::steady_clock::now() + limit)) return Snapshot{tree_, revision_};
-  if (broken_) return Status::unavailable("the watch cache is being rebuilt");
+  if (broken_) return cache_replaced();
   return Status(Reason::kTimeout,
                 fmt::format("Timeout: Too large resource version: {}, current: {}", revision, revision_),
                 {.causes = {{"ResourceVersionTooLarge", "Too large resource version", ""}}, .retry_after_seconds = 1});
@@ -788,7 +792,7 @@ Status ResourceCache::add_watcher(const std::shared_ptr<Watcher>& watcher, store
   }
   if (after < loaded_at_) recall(after);
   std::scoped_lock lock(mutex_);
-  if (broken_) return Status::unavailable("the watch cache is being rebuilt");
+  if (broken_) return cache_replaced();
   if (after < forgotten_) return api::too_old_resource_version(after, forgotten_);
   auto [map, what] = watchers_->place(*watcher);
   (*map)[*what].push_back(watcher);

@@ -62,7 +62,10 @@ Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Objec
     catch_up(*cache, revision.status());
     return revision.status();
   }
-  return cache->finish_write(pending, *revision);
+  CachedPointer written = cache->finish_write(pending, *revision);
+  // The cache's successor may have read the store before this write.
+  if (cache->broken()) note_write(resource, key, *revision, written);
+  return written;
 }
 
 Result<store::Revision> Storage::write(const api::ResourceInfo& resource, const std::string& key,
