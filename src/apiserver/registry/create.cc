@@ -247,7 +247,7 @@ Result<CachedPointer> Writer::create_once(const WriteRequest& request, admission
   TRY(to_storage_version(request, object));
   TRY(check_definition_stays(*definitions_, request, name));  // Webhooks may have taken seconds.
   const store::NotedWrites noted(request.note());
-  auto stored = storage_->put(request.resource, std::move(object), 0, request.dry_run);
+  auto stored = storage_->put(request.resource, std::move(object), 0, request.dry_run, request.oversize());
   if (!stored.ok()) {
     if (!stored.status().is(Reason::kConflict)) return stored.status();
     Status exists = api::already_exists(request.resource, name);

@@ -225,7 +225,8 @@ Result<Writer::Updated> Writer::update_once(const WriteRequest& request, const C
   TRY(to_storage_version(request, object));
   if (is_unchanged(object, stored->object())) return Updated{stored};
   const store::NotedWrites noted(request.note());
-  auto written = storage_->put(request.resource, std::move(object), stored->revision(), request.dry_run);
+  auto written =
+      storage_->put(request.resource, std::move(object), stored->revision(), request.dry_run, request.oversize());
   // Who asked for a certain version finds out on the next round that it is no longer the stored one.
   may_retry = written.status().is(Reason::kConflict);
   TRY(written.status());

@@ -45,7 +45,11 @@ struct WriteRequest {
   bool patch = false;
   api::Level level = {};       ///< Decides which fields a manager can own.
   bool of_collection = false;  ///< The request deletes a collection, so `name` is not from the URL.
+  std::optional<Duration> deadline = std::nullopt;  ///< See admission::Attributes.
 
+  Storage::Oversize oversize() const {
+    return applies ? Storage::Oversize::kRefuse : Storage::Oversize::kDropManagedFields;
+  }
   store::WriteNote note() const {
     return {user.impersonator ? user.impersonator->name + " as " + user.name : user.name, subresource == "status"};
   }

@@ -10,6 +10,8 @@ namespace {
 
 constexpr Duration kLeaseSharing = std::chrono::minutes(1);
 constexpr int kLeaseObjects = 1000;
+/// Room for what encryption adds to a value.
+constexpr size_t kEncryptionReserve = 4096;
 
 /// After a conflict: waits until the cache holds what the write collided with. Otherwise whoever tries again would read
 /// the same old state, as often as it likes.
@@ -33,7 +35,7 @@ Result<CachedPointer> Storage::get(const api::ResourceInfo& resource, std::strin
 }
 
 Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Object object, store::Revision expected,
-                                   bool dry_run) {
+                                   bool dry_run, Oversize oversize) {
   std::string key = this->key(resource, object.metadata().namespace_, object.metadata().name);
   TRY_ASSIGN(auto cache, caches_->for_one_object(resource));
   if (dry_run) {
@@ -47,7 +49,11 @@ Result<CachedPointer> Storage::put(const api::ResourceInfo& resource, api::Objec
     if (cache) cache->refine(object);
     return std::make_shared<const CachedObject>(std::move(key), expected, std::move(object));
   }
-  const SharedBytes value = share(encode_stored(object));
+  SharedBytes value = share(encode_stored(object));
+  if (oversize == Oversize::kDropManagedFields && value->size() + kEncryptionReserve > store::kMaxValueBytes) {
+    object.metadata().managed_fields.clear();
+    value = share(encode_stored(object));
+  }
   if (!cache) {
     TRY_ASSIGN(const store::Revision revision, write(resource, key, value, expected));
     object.metadata().resource_version = std::to_string(revision);

@@ -23,10 +23,12 @@ class Storage {
   /// The current object, every acknowledged write included; NotFound.
   Result<CachedPointer> get(const api::ResourceInfo& resource, std::string_view ns, std::string_view name);
 
+  /// What `put` does with an object that is too large for the store. An apply needs its managedFields.
+  enum class Oversize : uint8_t { kDropManagedFields, kRefuse };
   /// Writes when the key's revision is `expected` (0: absent). Conflict otherwise. With `dry_run` nothing is written
   /// and the object comes back as it would be.
   Result<CachedPointer> put(const api::ResourceInfo& resource, api::Object object, store::Revision expected,
-                            bool dry_run);
+                            bool dry_run, Oversize oversize = Oversize::kDropManagedFields);
   /// Deletes exactly this state of the object. Conflict when it has changed.
   Status remove(const api::ResourceInfo& resource, const CachedObject& object, bool dry_run);
 
