@@ -507,7 +507,14 @@ Result<ServiceAllocator::Claim> ServiceAllocator::claim(const Service* stored, S
 
 void ServiceAllocator::release(const Service& service) {
   std::scoped_lock lock(mutex_);
-  free(numbers_of(service));
+  const Numbers numbers = numbers_of(service);
+  // Another server may have allocated them since this one read the pools.
+  const auto is_known = [&](const Number& each) { return pools_[each.pool].is_taken(each.number); };
+  if (shared() && !std::ranges::all_of(numbers, is_known)) {
+    if (const Status read = read_pools(); !read.ok())
+      log::warning("Cannot release service IPs or node ports; they stay allocated for now", {{"error", read}});
+  }
+  free(numbers);
   release_addresses(service.spec.cluster_ips, service.metadata);
 }
 

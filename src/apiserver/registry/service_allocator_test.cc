@@ -131,6 +131,21 @@ TEST(ServiceAllocatorTest, WhatOneServerFreesAnotherMayTake) {
   EXPECT_TRUE(second->claim(nullptr, service).ok());
 }
 
+TEST(ServiceAllocatorTest, AServerFreesWhatAnotherAllocatedSinceItLastLooked) {
+  auto clock = std::make_shared<VirtualClock>();
+  const std::shared_ptr<store::Store> store = store::memory_store(clock);
+  const auto first = shared_allocator(store, clock);
+  const auto second = shared_allocator(store, clock);
+  next_port(*second);
+  Service service = with_ip("10.96.0.77");
+  for (int round = 0; round < 2; ++round) {
+    auto claim = first->claim(nullptr, service);
+    ASSERT_TRUE(claim.ok()) << claim.status().to_string();
+    claim->commit();
+    second->release(service);
+  }
+}
+
 TEST(ServiceAllocatorTest, NumbersWithoutAServiceAreFreedAfterAWhile) {
   auto clock = std::make_shared<VirtualClock>();
   const std::shared_ptr<store::Store> store = store::memory_store(clock);
