@@ -277,6 +277,16 @@ Status ServedApi::set_authentication(apiserver::Options& options) {
   options.authenticator = apiserver::authn::any_of(std::move(all), settings_.tokens.own_audiences());
   options.anonymous = settings_.anonymous && configuration.anonymous.value_or(true);
   options.anonymous_paths = std::move(configuration.anonymous_paths);
+  TRY_ASSIGN(const auto modes, authorization_of(settings_.security, settings_.authorization));
+  const auto allows_all = [](const auto& entry) {
+    const auto& [mode, webhook] = entry;
+    return mode == "AlwaysAllow";
+  };
+  if (options.anonymous_paths.empty() && std::ranges::any_of(modes, allows_all)) {
+    // Otherwise every caller would be an administrator. Probes and joining machines need these.
+    options.anonymous_paths = {"/healthz", "/livez", "/readyz", "/version",
+                               "/api/v1/namespaces/kube-public/configmaps/cluster-info"};
+  }
   return {};
 }
 
