@@ -8,6 +8,7 @@
 
 #include "api/codec.h"
 #include "api/types/corev1.h"
+#include "base/bytes.h"
 #include "integration/support/test_api_server.h"
 #include "store/forwarding_store.h"
 #include "support/in_process_api.h"
@@ -276,6 +277,30 @@ TEST(Services, ConcurrentCreatesNeverShareAnAddress) {
     ips.insert(item.at_path({"spec", "clusterIP"})->as_string());
   }
   EXPECT_EQ(ips.size(), kThreads * kEach + 1u);
+}
+
+TEST(Services, FromBeforeDualStackAreCompletedAndStayEditable) {
+  TestApiServer server;
+  const std::string old =
+      R"({"apiVersion":"v1","kind":"Service","metadata":{"name":"old","namespace":"default","uid":"u"},
+      "spec":{"clusterIP":"10.96.0.77","ports":[{"port":80}]}})";
+  ASSERT_TRUE(server.store().put("/registry/services/specs/default/old", share(old), 0, 0).ok());
+  server.restart();
+  const std::string path = std::string(test::kServices) + "/old";
+  const Answer read = server.get(path);
+  EXPECT_EQ(read.at({"spec", "clusterIPs", "0"}), "10.96.0.77");
+  EXPECT_EQ(read.at({"spec", "ipFamilies", "0"}), "IPv4");
+  EXPECT_EQ(server.put(path, old).status, 200);
+}
+
+TEST(Services, LoseAClusterIpThatAnOldClientLeavesInAnExternalName) {
+  TestApiServer server;
+  ASSERT_EQ(server.post(test::kServices, R"({"metadata":{"name":"a"},"spec":{"clusterIP":"None"}})").status, 201);
+  const Answer changed =
+      server.put(std::string(test::kServices) + "/a",
+                 R"({"metadata":{"name":"a"},"spec":{"type":"ExternalName","externalName":"b","clusterIP":"None"}})");
+  EXPECT_EQ(changed.status, 200) << changed.body;
+  EXPECT_EQ(changed.at({"spec", "clusterIP"}), "");
 }
 
 }  // namespace

@@ -45,7 +45,10 @@ void normalize_cluster_ips(ServiceSpec& spec, const ServiceSpec* old) {
     return;
   }
   const bool same_list = spec.cluster_ips == old->cluster_ips;
-  if (spec.cluster_ip == old->cluster_ip) return;
+  if (spec.cluster_ip == old->cluster_ip) {
+    if (spec.cluster_ips.empty()) spec.cluster_ips = old->cluster_ips;  // an old client keeps the address
+    return;
+  }
   if (spec.cluster_ip.empty()) {
     if (same_list) spec.cluster_ips.clear();  // an old client clears the address
   } else if (same_list) {
