@@ -154,6 +154,17 @@ DefinitionPointer make_definition(const CachedPointer& object, const CachedObjec
   return made;
 }
 
+/// Whether a built-in resource has the definition's URL or its place in the store. Serving such a definition would take
+/// the built-in objects for its own, and deleting it would delete them.
+bool overlaps_built_in(const Definition& definition) {
+  const api::ResourceInfo& own = *definition.storage->resource;
+  return std::ranges::any_of(api::resources(), [&](const api::ResourceInfo& built_in) {
+    if (built_in.group != own.group || built_in.resource != own.resource) return false;
+    const auto has_its_version = [&](const CustomVersion& each) { return each.spec->name == built_in.version; };
+    return key_prefix("", built_in) == key_prefix("", own) || std::ranges::any_of(definition.versions, has_its_version);
+  });
+}
+
 /// "v1beta2" as (stage, major, minor); stages: GA, beta, alpha, anything else.
 std::tuple<int, int, int> version_rank(std::string_view version) {
   constexpr std::tuple<int, int, int> kOther{0, 0, 0};
@@ -289,7 +300,7 @@ Result<std::shared_ptr<const Served>> Definitions::served() {
         before && before->definition->metadata.uid == object->metadata().uid &&
         api::validation::semantic_equal(spec_of(*CachedObject::unpacked(before->object)), spec_of(*whole));
     DefinitionPointer made = make_definition(object, *whole, known ? before.get() : nullptr, webhooks_);
-    if (!made->established || made->storage == nullptr) continue;
+    if (!made->established || made->storage == nullptr || overlaps_built_in(*made)) continue;
     if (before && !known) outdated.push_back(before->storage->resource);
     fresh->definitions.push_back(std::move(made));
   }
