@@ -49,15 +49,25 @@ std::optional<JsonPath> path_of(std::string_view text) {
   return std::move(*path);
 }
 
+/// In the paths of a scale only dots have a meaning: `.spec.a[0]` names the member "a[0]".
+std::optional<JsonPath> scale_path_of(std::string_view text) {
+  std::string escaped;
+  for (const char c : text) {
+    if (c == '[' || c == '\\') escaped += '\\';
+    escaped += c;
+  }
+  return path_of(escaped);
+}
+
 std::optional<ScalePaths> scale_paths(const CustomResourceDefinitionVersion& version) {
   if (!version.subresources || !version.subresources->scale) return std::nullopt;
   const auto& scale = *version.subresources->scale;
-  auto spec = path_of(scale.spec_replicas_path);
-  auto status = path_of(scale.status_replicas_path);
+  auto spec = scale_path_of(scale.spec_replicas_path);
+  auto status = scale_path_of(scale.status_replicas_path);
   if (!spec || !status) return std::nullopt;
   ScalePaths paths{std::move(*spec), std::move(*status), std::nullopt};
   if (scale.label_selector_path && !scale.label_selector_path->empty())
-    paths.selector = path_of(*scale.label_selector_path);
+    paths.selector = scale_path_of(*scale.label_selector_path);
   return paths;
 }
 
