@@ -935,6 +935,7 @@ uint64_t cost_of_call(std::string_view function, const std::vector<Value>& argum
     return 1;
   if (const auto* count = arguments[0].as<int64_t>(); count != nullptr && function == "lists.range")
     return 1 + static_cast<uint64_t>(std::max<int64_t>(*count, 0));
+  if (function == "check") return 350'000;  // As upstream: an expression can ask the authorizer twice.
   if (function == "flatten") return lists::nested_size(arguments[0], kMaxExpressionCost);
   const uint64_t first = weight_of(arguments[0]);
   if (is_one_of({"sort", "distinct"}) && arguments[0].is_list()) return 1 + first * arguments[0].size();

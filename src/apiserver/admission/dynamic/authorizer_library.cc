@@ -8,9 +8,6 @@
 namespace trireme::apiserver::admission {
 namespace {
 
-/// As upstream's cost: an expression can afford a few.
-constexpr uint64_t kCostOfCheck = 350'000;
-
 cel::Optional some(cel::Value value) { return {std::make_shared<const cel::Value>(std::move(value))}; }
 
 /// An object that has functions only.
@@ -38,8 +35,7 @@ class Verdict final : public Opaque {
 /// A question that each call makes more precise, until `check` asks it.
 class Question final : public Opaque {
  public:
-  Question(const Attributes& request, authz::Authorizer& authorizer, cel::Budget& budget)
-      : request_(request), authorizer_(authorizer), budget_(budget) {
+  Question(const Attributes& request, authz::Authorizer& authorizer) : request_(request), authorizer_(authorizer) {
     asked_.user = *request.user;
     asked_.version = "*";
   }
@@ -79,21 +75,19 @@ class Question final : public Opaque {
       return cel::Optional();
     }
     if (function != "check") return some(cel::LazyMapPointer(next));
-    if (!budget_.spend(kCostOfCheck)) return cel::Budget::exceeded();
     return some(cel::LazyMapPointer(std::make_shared<Verdict>(authorizer_.authorize(next->asked_))));
   }
 
  private:
   const Attributes& request_;
   authz::Authorizer& authorizer_;
-  cel::Budget& budget_;
   authz::Attributes asked_;
 };
 
 }  // namespace
 
-cel::Value authorizer_variable(const Attributes& attributes, authz::Authorizer& authorizer, cel::Budget& budget) {
-  return cel::LazyMapPointer(std::make_shared<Question>(attributes, authorizer, budget));
+cel::Value authorizer_variable(const Attributes& attributes, authz::Authorizer& authorizer) {
+  return cel::LazyMapPointer(std::make_shared<Question>(attributes, authorizer));
 }
 
 }  // namespace trireme::apiserver::admission

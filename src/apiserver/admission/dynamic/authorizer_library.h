@@ -8,6 +8,6 @@ namespace trireme::apiserver::admission {
 
 /// The variable `authorizer`, by which an expression asks what the request's user may do. Refers to its arguments.
 /// https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
-cel::Value authorizer_variable(const Attributes& attributes, authz::Authorizer& authorizer, cel::Budget& budget);
+cel::Value authorizer_variable(const Attributes& attributes, authz::Authorizer& authorizer);
 
 }  // namespace trireme::apiserver::admission

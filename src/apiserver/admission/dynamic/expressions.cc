@@ -36,8 +36,7 @@ std::vector<Program> compile_conditions(const std::vector<registration::MatchCon
 
 Evaluation::Evaluation(const Attributes& attributes, const Review& review, authz::Authorizer& authorizer)
     : budget_(cel::kMaxRequestCost),
-      variables_{{"namespaceObject", cel::Null()},
-                 {"authorizer", authorizer_variable(attributes, authorizer, budget_)}} {
+      variables_{{"namespaceObject", cel::Null()}, {"authorizer", authorizer_variable(attributes, authorizer)}} {
   define("request", review.request);
   define("oldObject", review.old_object);
   define("object", review.object);
