@@ -14,10 +14,10 @@
 #include "apiserver/authn/server_itself.h"
 #include "apiserver/extensions/custom_objects.h"
 #include "apiserver/extensions/rule_checks.h"
+#include "apiserver/registry/certificate_fields.h"
 #include "apiserver/registry/definition_lifecycle.h"
 #include "apiserver/registry/device_checks.h"
 #include "apiserver/registry/field_managers.h"
-#include "apiserver/registry/signing_requests.h"
 #include "apiserver/registry/writer.h"
 #include "apiserver/strategy/strategy.h"
 

@@ -9,6 +9,7 @@
 #include "api/status_convert.h"
 #include "api/types/metav1.h"
 #include "apiserver/authn/server_itself.h"
+#include "apiserver/registry/certificate_fields.h"
 #include "base/first_failure.h"
 #include "base/log.h"
 
@@ -62,6 +63,18 @@ std::pair<std::string_view, std::string> accept_names(const crd::CustomResourceD
   return conflict;
 }
 
+void establish(CustomResourceDefinition& definition, bool names_accepted, WallTime now) {
+  if (!names_accepted) {
+    set_condition(definition, crd::kEstablished, false, "NotAccepted", "not all names are accepted", now);
+  } else if (has_invalid_ca_bundle(definition)) {
+    set_condition(definition, crd::kEstablished, false, "InvalidCABundle", "The conversion webhook CABundle is invalid",
+                  now);
+  } else {
+    set_condition(definition, crd::kEstablished, true, "InitialNamesAccepted", "the initial names have been accepted",
+                  now);
+  }
+}
+
 /// Groups of the Kubernetes project itself need its approval.
 /// https://github.com/kubernetes/enhancements/tree/master/keps/sig-api-machinery/2337-k8s.io-group-protection
 void note_approval(CustomResourceDefinition& definition, WallTime now) {
@@ -100,10 +113,7 @@ Status Lifecycle::settle(CustomResourceDefinition& definition) {
   set_condition(definition, crd::kNamesAccepted, accepted, accepted ? "NoConflicts" : reason,
                 accepted ? "no conflicts found" : message, now);
   // Once established it stays so: what is stored must be reached.
-  if (!api::is_condition_true(definition.status.conditions, crd::kEstablished)) {
-    set_condition(definition, crd::kEstablished, accepted, accepted ? "InitialNamesAccepted" : "NotAccepted",
-                  accepted ? "the initial names have been accepted" : "not all names are accepted", now);
-  }
+  if (!api::is_condition_true(definition.status.conditions, crd::kEstablished)) establish(definition, accepted, now);
   note_approval(definition, now);
   return {};
 }
