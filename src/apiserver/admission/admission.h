@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -13,6 +14,7 @@
 #include "api/value.h"
 #include "apiserver/authn/authn.h"
 #include "apiserver/strategy/warning_list.h"
+#include "base/clock.h"
 
 namespace trireme::apiserver::extensions {
 struct CustomVersion;
@@ -70,12 +72,13 @@ struct Attributes {
   api::Object* object = nullptr;
   const api::Object* old_object = nullptr;                    ///< What is stored now; null for creates.
   WarningList* warnings = nullptr;                            ///< Sent as Warning headers.
-  std::map<std::string, std::string>* annotations = nullptr;  ///< For the audit log.
+  std::map<std::string, std::string>* annotations = nullptr;  ///< For the audit log; null without one.
   std::function<api::Value()> options;                        ///< The request's CreateOptions and the like.
   const View* view = nullptr;
   const extensions::CustomVersion* custom = nullptr;  ///< Null for built-in kinds.
   extensions::Definitions* definitions = nullptr;
   Reinvocation reinvocation;
+  std::optional<Duration> deadline;  ///< From the request's `timeout`, on the monotonic clock.
 
   void warn(std::string warning) const {
     if (warnings != nullptr) warnings->add(std::move(warning));

@@ -182,7 +182,11 @@ void Record::complete(int code, const Annotations& annotations, std::string_view
 
 void Record::note_answer(int code, const Annotations& annotations) {
   event_["responseStatus"] = api::Value::Map{{"metadata", api::Value::object()}, {"code", code}};
-  for (const auto& [key, value] : annotations) event_["annotations"][key] = clipped(value, max_field_bytes_);
+  for (const auto& [key, value] : annotations) {
+    // A webhook's patch is a part of the object, which may be a secret.
+    if (rule_.level < Level::kRequest && key.starts_with("patch.webhook.admission.k8s.io/")) continue;
+    event_["annotations"][key] = clipped(value, max_field_bytes_);
+  }
 }
 
 bool Record::write(std::string_view stage) {

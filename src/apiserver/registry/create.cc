@@ -105,6 +105,7 @@ admission::Attributes Writer::attributes_of(const WriteRequest& request, admissi
   attributes.warnings = request.warnings;
   attributes.annotations = request.annotations;
   attributes.options = request.options;
+  attributes.deadline = request.deadline;
   attributes.view = request.view;
   attributes.custom = request.custom.get();
   attributes.definitions = definitions_.get();

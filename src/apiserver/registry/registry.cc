@@ -12,6 +12,7 @@
 #include "apiserver/extensions/conversion.h"
 #include "apiserver/http/body.h"
 #include "apiserver/registry/field_managers.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "store/encrypted_marker.h"
 
@@ -78,6 +79,14 @@ Status check_write_options(const RequestContext& context) {
     errors.not_supported(Path("fieldValidation"), query.get("fieldValidation"), {"", "Ignore", "Strict", "Warn"});
   }
   return errors.empty() ? Status() : api::invalid("meta.k8s.io", kind, "", errors.take());
+}
+
+/// When the client stops waiting, if its URL says so.
+std::optional<Duration> deadline_of(const Query& query, const Clock& clock) {
+  if (!query.has("timeout")) return std::nullopt;
+  const Duration timeout = parse_duration(query.get("timeout")).value_or(Duration::zero());
+  if (timeout <= Duration::zero()) return std::nullopt;
+  return clock.monotonic() + std::min<Duration>(timeout, std::chrono::hours(1));
 }
 
 /// The request's options, as admission webhooks receive them.
@@ -240,9 +249,10 @@ Result<WriteRequest> Registry::write_request(const Context& context, const api::
                       .custom = context->custom,
                       .manager = field_manager(*context),
                       .options = [&query = context->query] { return write_options(query); },
-                      .annotations = &context->annotations,
+                      .annotations = context->audit ? &context->annotations : nullptr,
                       .patch = verb == "patch",
-                      .level = options_.level};
+                      .level = options_.level,
+                      .deadline = deadline_of(context->query, *clock_)};
 }
 
 void Registry::create(const Context& context, const api::ResourceInfo& resource) {

@@ -29,6 +29,8 @@ class ByResource {
                          [&](const auto& each) { return each->matcher.may_match(resource); });
     return lists_.emplace(resource, std::move(list)).first->second;
   }
+  /// The position of one of them among all.
+  size_t index_of(const std::shared_ptr<const T>& one) const { return std::ranges::find(all_, one) - all_.begin(); }
 
  private:
   List all_;

@@ -7,6 +7,7 @@
 #include "api/codec.h"
 #include "api/conversion.h"
 #include "api/defaults/defaults.h"
+#include "api/managed/managers.h"
 #include "api/types/admissionv1.h"
 #include "api/validation/equal.h"
 #include "apiserver/admission/dynamic/matcher.h"
@@ -121,6 +122,12 @@ Status Reviews::store(const api::ResourceInfo& version, const api::Value& object
   api::apply_defaults(changed);
   if (&changed.type() != &current.type()) {
     TRY_ASSIGN(changed, convert(changed, current.type()));
+  }
+  if (attributes_.operation != Operation::kConnect && !api::managed::are_complete(changed.metadata().managed_fields)) {
+    changed.metadata().managed_fields = current.metadata().managed_fields;
+    attributes_.warn(
+        ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating "
+        "admission controller; please fix your requests: an entry lacks its apiVersion, operation or fieldsType");
   }
   // In place: the writer holds references into the object.
   current.type().copy(current.data(), changed.data());

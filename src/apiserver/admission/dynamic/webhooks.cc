@@ -26,6 +26,7 @@ struct Hook {
   template <typename Webhook>
   Hook(const std::string& configuration_name, const Webhook& webhook)
       : key(configuration_name + "/" + webhook.name),
+        configuration(configuration_name),
         name(webhook.name),
         target(webhook::Target::of(webhook.client_config)),
         matcher(Matcher::of_webhook(webhook)),
@@ -41,6 +42,7 @@ struct Hook {
   }
 
   std::string key;  ///< "configuration/name"
+  std::string configuration;
   std::string name;
   webhook::Target target;
   Matcher matcher;
@@ -118,6 +120,28 @@ Status denial(const Hook& hook, const AdmissionResponse& response) {
   return api::from_metav1(status);
 }
 
+/// Tells the audit log of a webhook whose failure was ignored. `place` is "round_0_index_3".
+void note_failure(const Hook& hook, const Result<AdmissionResponse>& response, std::string_view phase,
+                  std::string_view place, const Attributes& attributes) {
+  if (response.ok() || !hook.fails_open) return;
+  attributes.annotate(fmt::format("failed-open.{}.webhook.admission.k8s.io/{}", phase, place), hook.name);
+}
+
+/// Tells the audit log what a mutating webhook did.
+/// https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#mutating-webhook-auditing-annotations
+void note_mutation(const Hook& hook, bool mutated, std::string_view patch, std::string_view place,
+                   const Attributes& attributes) {
+  const std::string names =
+      fmt::format(R"("configuration":{},"webhook":{})", api::to_json(api::Value(hook.configuration)),
+                  api::to_json(api::Value(hook.name)));
+  attributes.annotate(fmt::format("mutation.webhook.admission.k8s.io/{}", place),
+                      fmt::format(R"({{{},"mutated":{}}})", names, mutated));
+  const api::Value operations = api::parse_value(patch).value_or(api::Value());
+  if (!operations.is_array() || operations.as_array().empty()) return;
+  attributes.annotate(fmt::format("patch.webhook.admission.k8s.io/{}", place),
+                      fmt::format(R"({{{},"patch":{},"patchType":"JSONPatch"}})", names, api::to_json(operations)));
+}
+
 /// What both plugins share: finding the webhooks of a request, calling one, and judging its answer.
 template <typename Configuration>
 class WebhookPlugin : public Plugin {
@@ -137,6 +161,7 @@ class WebhookPlugin : public Plugin {
     const Hook* hook = nullptr;  ///< Null: the webhook is not for this request.
     const api::ResourceInfo* version = nullptr;
     const Review* review = nullptr;
+    std::chrono::seconds timeout{};
   };
 
   Result<Call> prepare(const Hook& hook, const Attributes& attributes, Reviews& reviews) {
@@ -151,7 +176,11 @@ class WebhookPlugin : public Plugin {
     if (attributes.dry_run && hook.has_side_effects) {
       return Status::bad_request(fmt::format("admission webhook \"{}\" does not support dry run", hook.name));
     }
-    return Call{&hook, version, review};
+    if (!attributes.deadline) return Call{&hook, version, review, hook.timeout};
+    const auto left =
+        std::chrono::ceil<std::chrono::seconds>(*attributes.deadline - caches_->options().clock->monotonic());
+    if (left.count() <= 0) return Status::timeout("the server was unable to return a response in the time allotted");
+    return Call{&hook, version, review, std::min(hook.timeout, left)};
   }
 
   /// Thread-safe.
@@ -175,7 +204,7 @@ class WebhookPlugin : public Plugin {
   Result<AdmissionResponse> exchange(const Call& call) {
     const std::string uid = api::new_uuid(api::system_random);
     std::string review = call.review->to_json(call.hook->review_version, uid);
-    const auto answer = client_.post(call.hook->target, std::move(review), call.hook->timeout);
+    const auto answer = client_.post(call.hook->target, std::move(review), call.timeout);
     if (!answer.ok()) return answer.status().with_context("failed to call webhook");
     auto response = read_response(*call.hook, uid, *answer);
     return response.ok() ? std::move(response) : response.status().with_context("received invalid webhook response");
@@ -222,9 +251,16 @@ class MutatingWebhooks final : public WebhookPlugin<registration::MutatingWebhoo
       TRY_ASSIGN(const Call call, prepare(*hook, attributes, reviews));
       if (call.hook == nullptr) continue;
       const auto response = send(call, attributes.operation);
-      TRY(judge(*hook, response, attributes));
-      const Result<bool> changed =
-          response.ok() && !response->patch.empty() ? patch(call, response->patch, attributes, reviews) : false;
+      const Status verdict = judge(*hook, response, attributes);
+      const bool patches = verdict.ok() && response.ok() && !response->patch.empty();
+      const Result<bool> changed = patches ? patch(call, response->patch, attributes, reviews) : false;
+      if (attributes.annotations != nullptr) {
+        const std::string place = fmt::format("round_{}_index_{}", again.running ? 1 : 0, hooks->index_of(hook));
+        note_failure(*hook, response, "mutating", place, attributes);
+        note_mutation(*hook, changed.ok() && *changed, patches && changed.ok() ? response->patch : "", place,
+                      attributes);
+      }
+      TRY(verdict);
       if (!changed.ok()) return api::internal_error(changed.status().message());
       again.record(again.webhooks, hook->key, *changed, hook->reinvoked);
     }
@@ -279,6 +315,7 @@ class ValidatingWebhooks final : public WebhookPlugin<registration::ValidatingWe
     Status first;
     for (size_t i = 0; i < calls.size(); ++i) {
       const Status verdict = judge(*calls[i].hook, responses[i], attributes);
+      note_failure(*calls[i].hook, responses[i], "validating", fmt::format("round_0_index_{}", i), attributes);
       if (first.ok()) first = verdict;
     }
     return first;
