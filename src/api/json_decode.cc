@@ -181,7 +181,8 @@ struct NoteLists {
 
 void add_note(std::vector<std::string>* list, std::string_view what, const Path& path) {
   if (list == nullptr || list->size() >= kMaxNotes) return;
-  list->push_back(fmt::format("{} field \"{}\"", what, path.to_string(true).substr(0, kMaxNotedPath)));
+  std::string note = fmt::format("{} field \"{}\"", what, path.to_string(true).substr(0, kMaxNotedPath));
+  if (std::ranges::find(*list, note) == list->end()) list->push_back(std::move(note));
 }
 
 class Reader {
@@ -209,7 +210,7 @@ class Reader {
       }
       const Found found = find(type, name, target, hint);
       if (found.field != nullptr && found.field->json_name.empty()) {
-        TRY(member_of_rest(name, value, static_cast<RawJson*>(found.member)->text, here));
+        TRY(member_of_rest(name, value, static_cast<RawJson*>(found.member)->text));
         continue;
       }
       if (found.field == nullptr) {
@@ -618,10 +619,8 @@ class Reader {
   }
 
   /// A member of a custom kind's object, added to the raw object that holds all but the metadata.
-  Status member_of_rest(std::string_view name, ondemand::value& value, std::string& rest, const Path& path) {
-    if (notes_.duplicate != nullptr) {
-      if (!rest_names_.emplace(name).second) add_note(notes_.duplicate, "duplicate", path);
-    }
+  /// Duplicates stay there, for the reader of that object to report.
+  Status member_of_rest(std::string_view name, ondemand::value& value, std::string& rest) {
     std::string text;
     TRY(raw(value, text));
     if (rest.empty()) {
@@ -652,7 +651,6 @@ class Reader {
   const FirstFault first_;
   Status fault_;
   std::vector<size_t> fault_place_;
-  std::set<std::string> rest_names_;
 };
 
 Status parse_document(const TypeInfo& type, std::string_view json, void* object, NoteLists notes, FirstFault first,

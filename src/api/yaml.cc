@@ -20,6 +20,7 @@
 #include "api/go_number.h"
 #include "api/json_syntax.h"
 #include "api/status_convert.h"
+#include "api/strict_value.h"
 #include "api/value_size.h"
 #include "api/yaml_marks.h"
 #include "base/base64.h"
@@ -341,7 +342,10 @@ void emit(YAML::Emitter& out, const Value& value, int depth) {
 Result<Value> parse_yaml(std::string_view yaml, std::vector<std::string>* repeated) {
   // JSON is YAML, and its own parser is faster and stricter.
   if (looks_like_json(yaml)) {
-    if (auto json = parse_value(yaml); json.ok()) return json;
+    // Only the YAML parser knows the lines of repeated keys.
+    std::vector<std::string> paths;
+    auto json = repeated != nullptr ? parse_value_strictly(yaml, paths) : parse_value(yaml);
+    if (json.ok() && paths.empty()) return json;
   }
   const bool has_many_marks = yaml.size() >= kMaxYamlMarks && count_yaml_values(yaml) > kMaxYamlMarks;
   const std::string hidden = has_many_marks ? YamlMarks::hide(yaml) : std::string();

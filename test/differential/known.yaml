@@ -202,12 +202,6 @@ meant:
     example: |
       PATCH /api/v1/namespaces/generated/configmaps/fresh?dryRun=All&fieldManager=a apply
         {apiVersion: v1, kind: ConfigMap, metadata: {name: fresh, resourceVersion: a}}
-  - request: PATCH /apis/apiextensions.k8s.io/v1/customresourcedefinitions/* merge
-    with: 'caBundle: Cg=='  # a placeholder, which an injector replaces
-    at: status
-    upstream: '422 Invalid: CustomResourceDefinition.apiextensions.k8s.io "things.approval.example.com.k8s.io"'
-    trireme: '200 {"kind": "CustomResourceDefinition", *'
-    case: approval-of-definition
   - request: POST /api/v1/namespaces/*/podtemplates
     with: 'scheduler.alpha.kubernetes.io/tolerations: x'  # The annotation has had no effect since 1.8.
     at: status
@@ -240,15 +234,7 @@ meant:
 
 - why: An applied custom resource is pruned and checked before it is validated, as in any other write (docs/limits.md).
   entries:
-  - request: &apply-of-thing PATCH /apis/seed.example.com/v1/namespaces/*/things/* apply
-    with: ': null'
-    at: status
-    upstream: '422 Invalid: Thing.seed.example.com "*" is invalid: {{[\w.]+}}: Invalid value: "null": {{[\w.]+ in body must be of type \w+}}: "null"'
-    trireme: '{{200|201}} Thing'
-    example: |
-      PATCH /apis/seed.example.com/v1/namespaces/generated/things/seed?dryRun=All&fieldManager=a&force=true apply
-        {apiVersion: seed.example.com/v1, kind: Thing, spec: {rows: null}}
-  - request: *apply-of-thing  # Upstream counts a member that it then prunes.
+  - request: &apply-of-thing PATCH /apis/seed.example.com/v1/namespaces/*/things/* apply  # Upstream counts a member that it then prunes.
     with: &unknown-member '"{{free|inner}}": {"{{(?!a")}}'
     at: body.metadata.generation
     upstream: 2
@@ -752,14 +738,6 @@ meant:
     upstream: {}
     trireme: (nothing)
     example: *slice-without-devices
-  - request: '{{PUT|PATCH}} /**'  # Only a list with one empty entry resets the managers.
-    with: '{{"managedFields"|/managedFields", "value"}}: []'
-    at: body.metadata.managedFields
-    upstream: (nothing)
-    trireme: [{<<: *by-the-suite, fieldsV1: '*'}]
-    example: |
-      PATCH /api/v1/namespaces/generated/configmaps/seed?dryRun=All merge
-        metadata: {managedFields: []}
   - request: '{{PUT|PATCH}} /apis/apiextensions.k8s.io/v1/customresourcedefinitions/*/status'
     at: body.status.conditions
     upstream: []
@@ -810,14 +788,6 @@ meant:
     example: |
       POST /api/v1/namespaces/generated/serviceaccounts/seed/token?dryRun=All
         spec: {expirationSeconds: 600}
-  - request: '{{GET|POST|PUT|PATCH}} /**'  # A list with one empty entry resets the managers, also in a creation.
-    with: '"managedFields": [{{null|\{\}}}]'
-    at: body*.metadata.managedFields
-    upstream: [{<<: *by-the-suite, fieldsV1: '*'}]
-    trireme: (nothing)
-    example: |
-      POST /api/v1/namespaces/generated/configmaps?dryRun=All
-        {metadata: {name: fresh, managedFields: [{}]}, data: {a: b}}
   - request: '{{PUT|PATCH}} /apis/resource.k8s.io/v1/resourceslices/*'  # Upstream counts before it drops the fields of disabled features.
     until: '1.34'
     with: '"{{taints|consumesCounters|sharedCounters|perDeviceNodeSelection|allowMultipleAllocations|requestPolicy|bind(sToNode|ing\w*Conditions)}}"'

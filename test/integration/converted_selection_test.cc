@@ -101,6 +101,19 @@ TEST_F(ConvertedSelection, ListsSelectByTheRequestedVersion) {
   EXPECT_THAT(server_.get(v1_ + "?fieldSelector=spec.env%3Dprod").names(), ElementsAre("a"));
 }
 
+TEST_F(ConvertedSelection, AConvertedObjectGetsNoDefaultsOfItsNewVersion) {
+  create("a", "prod");
+  const Answer changed =
+      server_.patch("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/dbs.x.example.com",
+                    R"([{"op":"add","path":"/spec/versions/1/schema/openAPIV3Schema/properties/spec/properties/size",
+           "value":{"type":"string","default":"small"}}])",
+                    "application/json-patch+json");
+  ASSERT_EQ(changed.status, 200) << changed.body;
+  const Answer converted = server_.get(v2_ + "/a");
+  EXPECT_EQ(converted.at({"spec", "stage"}), "prod");
+  EXPECT_EQ(converted.at({"spec", "size"}), "");
+}
+
 TEST_F(ConvertedSelection, PagesAreFilledWithSelectedObjects) {
   for (int i = 100; i < 400; ++i) create(fmt::format("d{}", i), i % 100 == 1 ? "prod" : "test");
   EXPECT_THAT(server_.get(prod_).names(), ElementsAre("d101", "d201", "d301"));

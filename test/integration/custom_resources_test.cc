@@ -1,10 +1,15 @@
+#include <fmt/format.h>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <functional>
 #include <string>
 #include <thread>
+#include <tuple>
 
 #include "api/codec.h"
+#include "api/patch/patch.h"
 #include "api/types/apiextensionsv1.h"
 #include "base/bytes.h"
 #include "integration/support/test_api_server.h"
@@ -549,6 +554,126 @@ TEST_F(CustomResources, TheDeepestThatCanBeCreatedCanBeChanged) {
             .status,
         200);
   }
+}
+
+TEST_F(CustomResources, AnAppliedNullDeletesNothing) {
+  define();
+  const auto apply = [&](std::string_view more) {
+    return server_.patch(tab("a") + "?fieldManager=m", cron_tab("a", R"("cronSpec":"* * * * *",)" + std::string(more)),
+                         "application/apply-patch+yaml");
+  };
+  ASSERT_EQ(apply(R"("labels":{"x":"y"},"port":80,"parts":[{"name":"p"}])").status, 201);
+  for (const char* null : {R"("labels":null)", R"("labels":{"x":null})", R"("port":null)", R"("parts":null)"}) {
+    const Answer refused = apply(null);
+    EXPECT_EQ(refused.status, 422) << null;
+    EXPECT_THAT(refused.at({"message"}), ::testing::HasSubstr("must be of type"));
+  }
+  EXPECT_EQ(server_.get(tab("a")).at({"spec", "labels", "x"}), "y");
+  EXPECT_EQ(apply(R"("image":null)").at({"spec", "image"}), "busybox");
+}
+
+TEST_F(CustomResources, DuplicateFieldsAreFoundAtEveryLevel) {
+  define();
+  const Answer refused = server_.post(std::string(kTabs) + "?fieldValidation=Strict",
+                                      cron_tab("a", R"("port":1,"port":2)", R"(,"status":{},"status":{})"));
+  EXPECT_THAT(refused.at({"message"}),
+              ::testing::EndsWith(R"(strict decoding error: duplicate field "spec.port", duplicate field "status")"));
+}
+
+TEST_F(CustomResources, AScaleTakesNoStrategicPatch) {
+  define(R"("subresources":{"scale":{"specReplicasPath":".spec.replicas","statusReplicasPath":".status.replicas"}},)");
+  ASSERT_EQ(server_.post(std::string(kTabs), cron_tab("a")).status, 201);
+  const std::string patch = R"({"spec":{"replicas":2}})";
+  EXPECT_EQ(server_.patch(tab("a") + "/scale", patch, "application/strategic-merge-patch+json").status, 415);
+  EXPECT_EQ(server_.patch(tab("a") + "/scale", patch).status, 200);
+}
+
+TEST_F(CustomResources, APlaceholderForTheWebhooksAuthorityEstablishesNothing) {
+  const std::string path = std::string(kDefinitions) + "/queues.x.example.com";
+  const auto bundle = [](std::string_view value) {
+    return R"({"spec":{"conversion":{"webhook":{"clientConfig":{"caBundle":)" + std::string(value) + "}}}}}";
+  };
+  const api::Value placeholder =
+      api::apply_merge_patch(*api::parse_value(kConverted), *api::parse_value(bundle(R"("Cg==")")));
+  const Answer waiting = server_.post(std::string(kDefinitions), api::to_json(placeholder));
+  EXPECT_EQ(waiting.at({"status", "conditions", "1", "status"}), "False") << waiting.body;
+  EXPECT_EQ(waiting.at({"status", "conditions", "1", "reason"}), "InvalidCABundle");
+  EXPECT_EQ(server_.get("/apis/x.example.com/v1beta1/queues").status, 404);
+  EXPECT_EQ(server_.patch(path, bundle("null")).at({"status", "conditions", "1", "status"}), "True");
+  EXPECT_EQ(server_.patch(path, bundle(R"("Cg==")")).status, 422);
+}
+
+TEST(CustomResourcesOnASharedStore, AreServedWhileTheirDefinitionChanges) {
+  apiserver::Options options;
+  options.sole_writer = false;
+  TestApiServer server(options);
+  ASSERT_EQ(server.post(std::string(kDefinitions), cron_tabs()).status, 201);
+  ASSERT_EQ(server.post(std::string(kTabs), cron_tab("a")).status, 201);
+  const std::string one = std::string(kTabs) + "/a";
+  std::vector<std::jthread> clients;
+  for (const auto& request : std::vector<std::function<Answer(int)>>{
+           [&](int) { return server.get(one); }, [&](int) { return server.get(std::string(kTabs)); },
+           [&](int turn) { return server.patch(one, R"({"spec":{"port":)" + std::to_string(turn) + "}}"); }}) {
+    clients.emplace_back([request](const std::stop_token& stop) {
+      for (int turn = 0; !stop.stop_requested(); ++turn) {
+        const Answer answer = request(turn);
+        ASSERT_EQ(answer.status, 200) << answer.body;
+      }
+    });
+  }
+  for (int i = 0; i < 100; ++i) {
+    const std::string patch = R"([{"op":"add","path":"/spec/versions/0/schema/openAPIV3Schema/description","value":")" +
+                              std::to_string(i) + R"("}])";
+    ASSERT_EQ(
+        server.patch(std::string(kDefinitions) + "/crontabs.stable.example.com", patch, "application/json-patch+json")
+            .status,
+        200);
+    ASSERT_EQ(server.get(one).status, 200);
+  }
+}
+
+TEST_F(CustomResources, ADefinitionOfABuiltInResourceNeitherServesNorDeletesItsObjects) {
+  const std::string ingresses = "/apis/networking.k8s.io/v1/namespaces/default/ingresses";
+  ASSERT_EQ(
+      server_
+          .post(ingresses,
+                R"({"metadata":{"name":"a"},"spec":{"defaultBackend":{"service":{"name":"a","port":{"number":80}}}}})")
+          .status,
+      201);
+  define();
+  for (const auto& [plural, group, objects] :
+       {std::tuple<std::string, std::string, std::string>{"ingresses", "networking.k8s.io", ingresses},
+        {"customresourcedefinitions", "apiextensions.k8s.io", std::string(kDefinitions)},
+        {"apiservices", "apiregistration.k8s.io", "/apis/apiregistration.k8s.io/v1/apiservices"}}) {
+    const std::string kept = objects + "/" + server_.get(objects).names().at(0);
+    const std::string name = plural + "." + group;
+    const Answer created = server_.post(
+        std::string(kDefinitions),
+        fmt::format(R"({{"metadata":{{"name":"{}","annotations":{{"api-approved.kubernetes.io":"unapproved"}}}},
+        "spec":{{"group":"{}","scope":"Cluster","names":{{"plural":"{}","kind":"Twin"}},
+        "versions":[{{"name":"v9","served":true,"storage":true,"schema":{{"openAPIV3Schema":{{"type":"object"}}}}}}]}}}})",
+                    name, group, plural));
+    ASSERT_EQ(created.status, 201) << created.body;
+    EXPECT_EQ(server_.get("/apis/" + group + "/v9/" + plural).status, 404);
+    ASSERT_EQ(server_.remove(std::string(kDefinitions) + "/" + name).status, 200);
+    EXPECT_TRUE(soon(std::string(kDefinitions) + "/" + name, 404));
+    EXPECT_EQ(server_.get(kept).status, 200) << kept;
+  }
+}
+
+TEST_F(CustomResources, DefaultsOfAnEmbeddedResourcesMetadataAreMetadata) {
+  define();
+  const Answer changed = server_.patch(
+      std::string(kDefinitions) + "/crontabs.stable.example.com",
+      R"([{"op":"add","path":"/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/inner","value":{
+           "type":"object","x-kubernetes-embedded-resource":true,"x-kubernetes-preserve-unknown-fields":true,
+           "properties":{"metadata":{"type":"object","default":{"name":"n","bogus":"b"}}}}}])",
+      "application/json-patch+json");
+  ASSERT_EQ(changed.status, 200) << changed.body;
+  const Answer made = server_.post(std::string(kTabs),
+                                   cron_tab("a", R"("cronSpec":"* * * * *","inner":{"apiVersion":"v1","kind":"K"})"));
+  EXPECT_EQ(made.at({"spec", "inner", "metadata", "name"}), "n") << made.body;
+  EXPECT_EQ(made.at({"spec", "inner", "metadata", "bogus"}), "");
 }
 
 }  // namespace

@@ -87,5 +87,50 @@ TEST(Patch, OfAnotherForm) {
   }
 }
 
+TEST(ManagedFields, GiveWayToALargeObjectExceptInAnApply) {
+  TestApiServer server;
+  std::string data = R"("data":{"a":"")";
+  for (int i = 0; i < 10'000; ++i) data += ",\"" + std::string(80, 'k') + std::to_string(i) + R"(":"")";
+  const std::string large = R"({"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},)" + data + "}}";
+  const std::string path = test::map_path("a");
+  EXPECT_EQ(server.patch(path + "?fieldManager=m", large, "application/apply-patch+yaml").status, 413);
+  const Answer created = server.post(test::kMaps, large);
+  EXPECT_EQ(created.status, 201);
+  EXPECT_EQ(created.json().at_path({"metadata", "managedFields"}), nullptr);
+  for (const bool is_patch : {false, true}) {
+    ASSERT_EQ(server.remove(path).status, 200);
+    ASSERT_EQ(server.post(test::kMaps, test::config_map("a", R"("data":{"a":""})")).status, 201);
+    EXPECT_EQ((is_patch ? server.patch(path, large) : server.put(path, large)).status, 200);
+  }
+}
+
+TEST(ManagedFields, AreClearedByAnEmptyListButNotByAnAbsentOne) {
+  TestApiServer server;
+  const auto manager = [](const Answer& answer) { return answer.at({"metadata", "managedFields", "0", "manager"}); };
+  const std::string path = test::map_path("a");
+  const std::string create = std::string(test::kMaps) + "?fieldManager=m";
+  const std::string cleared = R"({"metadata":{"name":"a","managedFields":[]},"data":{"a":""}})";
+  for (const bool is_patch : {false, true}) {
+    EXPECT_EQ(manager(server.post(create, cleared)), "m");
+    EXPECT_EQ(manager(server.put(path, test::config_map("a", R"("data":{"a":""})"))), "m");
+    const Answer answer = is_patch ? server.patch(path, cleared) : server.put(path, cleared);
+    EXPECT_EQ(answer.status, 200);
+    EXPECT_EQ(manager(answer), "");
+    ASSERT_EQ(server.remove(path).status, 200);
+  }
+}
+
+TEST(Patch, StrictValidationReadsAnApplyInJsonAndTheOperationsOfAJsonPatch) {
+  TestApiServer server;
+  const std::string path = test::map_path("a") + "?fieldValidation=Strict&fieldManager=m";
+  ASSERT_EQ(server.post(test::kMaps, test::config_map("a")).status, 201);
+  const Answer applied =
+      server.patch(path, R"({"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"data":{"a":"1","a":"2"}})",
+                   "application/apply-patch+yaml");
+  EXPECT_THAT(applied.at({"message"}), ::testing::EndsWith(R"(line 1: key "a" already set in map)"));
+  const Answer patched = server.patch(path, R"([{"op":"add","path":"/data","value":{},"vaule":1}])", kJson);
+  EXPECT_THAT(patched.at({"message"}), ::testing::EndsWith(R"(json patch unknown field "[0].vaule")"));
+}
+
 }  // namespace
 }  // namespace trireme

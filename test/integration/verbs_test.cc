@@ -376,5 +376,27 @@ TEST(Client, TypedCallsInBothEncodings) {
   }
 }
 
+TEST(Verbs, TakeTheCoreGroupsEmptyNameInApiVersion) {
+  TestApiServer server;
+  const std::string body = R"({"apiVersion":"/v1","kind":"ConfigMap","metadata":{"name":"a"}})";
+  EXPECT_EQ(server.post(test::kMaps, body).at({"apiVersion"}), "v1");
+  EXPECT_EQ(server.put(map_path("a"), body).status, 200);
+}
+
+TEST(Verbs, RefuseTheRemovedExportParameter) {
+  TestApiServer server;
+  EXPECT_EQ(server.get("/api/v1/namespaces/default?export=true").status, 400);
+  EXPECT_EQ(server.get("/api/v1/namespaces/default?export=false").status, 200);
+}
+
+TEST(Verbs, RefuseWhatUpstreamDoesNotRoute) {
+  TestApiServer server;
+  EXPECT_EQ(server.send({.method = "HEAD", .target = test::kMaps}).status, 405);
+  EXPECT_EQ(server.get("/api/v1/namespaces/default/bindings/a").status, 404);
+  EXPECT_EQ(server.get(test::kMaps, "application/json;g=meta.k8s.io;v=v1").status, 406);
+  EXPECT_EQ(server.get(std::string(test::kMaps) + "?watch=true", "application/yaml").headers.get("Content-Type"),
+            "application/yaml");
+}
+
 }  // namespace
 }  // namespace trireme

@@ -178,7 +178,11 @@ Status clean_embedded(Value& value, const Schema& schema, IllTyped ill_typed, st
   return EmbeddedCleaner(ill_typed, removed).clean(value, schema, Place());
 }
 
-void apply_defaults(Value& object, const Schema& schema) {
+void apply_defaults(Value& object, const Schema& schema, Nulls forbidden) {
+  // Validation accepts a null where the schema names no type.
+  const auto removes = [&](const Schema& its) {
+    return forbidden == Nulls::kRemove || (its.type == ValueType::kAny && !its.int_or_string);
+  };
   if (object.is_object()) {
     std::vector<std::string> nulls;
     for (const auto& [name, property] : schema.properties) {
@@ -186,10 +190,10 @@ void apply_defaults(Value& object, const Schema& schema) {
       if (property.default_value && (member == nullptr || must_not_be_null(*member, property))) {
         object[name] = *property.default_value;
         member = object.find(name);
-      } else if (member != nullptr && must_not_be_null(*member, property)) {
+      } else if (member != nullptr && must_not_be_null(*member, property) && removes(property)) {
         nulls.push_back(name);
       }
-      if (member != nullptr) apply_defaults(*member, property);
+      if (member != nullptr) apply_defaults(*member, property, forbidden);
     }
     if (schema.additional_properties) {
       const Schema& others = *schema.additional_properties;
@@ -198,11 +202,11 @@ void apply_defaults(Value& object, const Schema& schema) {
         if (must_not_be_null(member, others)) {
           if (others.default_value) {
             member = *others.default_value;
-          } else {
+          } else if (removes(others)) {
             nulls.push_back(name);
           }
         }
-        apply_defaults(member, others);
+        apply_defaults(member, others, forbidden);
       }
     }
     for (const std::string& name : nulls) object.erase(name);
@@ -211,7 +215,7 @@ void apply_defaults(Value& object, const Schema& schema) {
       if (must_not_be_null(element, *schema.items) && schema.items->default_value) {
         element = *schema.items->default_value;
       }
-      apply_defaults(element, *schema.items);
+      apply_defaults(element, *schema.items, forbidden);
     }
   }
 }

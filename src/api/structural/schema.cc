@@ -54,6 +54,11 @@ Status compile_children(const JSONSchemaProps& props, Schema& schema) {
   schema.properties.reserve(props.properties.size());
   for (const auto& [name, each] : props.properties) {
     TRY_ASSIGN(Schema property, compile_level(each));
+    if (schema.embedded_resource && name == "metadata" && each.default_) {
+      // Metadata has its members without declaring them, so its default is not pruned.
+      TRY_ASSIGN(Value whole, parse_raw(*each.default_));
+      property.default_value = std::make_unique<const Value>(std::move(whole));
+    }
     note_child(schema, property);
     schema.properties.emplace(name, std::move(property));
   }

@@ -91,7 +91,10 @@ enum class IllTyped { kRefuse, kDrop };
 /// to `removed`, like those of `prune`. BadRequest, with the path, for what is ill-typed and not dropped.
 Status clean_embedded(Value& value, const Schema& schema, IllTyped ill_typed, std::vector<std::string>* removed);
 
-/// Fills in defaults, also where a field that may not be null is null; other nulls that may not be are removed.
-void apply_defaults(Value& object, const Schema& schema);
+/// What `apply_defaults` does with a forbidden null that has no default: remove it, or leave it for validation to
+/// refuse.
+enum class Nulls { kRemove, kKeep };
+/// Fills in defaults, also where a field that may not be null is null.
+void apply_defaults(Value& object, const Schema& schema, Nulls forbidden = Nulls::kRemove);
 
 }  // namespace trireme::api::structural

@@ -9,6 +9,7 @@
 #include "api/names.h"
 #include "api/validation/meta.h"
 #include "apiserver/extensions/custom_objects.h"
+#include "base/text.h"
 
 namespace trireme::apiserver::extensions {
 namespace {
@@ -28,8 +29,8 @@ Result<api::Object> accept_converted(const CustomVersion& target, const api::Obj
     return Status::internal(fmt::format("invalid kind (expected {}, received {})", type.kind, given));
   }
   for (const auto& [field, kept] :
-       {std::pair("name", &before.name), {"namespace", &before.namespace_}, {"uid", &before.uid}}) {
-    if (const std::string_view given = value.text_at({"metadata", field}); given != *kept) {
+       {std::pair("name", &before.name), {"namespace", &before.namespace_}, {"UID", &before.uid}}) {
+    if (const std::string_view given = value.text_at({"metadata", lowered(field)}); given != *kept) {
       return Status::internal(fmt::format("must have the same {}: {} != {}", field, *kept, given));
     }
   }
@@ -42,7 +43,7 @@ Result<api::Object> accept_converted(const CustomVersion& target, const api::Obj
   api::validation::check_annotations(metadata.annotations, api::validation::Path("metadata.annotations"), errors);
   TRY(api::config_status(errors));
   object.metadata() = std::move(metadata);
-  TRY(refine(target, *api::as_custom(object), nullptr));
+  TRY(prune_converted(target, *api::as_custom(object)));
   return object;
 }
 

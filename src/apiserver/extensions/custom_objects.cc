@@ -7,6 +7,7 @@
 #include <limits>
 
 #include "api/status_convert.h"
+#include "api/strict_value.h"
 #include "api/structural/validate.h"
 #include "api/validation/meta.h"
 #include "apiserver/extensions/rules.h"
@@ -15,6 +16,26 @@ namespace trireme::apiserver::extensions {
 namespace {
 
 constexpr std::string_view kStatus = "status";
+
+using api::structural::IllTyped;
+
+std::string_view members_text(const api::CustomResource& object) {
+  return object.members.empty() ? "{}" : std::string_view(object.members.text);
+}
+
+Status prune(const CustomVersion& version, api::Value& members, std::vector<std::string>* unknown) {
+  if (!version.schema || version.definition->definition->spec.preserve_unknown_fields) return {};
+  api::structural::prune(members, *version.schema, true, unknown);
+  return api::structural::clean_embedded(members, *version.schema, IllTyped::kRefuse, unknown);
+}
+
+void add_defaults(const CustomVersion& version, api::Value& members, api::structural::Nulls forbidden) {
+  if (!version.schema) return;
+  api::structural::apply_defaults(members, *version.schema, forbidden);
+  // A default may give an embedded resource's metadata members that metadata does not have.
+  if (version.schema->has_defaults && version.schema->has_embedded)
+    static_cast<void>(api::structural::clean_embedded(members, *version.schema, IllTyped::kDrop, nullptr));
+}
 
 /// The whole object as its schema describes it.
 api::Value whole(const api::Object& object) {
@@ -151,16 +172,27 @@ api::validation::ErrorList check_content(const CustomVersion& version, const api
 
 }  // namespace
 
-Status refine(const CustomVersion& version, api::CustomResource& object, std::vector<std::string>* unknown) {
+Status refine(const CustomVersion& version, api::CustomResource& object, api::structural::Nulls forbidden,
+              std::vector<std::string>* problems) {
+  std::vector<std::string> repeated;
+  std::vector<std::string> unknown;
   // `members_of` would take members that are nested too deeply for none, and the object would be stored empty.
-  TRY_ASSIGN(api::Value members,
-             api::parse_value(object.members.empty() ? "{}" : std::string_view(object.members.text)));
-  if (version.schema && !version.definition->definition->spec.preserve_unknown_fields) {
-    api::structural::prune(members, *version.schema, true, unknown);
-    TRY(api::structural::clean_embedded(members, *version.schema, api::structural::IllTyped::kRefuse, unknown));
+  TRY_ASSIGN(api::Value members, api::parse_value_strictly(members_text(object), repeated));
+  TRY(prune(version, members, &unknown));
+  if (problems != nullptr) {
+    for (const std::string& path : repeated) problems->push_back("duplicate field \"" + path + "\"");
+    std::ranges::stable_partition(*problems, [](const std::string& each) { return each.starts_with("duplicate"); });
+    for (const std::string& path : unknown) problems->push_back("unknown field \"" + path + "\"");
   }
-  if (version.schema) api::structural::apply_defaults(members, *version.schema);
+  add_defaults(version, members, forbidden);
   // In any case: the same members in another order are the same object.
+  api::set_members(object, members);
+  return {};
+}
+
+Status prune_converted(const CustomVersion& version, api::CustomResource& object) {
+  TRY_ASSIGN(api::Value members, api::parse_value(members_text(object)));
+  TRY(prune(version, members, nullptr));
   api::set_members(object, members);
   return {};
 }
@@ -168,7 +200,7 @@ Status refine(const CustomVersion& version, api::CustomResource& object, std::ve
 void fill_in_defaults(const CustomVersion& version, api::CustomResource& object) {
   if (!version.schema || !version.schema->has_defaults) return;
   api::Value members = api::members_of(object);
-  api::structural::apply_defaults(members, *version.schema);
+  add_defaults(version, members, api::structural::Nulls::kRemove);
   api::set_members(object, members);
 }
 

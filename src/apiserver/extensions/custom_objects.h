@@ -15,9 +15,13 @@
 /// thread-safe.
 namespace trireme::apiserver::extensions {
 
-/// Removes what the schema does not specify and fills in defaults: after every decoding of a request. The paths of what
-/// was removed are added to `unknown`, when it is not null. BadRequest when an embedded resource is no resource.
-Status refine(const CustomVersion& version, api::CustomResource& object, std::vector<std::string>* unknown);
+/// Removes what the schema does not specify and fills in defaults: after every decoding of a request. Duplicate and
+/// removed fields are described in `problems`, when it is not null. BadRequest when an embedded resource is no
+/// resource.
+Status refine(const CustomVersion& version, api::CustomResource& object, api::structural::Nulls forbidden,
+              std::vector<std::string>* problems);
+/// Prunes an object that a conversion webhook returned. As upstream, it gets no defaults of its new version.
+Status prune_converted(const CustomVersion& version, api::CustomResource& object);
 /// The defaults alone, for objects as the store holds them: without those of their status, and perhaps from before the
 /// schema had them.
 void fill_in_defaults(const CustomVersion& version, api::CustomResource& object);

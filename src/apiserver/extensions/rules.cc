@@ -88,6 +88,7 @@ Rules::Level Rules::compile_level(const JSONSchemaProps& props, const Schema& sc
   }
   if (props.items && props.items->schema && schema.items) {
     Level below = compile_level(*props.items->schema, *schema.items);
+    for (Rule& rule : below.rules) rule.lacks_type = props.type != "array";
     if (!below.empty()) level.items = std::make_unique<Level>(std::move(below));
   }
   if (props.additional_properties && props.additional_properties->schema && schema.additional_properties) {
@@ -145,6 +146,11 @@ void Rules::check_level(const Level& level, const Value& value, const Value* old
 void Rules::check_rules(const Level& level, const Value& value, const Value* old, const Path& at, Run& run) {
   const bool unchanged = old != nullptr && *old == value;
   for (const Rule& rule : level.rules) {
+    if (rule.lacks_type) {
+      run.errors.invalid(shown(at), level.type,
+                         "rule compiler initialization error: failed to convert to declType for CEL validation rules");
+      return;
+    }
     const bool old_is_optional = rule.given.optional_old_self.value_or(false);
     if (rule.compares ? old == nullptr && !old_is_optional : unchanged) continue;
     if (run.budget.exhausted()) return;

@@ -38,7 +38,8 @@ class Rules {
     api::apiextensionsv1::ValidationRule given;
     Result<cel::Expression> expression = Status::internal("not compiled");
     std::optional<cel::Expression> message;
-    bool compares = false;  ///< It mentions oldSelf.
+    bool compares = false;    ///< It mentions oldSelf.
+    bool lacks_type = false;  ///< It is about the `items` of something that is no array.
   };
   struct Level {
     std::string type;  ///< What errors show in place of the value.

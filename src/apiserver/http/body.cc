@@ -120,6 +120,7 @@ Status unusable(const TypeMeta& given, const api::TypeInfo& expected, std::strin
 
 Status check_type(const TypeMeta& given, const api::TypeInfo& expected, std::string_view also) {
   std::string_view api_version = given.api_version.empty() ? expected.api_version : given.api_version;
+  if (api_version == "/v1") api_version = "v1";  // The core group's name is empty.
   std::string_view kind = given.kind.empty() ? expected.kind : given.kind;
   if (kind == expected.kind && (api_version == expected.api_version || api_version == also)) return {};
   if (api::find_type(api_version, kind) == nullptr) {
@@ -151,12 +152,22 @@ Status check_custom_type(const TypeMeta& given, const api::TypeInfo& expected, s
   const api::Value* name = object.at_path({"metadata", "name"});
   api::validation::ErrorList errors;
   errors.invalid(api::validation::Path("kind"), given.kind, fmt::format("must be {}", expected.kind));
-  return api::invalid(expected.api_version.substr(0, expected.api_version.find('/')), expected.kind,
+  return api::invalid(expected.api_version.substr(0, expected.api_version.find('/')), given.kind,
                       name != nullptr ? name->string_or_empty() : "", errors.take());
 }
 
 api::DecodeBudget budget_of(const RequestContext& context) {
   return api::DecodeBudget(context.max_values * api::DecodeBudget::kBytesPerValue);
+}
+
+/// Whether an update has `managedFields: []`. That means the same as `[{}]`, but is decoded like an absent list.
+bool clears_managers(const RequestContext& context, std::string_view json, const api::Object& object) {
+  const bool updates = context.info.verb == "update" || context.info.verb == "patch";
+  if (!updates || !context.info.subresource.empty() || !object.metadata().managed_fields.empty()) return false;
+  if (json.find("\"managedFields\"") == std::string_view::npos) return false;
+  const api::Value document = api::parse_value(json).value_or(api::Value());
+  const api::Value* entries = document.at_path({"metadata", "managedFields"});
+  return entries != nullptr && entries->is_array();
 }
 
 /// `repeated_keys` are those that the body had before it was converted from YAML.
@@ -176,11 +187,12 @@ Result<api::Object> from_json(RequestContext& context, std::string_view json, co
   if (budget.exhausted()) return too_many_values(context.max_values);
   TRY(parsed);
   if (api::CustomResource* custom = api::as_custom(object); custom != nullptr && context.custom) {
-    std::vector<std::string> unknown;
-    const Status refined = extensions::refine(*context.custom, *custom, ignore ? nullptr : &unknown);
+    // A null in an apply would otherwise delete the stored field.
+    const auto nulls = is_apply(context) ? api::structural::Nulls::kKeep : api::structural::Nulls::kRemove;
+    const Status refined = extensions::refine(*context.custom, *custom, nulls, &problems);
     if (!refined.ok()) return unusable(given, expected, refined.message());
-    for (const std::string& path : unknown) problems.push_back("unknown field \"" + path + "\"");
   }
+  if (clears_managers(context, json, object)) object.metadata().managed_fields.emplace_back();
   if (ignore || (problems.empty() && repeated_keys.empty())) return object;
   if (validation == FieldValidation::kWarn) {
     context.warnings.add_all(repeated_keys);
@@ -205,6 +217,10 @@ Result<api::Object> decode_text(RequestContext& context, std::string_view json, 
 }
 
 }  // namespace
+
+bool is_apply(const RequestContext& context) {
+  return context.request().headers.get("Content-Type").starts_with(kApplyPatch);
+}
 
 Result<FieldValidation> field_validation(const Query& query) {
   const std::string& text = query.get("fieldValidation");

@@ -12,6 +12,10 @@
 
 namespace trireme::apiserver {
 
+/// The media type of server-side apply.
+inline constexpr std::string_view kApplyPatch = "application/apply-patch+yaml";
+bool is_apply(const RequestContext& context);
+
 /// How unknown and duplicate fields of a body are treated.
 enum class FieldValidation : uint8_t { kIgnore, kWarn, kStrict };
 /// The `fieldValidation` parameter; Warn when missing. BadRequest.

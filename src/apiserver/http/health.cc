@@ -29,6 +29,7 @@ constexpr Known kKnown[] = {
     {"informer-sync"},
     {"poststarthook/start-apiserver-admission-initializer", true},
     {"poststarthook/generic-apiserver-start-informers", true},
+    {"poststarthook/storage-readiness", true},
     {"poststarthook/start-apiextensions-informers", true},
     {"poststarthook/start-apiextensions-controllers", true},
     {"poststarthook/crd-informer-synced"},

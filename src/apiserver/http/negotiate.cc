@@ -78,7 +78,7 @@ Result<Accepted> negotiate(std::string_view accept, const Offer& offer) {
       if (each.media == Media::kYaml && !offer.yaml) continue;
       if (each.media == Media::kProto && !offer.proto) continue;
       Accepted accepted{.media = each.media};
-      if (!clause.as.empty()) {
+      if (!clause.as.empty() || !clause.group.empty() || !clause.version.empty()) {
         if (!offer.views || clause.group != "meta.k8s.io") continue;
         accepted.beta_view = clause.version == "v1beta1";
         if (!accepted.beta_view && clause.version != "v1") continue;

@@ -35,14 +35,17 @@ struct ResetFields {
   std::string_view kind;
   std::string_view subresource;
   std::initializer_list<std::initializer_list<std::string_view>> paths;
+  int since = 0;  ///< The first API level with this row. The first row that applies counts.
 };
 
 /// What requests to an endpoint leave as it is, where that is not the status of an object or, for its status, the spec.
 /// Source: the strategies of upstream's registries.
 const ResetFields kResetFields[] = {
+    {"APIService", "status", {{"f:metadata"}, {"f:spec"}}, 36},
     {"CertificateSigningRequest", "", {{"f:spec"}, {"f:status"}}},
     {"CertificateSigningRequest", "status", {{"f:spec"}, {"f:status", "f:conditions"}}},
     {"CertificateSigningRequest", "approval", {{"f:spec"}, {"f:status", "f:certificate"}}},
+    {"CustomResourceDefinition", "status", {{"f:spec"}}, 36},
     {"CustomResourceDefinition", "status", {{"f:metadata"}, {"f:spec"}}},
     {"Deployment", "status", {{"f:spec"}, {"f:metadata", "f:labels"}}},
     {"FlowSchema", "status", {{"f:metadata"}, {"f:spec"}}},
@@ -50,6 +53,7 @@ const ResetFields kResetFields[] = {
     {"Pod", "resize", {}},
     {"Pod", "status", {{"f:spec"}, {"f:metadata", "f:deletionTimestamp"}, {"f:metadata", "f:ownerReferences"}}},
     {"PriorityLevelConfiguration", "status", {{"f:metadata"}, {"f:spec"}}},
+    {"ResourceClaim", "status", {{"f:metadata"}, {"f:spec"}}, 36},
     {"ServiceCIDR", "status", {{"f:metadata"}, {"f:spec"}}},
     {"ValidatingAdmissionPolicy", "status", {{"f:metadata"}, {"f:spec"}}},
     {"VolumeAttachment", "status", {{"f:metadata"}, {"f:spec"}}},
@@ -69,7 +73,7 @@ FieldSet reset_fields(const WriteRequest& request) {
   const api::TypeInfo& type = *request.resource.type;
   if (type.kind == "ServiceCIDR" && !request.level.has(api::Feature::kServiceCidrStatusWiping)) return fields;
   for (const ResetFields& each : kResetFields) {
-    if (each.kind != type.kind || each.subresource != request.subresource) continue;
+    if (each.kind != type.kind || each.subresource != request.subresource || request.level.minor < each.since) continue;
     for (const auto& path : each.paths) fields.insert(path);
     return fields;
   }
@@ -286,8 +290,11 @@ void note_manager(const WriteRequest& request, const CachedObject* stored, api::
   }
   // By the object itself a client may also correct what is noted; a subresource has no say in it.
   if (request.subresource.empty() && !given.empty()) {
-    if (api::managed::asks_for_reset(given)) return;
-    if (!same(given, entries) && api::managed::are_complete(given)) entries = given;
+    if (api::managed::asks_for_reset(given)) {
+      entries.clear();
+    } else if (!same(given, entries) && api::managed::are_complete(given)) {
+      entries = given;
+    }
   }
   if (entries.empty() && stored != nullptr) return;
   if (request.subresource == "scale" && !somebody_scales(entries)) {

@@ -51,6 +51,21 @@ Result<api::Value> read_patch(std::string_view type, const std::string& body, st
                             type == kJsonPatch ? "[]handlers.jsonPatchOp" : "map[string]interface {}"));
 }
 
+/// Describes the members of a JSON patch's operations that RFC 6902 does not define.
+std::vector<std::string> unknown_operation_fields(const api::Value& patch) {
+  constexpr size_t kMaxDescribed = 100;
+  std::vector<std::string> problems;
+  for (size_t i = 0; i < patch.as_array().size(); ++i) {
+    if (!patch.as_array()[i].is_object()) continue;
+    for (const auto& [name, value] : patch.as_array()[i].as_object()) {
+      if (name == "op" || name == "path" || name == "from" || name == "value") continue;
+      if (problems.size() == kMaxDescribed) return problems;
+      problems.push_back("json patch unknown field " + api::go_quote(fmt::format("[{}].{}", i, name)));
+    }
+  }
+  return problems;
+}
+
 /// The object that a patch makes. `problems` are those of the patch itself; like unknown fields they are warned of,
 /// refused or ignored, as the request asks for.
 Result<api::Object> read_patched(RequestContext& context, const api::TypeInfo& type, const std::string& patched,
@@ -120,6 +135,10 @@ Result<api::Object> Registry::apply_patch(RequestContext& context, const api::Re
   TRY_ASSIGN(const api::Value patch, read_patch(content_type, body, repeated));
   for (std::string& path : repeated) {
     path = fmt::format("{}duplicate field {}", content_type == kJsonPatch ? "json patch " : "", api::go_quote(path));
+  }
+  if (content_type == kJsonPatch) {
+    const std::vector<std::string> unknown = unknown_operation_fields(patch);
+    repeated.insert(repeated.begin(), unknown.begin(), unknown.end());
   }
   const auto first = content_type == kStrategicPatch ? api::FirstFault::kOfFields : api::FirstFault::kOfDocument;
   // `shown` is the stored object's type, or a part of it that alone takes part.
@@ -250,7 +269,7 @@ void Registry::scale(const Context& context, const api::ResourceInfo& resource) 
     request.view = &view;
     std::string body = context->exchange()->take_body();
     std::string_view type = without_parameters(context->request().headers.get("Content-Type"));
-    if (verb == "patch") TRY(check_patch_type(type, false));
+    if (verb == "patch") TRY(check_patch_type(type, context->custom != nullptr));
     request.applies = verb == "patch" && type == kApplyPatch;
     api::Object given;
     if (verb == "update") {

@@ -54,10 +54,6 @@ bool is_routed(const RequestInfo& info, const api::ResourceInfo& resource) {
   return resource.namespaced || info.ns.empty() || itself;
 }
 
-bool is_apply(const RequestContext& context) {
-  return context.request().headers.get("Content-Type").starts_with(kApplyPatch);
-}
-
 /// Checks what the URL says about a write.
 Status check_write_options(const RequestContext& context) {
   const std::string& verb = context.info.verb;
@@ -192,11 +188,16 @@ void Registry::serve(const Context& context) {
   bool collection = info.parts.size() == 1;
   bool reading_all = collection && (info.verb == "list" || info.verb == "watch");
   if (resource->namespaced && info.ns.empty() && !reading_all) {
-    bool known = collection && resource->list_type != nullptr;
+    const bool known = collection && resource->list_type != nullptr && !context->custom;
     return context->fail(known ? method_not_allowed() : no_such_resource());
   }
   // What a kubelet or a pod answers has the form that they give it.
-  if (!accepted.ok() && !is_answered_elsewhere(info)) return context->fail(accepted.status());
+  if (!accepted.ok() && !is_answered_elsewhere(info)) {
+    // The refusal itself can be given in every format.
+    context->accepted.media = negotiate(accept, {.views = true}).value_or(Accepted{}).media;
+    return context->fail(accepted.status());
+  }
+  if (context->request().method == "HEAD" && !is_answered_elsewhere(info)) return context->fail(method_not_allowed());
   if (resource->type == &api::type_info<api::corev1::Endpoints>() &&
       options_.level.has(api::Feature::kEndpointsDeprecation)) {
     context->warnings.add("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice");
@@ -204,7 +205,8 @@ void Registry::serve(const Context& context) {
   if (context->custom && !context->custom->warning.empty()) context->warnings.add(context->custom->warning);
   if (!info.subresource.empty()) return serve_subresource(context, *resource);
   if (resource->list_type == nullptr) {
-    if (info.verb != "create" || !collection) return context->fail(method_not_allowed());
+    if (!collection) return context->fail(no_such_resource());
+    if (info.verb != "create") return context->fail(method_not_allowed());
     return review(context, *resource);
   }
   bool offered = std::find(resource->verbs.begin(), resource->verbs.end(), info.verb) != resource->verbs.end();

@@ -10,6 +10,7 @@
 #include "apiserver/aggregation/remote_groups.h"
 #include "apiserver/api_server.h"
 #include "apiserver/extensions/definitions.h"
+#include "apiserver/http/body.h"
 #include "apiserver/http/context.h"
 #include "apiserver/http/metrics.h"
 #include "apiserver/registry/api_services.h"
@@ -122,9 +123,6 @@ class Registry {
 
 /// An update that creates needs the right to create, too.
 Status may_create(authz::Authorizer& authorizer, const RequestContext& context);
-
-/// Of server-side apply.
-inline constexpr std::string_view kApplyPatch = "application/apply-patch+yaml";
 
 /// Whether a status is about nothing being there under this URL at all.
 Status no_such_resource();

@@ -117,7 +117,8 @@ Status Reviews::store(const api::ResourceInfo& version, const api::Value& object
   }
   TRY_ASSIGN(changed, api::from_value(current.type().kind == version.kind ? *version.type : current.type(), object));
   if (api::CustomResource* custom = api::as_custom(changed)) {
-    TRY(extensions::refine(*attributes_.custom->definition->version_of(changed.type()), *custom, nullptr));
+    TRY(extensions::refine(*attributes_.custom->definition->version_of(changed.type()), *custom,
+                           api::structural::Nulls::kKeep, nullptr));
   }
   api::apply_defaults(changed);
   if (&changed.type() != &current.type()) {
