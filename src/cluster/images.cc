@@ -74,7 +74,10 @@ void remove_copies_of_killed_loads(const State& state) {
 Status receive_archive(const ImageLoad& load, const std::string& copy) {
   const Descriptor file(::open(copy.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file.valid()) return linux::errno_status("create", copy, errno);
-  TRY(read_pieces(load.input, [&](std::string_view piece) { return linux::write_all(file.get(), copy, piece); }));
+  TRY(read_pieces(load.input, [&](std::string_view piece) {
+    TRY(check_disk_space(piece.size()));  // An endless input must not fill the disk of the cluster's store.
+    return linux::write_all(file.get(), copy, piece);
+  }));
   if (size_of_file(copy) == 0) return Status::bad_request("the archive is empty");
   const std::string name = full_image_name(load.name);
   if (!name.empty() && ::fsetxattr(file.get(), kubelet::kArchiveNameAttribute, name.data(), name.size(), 0) != 0)
