@@ -213,8 +213,11 @@ class Keeper {
     options.arguments.push_back(program_);
     const auto server =
         std::ranges::find_if(spec_.nodes, [](const NodeSpec& each) { return each.is_server && !each.is_stopped; });
-    for (std::string& word : node_command(state_, spec_, node, server == spec_.nodes.end() ? nullptr : &*server))
-      options.arguments.push_back(std::move(word));
+    const NodeCommand command = node_command(state_, spec_, node, server == spec_.nodes.end() ? nullptr : &*server);
+    TRY(linux::make_dirs(root + "/etc/trireme"));
+    TRY(command.settings.empty() ? linux::remove_tree(root + kNodeSettingsFile)
+                                 : linux::write_file(root + kNodeSettingsFile, command.settings));
+    options.arguments.insert(options.arguments.end(), command.words.begin(), command.words.end());
     TRY_ASSIGN(const linux::ChildProcess process, linux::ChildProcess::spawn(options));
     Running& running = running_.emplace_back(Running{node, process});
     TRY(linux::write_file(folder_.pid_file(node), std::to_string(process.pid())));

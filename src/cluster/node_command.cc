@@ -4,11 +4,13 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/yaml.h"
 #include "base/host_port.h"
 #include "base/text.h"
 #include "cluster/kind_folders.h"
+#include "config/settings_file.h"
 #include "linux/file.h"
 #include "settings/parsers.h"
 #include "settings/resolve.h"
@@ -24,10 +26,6 @@ constexpr std::string_view kOwnSettings[] = {"advertise-address", "bind-address"
 constexpr const char* kPublicRegistries[] = {
     "docker.io", "registry.k8s.io", "quay.io",           "ghcr.io",
     "gcr.io",    "public.ecr.aws",  "mcr.microsoft.com", "registry.gitlab.com"};
-
-std::string name_of_setting(const std::string& setting) {
-  return replace_all(setting.substr(0, setting.find('=')), "_", "-");
-}
 
 Role role_of(const Spec& spec, const NodeSpec& node) {
   return spec.no_node ? Role::kUp : node.is_server ? Role::kServer : Role::kJoin;
@@ -89,7 +87,61 @@ Result<settings::Settings> resolve_node(const Spec& spec, const NodeSpec& node) 
   return settings::resolve(input, host, {}).checked();
 }
 
+std::set<std::string> list_settings() {
+  std::set<std::string> names;
+  for (const Role role : {Role::kServer, Role::kJoin}) {
+    settings::Input input(role, "");
+    for (const FlagSet::Flag* flag : input.flags().visible()) {
+      if (flag->type == FlagSet::Type::kList) names.insert(flag->name);
+    }
+  }
+  return names;
+}
+
+/// Moves the user's settings from the flags to the last settings file. The cluster's own flags of the same names move
+/// too, because a flag would override the file.
+NodeCommand with_private_settings(std::vector<std::string> words, const State& state, const Spec& spec,
+                                  const NodeSpec& node) {
+  std::set<std::string> names;
+  for (std::string& flag : given_flags(spec, node)) {
+    names.insert(name_of_setting(flag.substr(2)));
+    words.push_back(std::move(flag));
+  }
+  const bool names_file = names.erase("config") > 0 || node.number != 1;
+  if (names.empty()) return {std::move(words), ""};
+  NodeCommand command;
+  api::Value file;
+  for (std::string& word : words) {
+    const std::string name = word.starts_with("--") ? name_of_setting(word.substr(2)) : "";
+    const size_t equals = word.find('=');
+    if (!names.contains(name) || equals == std::string::npos) {
+      command.words.push_back(std::move(word));
+      continue;
+    }
+    if (!file[name].is_array() || !is_list_setting(name)) file[name] = api::Value::array();
+    file[name].push_back(word.substr(equals + 1));
+  }
+  // Without --config, the first server reads the usual file, which the user may have mounted or written.
+  const std::string usual(config::kSettingsFile);
+  const std::string mounted = as_seen_from_host("=" + usual, spec, node).substr(1);
+  const bool is_mounted = mounted != usual || std::ranges::count(spec.all_mounts(), usual, &Mount::node_path) > 0;
+  if (!spec.no_node && !names_file && linux::exists(is_mounted ? mounted : state.node_root(node) + usual))
+    command.words.push_back("--config=" + usual);
+  command.words.push_back(fmt::format("--config={}{}", spec.no_node ? state.node_root(node) : "", kNodeSettingsFile));
+  command.settings = api::to_json(file);
+  return command;
+}
+
 }  // namespace
+
+std::string name_of_setting(const std::string& setting) {
+  return replace_all(setting.substr(0, setting.find('=')), "_", "-");
+}
+
+bool is_list_setting(const std::string& name) {
+  static const std::set<std::string> kLists = list_settings();
+  return kLists.contains(name);
+}
 
 bool is_passed_to_nodes(std::string_view variable) {
   return variable == "PATH" || lowered(variable).ends_with("_proxy") || variable.starts_with("TRIREME_") ||
@@ -141,8 +193,7 @@ std::vector<std::pair<std::string, std::vector<std::string>>> cached_registries(
   return {urls.begin(), urls.end()};
 }
 
-std::vector<std::string> node_command(const State& state, const Spec& spec, const NodeSpec& node,
-                                      const NodeSpec* server) {
+NodeCommand node_command(const State& state, const Spec& spec, const NodeSpec& node, const NodeSpec* server) {
   const config::DataFolder data = state.data_folder(node);
   std::vector<std::string> words = {spec.no_node ? "up" : node.is_server ? "server" : "join"};
   const auto set = [&](std::string_view name, const auto& value) {
@@ -183,8 +234,7 @@ std::vector<std::string> node_command(const State& state, const Spec& spec, cons
     if (IpAddress::parse(spec.api.address).value_or(IpAddress()).bytes != IpAddress().bytes)
       set("apiserver-cert-extra-sans", spec.api.address);
   }
-  for (std::string& flag : given_flags(spec, node)) words.push_back(std::move(flag));
-  return words;
+  return with_private_settings(std::move(words), state, spec, node);
 }
 
 }  // namespace trireme::cluster

@@ -14,6 +14,8 @@ namespace trireme::cluster {
 inline constexpr const char* kReadyFile = "/ready";
 /// A settings file with the token by which the node joins, because any user can read a command line.
 inline constexpr const char* kInvitationFile = "/etc/trireme/invitation.yaml";
+/// Has the user's settings, for the same reason.
+inline constexpr const char* kNodeSettingsFile = "/etc/trireme/cluster-settings.yaml";
 inline constexpr const char* kKubeletConfigFile = "/etc/trireme/kubelet.yaml";
 inline constexpr const char* kRegistryConfigFile = "/etc/trireme/kind-registries.yaml";
 
@@ -29,6 +31,10 @@ bool is_passed_to_nodes(std::string_view variable);
 /// because that disk is the host's, of which a small share may be much.
 std::string kubelet_config_of(const Spec& spec);
 
+/// NAME of NAME=VALUE, with hyphens for underscores.
+std::string name_of_setting(const std::string& setting);
+/// Whether a further value of the setting is added to the former ones.
+bool is_list_setting(const std::string& name);
 /// Whether `trireme server` has this setting, and the cluster leaves it to the user.
 bool is_free_setting(const std::string& name);
 
@@ -42,8 +48,11 @@ Result<Ranges> check_settings(const Spec& spec);
 /// The registries that the image cache serves, with the URLs that it asks, in order.
 std::vector<std::pair<std::string, std::vector<std::string>>> cached_registries(const Spec& spec);
 
-/// The arguments of this program. `server` is a running server, through which a node joins or returns; it may be null.
-std::vector<std::string> node_command(const State& state, const Spec& spec, const NodeSpec& node,
-                                      const NodeSpec* server);
+struct NodeCommand {
+  std::vector<std::string> words;  ///< The arguments of this program.
+  std::string settings;            ///< The content of `kNodeSettingsFile`; empty if the words do not name that file.
+};
+/// `server` is a running server, through which a node joins or returns; it may be null.
+NodeCommand node_command(const State& state, const Spec& spec, const NodeSpec& node, const NodeSpec* server);
 
 }  // namespace trireme::cluster

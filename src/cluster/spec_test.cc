@@ -64,9 +64,23 @@ TEST(NodeCommand, GivesAWorkerOnlyItsOwnSettings) {
                   .settings = {"max-pods=7", "emulated-version=1.33"},
                   .network = range("10.213.0.0/24"),
                   .pod_ranges = {"10.244.0.0/16"}};
-  const auto words = node_command({"/nowhere"}, spec, spec.nodes[1], &spec.nodes[0]);
-  EXPECT_THAT(words, testing::IsSupersetOf({"join", "10.213.0.1:6443", "--node-ip=10.213.0.2", "--max-pods=7"}));
+  const auto [words, settings] = node_command({"/nowhere"}, spec, spec.nodes[1], &spec.nodes[0]);
+  EXPECT_THAT(words, testing::IsSupersetOf({"join", "10.213.0.1:6443", "--node-ip=10.213.0.2"}));
   EXPECT_THAT(words, testing::Not(testing::Contains(HasSubstr("emulated-version"))));
+  EXPECT_EQ(settings, R"({"max-pods":["7"]})");
+}
+
+TEST(NodeCommand, KeepsTheUsersSettingsOffTheCommandLine) {
+  const Spec spec{.nodes = {{.name = "node-1", .number = 1, .is_server = true, .settings = {"max_pods=8"}}},
+                  .settings = {"max-pods=7", "dns-host=db=10.0.0.1", "config=/own.yaml"},
+                  .network = range("10.213.0.0/24"),
+                  .pod_ranges = {"10.244.0.0/16"}};
+  const auto [words, settings] = node_command({"/nowhere"}, spec, spec.nodes[0], &spec.nodes[0]);
+  EXPECT_THAT(words, testing::Not(testing::Contains(testing::ContainsRegex("pods|dns-host"))));
+  EXPECT_THAT(std::vector(words.end() - 2, words.end()),
+              testing::ElementsAre("--config=/own.yaml", "--config=/etc/trireme/cluster-settings.yaml"));
+  EXPECT_EQ(settings, R"({"dns-host":["host.trireme.internal=10.213.0.254","host.docker.internal=10.213.0.254",)"
+                      R"("db=10.0.0.1"],"max-pods":["8"]})");
 }
 
 TEST(CachedRegistries, NeverBypassAMirror) {
