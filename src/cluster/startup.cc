@@ -70,8 +70,6 @@ Status invite(const State& state, const Spec& spec, const NodeSpec& node, client
   if (node.is_server) {
     TRY(join::let_servers_join(admin));
     settings.groups = {std::string(join::kServerTokenGroup)};
-  } else if (spec.is_on("ingress") || std::ranges::count(node.settings, "ingress=true") > 0) {
-    TRY(allow_ingress(node, admin));
   }
   TRY_ASSIGN(const join::BootstrapToken token, join::create_signed_token(admin, settings));
   const NodeSpec& server = *std::ranges::find_if(spec.nodes, &NodeSpec::is_server);
@@ -215,6 +213,8 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
   std::future<Status> trial = std::async(
       std::launch::async, [&] { return node::request_trial(state.data_folder(*nodes.front()), depth).status(); });
   for (const NodeSpec* node : nodes) {
+    const bool has_ingress = spec.is_on("ingress") || std::ranges::count(node->settings, "ingress=true") > 0;
+    if (has_ingress && !node->is_server) TRY(allow_ingress(*node, admin));
     if (is_invited(state, *node)) continue;
     TRY(invite(state, spec, *node, admin));
     if (!node->is_server) continue;
