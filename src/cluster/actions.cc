@@ -1,4 +1,4 @@
-// What the owner of a cluster's folder does for each request. Nothing here reads or writes a kubeconfig of the user.
+// What each request does in the folder of all clusters. Nothing here reads or writes a kubeconfig of the user.
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,7 +9,8 @@
 #include "api/value.h"
 #include "base/environment.h"
 #include "base/word_list.h"
-#include "cluster/contexts.h"
+#include "cluster/access.h"
+#include "cluster/descriptions.h"
 #include "cluster/images.h"
 #include "cluster/logs.h"
 #include "cluster/operations.h"
@@ -27,12 +28,25 @@ std::string item_at(const std::vector<std::string>& items, size_t index) {
   return index < items.size() ? items[index] : "";
 }
 
-/// Answers the spec, and the administrator's kubeconfig.
 Result<Answer> credentials_action(const Request& request) {
   TRY_ASSIGN(const Folder folder, Folder::find(request.cluster));
-  TRY_ASSIGN(const Spec spec, folder.state().read_spec());
-  TRY_ASSIGN(std::string kubeconfig, admin_kubeconfig(folder.state(), spec));
-  return Answer{spec.to_json(), std::move(kubeconfig)};
+  return credentials_of(folder);
+}
+
+Result<Answer> describe_action(const Request& request) {
+  TRY_ASSIGN(const Folder folder, Folder::find(request.cluster));
+  return describe_cluster(folder, folder.keeper_pid() != 0);
+}
+
+Result<Answer> settings_action(const Request& request) {
+  TRY_ASSIGN(const Folder folder, Folder::find(request.cluster));
+  return settings_of(folder);
+}
+
+/// Naming a snapshot allows reading it, also if it is another user's.
+void warn_of_snapshots_owner(const Snapshot& snapshot) {
+  if (const auto saved = snapshot.state.read_spec(); saved.ok())
+    warn_of_other_owner("snapshot", snapshot.name, saved->kubeconfig_owner);
 }
 
 /// The argument is the spec. Answers the credentials.
@@ -56,25 +70,34 @@ Result<Answer> delete_action(const Request& request) {
   return Answer{spec.to_json()};
 }
 
-/// Answers four texts for each cluster: its name, its state, the number of running nodes, and its spec.
+/// Answers the descriptions of all clusters, one after the other.
 Result<Answer> list_action(const Request&) {
   Answer answer;
-  for (const Folder& folder : Folder::all()) {
-    const Spec spec = folder.last_spec();
-    const auto running =
-        std::ranges::count_if(spec.nodes, [&](const NodeSpec& node) { return folder.node_pid(node) != 0; });
-    const char* state = linux::exists(folder.unfinished_file()) || spec.nodes.empty() ? "Unfinished"
-                        : folder.keeper_pid() != 0                                    ? "Running"
-                                                                                      : "Stopped";
-    answer.insert(answer.end(), {folder.name, state, std::to_string(running), spec.to_json()});
-  }
+  for (const Folder& folder : Folder::all())
+    std::ranges::move(describe_cluster(folder, folder.keeper_pid() != 0), std::back_inserter(answer));
   return answer;
 }
 
 /// Answers the credentials, because a start may renew the certificate.
 Result<Answer> start_action(const Request& request, Cluster& cluster) {
   TRY(request.nodes.empty() ? cluster.start() : cluster.set_node_stopped(request.nodes.front(), false));
+  const ProxyVariables of_caller = callers_proxy();
+  if (names_proxy(of_caller) && stored_proxy(cluster.folder()).value_or(of_caller) != of_caller)
+    fmt::print(stderr,
+               "Warning: the cluster keeps its own proxy variables; `trireme cluster set --name {} --proxy env` gives "
+               "it those of this shell\n",
+               request.cluster);
   return credentials_action(request);
+}
+
+/// The argument is a `SettingChange`, and the option "env" or "none" replaces the proxy. Answers the credentials if the
+/// cluster runs.
+Result<Answer> set_action(const Request& request, Cluster& cluster) {
+  TRY_ASSIGN(const SettingChange change, SettingChange::parse(item_at(request.arguments, 0)));
+  std::optional<ProxyVariables> proxy;
+  if (!request.option.empty()) proxy = request.option == "env" ? callers_proxy() : ProxyVariables();
+  TRY(cluster.change(change, proxy));
+  return cluster.folder().keeper_pid() == 0 ? Answer() : credentials_action(request);
 }
 
 Result<Answer> stop_action(const Request& request, Cluster& cluster) {
@@ -134,6 +157,7 @@ Result<Answer> snapshot_action(const Request& request, Cluster& cluster) {
 Result<Answer> reset_action(const Request& request, Cluster& cluster) {
   TRY_ASSIGN(const Snapshot snapshot, Snapshot::find(request.snapshot));
   if (request.option != "named") TRY(cluster.check_owns(snapshot, "say with --name which cluster is to be reset"));
+  warn_of_snapshots_owner(snapshot);
   TRY(cluster.reset(snapshot));
   return credentials_action(request);
 }
@@ -141,26 +165,36 @@ Result<Answer> reset_action(const Request& request, Cluster& cluster) {
 Result<Answer> clone_spec_action(const Request& request) {
   TRY_ASSIGN(const Snapshot snapshot, Snapshot::find(request.snapshot));
   TRY_ASSIGN(const Spec spec, spec_of_clone(snapshot));
+  warn_of_snapshots_owner(snapshot);
   return Answer{spec.to_json()};
 }
 
-/// Answers a JSON array for each snapshot: its name, its number of nodes, and its time.
+/// Answers a JSON array for each snapshot: its name, its number of nodes, its time, and its owner.
 Result<Answer> snapshots_action(const Request&) {
   Answer answer;
   for (const Snapshot& snapshot : Snapshot::all()) {
     const Spec spec = snapshot.state.read_spec().value_or({});
     struct stat info {};
     ::stat(snapshot.state.spec_file().c_str(), &info);
-    answer.push_back(
-        api::to_json(api::Value::Array{snapshot.name, spec.no_node ? 0 : std::ssize(spec.nodes),
-                                       api::Time(WallTime(std::chrono::seconds(info.st_ctime))).to_string()}));
+    answer.push_back(api::to_json(api::Value::Array{
+        snapshot.name, spec.no_node ? 0 : std::ssize(spec.nodes),
+        api::Time(WallTime(std::chrono::seconds(info.st_ctime))).to_string(), user_name(spec.kubeconfig_owner)}));
   }
   return answer;
 }
 
-/// The option "check" only looks for the snapshot.
+/// The argument names the owner, as it must for another user's snapshot. The option "check" removes nothing.
 Result<Answer> delete_snapshot_action(const Request& request) {
   TRY_ASSIGN(const Snapshot snapshot, Snapshot::find(request.snapshot));
+  // A damaged snapshot has no owner, and must be removable.
+  if (const auto saved = snapshot.state.read_spec(); saved.ok()) {
+    const std::string owner = user_name(saved->kubeconfig_owner);
+    const std::string named = item_at(request.arguments, 0);
+    if (named.empty() ? !caller_acts_for(saved->kubeconfig_owner) : named != owner)
+      return Status(Reason::kForbidden,
+                    fmt::format("the snapshot \"{0}\" belongs to the user {1}; to delete it anyway, give --owner {1}",
+                                snapshot.name, owner));
+  }
   return no_answer(request.option == "check" ? Status() : snapshot.remove());
 }
 
@@ -182,7 +216,10 @@ Result<Answer> exec_action(const Request& request) {
 template <Result<Answer> (*action)(const Request&, Cluster&)>
 Result<Answer> with_lock(const Request& request) {
   TRY_ASSIGN(Cluster cluster, Cluster::open(request.cluster));
-  return action(request, cluster);
+  static_cast<void>(store_keepers_proxy(cluster.folder()));  // A full disk must not prevent a stop.
+  Result<Answer> answer = action(request, cluster);
+  update_access(cluster.folder());
+  return answer;
 }
 
 struct Action {
@@ -194,11 +231,14 @@ constexpr Action kActions[] = {
     {"create", create_action},
     {"delete", delete_action},
     {"list", list_action},
+    {"describe", describe_action},
     {"credentials", credentials_action},
+    {"settings", settings_action},
     {"await-others",
      [](const Request& request) { return no_answer(Cluster::open(request.cluster, Sharing::kShared).status()); }},
     {"start", with_lock<start_action>},
     {"stop", with_lock<stop_action>},
+    {"set", with_lock<set_action>},
     {"add-node", with_lock<add_node_action>},
     {"remove-node", with_lock<remove_nodes_action>},
     {"publish", with_lock<publish_action>},
@@ -220,31 +260,20 @@ constexpr Action kActions[] = {
      [](const Request& request) { return no_answer(export_logs(request.cluster, item_at(request.arguments, 0))); }},
 };
 
-/// Every action that is not listed here counts as a change.
-constexpr std::string_view kReadingActions = "credentials logs export-logs";
-
-Status check_owner_of_default(const Request& request) {
-  if (!request.has_default_name || is_among(kReadingActions, request.action)) return {};
-  TRY_ASSIGN(const Folder folder, Folder::of(request.cluster));
-  const Spec spec = folder.last_spec();
-  if (spec.nodes.empty() || belongs_to_caller(spec)) return {};
-  return {Reason::kForbidden,
-          fmt::format("the cluster \"{0}\" belongs to the user {1}; to change it anyway, add --name {0}", folder.name,
-                      owner_name(spec))};
-}
+/// These warn of no other owner, because they are a further step of a verb, or name the owner in their own failure.
+constexpr std::string_view kActionsWithoutWarning = "create describe await-others";
 
 }  // namespace
 
 Result<Answer> perform(const Request& request) {
   const Action* action = std::ranges::find(kActions, request.action, &Action::name);
   if (action == std::end(kActions)) return Status::bad_request("unknown action " + request.action);
-  if (const auto folder = Folder::of(request.cluster); folder.ok() && !request.context.empty()) {
-    if (const std::string context = folder->last_spec().context; !context.empty() && context != request.context)
-      return Status::not_found(
-          fmt::format("the cluster \"{}\" has the context {}, not {}; use `trireme cluster` for it", request.cluster,
-                      context, request.context));
+  if (const auto folder = Folder::of(request.cluster); folder.ok()) {
+    TRY(check_context(request, folder->last_spec()));
+    TRY(check_owner(request));
+    if (const auto owner = owner_of(*folder); owner && !is_among(kActionsWithoutWarning, request.action))
+      warn_of_other_owner("cluster", folder->name, *owner);
   }
-  TRY(check_owner_of_default(request));
   return action->run(request);
 }
 

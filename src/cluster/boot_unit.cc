@@ -4,8 +4,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <cstdlib>
-
 #include "base/environment.h"
 #include "base/text.h"
 #include "cluster/program.h"
@@ -18,35 +16,13 @@ namespace {
 
 constexpr std::string_view kUnits = "/etc/systemd/system";
 
-/// A proxy's URL may hold a password, and systemd shows a unit's own variables to every user.
-std::string proxy_file(const Folder& folder) { return folder.path + "/proxy-environment"; }
-
-std::string with_backslash_before(std::string_view special, std::string_view text) {
-  std::string escaped;
-  for (const char c : text) {
-    if (special.find(c) != special.npos) escaped += '\\';
-    escaped += c;
-  }
-  return escaped;
-}
-
-std::string proxy_file_text() {
-  std::string text;
-  for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"}) {
-    if (const char* value = std::getenv(name))
-      text += fmt::format("{}=\"{}\"\n", name, with_backslash_before(R"("\`$)", value));
-  }
-  return text;
-}
-
+/// The unit has no proxy variables, because systemd shows a unit's variables to every user.
 std::string unit_text(const Folder& folder, const std::string& program) {
   std::string environment = host::quoted_for_unit("TRIREME_CLUSTERS_DIR=" + clusters_folder());
   // Root would run a containerd or runc that a user puts into a folder of the PATH.
   std::vector<std::string_view> path = split_list(environment_value("PATH"), ':');
   std::erase_if(path, [](std::string_view entry) { return !linux::is_controlled_by_root(std::string(entry)); });
   if (!path.empty()) environment += " " + host::quoted_for_unit("PATH=" + join_texts(path, ":"));
-  // systemd takes this path as a pattern, and without quotes.
-  const std::string proxy = replace_all(with_backslash_before(R"(*?[\)", proxy_file(folder)), "%", "%%");
   return fmt::format(R"(# Written by `trireme cluster`; its `stop` and `delete` remove this file.
 [Unit]
 Description=Throw-away Kubernetes cluster {name}
@@ -59,12 +35,10 @@ Type=exec
 RemainAfterExit=yes
 KillMode=process
 Environment={environment}
-EnvironmentFile=-{proxy}
 ExecStart={program} cluster start {name}
 )",
                      fmt::arg("name", folder.name), fmt::arg("folder", host::quoted_for_unit(folder.path)),
-                     fmt::arg("environment", environment), fmt::arg("proxy", proxy),
-                     fmt::arg("program", host::quoted_for_unit(program)));
+                     fmt::arg("environment", environment), fmt::arg("program", host::quoted_for_unit(program)));
 }
 
 }  // namespace
@@ -77,7 +51,6 @@ Status set_start_at_boot(const Folder& folder, bool starts) {
   const std::string link = wants + "/" + name;
   if (!starts) {
     TRY(linux::remove_tree(link));
-    TRY(linux::remove_tree(proxy_file(folder)));
     return linux::remove_tree(unit);
   }
   if (!linux::is_directory("/run/systemd/system")) return {};  // sd_booted(3)
@@ -91,7 +64,6 @@ Status set_start_at_boot(const Folder& folder, bool starts) {
     return set_start_at_boot(folder, false);
   }
   ::fsync(Descriptor(::open(program.c_str(), O_RDONLY | O_CLOEXEC)).get());  // The next boot may follow a power cut.
-  TRY(linux::update_file(proxy_file(folder), proxy_file_text(), 0600));
   TRY(linux::update_file(unit, unit_text(folder, program)));
   if (linux::exists(link)) return {};
   TRY(linux::make_dirs(wants));

@@ -54,6 +54,20 @@ Status check_name(std::string_view name) {
                   name, kMaxLength));
 }
 
+Status stopped_cluster(const std::string& name) {
+  return Status::unavailable(
+      fmt::format("the cluster \"{0}\" is stopped; `trireme cluster start {0}` starts it", name));
+}
+
+Status unfinished_cluster(const std::string& name) {
+  return {Reason::kConflict,
+          fmt::format("the cluster \"{0}\" is unfinished; `trireme cluster delete {0}` removes it", name)};
+}
+
+Status deleted_cluster(const std::string& name) {
+  return Status::not_found(fmt::format("another command has deleted the cluster \"{}\"", name));
+}
+
 Result<Descriptor> lock_path(const std::string& path, Sharing sharing, std::string_view what) {
   Descriptor lock(::open(path.c_str(), (linux::is_directory(path) ? O_RDONLY : O_RDWR) | O_CLOEXEC));
   if (!lock.valid()) return linux::errno_status("open", path, errno);
@@ -109,13 +123,12 @@ std::vector<Folder> Folder::all() {
 }
 
 Status Folder::exists_already() const {
-  // Without sudo, a user cannot read whose a cluster with nodes is.
-  if (!belongs_to_caller(last_spec()))
-    return {Reason::kAlreadyExists, fmt::format("the cluster \"{}\" exists already; choose another name. `trireme "
-                                                "cluster list` shows if it is another user's",
-                                                name)};
-  return {Reason::kAlreadyExists,
-          fmt::format("the cluster \"{0}\" exists already; `trireme cluster delete {0}` removes it", name)};
+  const std::optional<uid_t> owner = owner_of(*this);
+  const std::string remedy =
+      !owner && is_roots(name)            ? "choose another name. `trireme cluster list` shows if it is another user's"
+      : owner && !caller_acts_for(*owner) ? "choose another name. It belongs to the user " + user_name(*owner)
+                                          : fmt::format("`trireme cluster delete {}` removes it", name);
+  return {Reason::kAlreadyExists, fmt::format("the cluster \"{}\" exists already; {}", name, remedy)};
 }
 
 std::string Folder::id() const { return fmt::format("{:08x}", fnv1a_32(path)); }
@@ -124,7 +137,7 @@ Result<Descriptor> Folder::lock(Sharing sharing) const {
   TRY_ASSIGN(Descriptor lock, lock_path(marker_file(), sharing, fmt::format("the cluster \"{}\"", name)));
   struct stat info {};
   if (::fstat(lock.get(), &info) == 0 && info.st_nlink > 0) return lock;
-  return Status::not_found(fmt::format("another command has deleted the cluster \"{}\"", name));
+  return deleted_cluster(name);
 }
 
 Spec Folder::last_spec() const {

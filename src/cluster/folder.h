@@ -24,6 +24,11 @@ std::vector<std::string> names_of_roots_clusters();
 /// BadRequest unless the name can begin the names of nodes.
 Status check_name(std::string_view name);
 
+/// The failures of a command that needs a cluster in another state.
+Status stopped_cluster(const std::string& name);
+Status unfinished_cluster(const std::string& name);
+Status deleted_cluster(const std::string& name);
+
 enum class Sharing : uint8_t { kExclusive, kShared };
 /// Locks a file or folder, and waits for other holders. After a few seconds it prints that it waits for `what`.
 Result<Descriptor> lock_path(const std::string& path, Sharing sharing, std::string_view what);
@@ -77,6 +82,8 @@ struct Folder {
   std::string marker_file() const { return path + "/trireme-cluster"; }
   /// Exists until `create` has finished, and from the beginning of `delete`.
   std::string unfinished_file() const { return path + "/unfinished"; }
+  /// See proxy_variables.h.
+  std::string proxy_file() const { return path + "/proxy-environment"; }
   std::string logs_folder() const { return path + "/logs"; }
   std::string log_file(const std::string& of) const { return logs_folder() + "/" + of + ".log"; }
   /// Has the logs of a failed `create`, until the next `create` or `delete` of this name.

@@ -24,7 +24,9 @@
 #include "cluster/kind_folders.h"
 #include "cluster/leftovers.h"
 #include "cluster/node_command.h"
+#include "cluster/owner_service.h"
 #include "cluster/ports.h"
+#include "cluster/proxy_variables.h"
 #include "linux/cgroup.h"
 #include "linux/loader_pages.h"
 #include "linux/mounts.h"
@@ -65,8 +67,18 @@ void drop_callers_environment() {
   std::vector<std::string> names;
   for (char** entry = environ; *entry != nullptr; ++entry) names.emplace_back(split(*entry, '=').front());
   for (const std::string& name : names) {
-    if (!is_passed_to_nodes(name)) ::unsetenv(name.c_str());
+    if (!is_passed_to_nodes(name) || environment_value(name.c_str()).empty()) ::unsetenv(name.c_str());
   }
+}
+
+/// An HTTP proxy on the host's loopback has the same URL on the nodes.
+Result<Spec> read_spec_with_proxy_ports(const State& state) {
+  TRY_ASSIGN(Spec spec, state.read_spec());
+  for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"}) {
+    const uint16_t port = loopback_port_of(environment_value(name));
+    if (port != 0 && std::ranges::count(spec.host_ports, port) == 0) spec.host_ports.push_back(port);
+  }
+  return spec;
 }
 
 /// Traffic within the cluster must not go to the host's HTTP proxy.
@@ -104,7 +116,7 @@ class Keeper {
   }
 
   Status start() {
-    TRY_ASSIGN(spec_, state_.read_spec());
+    TRY_ASSIGN(spec_, read_spec_with_proxy_ports(state_));
     TRY(linux::remove_tree(folder_.run_folder()));
     TRY(linux::make_dirs(folder_.run_folder(), 0700));
     if (spec_.no_node) return {};
@@ -123,7 +135,7 @@ class Keeper {
   }
 
   Status apply() {
-    TRY_ASSIGN(spec_, state_.read_spec());
+    TRY_ASSIGN(spec_, read_spec_with_proxy_ports(state_));
     if (ports_) TRY(ports_->publish(spec_));
     if (spec_.registry_port != 0 && !(registry_ && registry_->running())) TRY(start_registry());
     stop_nodes([&](const Running& running) {
@@ -279,6 +291,8 @@ class Keeper {
 };
 
 Status serve(const Folder& folder, const Descriptor& signals) {
+  const Result<std::jthread> owner_service = ::geteuid() == 0 ? serve_owner(folder) : std::jthread();
+  if (!owner_service.ok()) log::warning("The cluster's owner needs sudo", {{"error", owner_service.status()}});
   Keeper keeper(folder);
   TRY(keeper.start());
   TRY_ASSIGN(const Descriptor listener, keeper_socket(folder, SocketRole::kListen));

@@ -7,7 +7,8 @@
 #include "process/instance_lock.h"
 
 /// The keeper is the one process of a cluster that runs on the host. It holds the switch, relays the ports, serves the
-/// image cache, and is the parent of the nodes. A cluster runs exactly as long as its keeper does.
+/// image cache and the owner's requests, and is the parent of the nodes. A cluster runs exactly as long as its keeper
+/// does.
 namespace trireme::cluster {
 
 /// How long a node may take to stop. It gives each of its two stages of pods up to a minute.

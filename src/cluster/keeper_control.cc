@@ -12,6 +12,7 @@
 #include "cluster/keeper_socket.h"
 #include "cluster/leftovers.h"
 #include "cluster/program.h"
+#include "cluster/proxy_variables.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/log_tail.h"
@@ -66,8 +67,10 @@ Status apply_spec(const Folder& folder) {
   if (folder.keeper_pid() == 0) {
     TRY(linux::make_dirs(folder.logs_folder(), 0700));
     TRY_ASSIGN(const std::string program, provide_program(folder));
+    TRY_ASSIGN(linux::Environment environment, proxy_for_keeper(folder));
+    environment.emplace_back("TRIREME_CLUSTERS_DIR", clusters_folder());
     TRY_ASSIGN(started, linux::ChildProcess::spawn({.arguments = {program, "cluster", "keeper", folder.name},
-                                                    .environment = {{"TRIREME_CLUSTERS_DIR", clusters_folder()}},
+                                                    .environment = std::move(environment),
                                                     .log_file = log,
                                                     .new_session = true}));
   }

@@ -22,6 +22,12 @@ Result<std::string> find_logs(const Folder& folder) {
   return folder.logs_folder();
 }
 
+std::vector<std::string> log_names_in(const std::string& folder) {
+  std::vector<std::string> names = linux::list_dir(folder);
+  std::erase_if(names, [](const std::string& name) { return name.starts_with('.'); });
+  return names;
+}
+
 /// Skips a log that has been rotated or deleted meanwhile.
 Status copy_log(const fs::path& from, const fs::path& to) {
   const Descriptor source(::open(from.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
@@ -48,7 +54,7 @@ Status copy_logs_below(const fs::path& from, const fs::path& to) {
 Status print_logs(const std::string& cluster, const std::string& node, bool follows) {
   TRY_ASSIGN(const Folder folder, Folder::of(cluster));
   TRY_ASSIGN(const std::string logs, find_logs(folder));
-  std::vector<std::string> command = linux::list_dir(logs);
+  std::vector<std::string> command = log_names_in(logs);
   if (Spec spec = folder.last_spec(); !node.empty()) {
     if (!spec.nodes.empty()) TRY(spec.find_node(node).status());
     std::erase_if(command, [&](const std::string& name) { return name != node + ".log"; });
@@ -62,7 +68,7 @@ Status print_logs(const std::string& cluster, const std::string& node, bool foll
 Status export_logs(const std::string& cluster, const std::string& target) {
   TRY_ASSIGN(const Folder folder, Folder::of(cluster));
   TRY_ASSIGN(const fs::path logs, find_logs(folder));
-  for (const fs::path name : linux::list_dir(logs)) {
+  for (const fs::path name : log_names_in(logs)) {
     const bool is_of_node = name != "keeper.log" && name != "registry.log";
     TRY(copy_log(logs / name, target / (is_of_node ? name.stem() / "kubelet.log" : name)));
   }

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "cluster/access.h"
 #include "cluster/boot_unit.h"
 #include "cluster/keeper.h"
 #include "cluster/kind_config.h"
@@ -14,6 +15,7 @@
 #include "cluster/owner.h"
 #include "cluster/preflight.h"
 #include "cluster/startup.h"
+#include "config/machine.h"
 #include "host/account.h"
 #include "linux/copy.h"
 #include "linux/file.h"
@@ -38,9 +40,12 @@ Ending ending_before_discard(const Spec& spec) {
 Status remove_cluster(const Folder& folder, bool keeps_logs) {
   // A full disk must not prevent the removal.
   if (!linux::exists(folder.unfinished_file())) static_cast<void>(linux::write_file(folder.unfinished_file(), ""));
+  if (Access::of(folder.name).owner()) update_access(folder);
   TRY(set_start_at_boot(folder, false));
-  TRY_ASSIGN(const auto no_keeper, end_keeper(folder, ending_before_discard(folder.last_spec())));
-  if (keeps_logs) ::rename(folder.logs_folder().c_str(), folder.failed_logs_folder().c_str());
+  const Spec spec = folder.last_spec();
+  TRY_ASSIGN(const auto no_keeper, end_keeper(folder, ending_before_discard(spec)));
+  if (keeps_logs && ::rename(folder.logs_folder().c_str(), folder.failed_logs_folder().c_str()) == 0)
+    static_cast<void>(record_owner_of_logs(folder, spec.kubeconfig_owner));
   // From here on a keeper fails at its start. A repeated removal still needs the spec, for the name of the context.
   ::rename(folder.state().spec_file().c_str(), folder.unfinished_file().c_str());
   // The marker goes last, so that an interrupted removal can be repeated.
@@ -48,13 +53,8 @@ Status remove_cluster(const Folder& folder, bool keeps_logs) {
     const std::string path = folder.path + "/" + name;
     if (path != folder.marker_file() && path != folder.unfinished_file()) TRY(linux::remove_tree(path));
   }
+  TRY(remove_access(folder));
   return linux::remove_tree(folder.path);
-}
-
-Status check_may_start(const Spec& spec) {
-  TRY(check_host(spec));
-  TRY(check_mounts_exist(spec));
-  return check_disk_space();
 }
 
 /// Checks the spec, and records it, so that no other cluster takes its name, ports or network.
@@ -73,6 +73,7 @@ Result<Descriptor> register_cluster(const Folder& folder, Spec& spec) {
   TRY(linux::write_file(folder.unfinished_file(), ""));
   TRY(linux::make_dirs(folder.state().path, 0700));
   TRY(folder.state().write_spec(spec));
+  update_access(folder);
   return lock;
 }
 
@@ -134,6 +135,7 @@ Result<Cluster> Cluster::create(const Folder& folder, Spec spec, const std::opti
     return linux::remove_tree(folder.unfinished_file());
   };
   const Status built = build();
+  if (built.ok() || retains) update_access(folder);
   if (built.ok()) return cluster;
   if (retains) return built;
   if (const Status removed = remove_cluster(folder, /*keeps_logs=*/true); !removed.ok())
@@ -144,9 +146,7 @@ Result<Cluster> Cluster::create(const Folder& folder, Spec spec, const std::opti
 Result<Cluster> Cluster::open(const std::string& name, Sharing sharing) {
   TRY_ASSIGN(Folder folder, Folder::find(name));
   TRY_ASSIGN(Descriptor lock, folder.lock(sharing));
-  if (linux::exists(folder.unfinished_file()))
-    return Status(Reason::kConflict,
-                  fmt::format("the cluster \"{0}\" is unfinished; `trireme cluster delete {0}` removes it", name));
+  if (linux::exists(folder.unfinished_file())) return unfinished_cluster(name);
   TRY_ASSIGN(Spec spec, folder.state().read_spec());
   return Cluster(std::move(folder), std::move(lock), std::move(spec));
 }
@@ -161,9 +161,14 @@ Result<Spec> Cluster::remove(const Folder& folder, bool keeps_logs) {
 Status Cluster::check_running() const {
   if (spec_.no_node)
     return Status::bad_request(fmt::format("the cluster \"{}\" was made with --no-node", folder_.name));
-  if (folder_.keeper_pid() != 0) return {};
-  return Status::unavailable(
-      fmt::format("the cluster \"{0}\" is stopped; `trireme cluster start {0}` starts it", folder_.name));
+  return folder_.keeper_pid() != 0 ? Status() : stopped_cluster(folder_.name);
+}
+
+Status Cluster::check_may_start(const Spec& spec) const {
+  TRY(check_host(spec));
+  TRY(check_mounts_exist(spec));
+  if (folder_.keeper_pid() == 0) TRY(check_ports_are_unused(folder_, spec));
+  return check_disk_space();
 }
 
 Status Cluster::start() {
@@ -183,6 +188,37 @@ Status Cluster::start_checked() {
 Status Cluster::stop() {
   TRY(set_start_at_boot(folder_, false));
   return stop_nodes(folder_, spec_);
+}
+
+Status Cluster::store_settings(Spec spec, const std::optional<ProxyVariables>& proxy) {
+  if (proxy) TRY(store_proxy(folder_, *proxy));
+  TRY(folder_.state().write_spec(spec));
+  spec_ = std::move(spec);
+  return {};
+}
+
+Status Cluster::change(const SettingChange& change, const std::optional<ProxyVariables>& proxy) {
+  TRY_ASSIGN(Spec spec, changed_spec(spec_, change));
+  add_loopback_services(spec);
+  TRY_ASSIGN(const Ranges ranges, check_settings(spec));
+  if (!spec.no_node && config::range_texts(ranges.pods) != spec.pod_ranges)
+    return Status::bad_request("the range of pods cannot change; create a new cluster with it");
+  if (folder_.keeper_pid() == 0) return store_settings(std::move(spec), proxy);
+  const Spec former = spec_;
+  TRY_ASSIGN(const ProxyVariables former_proxy, stored_proxy(folder_));
+  if (spec.to_json() == former.to_json() && proxy.value_or(former_proxy) == former_proxy) return {};
+  TRY(check_may_start(spec));
+  TRY(stop_nodes(folder_, former));
+  Status changed = store_settings(std::move(spec), proxy);
+  if (changed.ok()) changed = start_checked();
+  if (changed.ok()) return {};
+  Status restored = store_settings(former, former_proxy);
+  if (restored.ok()) restored = start_checked();
+  return {changed.reason(),
+          fmt::format("{}\n{}", changed.message(),
+                      restored.ok()
+                          ? "The cluster runs with its former settings"
+                          : "The cluster is stopped, because its former settings failed too: " + restored.message())};
 }
 
 Result<std::string> Cluster::add_node(bool is_server, std::vector<std::string> settings) {
@@ -290,9 +326,9 @@ Status Cluster::check_owns(const Snapshot& snapshot, std::string_view remedy) co
   if (!linux::exists(snapshot.state.spec_file())) return {};
   TRY_ASSIGN(const Spec saved, snapshot.state.read_spec());
   // A snapshot outlives its cluster, whose name another user may have taken since.
-  if (saved.kubeconfig_owner != spec_.kubeconfig_owner && !belongs_to_caller(saved))
-    return {Reason::kConflict,
-            fmt::format("the snapshot \"{}\" belongs to the user {}; {}", snapshot.name, owner_name(saved), remedy)};
+  if (saved.kubeconfig_owner != spec_.kubeconfig_owner && !caller_acts_for(saved.kubeconfig_owner))
+    return {Reason::kConflict, fmt::format("the snapshot \"{}\" belongs to the user {}; {}", snapshot.name,
+                                           user_name(saved.kubeconfig_owner), remedy)};
   const bool has_name = !saved.saved_from.empty();
   if (has_name ? saved.saved_from == folder_.name : saved.context == spec_.context) return {};
   return {Reason::kConflict, fmt::format("the snapshot \"{}\" is of the cluster {}\"{}\", not of \"{}\"; {}",
@@ -301,8 +337,9 @@ Status Cluster::check_owns(const Snapshot& snapshot, std::string_view remedy) co
 }
 
 Status Cluster::save(const Snapshot& snapshot) {
-  const std::string remedy =
-      fmt::format("choose another name, or run `trireme cluster delete-snapshot {}`", snapshot.name);
+  std::string remedy = "choose another name";
+  if (caller_acts_for(snapshot.state.read_spec().value_or(spec_).kubeconfig_owner))
+    remedy += fmt::format(", or run `trireme cluster delete-snapshot {}`", snapshot.name);
   TRY(check_owns(snapshot, remedy));
   const bool was_running = folder_.keeper_pid() != 0;
   TRY(was_running ? check_may_start(spec_) : check_disk_space());

@@ -6,6 +6,8 @@
 
 #include "base/result.h"
 #include "cluster/folder.h"
+#include "cluster/proxy_variables.h"
+#include "cluster/setting_change.h"
 #include "cluster/snapshots.h"
 
 namespace trireme::cluster {
@@ -26,6 +28,10 @@ class Cluster {
 
   Status start();
   Status stop();
+
+  /// Changes the settings, and the proxy unless that is absent. A running cluster restarts if anything differs, and
+  /// gets its former settings back if it fails to start.
+  Status change(const SettingChange& change, const std::optional<ProxyVariables>& proxy);
 
   /// Returns its name.
   Result<std::string> add_node(bool is_server, std::vector<std::string> settings);
@@ -48,7 +54,9 @@ class Cluster {
   Cluster(Folder folder, Descriptor lock, Spec spec)
       : folder_(std::move(folder)), lock_(std::move(lock)), spec_(std::move(spec)) {}
   Status check_running() const;
+  Status check_may_start(const Spec& spec) const;
   Status start_checked();
+  Status store_settings(Spec spec, const std::optional<ProxyVariables>& proxy);
   Status discard_node(const std::string& name);
   Status leave_etcd(const NodeSpec& server);
 

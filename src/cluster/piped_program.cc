@@ -22,7 +22,7 @@ bool open_pipe(Descriptor& read_end, Descriptor& write_end) {
 
 }  // namespace
 
-Result<PipedProgram> PipedProgram::start(std::vector<std::string> words) {
+Result<PipedProgram> PipedProgram::start(std::vector<std::string> words, bool is_silent) {
   PipedProgram program;
   Descriptor its_input;
   Descriptor its_output;
@@ -34,6 +34,7 @@ Result<PipedProgram> PipedProgram::start(std::vector<std::string> words) {
   ::posix_spawn_file_actions_init(&actions);
   ::posix_spawn_file_actions_adddup2(&actions, its_input.get(), STDIN_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, its_output.get(), STDOUT_FILENO);
+  if (is_silent) ::posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
   // This process ignores SIGPIPE, but the child should end silently when its output is no longer read.
   sigset_t restored;
   sigemptyset(&restored);

@@ -18,7 +18,8 @@ struct PipedProgram {
   Descriptor input;
   Descriptor output;
 
-  static Result<PipedProgram> start(std::vector<std::string> words);
+  /// `is_silent` discards the standard error.
+  static Result<PipedProgram> start(std::vector<std::string> words, bool is_silent = false);
   /// Closes the pipes, waits, and returns whether the program has succeeded. Call it once.
   bool finish();
 };

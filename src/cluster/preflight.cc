@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <filesystem>
 #include <random>
 
@@ -13,12 +12,12 @@
 #include "cluster/keeper.h"
 #include "cluster/kind_folders.h"
 #include "cluster/node_command.h"
+#include "cluster/proxy_variables.h"
 #include "config/machine.h"
 #include "host/program_versions.h"
 #include "linux/capabilities.h"
 #include "linux/file.h"
 #include "linux/process.h"
-#include "net/url.h"
 #include "node/network.h"
 #include "node/relay.h"
 
@@ -28,7 +27,7 @@ namespace {
 std::vector<Port> listeners_of(const Spec& spec) {
   std::vector<Port> ports = spec.ports;
   ports.push_back(spec.api);
-  ports.push_back({.host_port = spec.registry_port});
+  if (spec.registry_port != 0) ports.push_back({.host_port = spec.registry_port});
   return ports;
 }
 
@@ -38,37 +37,23 @@ bool collides(const Port& one, const Port& other) {
          (one.address == other.address || is_any(one) || is_any(other));
 }
 
-Status check_port_is_free(const Port& port, const Spec& spec) {
-  const auto has_port = [&](const Spec& of) {
-    return std::ranges::any_of(listeners_of(of), [&](const Port& each) { return collides(each, port); });
-  };
-  if (has_port(spec)) return {Reason::kConflict, fmt::format("the cluster uses the port {} already", port.listener())};
+bool has_listener(const Spec& spec, const Port& port) {
+  return std::ranges::any_of(listeners_of(spec), [&](const Port& each) { return collides(each, port); });
+}
+
+/// An unfinished cluster may be about to start.
+bool is_active(const Folder& folder) { return folder.keeper_pid() != 0 || linux::exists(folder.unfinished_file()); }
+
+Status check_port_is_free(const Port& port, const Spec& spec, bool avoids_stopped = false) {
+  if (has_listener(spec, port))
+    return {Reason::kConflict, fmt::format("the cluster uses the port {} already", port.listener())};
   for (const Folder& folder : Folder::all()) {
-    if (const auto other = folder.state().read_spec(); other.ok() && has_port(*other))
+    const auto other = folder.state().read_spec();
+    if (other.ok() && has_listener(*other, port) && (avoids_stopped || collides(other->api, port) || is_active(folder)))
       return {Reason::kConflict,
               fmt::format("the port {} belongs to the cluster \"{}\"; choose another", port.listener(), folder.name)};
   }
   return node::listen_at({IpAddress::parse(port.address).value_or(IpAddress()), port.host_port}, port.is_udp).status();
-}
-
-/// A mirror or an HTTP proxy on the host's loopback has the same URL on the nodes.
-void add_loopback_services(Spec& spec) {
-  std::vector<std::string> urls;
-  for (const std::string& list : spec.values_of("registry-mirror")) {
-    for (const std::string_view mirror : split_list(list)) urls.emplace_back(mirror.substr(mirror.find('=') + 1));
-  }
-  for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"}) {
-    if (const char* value = std::getenv(name)) urls.emplace_back(value);
-  }
-  for (const std::string& text : urls) {
-    const net::Url url = net::Url::parse(text).value_or({});
-    const auto port = parse_port_number(url.authority.substr(url.authority.rfind(':') + 1));
-    if (port.ok() && (url.host() == "localhost" || url.host() == "127.0.0.1")) spec.host_ports.push_back(*port);
-  }
-  for (const uint16_t port : local_registry_ports(spec.all_mounts())) spec.host_ports.push_back(port);
-  if (spec.registry_port != 0) spec.host_ports.push_back(spec.registry_port);
-  std::ranges::sort(spec.host_ports);
-  spec.host_ports.erase(std::unique(spec.host_ports.begin(), spec.host_ports.end()), spec.host_ports.end());
 }
 
 Status claim_ports(Spec& spec) {
@@ -135,9 +120,36 @@ Status claim_port(Port& port, const Spec& spec) {
   Status checked;
   for (int tries = 0; tries < 100; ++tries) {
     port.host_port = std::uniform_int_distribution<uint16_t>(20000, 29999)(chance);
-    if (checked = check_port_is_free(port, spec); !checked.is(Reason::kConflict)) break;
+    if (checked = check_port_is_free(port, spec, /*avoids_stopped=*/true); !checked.is(Reason::kConflict)) break;
   }
   return checked;
+}
+
+Status check_ports_are_unused(const Folder& folder, const Spec& spec) {
+  for (const Folder& other : Folder::all()) {
+    if (other.name == folder.name || !is_active(other)) continue;
+    const Spec its = other.last_spec();
+    for (const Port& port : listeners_of(spec)) {
+      if (has_listener(its, port))
+        return {Reason::kConflict,
+                fmt::format("the cluster \"{}\" uses the port {}; stop it, or unpublish the port in one of the two",
+                            other.name, port.listener())};
+    }
+  }
+  return {};
+}
+
+void add_loopback_services(Spec& spec) {
+  if (spec.no_node) return;
+  for (const std::string& list : spec.values_of("registry-mirror")) {
+    for (const std::string_view mirror : split_list(list))
+      spec.host_ports.push_back(loopback_port_of(mirror.substr(mirror.find('=') + 1)));
+  }
+  for (const uint16_t port : local_registry_ports(spec.all_mounts())) spec.host_ports.push_back(port);
+  spec.host_ports.push_back(spec.registry_port);
+  std::erase(spec.host_ports, 0);
+  std::ranges::sort(spec.host_ports);
+  spec.host_ports.erase(std::unique(spec.host_ports.begin(), spec.host_ports.end()), spec.host_ports.end());
 }
 
 Status complete_spec(Spec& spec, const Ranges& ranges) {

@@ -7,10 +7,14 @@
 #include <algorithm>
 
 #include "base/environment.h"
+#include "cluster/access.h"
 #include "cluster/contexts.h"
+#include "cluster/descriptions.h"
 #include "cluster/kind_config.h"
 #include "cluster/node_command.h"
 #include "cluster/owner.h"
+#include "cluster/owner_client.h"
+#include "cluster/sudo.h"
 #include "linux/file.h"
 
 namespace trireme::cluster {
@@ -31,23 +35,27 @@ Status verify_beside_others(const std::string& cluster, const Credentials& crede
 
 bool may_write_kubeconfig(const Spec& spec) { return ::geteuid() == 0 || ::geteuid() == spec.kubeconfig_owner; }
 
-/// Joins the user's answer and root's. It calls no sudo if root visibly has nothing in `subfolder`.
-Result<Answer> ask_all_owners(const Request& request, std::string_view subfolder) {
-  TRY_ASSIGN(Answer own, perform(request));
-  const std::string folder = fmt::format("{}/{}", roots_clusters_folder(), subfolder);
-  const bool is_hidden = ::access(folder.c_str(), R_OK) != 0 && errno == EACCES;
-  const auto is_of_root = [&](const std::string& name) {
-    return check_name(name).ok() && is_roots(fmt::format("{}/{}", subfolder, name));
-  };
-  if (!is_hidden && std::ranges::none_of(linux::list_dir(folder), is_of_root)) return own;
-  Result<Answer> of_root = submit(request, /*uses_sudo=*/true);
-  if (!of_root.ok() && !own.empty()) {
-    fmt::print(stderr, "Warning: those of root are left out: {}\n", of_root.status().message());
-    return own;
-  }
-  if (of_root.ok() && clusters_folder() != roots_clusters_folder())
-    of_root->insert(of_root->end(), own.begin(), own.end());
+/// Earlier releases made root's folders unreadable.
+bool is_unreadable(const std::string& folder) { return ::access(folder.c_str(), R_OK) != 0 && errno == EACCES; }
+
+/// Root's answer has the user's entries, too, if both use one folder.
+Answer joined_answers(Answer of_root, const Answer& own) {
+  if (clusters_folder() != roots_clusters_folder()) of_root.insert(of_root.end(), own.begin(), own.end());
   return of_root;
+}
+
+void warn_of_omitted(const Status& failure) {
+  fmt::print(stderr, "Warning: those of root are left out: {}\n", failure.message());
+}
+
+Result<std::vector<ListedCluster>> sorted_clusters(const Answer& descriptions,
+                                                   std::vector<ListedCluster> clusters = {}) {
+  for (size_t at = 0; at + kDescriptionSize <= descriptions.size(); at += kDescriptionSize) {
+    TRY_ASSIGN(Spec spec, Spec::parse(descriptions[at + 3]));
+    clusters.push_back({descriptions[at], descriptions[at + 1], descriptions[at + 2], std::move(spec)});
+  }
+  std::ranges::sort(clusters, {}, &ListedCluster::name);
+  return clusters;
 }
 
 }  // namespace
@@ -127,20 +135,45 @@ Result<Spec> delete_with_context(const Request& request, const std::vector<std::
   return spec;
 }
 
-bool ListedCluster::is_own() const { return belongs_to_caller(spec) || (::geteuid() != 0 && !is_roots(name)); }
-
-Result<std::vector<ListedCluster>> list_clusters() {
-  TRY_ASSIGN(const Answer answer, ask_all_owners({"list"}, "."));
-  std::vector<ListedCluster> clusters;
-  for (size_t at = 0; at + 3 < answer.size(); at += 4) {
-    TRY_ASSIGN(Spec spec, Spec::parse(answer[at + 3]));
-    clusters.push_back({answer[at], answer[at + 1], answer[at + 2], std::move(spec)});
-  }
-  std::ranges::sort(clusters, {}, &ListedCluster::name);
-  return clusters;
+bool ListedCluster::is_own() const {
+  return caller_acts_for(spec.kubeconfig_owner) || (::geteuid() != 0 && !is_roots(name));
 }
 
-Result<Answer> list_snapshots() { return ask_all_owners({"snapshots"}, kSnapshotsFolder); }
+Result<std::vector<ListedCluster>> list_clusters() {
+  TRY_ASSIGN(const Answer own, perform({"list"}));
+  Answer known = own;
+  std::vector<ListedCluster> of_others;
+  bool needs_sudo = is_unreadable(roots_clusters_folder());
+  for (const std::string& name : names_of_roots_clusters()) {
+    const std::optional<uid_t> owner = Access::of(name).owner();
+    if (owner && *owner != ::geteuid()) {
+      of_others.push_back({.name = name, .state = "Unknown", .spec = {.kubeconfig_owner = *owner}, .is_private = true});
+    } else if (const auto answer = submit_as_owner({"describe", name}); !answer) {
+      needs_sudo = needs_sudo || is_roots(name);  // Another command may have deleted the cluster meanwhile.
+    } else if (!answer->status().is(Reason::kNotFound)) {
+      TRY(answer->status());
+      known.insert(known.end(), (*answer)->begin(), (*answer)->end());
+    }
+  }
+  if (needs_sudo || !of_others.empty()) {
+    const Result<Answer> of_root = submit_through_sudo({"list"}, needs_sudo ? Prompt::kAllowed : Prompt::kNever);
+    if (of_root.ok()) return sorted_clusters(joined_answers(*of_root, own));
+    if (known.empty() && of_others.empty()) return of_root.status();
+    if (needs_sudo) warn_of_omitted(of_root.status());
+  }
+  return sorted_clusters(known, std::move(of_others));
+}
+
+Result<Answer> list_snapshots() {
+  TRY_ASSIGN(Answer own, perform({"snapshots"}));
+  const std::string folder = fmt::format("{}/{}", roots_clusters_folder(), kSnapshotsFolder);
+  if (!is_unreadable(folder) && std::ranges::none_of(linux::list_dir(folder), is_roots_snapshot)) return own;
+  Result<Answer> of_root = submit_through_sudo({"snapshots"});
+  if (of_root.ok()) return joined_answers(*std::move(of_root), own);
+  if (own.empty()) return of_root;
+  warn_of_omitted(of_root.status());
+  return own;
+}
 
 bool is_roots_snapshot(const std::string& name) {
   return check_name(name).ok() && is_roots(fmt::format("{}/{}", kSnapshotsFolder, name));

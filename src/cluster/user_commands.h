@@ -37,14 +37,16 @@ struct ListedCluster {
   std::string state;
   std::string running_nodes;
   Spec spec;
+  bool is_private = false;  ///< Another user's cluster, of which only the name and the owner are known.
 
   /// Whether this user has created it, or is root without sudo.
   bool is_own() const;
 };
 
-/// The user's clusters and root's. If the user has some and sudo refuses, root's are left out with a warning.
+/// The user's clusters and root's. sudo asks for a password only if an earlier release has last started a cluster that
+/// may be this user's. If sudo refuses then and other clusters exist, a warning says that some are left out.
 Result<std::vector<ListedCluster>> list_clusters();
-/// The same for the action "snapshots".
+/// The user's snapshots and root's. If the user has some and sudo refuses, root's are left out with a warning.
 Result<Answer> list_snapshots();
 /// Whether the user needs sudo for the snapshot.
 bool is_roots_snapshot(const std::string& name);

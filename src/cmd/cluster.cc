@@ -1,11 +1,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <filesystem>
 
 #include "cluster/image_source.h"
 #include "cluster/keeper.h"
 #include "cluster/owner.h"
+#include "cluster/owner_service.h"
+#include "cluster/sudo.h"
 #include "cluster/user_commands.h"
 #include "cmd/cluster_verbs.h"
 #include "cmd/commands.h"
@@ -49,7 +52,7 @@ Status list_clusters(const ClusterFlags& flags, const Words&) {
   Words columns = {"NAME", "STATE", "NODES", "CONTEXT", "API", "PORTS"};
   if (shows_owner) columns.emplace_back("OWNER");
   process::Table table(std::move(columns));
-  for (const auto& [name, state, running, spec] : clusters) {
+  for (const auto& [name, state, running, spec, is_private] : clusters) {
     api::Value::Array ports;
     for (const cluster::Port& port : spec.ports) ports.emplace_back(port.to_string());
     api::Value::Array row = {name,
@@ -58,7 +61,8 @@ Status list_clusters(const ClusterFlags& flags, const Words&) {
                              spec.context,
                              spec.api.listener(),
                              ports};
-    if (shows_owner) row.emplace_back(cluster::owner_name(spec));
+    if (is_private) row = {name, state, "-", "-", "-", ports};
+    if (shows_owner) row.emplace_back(cluster::user_name(spec.kubeconfig_owner));
     table.add(std::move(row));
   }
   if (table.empty() && flags.output != "json") {
@@ -75,6 +79,16 @@ Status set_running(const ClusterFlags& flags, bool runs) {
   fmt::print("{} is {}.\n", flags.node.empty() ? "The cluster " + cluster_name(flags) : flags.node,
              runs ? "running" : "stopped");
   return {};
+}
+
+Status set_settings(const ClusterFlags& flags, const Words& settings) {
+  for (const std::string& setting : settings) {
+    if (setting.find('=') == std::string::npos)
+      return Status::bad_request(fmt::format("\"{}\" is not NAME=VALUE; --name selects a cluster", setting));
+  }
+  ClusterFlags with_settings = flags;
+  with_settings.settings = settings;
+  return change_cluster(with_settings, cluster_request("", flags));
 }
 
 Status delete_cluster(const cluster::Request& request) {
@@ -180,20 +194,29 @@ Status reset_to_snapshot(const ClusterFlags& flags, const Words& names) {
 }
 
 Status list_snapshots(const ClusterFlags& flags, const Words&) {
-  process::Table table({"NAME", "NODES", "SAVED"});
-  TRY_ASSIGN(const cluster::Answer rows, cluster::list_snapshots());
-  for (const std::string& row : rows) {
+  TRY_ASSIGN(const cluster::Answer answer, cluster::list_snapshots());
+  const api::Value caller = host::Account::of_caller().name;
+  std::vector<api::Value::Array> rows;
+  for (const std::string& row : answer) {
     TRY_ASSIGN(const api::Value cells, api::parse_value(row));
-    table.add(cells.as_array());
+    rows.push_back(cells.as_array());
+  }
+  Words columns = {"NAME", "NODES", "SAVED"};
+  if (flags.output == "json" || std::ranges::any_of(rows, [&](const auto& row) { return row.back() != caller; }))
+    columns.emplace_back("OWNER");
+  process::Table table(columns);
+  for (api::Value::Array& row : rows) {
+    row.resize(columns.size());
+    table.add(std::move(row));
   }
   fmt::print("{}", table.in_format(flags.output));
   return {};
 }
 
-Status delete_snapshots(const ClusterFlags&, const Words& names) {
+Status delete_snapshots(const ClusterFlags& flags, const Words& names) {
   for (const char* option : {"check", ""}) {
     for (const std::string& name : names)
-      TRY(cluster::submit({.action = "delete-snapshot", .snapshot = name, .option = option},
+      TRY(cluster::submit({.action = "delete-snapshot", .snapshot = name, .arguments = {flags.owner}, .option = option},
                           cluster::is_roots_snapshot(name))
               .status());
   }
@@ -208,6 +231,12 @@ Status clear_cache(const ClusterFlags&, const Words&) {
 Status keep_cluster(const ClusterFlags& flags, const Words&) {
   TRY_ASSIGN(const Folder folder, Folder::find(cluster_name(flags)));
   return cluster::run_keeper(folder);
+}
+
+Status serve_owner_request(const ClusterFlags&, const Words& words) {
+  int connection = -1;
+  std::from_chars(words.back().data(), words.back().data() + words.back().size(), connection);
+  return cluster::serve_owner_request(words.front(), connection);
 }
 
 struct Verb {
@@ -229,6 +258,8 @@ constexpr Verb kVerbs[] = {
      [](const ClusterFlags& flags, const Words&) { return set_running(flags, false); }},
     {"start", "[NAME]", "name node", "start it again",
      [](const ClusterFlags& flags, const Words&) { return set_running(flags, true); }},
+    {"set", "[SETTING=VALUE...]", "name unset mount host-port proxy", "change a cluster's settings, or print them",
+     set_settings},
     {"delete", "[NAME]", "name all", "remove a cluster and its context", delete_clusters},
     {"logs", "[NAME]", "name node follow", "print the logs of the nodes", print_logs},
     {"kubeconfig", "[NAME]", "name", "print the administrator's kubeconfig", print_kubeconfig},
@@ -242,10 +273,11 @@ constexpr Verb kVerbs[] = {
     {"snapshot", "SNAPSHOT", "name", "save objects, volumes and images", save_snapshot},
     {"reset", "SNAPSHOT", "name", "return to a snapshot", reset_to_snapshot},
     {"snapshots", "", "output", "list the snapshots", list_snapshots},
-    {"delete-snapshot", "SNAPSHOT...", "", "remove snapshots", delete_snapshots},
+    {"delete-snapshot", "SNAPSHOT...", "owner", "remove snapshots", delete_snapshots},
     {"clear-cache", "", "", "remove the pulled images that clusters share", clear_cache},
     {"privileged", "[REQUEST]", "", "",
      [](const ClusterFlags&, const Words& words) { return cluster::serve_request(words); }},
+    {"owner-request", "NAME DESCRIPTOR...", "", "", serve_owner_request},
     {"keeper", "[NAME]", "", "", keep_cluster},
 };
 
@@ -256,9 +288,8 @@ std::string usage_of_all_verbs() {
       text += fmt::format("\n  {:<29}{}", fmt::format("{} {}", verb.name, verb.arguments), verb.summary);
   }
   return text +
-         "\n\nThrow-away clusters on this machine. For nodes, the command calls sudo. `trireme cluster VERB --help` "
-         "lists the "
-         "flags of one verb.";
+         "\n\nThrow-away clusters on this machine. For nodes, the command calls sudo, but not when a cluster's creator "
+         "lists it, prints its kubeconfig or loads images. `trireme cluster VERB --help` lists the flags of one verb.";
 }
 
 /// An unset variable in a script must not select the default cluster, all nodes or the user's own kubeconfig.
@@ -287,6 +318,12 @@ FlagSet cluster_flags(const Verb* verb, ClusterFlags& given) {
   add("emulated-version", &given.emulated_version, "serve the API of this Kubernetes release, 1.32 to 1.36");
   if (takes("set"))
     flags.add_unsplit("set", &given.settings, "NAME=VALUE: any setting of `trireme server`; may be repeated");
+  if (takes("unset"))
+    flags.add_unsplit("unset", &given.unset,
+                      "SETTING[=VALUE], mount=NODE-PATH or host-port=PORT: remove it; may be repeated");
+  if (takes("proxy"))
+    refuse_empty_text(flags.add_choice("proxy", &given.proxy, {"env", "none"},
+                                       "replace the cluster's HTTP proxy by that of this shell, or remove it"));
   if (takes("mount"))
     flags.add_unsplit("mount", &given.mounts,
                       "HOST-PATH[:NODE-PATH][:ro]: give all nodes a file or folder; may be repeated");
@@ -304,6 +341,7 @@ FlagSet cluster_flags(const Verb* verb, ClusterFlags& given) {
   add("dry-run", &given.dry_run, "check the settings and print the cluster's description");
   add("node", &given.node, "only this node");
   add("server", &given.server, "the new node is a server");
+  add("owner", &given.owner, "the user who owns the snapshots, if that is another one");
   add("all", &given.all, "all clusters that you have created; for root, all");
   if (takes("follow")) flags.add("follow", &given.follow, "keep printing new lines").also("f");
   if (takes("output")) process::add_output_flag(flags, given.output);

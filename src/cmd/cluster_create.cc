@@ -57,14 +57,8 @@ Status add_host_setting(const std::string& setting, Spec& spec) {
 }
 
 Status add_mounts_and_settings(const ClusterFlags& flags, Spec& spec) {
-  for (const std::string& text : flags.mounts) {
-    TRY_ASSIGN(cluster::Mount mount, cluster::Mount::parse(text));
-    if (!linux::exists(mount.host_path))
-      return Status::not_found(fmt::format("flag --mount: {} does not exist", mount.host_path));
-    spec.mounts.push_back(std::move(mount));
-  }
   if (!flags.emulated_version.empty()) spec.settings.push_back("emulated-version=" + flags.emulated_version);
-  for (const std::string& setting : flags.settings) TRY(add_host_setting(setting, spec));
+  TRY(add_host_flags(flags, spec));
   if (flags.fake_nodes == 0) return {};
   spec.nodes.front().settings.push_back(fmt::format("fake-nodes={}", flags.fake_nodes));
   if (spec.values_of("cluster-cidr").empty())
@@ -75,9 +69,6 @@ Status add_mounts_and_settings(const ClusterFlags& flags, Spec& spec) {
 Status add_ports(const ClusterFlags& flags, Spec& spec) {
   for (const std::string& text : flags.ports) {
     TRY_ASSIGN(spec.ports.emplace_back(), cluster::Port::parse(text));
-  }
-  for (const std::string& text : flags.host_ports) {
-    TRY_ASSIGN(spec.host_ports.emplace_back(), cluster::parse_port_number(text));
   }
   if (!flags.registry.empty()) {
     TRY_ASSIGN(spec.registry_port, cluster::parse_port_number(flags.registry));
@@ -108,6 +99,20 @@ void print_how_to_use(const std::string& name, const Spec& spec, Duration taken)
 }
 
 }  // namespace
+
+Status add_host_flags(const ClusterFlags& flags, Spec& spec) {
+  for (const std::string& text : flags.mounts) {
+    TRY_ASSIGN(cluster::Mount mount, cluster::Mount::parse(text));
+    if (!linux::exists(mount.host_path))
+      return Status::not_found(fmt::format("flag --mount: {} does not exist", mount.host_path));
+    spec.mounts.push_back(std::move(mount));
+  }
+  for (const std::string& setting : flags.settings) TRY(add_host_setting(setting, spec));
+  for (const std::string& text : flags.host_ports) {
+    TRY_ASSIGN(spec.host_ports.emplace_back(), cluster::parse_port_number(text));
+  }
+  return {};
+}
 
 std::string kubeconfig_flag(const Spec& spec) {
   const std::vector<std::string> files = client::kubeconfig_paths();

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cluster/request.h"
 #include "cluster/spec.h"
 
 namespace trireme::cmd {
@@ -22,6 +23,9 @@ struct ClusterFlags {
   std::string from;
   std::string emulated_version;
   std::vector<std::string> settings;
+  std::vector<std::string> unset;
+  std::string proxy;
+  std::string owner;
   std::vector<std::string> mounts;
   std::vector<std::string> ports;
   std::vector<std::string> host_ports;
@@ -38,6 +42,10 @@ struct ClusterFlags {
 };
 
 Status create_cluster(const ClusterFlags& flags);
+/// The verb `set`. `request` names the cluster.
+Status change_cluster(const ClusterFlags& flags, cluster::Request request);
+/// Appends --set, --mount and --host-port, and the mounts of the files that the settings name.
+Status add_host_flags(const ClusterFlags& flags, cluster::Spec& spec);
 
 /// Reads kind's file, and prints its warnings. An empty `file` gives kind's default, and "-" is the standard input. An
 /// empty `name` becomes the file's.

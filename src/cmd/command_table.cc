@@ -28,10 +28,11 @@ constexpr Command kCommands[] = {
     {"Running a cluster", "join", "run this machine as a node of another machine's cluster", "",
      "trireme join 192.0.2.1:6443 --token ID.SECRET --ca-hash sha256:HASH", "joining.md#adding-a-node", join},
     {"Running a cluster", "cluster", "make throw-away clusters on this machine, as kind does",
-     "create list stop start delete logs kubeconfig add-node remove-node exec publish unpublish load unload snapshot "
-     "reset snapshots delete-snapshot clear-cache",
-     "trireme cluster create --nodes 3 --publish 8080:80\ntrireme cluster load shop:dev", "clusters.md",
-     cluster_command},
+     "create list stop start set delete logs kubeconfig add-node remove-node exec publish unpublish load unload "
+     "snapshot reset snapshots delete-snapshot clear-cache",
+     "trireme cluster create --nodes 3 --publish 8080:80\ntrireme cluster load shop:dev\ntrireme cluster set "
+     "dns-host=db.test=10.0.0.5",
+     "clusters.md", cluster_command},
     {"Running a cluster", "takeover", "take over this machine's k3s or kubeadm cluster (experimental)", "undo finish",
      "trireme takeover --dry-run", "migrating.md", takeover_command},
     {"Running a cluster", "import", "convert the settings of k3s or ingress-nginx", "k3s ingress-nginx",

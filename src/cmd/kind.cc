@@ -26,8 +26,8 @@ std::string kind_usage(const KindVerb* verb) {
   for (const KindVerb& each : kind_verbs())
     text += fmt::format("\n  {:<31}{}", fmt::format("{} {}", each.name, each.arguments), each.summary);
   return fmt::format(
-      "{}\n\nThis is Trireme {} with the command line of kind {}. Its nodes are not containers, and it calls sudo for "
-      "them.",
+      "{}\n\nThis is Trireme {} with the command line of kind {}. Its nodes are not containers, and it calls sudo to "
+      "create and delete them.",
       text, kRelease, kKindRelease);
 }
 

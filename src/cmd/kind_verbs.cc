@@ -13,6 +13,7 @@
 #include "cluster/contexts.h"
 #include "cluster/image_source.h"
 #include "cluster/kind_config.h"
+#include "cluster/owner.h"
 #include "cluster/user_commands.h"
 #include "cmd/cluster_verbs.h"
 #include "cmd/help.h"
@@ -29,7 +30,7 @@ constexpr std::string_view kKindPlatform = "linux/arm64";
 constexpr std::string_view kKindPlatform = "linux/amd64";
 #endif
 
-cluster::Request kind_request(const char* action, const std::string& name, bool has_default_name = false) {
+cluster::Request kind_request(const char* action, const std::string& name, bool has_default_name) {
   return {
       .action = action, .cluster = name, .context = cluster::kind_context(name), .has_default_name = has_default_name};
 }
@@ -114,6 +115,7 @@ Status kind_get_clusters(const KindFlags&, const Words&) {
 }
 
 Status kind_get_nodes(const KindFlags& flags, const Words&) {
+  if (!flags.all) TRY(cluster::check_owner(kind_request("describe", flags.name, flags.has_default_name)));
   TRY_ASSIGN(auto clusters, kind_clusters());
   std::erase_if(clusters, [&](const auto& each) { return !flags.all && each.name != flags.name; });
   if (clusters.empty())
@@ -131,7 +133,8 @@ Status in_kinds_words(const Status& status, std::string message) {
 }
 
 Result<cluster::Credentials> kind_credentials(const KindFlags& flags) {
-  auto credentials = cluster::Credentials::of(cluster::submit(kind_request("credentials", flags.name)));
+  auto credentials =
+      cluster::Credentials::of(cluster::submit(kind_request("credentials", flags.name, flags.has_default_name)));
   TRY(in_kinds_words(credentials.status(),
                      fmt::format("could not locate any control plane nodes for cluster named '{}'", flags.name)));
   if (flags.internal)
@@ -163,7 +166,7 @@ Status kind_export_logs(const KindFlags& flags, const Words& given) {
     return given.empty() && ::mkdtemp(target.data()) == nullptr ? linux::errno_status("create", target, errno)
                                                                 : Status();
   }));
-  cluster::Request request = kind_request("export-logs", flags.name);
+  cluster::Request request = kind_request("export-logs", flags.name, flags.has_default_name);
   request.arguments = {config::DataFolder::at(target).data_dir};
   const Status exported = cluster::submit(request).status();
   if (!exported.ok() && given.empty()) ::rmdir(target.c_str());

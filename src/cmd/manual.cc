@@ -100,7 +100,7 @@ std::string main_man_page() {
 }
 
 /// The reference leaves a longer list of flags to the help.
-constexpr size_t kMaxListedFlags = 25;
+constexpr size_t kMaxListedFlags = 26;
 
 /// Lines of `flag_item` that the reference prints once, at its top.
 using SharedFlags = std::set<std::string>;

@@ -4,6 +4,7 @@
 #   laptop own-folders          hides the real host's /run and its clusters, as each of the following does too
 #   laptop user                 the user dev with real sudo, whose ~/bin has trireme and the link kind
 #   laptop as-user COMMAND...   runs it in that user's environment
+#   laptop guest COMMAND...     runs it as the user guest, who has no sudo
 #   laptop docker               Docker's daemon
 #   laptop firewall             drops what arrives or is forwarded, as ufw does
 #   laptop neighbour NAME NET   the machine NET.2 behind the link NAME, which runs outside.py
@@ -44,6 +45,10 @@ case $1 in
     mapfile -t sanitizers < <(env | grep '^[A-Z]*SAN_OPTIONS=')
     exec setpriv --reuid dev --regid dev --init-groups env -i --chdir="$home" HOME="$home" PATH="$home/bin:/usr/local/bin:/usr/bin:/bin" \
       "${sanitizers[@]}" "${@:2}"
+    ;;
+  guest)
+    grep -q '^guest:x:4245:' /etc/passwd || { sed -i '/^guest:/d' /etc/passwd; echo 'guest:x:4245:4245::/nonexistent:/bin/sh' >>/etc/passwd; }
+    exec setpriv --reuid 4245 --regid 4245 --clear-groups env -i --chdir="$home" PATH="$home/bin:/usr/bin:/bin" setsid -w "${@:2}"
     ;;
   docker)
     echo '{}' >/run/laptop/daemon.json
