@@ -641,6 +641,11 @@ TEST_F(CustomResources, ADefinitionOfABuiltInResourceNeitherServesNorDeletesItsO
           .status,
       201);
   define();
+  ASSERT_EQ(server_
+                .post("/apis/apiregistration.k8s.io/v1/apiservices", R"({"metadata":{"name":"v1.a.example.com"},
+      "spec":{"group":"a.example.com","version":"v1","groupPriorityMinimum":1,"versionPriority":1}})")
+                .status,
+            201);
   for (const auto& [plural, group, objects] :
        {std::tuple<std::string, std::string, std::string>{"ingresses", "networking.k8s.io", ingresses},
         {"customresourcedefinitions", "apiextensions.k8s.io", std::string(kDefinitions)},
