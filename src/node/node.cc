@@ -42,6 +42,7 @@
 #include "proxy/announcer.h"
 #include "proxy/layer2.h"
 #include "proxy/proxy.h"
+#include "proxy/recent_refusals.h"
 
 namespace trireme::node {
 namespace {
@@ -187,7 +188,8 @@ Status Node::start(const NodeIdentity& identity, const std::string& endpoint,
     const int64_t now = api::Time(clock->now()).unix_seconds();
     return api::Value::Map{{"dns", failed_lookups->list(now)},
                            {"ingress", ingress::request_failures(folder, now)},
-                           {"policy", policy::recent_drops(now)}};
+                           {"policy", policy::recent_drops(now)},
+                           {"proxy", proxy::recent_refusals(now)}};
   };
   TRY_ASSIGN(kubelet_, kubelet::Kubelet::start(std::move(kubelet),
                                                {client_, clock_, nullptr, std::move(hooks), open_way,

@@ -9,6 +9,7 @@
 #include "linux/conntrack.h"
 #include "linux/netlink_client.h"
 #include "proxy/applier.h"
+#include "proxy/recent_refusals.h"
 #include "proxy/stale_flows.h"
 
 namespace trireme::proxy {
@@ -213,6 +214,7 @@ class NftApplier final : public Applier {
   }
 
   static void write_static(nft::Batch& batch, const nft::Table& table, const std::vector<StaticChain>& chains) {
+    add_refusal_sets(batch, table);
     for (const StaticChain& one : chains) {
       batch.add_chain(table, one.chain);
       batch.flush_chain(table, one.chain.name);

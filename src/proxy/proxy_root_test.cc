@@ -1,4 +1,5 @@
 // Real connections between namespaces, through the rules that the kernel got.
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -10,6 +11,7 @@
 #include "linux/process.h"
 #include "proxy/applier.h"
 #include "proxy/layer2.h"
+#include "proxy/recent_refusals.h"
 #include "proxy/service_route.h"
 #include "proxy/testing/objects.h"
 #include "support/sctp.h"
@@ -125,6 +127,22 @@ TEST_F(ProxyRootTest, AClusterIpIsSpreadOverItsEndpoints) {
         "ip daddr @cluster-ips goto refuse"}) {
     EXPECT_THAT(text, HasSubstr(expected));
   }
+}
+
+TEST_F(ProxyRootTest, RefusalsAreNotedAndServedConnectionsAreNot) {
+  put(make_service("web", {"10.96.0.10"}), {make_slice("web", all())});
+  put(make_service("db", {"10.96.0.11"}), {});
+  EXPECT_NE(wires_->connect(pod_b_, "10.96.0.10", 80), "refused");
+  EXPECT_EQ(wires_->connect(pod_b_, "10.96.0.10", 8080), "refused");
+  EXPECT_EQ(wires_->connect(pod_b_, "10.96.0.11", 80), "refused");
+  const api::Value refusals = recent_refusals(1000);
+  std::set<std::string> noted;
+  for (const api::Value& each : refusals.as_array()) {
+    noted.insert(
+        fmt::format("{} {} {}", each.text_at({"subject"}), each.text_at({"target"}), each.text_at({"reason"})));
+    EXPECT_NEAR(each.find("last")->as_int(), 1000, 60);
+  }
+  EXPECT_EQ(noted, (std::set<std::string>{"10.244.1.3 10.96.0.10 8080/TCP", "10.244.1.3 10.96.0.11 80/TCP"}));
 }
 
 TEST_F(ProxyRootTest, AServiceWithoutEndpointsRefuses) {

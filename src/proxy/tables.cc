@@ -7,6 +7,7 @@
 #include <functional>
 
 #include "base/hash.h"
+#include "proxy/recent_refusals.h"
 #include "proxy/rules.h"
 
 namespace trireme::proxy {
@@ -263,8 +264,10 @@ std::vector<StaticChain> static_chains(const Options& options, const NodeView& n
   };
 
   // Ordinary chains first: others jump to them.
+  chain(kNoteRefusalChain, note_refusal_rules(ip6));
   chain("refuse",
-        {Rule().match(Field::kL4Proto, nft::byte_of(6)).reject(nft::RejectWith::kTcpReset),
+        {Rule().verdict(nft::jump(kNoteRefusalChain)),
+         Rule().match(Field::kL4Proto, nft::byte_of(6)).reject(nft::RejectWith::kTcpReset),
          Rule().reject(ip6 ? nft::RejectWith::kIcmp6PortUnreachable : nft::RejectWith::kIcmpPortUnreachable)});
 
   std::vector<Rule> node_ports;
@@ -343,6 +346,8 @@ std::vector<StaticChain> static_chains(const Options& options, const NodeView& n
                            .comment("addresses that this machine has itself, as that of the cluster's DNS"));
   }
   for (const Prefix& prefix : services_range) {
+    unserved.push_back(
+        Rule().match_prefix(f.destination, prefix.address, prefix.length).verdict(nft::jump(kNoteRefusalChain)));
     unserved.push_back(Rule()
                            .match_prefix(f.destination, prefix.address, prefix.length)
                            .verdict(nft::drop())
