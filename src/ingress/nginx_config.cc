@@ -70,6 +70,12 @@ constexpr std::string_view kLogFormat =
     R"("$http_user_agent" $request_length $request_time [$proxy_host] [$host] $upstream_addr $upstream_response_length )"
     R"($upstream_response_time $upstream_status $request_id';)";
 
+/// 501 is the answer to an unknown method. The requests of `trireme why` are no client's.
+constexpr std::string_view kServerErrorLog = R"(map $http_user_agent $is_client { default 1; trireme-why 0; }
+  map $status $is_server_error { default 0; 500 $is_client; 502 $is_client; 503 $is_client; 504 $is_client; }
+  log_format server_errors '$msec answered $status server "$server_name" upstream "$upstream_addr" )"
+                                             R"(header "$upstream_header_time" host "$host" "$request_uri"';)";
+
 constexpr std::string_view kEndpointLine = "    server \"";
 
 /// The star matches one label, and nginx's own any number.
@@ -127,6 +133,7 @@ class ConfigWriter {
     if (!controller.tls_ciphers.empty())
       out.line("ssl_ciphers {}; ssl_prefer_server_ciphers on;", in_quotes(controller.tls_ciphers));
     if (controller.access_log) out.line("{}", kLogFormat);
+    out.line("{}", kServerErrorLog);
     write_own_port(out);
     write_proxies(out);
   }
@@ -231,6 +238,7 @@ class ConfigWriter {
     write_listeners(server.host.empty());
     if (settings_.controller.access_log)
       servers_.line("access_log {} requests;", in_quotes(access_log_file(settings_.folder)));
+    servers_.line("{}", log_server_errors(settings_.folder));
     std::string names = server_name(server.host);
     for (const std::string& alias : server.aliases) names += " " + server_name(alias);
     servers_.line("server_name {};", names);
@@ -284,6 +292,10 @@ class ConfigWriter {
 }  // namespace
 
 std::string nginx_config(const Plan& plan, const NginxSettings& settings) { return ConfigWriter(plan, settings).run(); }
+
+std::string log_server_errors(const std::string& folder) {
+  return fmt::format("access_log {} server_errors if=$is_server_error;", in_quotes(folder + "/error.log"));
+}
 
 bool differs_only_in_endpoints(std::string_view one, std::string_view other) {
   const auto other_lines = [](std::string_view text) {

@@ -30,6 +30,10 @@ std::string nginx_config(const Plan& plan, const NginxSettings& settings);
 
 inline std::string access_log_file(const std::string& folder) { return folder + "/access.log"; }
 
+/// The directive that writes the answers 5xx to the error log, where `request_failures` reads them. That log is
+/// rotated.
+std::string log_server_errors(const std::string& folder);
+
 /// Whether two configurations differ in the addresses of endpoints at most, so that nginx need not check the second.
 bool differs_only_in_endpoints(std::string_view one, std::string_view other);
 

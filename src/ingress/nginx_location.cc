@@ -212,7 +212,8 @@ void LocationWriter::write(NginxText& out, std::string_view match, const Locatio
     out.line("return 421;");
     return out.close();
   }
-  if (settings.get("enable-access-log") == "false") out.line("access_log off;");
+  // A location with a log of its own inherits none.
+  if (settings.get("enable-access-log") == "false") out.line("{}", log_server_errors(settings_.folder));
   write_path_checks(out, location);
   write_client_checks(out, location, server);
   // A location that adds one header inherits none.
