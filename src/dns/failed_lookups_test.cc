@@ -15,6 +15,13 @@ std::string noted_for(const char* text, uint8_t code = rcode::kNxDomain, uint8_t
   response[response.size() - 3] = asked;
   Records records;
   records.set_namespace("shop", true);
+  for (const char* service : {"db", "shop"}) {
+    auto object = std::make_shared<api::corev1::Service>();
+    object->metadata.namespace_ = "shop";
+    object->metadata.name = service;
+    object->spec.cluster_ip = "None";
+    records.apply(nullptr, std::shared_ptr<const api::corev1::Service>(object));
+  }
   const auto failures = std::make_shared<api::RecentFailures>();
   FailedLookups(failures, domain, {"corp.test"}, real_clock()).observe({.ss_family = AF_INET}, response, &records);
   return std::string(failures->list(0).text_at({"0", "reason"}));
@@ -30,6 +37,16 @@ TEST(FailedLookups, NotesOnlyTheEndOfASearch) {
   EXPECT_EQ(noted_for("example.test", rcode::kServFail), "SERVFAIL");
   EXPECT_EQ(noted_for("example.test", rcode::kNoError), "");
   EXPECT_EQ(noted_for("example.test", rcode::kNxDomain, type::kSrv), "");
+}
+
+TEST(FailedLookups, NotesFullNamesOfMembersAndOfUnknownNamespaces) {
+  for (const char* name : {"primary.db.shop.svc.cluster.local", "queue-0.queue.shop.svc.cluster.local",
+                           "db.typo.svc.cluster.local.cluster.local"})
+    EXPECT_EQ(noted_for(name), "NXDOMAIN") << name;
+  // Each is a try for a name that may well exist.
+  for (const char* name :
+       {"db.shop.shop.svc.cluster.local", "s3.test.shop.svc.cluster.local", "db.shop.svc.cluster.local.cluster.local"})
+    EXPECT_EQ(noted_for(name), "") << name;
 }
 
 }  // namespace
