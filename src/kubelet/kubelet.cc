@@ -7,6 +7,7 @@
 
 #include "api/conditions.h"
 #include "api/pod_phase.h"
+#include "api/run_log.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/thread_name.h"
@@ -126,6 +127,13 @@ class KubeletImpl final : public Kubelet {
       log::warning("Volumes with mountPropagation Bidirectional will not work", {{"error", status}});
     }
     if (options_.cgroups_per_qos) TRY(linux::Cgroups::detect().status().with_context("--cgroups-per-qos"));
+    node_.network.recent_failures = [this, of_network = std::move(node_.network.recent_failures),
+                                     since = api::Time(clock_->now()).unix_seconds()] {
+      api::Value failures = of_network ? of_network() : api::Value(api::Value::Map());
+      failures["runs"] = runs_.list(api::Time(clock_->now()).unix_seconds());
+      failures["runsSince"] = since;
+      return failures;
+    };
     if (options_.enable_server) {
       TRY_ASSIGN(server_, KubeletServer::start(node_, manager_));
     }
@@ -135,6 +143,11 @@ class KubeletImpl final : public Kubelet {
     own_pods.field_selector = "spec.nodeName=" + options_.node_name;
     node_.own_node = &factory_.informer<api::corev1::Node>(own_node);
     auto& pods = factory_.informer<api::corev1::Pod>(own_pods);
+    if (server_) {
+      pods.add_handler([this](const auto& before, const auto& after) {
+        runs_.observe(before.get(), after.get(), api::Time(clock_->now()).unix_seconds());
+      });
+    }
     events_.normal(node_reference(options_.node_name), "Starting", "Starting kubelet.");
     if (options_.protect_kernel_defaults) warn_of_kernel_settings();
     local_paths_.follow(*node_.own_node);
@@ -389,6 +402,7 @@ class KubeletImpl final : public Kubelet {
   /// These two also serve rejected and finished pods, of which a node can have any number.
   TaskPool cleanup_pool_{kBoundedPoolThreads, "node-cleanup"};
   TaskPool status_pool_{kBoundedPoolThreads, "pod-status"};
+  api::RunLog runs_;
   client::InformerFactory factory_;
   NodeAgent node_agent_{options_, options_.node_name,         machine_, addresses_, client_, runtime_, clock_,
                         &events_, [this] { return report(); }};

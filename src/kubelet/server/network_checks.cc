@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "dns/lookup.h"
 #include "kubelet/pods/container_runner.h"
+#include "kubelet/spec/resources.h"
 #include "linux/file.h"
 #include "linux/reach.h"
 #include "net/first_answer.h"
@@ -73,6 +74,24 @@ Result<api::Value> ask_cluster_dns(const linux::Origin& origin, const KubeletOpt
   return answer;
 }
 
+/// The running containers that have lost a process for lack of memory. With cgroup v2 the whole container is killed.
+api::Value killed_processes(const NodeServices& node, const PodManager& pods) {
+  api::Value kills = api::Value::array();
+  if (!node.cgroups || node.cgroups->v2()) return kills;
+  for (const api::corev1::Pod& pod : pods.pods()) {
+    for (const api::corev1::ContainerStatus& container : pod.status.container_statuses) {
+      const size_t scheme = container.container_id.find("://");
+      if (!container.state.running || scheme == std::string::npos) continue;
+      const std::string group = container_cgroup(*node.cgroups, pod_cgroup(node.options.cgroup_root, pod),
+                                                 container.container_id.substr(scheme + 3));
+      if (node.cgroups->memory_limit(group) == 0) continue;
+      if (const auto count = static_cast<int64_t>(node.cgroups->details(group).oom_kills); count > 0)
+        kills.push_back(api::Value::Map{{"subject", pod.metadata.uid}, {"target", container.name}, {"count", count}});
+    }
+  }
+  return kills;
+}
+
 }  // namespace
 
 Result<std::string> NetworkChecks::process_folder(const api::Value& request) {
@@ -103,6 +122,7 @@ Result<api::Value> NetworkChecks::answer(const std::string& kind, const api::Val
   if (kind == "failures" && node_.network.recent_failures) {
     api::Value failures = node_.network.recent_failures();
     failures["sandboxes"] = sandboxes().value_or({});
+    failures["memory"] = killed_processes(node_, pods_);
     return failures;
   }
   if (kind == "path") {
