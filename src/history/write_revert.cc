@@ -54,13 +54,15 @@ bool is_same_manager(const Value& a, const Value& b) {
          (same("apiVersion") || a.text_at({"operation"}) == "Apply");
 }
 
-/// Moves the fields that the revert has written to their managers in `before`.
+/// Moves the fields that the revert has written to their managers in `before`. They keep the time of the revert,
+/// because `why` learns from that time that a pod has outdated values.
 Value with_earlier_managers(Value object, const Value& before) {
   Value::Array entries = api::list_at(object, {"metadata", "managedFields"});
   const auto own =
       std::ranges::find(entries, kRevertManager, [](const Value& each) { return each.text_at({"manager"}); });
   if (own == entries.end()) return object;
   const FieldSet written = managed_by(*own);
+  const std::string time(own->text_at({"time"}));
   entries.erase(own);
   for (const Value& earlier : api::list_at(before, {"metadata", "managedFields"})) {
     FieldSet fields = common(managed_by(earlier), written);
@@ -69,6 +71,7 @@ Value with_earlier_managers(Value object, const Value& before) {
     if (found != entries.end()) fields = united(std::move(fields), managed_by(*found));
     Value& entry = found != entries.end() ? *found : entries.emplace_back(earlier);
     entry["fieldsV1"] = api::parse_value(fields.to_json()).value_or({});
+    if (!time.empty()) entry["time"] = time;
   }
   set_managers(object, std::move(entries));
   return object;
