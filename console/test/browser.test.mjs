@@ -108,7 +108,7 @@ async function mendDeployment(tab, namespace) {
   assert.equal(kubectl(`get -n ${namespace} deploy/web -o jsonpath={..image}`), "busybox:nope");
   await confirm("Apply", "dry run");
   await link("Summary");
-  await see("Deployment web is healthy: all of its 2 pods are ready.");
+  await see("Deployment web is ready: 2 of 2 pods.");
   await shot("summary");
 
   await link("Logs");
@@ -129,7 +129,7 @@ async function mendDeployment(tab, namespace) {
   await press("Undelete");
   await confirm("Undelete", "deployment.apps/web would be undeleted");
   await link("Summary");
-  await see("Deployment web is healthy");
+  await see("Deployment web is ready");
   assert.equal(
     kubectl(
       `get -n ${namespace} deploy/web -o jsonpath={.metadata.managedFields[?(@.manager=="trireme-console")].operation}`,

@@ -112,6 +112,7 @@ void print_change(const api::Value& change) {
   fmt::print("This takes it back:\n  trireme revert {}/{}{}{} --revision {} --keep-later\n",
              change.text_at({"object", "resource"}), change.text_at({"object", "name"}), ns.empty() ? "" : " -n ", ns,
              api::to_json(*change.find("revision")));
+  if (const std::string_view step = change.text_at({"nextStep"}); !step.empty()) fmt::print("{}\n", step);
 }
 
 }  // namespace

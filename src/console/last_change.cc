@@ -27,7 +27,8 @@ api::Value last_change(Timeline& timeline, const explain::Explanation& explanati
     const api::Time trouble_start = suspect.until ? suspect.until : explanation.since;
     const auto fits = [&](const history::ObjectChange& change) {
       const api::Time time = api::Time::from_unix(change.time);
-      if (is_controller(change.user) || now - time.wall() > kRecentChange || (trouble_start && time > trouble_start))
+      if (is_controller(change.user) || now - time.wall() > kRecentChange || (trouble_start && time > trouble_start) ||
+          time <= suspect.cleared)
         return false;
       return explain::can_have_caused(
           suspect, change.before, change.kind == history::ObjectChange::Kind::kDeleted ? api::Value() : change.object);
@@ -37,6 +38,7 @@ api::Value last_change(Timeline& timeline, const explain::Explanation& explanati
     if (found.is_null()) continue;
     after = found["revision"].as_int();
     newest = std::move(found);
+    if (!suspect.next_step.empty()) newest["nextStep"] = suspect.next_step;
   }
   return newest;
 }

@@ -10,6 +10,10 @@ Explanation healthy(std::string cause, std::string remedy) {
   return {Health::kHealthy, std::move(cause), std::move(remedy)};
 }
 
+Explanation only_ready(std::string cause, std::string remedy) {
+  return {.health = Health::kHealthy, .cause = std::move(cause), .remedy = std::move(remedy), .is_only_ready = true};
+}
+
 Explanation unchecked(std::string cause) { return {Health::kUnknown, std::move(cause)}; }
 
 Explanation as_note(Explanation finding) {
@@ -38,6 +42,22 @@ void keep_worse(std::optional<Explanation>& worst, std::optional<Explanation> ot
     worst = std::move(other);
 }
 
+void combine(std::optional<Explanation>& worst, std::optional<Explanation> other) {
+  if (!other) return;
+  if (!worst || std::pair(other->health, other->is_note) > std::pair(worst->health, worst->is_note)) worst.swap(other);
+  if (!other || worst->health == Health::kProgressing || (!other->is_trouble() && !other->is_note)) return;
+  append(worst->cause, other->cause);
+  append(worst->remedy, other->remedy);
+  for (Suspect& suspect : other->suspects) {
+    if (!suspect.until) suspect.until = other->since;
+    worst->suspects.push_back(std::move(suspect));
+  }
+}
+
+void append(std::string& text, std::string_view sentences) {
+  if (text.find(sentences) == std::string::npos) text.append(text.empty() ? "" : " ").append(sentences);
+}
+
 std::string clause(std::string_view message) {
   std::string text(trimmed(message));
   std::replace_if(
@@ -52,11 +72,15 @@ api::Value as_value(const ObjectName& name) {
 
 api::Value as_value(const Explanation& explanation) {
   constexpr const char* kNames[] = {"healthy", "unknown", "progressing", "trouble"};
-  api::Value value = api::Value::Map{{"healthy", explanation.healthy()},
-                                     {"health", kNames[static_cast<size_t>(explanation.health)]},
-                                     {"cause", explanation.cause},
-                                     {"remedy", explanation.remedy}};
+  const bool is_only_ready = explanation.health == Health::kHealthy && explanation.is_only_ready;
+  api::Value value =
+      api::Value::Map{{"healthy", explanation.healthy()},
+                      {"health", is_only_ready ? "ready" : kNames[static_cast<size_t>(explanation.health)]},
+                      {"cause", explanation.cause},
+                      {"remedy", explanation.remedy}};
   if (explanation.culprit) value["culprit"] = as_value(*explanation.culprit);
+  if (explanation.is_note) value["note"] = true;
+  if (!explanation.runs.is_null()) value["runs"] = explanation.runs;
   if (!explanation.hops.empty()) value["hops"] = api::Value::array();
   for (const Hop& hop : explanation.hops) {
     api::Value entry =

@@ -48,7 +48,9 @@ struct Suspect {
   std::string fields = {};
   /// Whether an earlier version, or null for none, passes the check. If not, the trouble is older. May be empty.
   std::function<bool(const api::Value& earlier)> passes = nullptr;
-  api::Time until = {};  ///< Takes the place of the explanation's `since`.
+  api::Time until = {};        ///< Takes the place of the explanation's `since`.
+  api::Time cleared = {};      ///< A run has gone well with the changes up to this time, so they are not the cause.
+  std::string next_step = {};  ///< What must follow a revert, so that it reaches the pods. Whole sentences.
 };
 
 struct Explanation {
@@ -62,6 +64,8 @@ struct Explanation {
   api::Time since = {};
   std::vector<Suspect> suspects = {};  ///< They may refer to the Reader.
   bool is_note = false;                ///< With kUnknown: something unusual was seen, which may be intended.
+  bool is_only_ready = false;          ///< With kHealthy: no call is known to have failed, but none to have succeeded.
+  api::Value runs = {};                ///< The history of a pod or workload, newest first; else null.
 
   bool healthy() const { return health == Health::kHealthy || health == Health::kUnknown; }
   bool is_trouble() const { return health == Health::kTrouble; }
@@ -69,6 +73,7 @@ struct Explanation {
 };
 
 Explanation healthy(std::string cause, std::string remedy = {});
+Explanation only_ready(std::string cause, std::string remedy = {});
 Explanation unchecked(std::string cause);
 /// For what would be a trouble if there were evidence that a client has met it.
 Explanation as_note(Explanation finding);
@@ -79,6 +84,12 @@ Explanation caused_by(ObjectName culprit, Explanation inner, const std::string& 
 
 /// Of equally bad explanations the first stays. A note is worse than what was merely not checked.
 void keep_worse(std::optional<Explanation>& worst, std::optional<Explanation> other);
+
+/// Makes the worse of the two the first, and keeps the words and suspects of the other if it is a trouble or a note.
+void combine(std::optional<Explanation>& worst, std::optional<Explanation> other);
+
+/// Adds whole sentences, which may be empty, unless `text` has them.
+void append(std::string& text, std::string_view sentences);
 
 /// A message as the end of a sentence. Pods write some messages, so control characters are removed.
 std::string clause(std::string_view message);

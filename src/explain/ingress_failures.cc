@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include "base/host_port.h"
+#include "explain/backend_failures.h"
 #include "explain/policies.h"
 #include "explain/services.h"
 #include "explain/stale_values.h"
+#include "ingress/request_failures.h"
 #include "net/http.h"
 
 namespace trireme::explain {
@@ -23,8 +25,19 @@ constexpr NginxError kNginxErrors[] = {{"too big header", "proxy-buffer-size", 5
                                        {"too large", "proxy-body-size", 413},
                                        {"timed out) while reading response header", "proxy-read-timeout", 504}};
 
+/// Empty if the rule's settings do not explain the answer. It then came while the Service had no endpoints.
+std::string_view own_answer_remedy(const ingress::Location& location, std::string_view reason) {
+  const api::IngressSettings& settings = location.behavior->settings;
+  if (reason.ends_with("500"))
+    return settings.has("auth-url") ? "Check that auth-url answers 2xx, 401 or 403." : "Read the ingress's error.log.";
+  const bool has_limit = settings.has("limit-rps") || settings.has("limit-rpm") || settings.has("limit-connections");
+  return has_limit ? "If these clients should pass, raise limit-rps, limit-rpm or limit-connections." : "";
+}
+
+/// `backend` is null for a request that has reached none.
 std::optional<Explanation> judge_error(Reader& reader, const api::networkingv1::Ingress& ingress,
-                                       const ingress::Location& location, const RequestFailure& failure) {
+                                       const ingress::Location& location, const RequestFailure& failure,
+                                       const api::corev1::Pod* backend) {
   const auto says = [&](std::string_view part) { return failure.reason.find(part) != std::string::npos; };
   // These do not depend on the request, so the connection that has just been made shows that they are over.
   if ((says("while connecting") || says("while SSL handshaking")) && reader.may_connect()) return std::nullopt;
@@ -37,6 +50,14 @@ std::optional<Explanation> judge_error(Reader& reader, const api::networkingv1::
                                           occurrences(failure), clause(failure.reason)),
                               "Read the pod's log, and check the annotation backend-protocol.");
   found.since = api::Time::from_unix(failure.first);
+  if (says(ingress::kAnsweredByIngress)) {
+    found.remedy = own_answer_remedy(location, failure.reason);
+    if (found.remedy.empty()) return std::nullopt;
+    return failure.reason.ends_with("500") && is_ongoing(failure, reader.now()) ? found : as_note(found);
+  }
+  if (says(ingress::kAnsweredByBackend)) found.remedy = "Read the pod's log.";
+  if (backend != nullptr && std::ranges::none_of(kNginxErrors, says, &NginxError::part))
+    found = with_backend_cause(reader, *backend, std::move(found));
   for (const NginxError& error : kNginxErrors) {
     if (!says(error.part)) continue;
     const std::string annotation = fmt::format("nginx.ingress.kubernetes.io/{}", error.annotation);
@@ -45,7 +66,7 @@ std::optional<Explanation> judge_error(Reader& reader, const api::networkingv1::
     found.suspects = {{name_of(ingress), "metadata.annotations." + annotation}};
   }
   // Any stranger can send a large body, but a large header is the program's own.
-  const bool is_fault = says("too big header") || (!failure.subject.empty() && is_ongoing(failure, reader.now()));
+  const bool is_fault = says("too big header") || (backend != nullptr && is_ongoing(failure, reader.now()));
   return is_fault ? found : as_note(found);
 }
 
@@ -80,30 +101,36 @@ std::optional<Explanation> recorded_failure(Reader& reader, const IngressRules& 
   int64_t since =
       std::max(last_written(ingress.metadata, "spec"), last_written(ingress.metadata, "annotations")).unix_seconds();
   if (since > ingress.metadata.creation_timestamp.unix_seconds()) since += kReloadSeconds;
-  std::map<std::string, RequestFailure> by_reason;
-  const auto collect = [&](const std::string& backend, int64_t start) {
-    for (const RequestFailure& each : reader.evidence().of("ingress", backend)) {
+  struct Sum {
+    std::optional<RequestFailure> failure;
+    const api::corev1::Pod* backend = nullptr;
+  };
+  std::map<std::string, Sum> by_reason;
+  const auto collect = [&](const std::string& subject, int64_t start, const api::corev1::Pod* backend) {
+    for (const RequestFailure& each : reader.evidence().of("ingress", subject)) {
       const std::string host = each.target.substr(0, each.target.find('/')), path = each.target.substr(host.size());
       if (each.last < start || rules.match(host, net::percent_decode(path).value_or(path)).location != &location)
         continue;
       // Without a backend, only the host tells whose request it was.
-      if (backend.empty() && (rules.match(host, path).server->host != host || rules.is_taken(host))) continue;
-      const auto [sum, is_new] = by_reason.try_emplace(each.reason, each);
-      sum->second.first = std::min(sum->second.first, each.first);
-      sum->second.last = std::max(sum->second.last, each.last);
-      sum->second.count += is_new ? 0 : each.count;
+      if (backend == nullptr && (rules.match(host, path).server->host != host || rules.is_taken(host))) continue;
+      add_up(by_reason[each.reason].failure, each);
+      by_reason[each.reason].backend = backend;
     }
   };
-  collect("", since);
+  // Nodes of earlier releases give no subject to a request without a backend.
+  std::set<std::string> hosts{""};
+  for (const auto& rule : ingress.spec.rules) hosts.insert(rule.host);
+  for (const std::string& host : hosts) collect(host, since, nullptr);
   Objects<api::corev1::Pod> ready;
   explain_endpoints(reader, service, ready);
   for (const auto& pod : ready) {
     const auto number = static_cast<uint16_t>(port_number(*pod, port.target_port, port.protocol));
     for (const auto& [ip, start] : backend_addresses(reader, *pod, number))
-      collect(host_port(ip, number), std::max(since, start));
+      collect(host_port(ip, number), std::max(since, start), pod.get());
   }
   std::optional<Explanation> worst;
-  for (const auto& [reason, failure] : by_reason) keep_worse(worst, judge_error(reader, ingress, location, failure));
+  for (const auto& [reason, sum] : by_reason)
+    keep_worse(worst, judge_error(reader, ingress, location, *sum.failure, sum.backend));
   return worst;
 }
 

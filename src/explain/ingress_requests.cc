@@ -7,9 +7,11 @@
 #include "api/ingress_source.h"
 #include "base/base64.h"
 #include "base/text.h"
+#include "explain/backend_failures.h"
 #include "explain/ingress_failures.h"
 #include "explain/ingress_rules.h"
 #include "explain/last_hops.h"
+#include "explain/pod_failures.h"
 #include "explain/published_ports.h"
 #include "explain/services.h"
 #include "ingress/upstreams.h"
@@ -133,7 +135,18 @@ class IngressRoute {
     reader_.evidence().fetch(entrance.node);
     if (auto met = recorded_failure(reader_, rules_, location_, *service, *port); met && !route.add("Clients", *met))
       return;
-    if (reader_.may_connect()) route.add("Answer", answer(entrance));
+    if (reader_.may_connect()) route.add("Answer", answer(entrance, *service));
+  }
+
+  /// Which pod has answered is not known, so one that has lost processes is preferred.
+  Explanation with_cause_behind(const corev1::Service& service, Explanation failure) {
+    Objects<corev1::Pod> ready;
+    explain_endpoints(reader_, service, ready);
+    if (ready.empty()) return failure;
+    fetch_evidence(reader_, ready);
+    const auto killed =
+        std::ranges::find_if(ready, [&](const auto& pod) { return killed_processes(reader_, *pod).has_value(); });
+    return with_backend_cause(reader_, killed != ready.end() ? **killed : *ready.front(), std::move(failure));
   }
 
   std::optional<Caller> caller(const Entrance& entrance, bool ipv6) const {
@@ -314,7 +327,7 @@ class IngressRoute {
     return status < 400 ? healthy(said + ".") : unchecked(said + ".");
   }
 
-  Explanation answer(const Entrance& entrance) {
+  Explanation answer(const Entrance& entrance, const corev1::Service& service) {
     if (request_.target.empty() || request_.host.empty() || !can_talk_to(entrance) ||
         settings_.get("backend-protocol").starts_with("GRPC"))
       return unchecked("No request was sent.");
@@ -328,8 +341,9 @@ class IngressRoute {
                     request_.target, request_.host)};
     const auto reply =
         reader_.checks().connect({entrance.node->metadata.name}, entrance.address, port_of(entrance), greeting);
-    return reply.ok() ? judge_answer(*reply)
-                      : unchecked("The request was not sent: " + clause(reply.status().message()));
+    if (!reply.ok()) return unchecked("The request was not sent: " + clause(reply.status().message()));
+    const Explanation verdict = judge_answer(*reply);
+    return verdict.is_trouble() && reply->http_status() >= 500 ? with_cause_behind(service, verdict) : verdict;
   }
 
   Reader& reader_;

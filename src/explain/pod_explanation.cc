@@ -1,6 +1,7 @@
 #include "explain/pod_explanation.h"
 
 #include <fmt/format.h>
+#include <re2/re2.h>
 
 #include <algorithm>
 
@@ -26,6 +27,8 @@ constexpr Duration kSteadyRun = std::chrono::minutes(1);
 /// The container runtime's own process needs more.
 constexpr int64_t kLeastUsableMemory = 1 << 20;
 constexpr Duration kBriefRun = std::chrono::seconds(10);
+constexpr int kNotExecutable = 126;
+constexpr int kCommandNotFound = 127;
 constexpr int kKilledBySigkill = 137;
 constexpr int kKilledBySigterm = 143;
 
@@ -38,7 +41,24 @@ std::string output_sentence(const std::string& output) {
   return output.empty() ? "" : " Its last output: " + clause(output);
 }
 
-std::string failure_remedy(std::string_view reason) {
+/// The kubelet, the runtime and the resolver each put the image's name before their cause.
+std::string without_repeated_image(std::string message) {
+  static const RE2 kWrapper(
+      R"re((?:Back-off pulling image|failed to pull and unpack image|failed to resolve reference) "[^"]*": )re"
+      R"re(|ErrImagePull: |rpc error: code = \w+ desc = )re");
+  static const RE2 kImage(R"re((?:image|reference) "([^"]*)": )re");
+  std::string image;
+  if (!RE2::PartialMatch(message, kImage, &image) || RE2::GlobalReplace(&message, kWrapper, "") == 0) return message;
+  return message.find(image) == std::string::npos ? fmt::format("{}: {}", image, message) : message;
+}
+
+std::string failure_remedy(std::string_view reason, std::string_view message) {
+  if (message.starts_with("Usage of EmptyDir volume"))
+    return "Raise the volume's sizeLimit, or make the program write less there.";
+  if (message.find(" exceeded its local ephemeral storage limit") != std::string::npos ||
+      message.starts_with("Pod ephemeral local storage usage"))
+    return "Raise resources.limits.ephemeral-storage, or make the program write less: its logs and emptyDirs count.";
+  if (reason.starts_with("Preempt")) return "Add a node, or give the pod a higher priorityClassName.";
   if (reason.starts_with("OutOf")) return "Leave spec.nodeName to the scheduler, or lower the pod's requests.";
   if (reason == "Evicted")
     return "Give its containers requests and limits that match their use, or free the resource on the node.";
@@ -57,7 +77,7 @@ class PodExplainer {
     if (pod_.status.phase == corev1::kPodSucceeded) return healthy(said("has completed successfully."));
     if (pod_.status.phase == corev1::kPodFailed && !pod_.status.reason.empty()) {
       return trouble(said("has failed ({}): {}", pod_.status.reason, clause(pod_.status.message)),
-                     failure_remedy(pod_.status.reason));
+                     failure_remedy(pod_.status.reason, pod_.status.message));
     }
     Explanation explanation = unfinished();
     const api::Time created = pod_.metadata.creation_timestamp;
@@ -65,6 +85,24 @@ class PodExplainer {
         pod_.status.phase == corev1::kPodPending)
       explanation.health = Health::kTrouble;
     return explanation;
+  }
+
+  Explanation death(const api::Run& run) const {
+    if (run.end == api::Run::End::kPodFailed)
+      return reading("volumes resources containers.*.resources containers.*.image priorityClassName",
+                     trouble(fmt::format("Pod {} has failed ({}): {}", run.pod, run.reason, clause(run.message)),
+                             failure_remedy(run.reason, run.message)));
+    const std::string subject = fmt::format("Container {} of pod {}", run.container, run.pod);
+    for (const auto* list : {&pod_.status.init_container_statuses, &pod_.status.container_statuses}) {
+      const auto container = std::ranges::find(*list, run.container, &corev1::ContainerStatus::name);
+      if (container == list->end()) continue;
+      for (const corev1::ContainerState* state : {&container->state, &container->last_state}) {
+        if (state->terminated && state->terminated->finished_at == api::Time::from_unix(run.ended))
+          return ended(subject, *container, *state->terminated);
+      }
+    }
+    if (run.reason == "OOMKilled") return out_of_memory(subject, run.container);
+    return of_program(run.container, "", trouble(fmt::format("{} ended with exit code {}.", subject, run.exit_code)));
   }
 
  private:
@@ -91,6 +129,15 @@ class PodExplainer {
                    std::move(explanation));
   }
 
+  /// A known cause replaces the general advice.
+  Explanation diagnosed(const Symptom& symptom, Explanation explanation) const {
+    if (const auto known = facts_.known_cause ? facts_.known_cause(symptom) : std::nullopt) {
+      append(explanation.cause, known->cause);
+      explanation.remedy = known->remedy;
+    }
+    return explanation;
+  }
+
   Explanation lacking(std::string_view fields, Explanation explanation) const {
     if (!facts_.missing) return reading(fields, std::move(explanation));
     explanation.suspects = {facts_.references.back()};
@@ -110,7 +157,7 @@ class PodExplainer {
                          "Check that the node runs: `kubectl get nodes`.");
     }
     if (ready->status == "True")
-      return healthy(said("is running and ready on node {}.", pod_.spec.node_name) + restarts(), isolation());
+      return only_ready(said("is running and ready on node {}.", pod_.spec.node_name) + restarts(), isolation());
     if (ready->reason == "ReadinessGatesNotReady") {
       return trouble(said("is not ready: {}", clause(ready->message)),
                      "Check the controller that sets the condition of the readiness gate.");
@@ -262,14 +309,22 @@ class PodExplainer {
   }
 
   Explanation ended(const corev1::ContainerStatus& container, const corev1::ContainerStateTerminated& end) const {
-    const std::string subject =
-        said("{}: container {}", container.restart_count > 0 ? "keeps restarting" : "has trouble", container.name);
+    return ended(
+        said("{}: container {}", container.restart_count > 0 ? "keeps restarting" : "has trouble", container.name),
+        container, end);
+  }
+
+  Explanation ended(const std::string& subject, const corev1::ContainerStatus& container,
+                    const corev1::ContainerStateTerminated& end) const {
+    const bool has_successor = container.state.running.has_value();
     if (end.reason == "OOMKilled")
       return reading(of_container(container.name, "resources.limits.memory image") + "resources.limits.memory",
                      out_of_memory(subject, container.name));
     if (end.reason == "StartError")
-      return reading(of_container(container.name, kStartFields),
-                     trouble(fmt::format("{} could not be started: {}", subject, clause(end.message)), kCheckCommand));
+      return reading(
+          of_container(container.name, kStartFields) + "volumes",
+          diagnosed({container.name, end.message, has_successor, true},
+                    trouble(fmt::format("{} could not be started: {}", subject, clause(end.message)), kCheckCommand)));
     // The kubelet records repeated events less and less often, so an older event also explains an end by a signal.
     const auto explains_end = [&](const corev1::Event* event) {
       return event != nullptr && (api::Time(last_seen(*event)) >= end.started_at || end.exit_code == kKilledBySigkill ||
@@ -281,11 +336,16 @@ class PodExplainer {
     for (const std::string_view kind : {"Liveness", "Startup"}) {
       const auto* probe = container_event(container.name, "Unhealthy", kind);
       if (!explains_end(probe) || container_event(container.name, "Killing") == nullptr) continue;
-      return of_program(container.name, "livenessProbe startupProbe",
-                        trouble(fmt::format("{} was stopped because of a probe. {}", subject, clause(probe->message)),
-                                "Correct the probe's port, path or command, or give a slow program a startupProbe."));
+      return of_program(
+          container.name, "livenessProbe startupProbe",
+          diagnosed({container.name, probe->message, has_successor},
+                    trouble(fmt::format("{} was stopped because of a probe. {}", subject, clause(probe->message)),
+                            "Correct the probe's port, path or command, or give a slow program a startupProbe.")));
     }
-    return of_program(container.name, "", exited(subject, container, end));
+    const bool could_not_execute = end.exit_code == kNotExecutable || end.exit_code == kCommandNotFound;
+    return of_program(
+        container.name, "",
+        diagnosed({container.name, end.message, has_successor, could_not_execute}, exited(subject, container, end)));
   }
 
   Explanation exited(const std::string& subject, const corev1::ContainerStatus& container,
@@ -368,18 +428,20 @@ class PodExplainer {
     if (reason == "ContainerCreating" || reason == "PodInitializing") return preparing();
     if (reason == "ErrImagePull" || reason == "ImagePullBackOff" || reason == "InvalidImageName" ||
         reason == "ErrImageNeverPull" || reason == "ImageInspectError")
-      return reading(of_container(container.name, "image imagePullPolicy") + "imagePullSecrets",
-                     trouble(said("cannot get the image of container {}: {}", container.name, message),
-                             image_remedy(reason, container.name)));
+      return reading(
+          of_container(container.name, "image imagePullPolicy") + "imagePullSecrets",
+          trouble(said("cannot get the image of container {}: {}", container.name, without_repeated_image(message)),
+                  image_remedy(reason, container.name)));
     if (reason == "PostStartHookError")
       return of_program(
           container.name, "lifecycle.postStart",
           trouble(said("cannot start container {}, because its postStart hook failed: {}", container.name, message),
                   kCheckHook));
-    return lacking(
-        of_container(container.name, kStartFields) + "securityContext",
-        trouble(said("cannot start container {}: {}", container.name, message),
-                reason == "CreateContainerConfigError" ? configuration_remedy(container.name) : kCheckCommand));
+    const std::string cause = said("cannot start container {}: {}", container.name, message);
+    return lacking(of_container(container.name, kStartFields) + "securityContext",
+                   reason == "CreateContainerConfigError"
+                       ? trouble(cause, configuration_remedy(container.name))
+                       : diagnosed({container.name, message, false, true}, trouble(cause, kCheckCommand)));
   }
 
   std::optional<Explanation> container_trouble(const corev1::ContainerStatus& container, bool is_init) const {
@@ -396,10 +458,11 @@ class PodExplainer {
     const bool has_started = container.started.value_or(true);
     if (const auto* probe = container_event(container.name, "Unhealthy", has_started ? "Readiness" : "Startup")) {
       return of_program(container.name, has_started ? "readinessProbe" : "startupProbe",
-                        {has_started ? Health::kTrouble : Health::kProgressing,
-                         said("runs, but container {} is not ready, so services send it nothing. {}", container.name,
-                              clause(probe->message)),
-                         fmt::format("Correct the probe, or read {}.", logs(container.name, false))});
+                        diagnosed({container.name, probe->message},
+                                  {has_started ? Health::kTrouble : Health::kProgressing,
+                                   said("runs, but container {} is not ready, so services send it nothing. {}",
+                                        container.name, clause(probe->message)),
+                                   fmt::format("Correct the probe, or read {}.", logs(container.name, false))}));
     }
     return progressing(
         said("waits for {}container {}, which runs.", is_init ? "init " : "the first probe of ", container.name) +
@@ -461,5 +524,7 @@ bool is_well(const corev1::Pod& pod, WallTime now) {
 }
 
 Explanation explain_pod(const PodFacts& facts) { return PodExplainer(facts).explain(); }
+
+Explanation explain_death(const PodFacts& facts, const api::Run& run) { return PodExplainer(facts).death(run); }
 
 }  // namespace trireme::explain

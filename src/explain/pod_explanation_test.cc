@@ -26,5 +26,13 @@ TEST(PodExplanation, QuotesWhyTheNodeCannotStopADeletedPod) {
   EXPECT_THAT(explain_pod({*pod, WallTime(), Events({event})}).cause, testing::HasSubstr("the shim hangs"));
 }
 
+TEST(PodExplanation, NamesTheImageOfAFailedPullOnce) {
+  const auto pod = api::decode_json<api::corev1::Pod>(R"({"metadata":{"name":"p"},"spec":{"nodeName":"n"},
+      "status":{"containerStatuses":[{"name":"c","state":{"waiting":{"reason":"ImagePullBackOff","message":
+      "Back-off pulling image \"a:b\": ErrImagePull: rpc error: code = NotFound desc = failed to pull and unpack image \"docker.io/library/a:b\": failed to resolve reference \"docker.io/library/a:b\": docker.io/library/a:b: not found"}}}]}})");
+  EXPECT_EQ(explain_pod({*pod, WallTime()}).cause,
+            "Pod p cannot get the image of container c: docker.io/library/a:b: not found.");
+}
+
 }  // namespace
 }  // namespace trireme::explain

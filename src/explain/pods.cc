@@ -8,6 +8,8 @@
 #include "api/volumes.h"
 #include "base/text.h"
 #include "explain/claims.h"
+#include "explain/history.h"
+#include "explain/next_steps.h"
 #include "explain/nodes.h"
 #include "explain/pod_explanation.h"
 #include "explain/pod_failures.h"
@@ -21,20 +23,8 @@ namespace corev1 = api::corev1;
 
 /// Of one workload. Each costs several requests.
 constexpr int kMostPodsExamined = 3;
-
-template <typename Fits>
-bool has_container(const corev1::Pod& pod, Fits fits) {
-  return std::ranges::any_of(pod.status.init_container_statuses, fits) ||
-         std::ranges::any_of(pod.status.container_statuses, fits);
-}
-
-/// A pod that keeps restarting is ready in between, so only its creation is known to precede the trouble.
-api::Time trouble_start(const corev1::Pod& pod) {
-  const auto* ready = api::find_condition(pod.status.conditions, corev1::kPodReady);
-  const bool keeps_restarting = has_container(pod, [](const auto& each) { return each.restart_count > 1; });
-  return ready == nullptr || !ready->last_transition_time || keeps_restarting ? pod.metadata.creation_timestamp
-                                                                              : ready->last_transition_time;
-}
+/// The ConfigMap that admission mounts into every pod.
+constexpr std::string_view kAuthorityOfTokens = "kube-root-ca.crt";
 
 /// Looks up the Secrets and ConfigMaps that a pod needs, and keeps the first that is missing or lacks a key.
 class ReferenceCheck {
@@ -147,38 +137,142 @@ std::optional<Explanation> node_trouble(Reader& reader, const corev1::Pod& pod) 
                    fmt::format("Pod {} is on a node that is not ready.", pod.metadata.name));
 }
 
-}  // namespace
-
-Explanation explain_object(Reader& reader, const corev1::Pod& pod) {
-  const std::string& ns = pod.metadata.namespace_;
+/// The facts that explain how a container has ended. They refer to both arguments.
+PodFacts facts_of(Reader& reader, const corev1::Pod& pod) {
   PodFacts facts{pod, reader.now()};
   // The events of a static pod name the uid that it has on its node.
-  facts.events = reader.events(ns, pod.metadata.annotations.get(corev1::kMirrorPodAnnotationKey, pod.metadata.uid));
-  facts.node_trouble = node_trouble(reader, pod);
+  facts.events = reader.events(pod.metadata.namespace_,
+                               pod.metadata.annotations.get(corev1::kMirrorPodAnnotationKey, pod.metadata.uid));
   facts.last_output = [&](const std::string& container, bool previous) {
     return reader.last_output(pod, container, previous);
   };
+  facts.known_cause = [&](const Symptom& symptom) { return known_cause(reader, pod, symptom); };
+  return facts;
+}
+
+void add_references(Reader& reader, PodFacts& facts) {
+  ReferenceCheck references(reader, facts.pod.metadata.namespace_);
+  const auto missing = references.run(facts.pod.spec);
+  if (!api::is_finished(facts.pod)) facts.missing = missing;
+  facts.references = references.checked();
+}
+
+/// Whether a container keeps the values that it has read. One that keeps restarting reads them again by itself.
+bool keeps_its_values(const corev1::Pod& pod) {
+  return api::is_finished(pod) || std::ranges::any_of(pod.status.container_statuses, [](const auto& each) {
+           return each.state.running && !each.ready && each.restart_count == 0;
+         });
+}
+
+/// Tells the suspects which of their changes have run well, and adds the steps by which a remedy reaches the pods.
+void add_history_and_steps(Reader& reader, const corev1::Pod& pod, Explanation& explanation) {
+  if (explanation.suspects.empty()) return;
+  const Owner owner = owner_of(reader, pod);
+  // An earlier pod of the workload may have run on any node.
+  if (owner.updates != Owner::Updates::kNever) fetch_all_evidence(reader);
+  const History history = history_of(reader, owner.pods, api::workload_key(pod), owner.created);
+  const Cleared cleared = cleared_changes(history, pod, reader.evidence().recorded_since(pod.spec.node_name));
+  const std::string rollout = rollout_step(owner, pod, reader.now()), restart = restart_step(owner, pod, reader.now());
+  const bool has_run = std::ranges::count(history, pod.metadata.uid, &api::Run::pod_uid) > 0;
+  const bool needs_restart = keeps_its_values(pod) || (has_run && owner.updates != Owner::Updates::kNever);
+  bool reads_template = false, reads_values = false;
+  for (Suspect& suspect : explanation.suspects) {
+    if (suspect.object == source_of(pod, "").object) {
+      reads_template = true;
+      suspect.cleared = cleared.of_template;
+      suspect.next_step = rollout.empty() ? "" : "Then " + rollout;
+    } else if (suspect.object.kind == "ConfigMap" || suspect.object.kind == "Secret") {
+      reads_values |= has_run && suspect.object.name != kAuthorityOfTokens;
+      // An object that is missing has not run well, however long ago it was deleted.
+      suspect.cleared = has_run ? cleared.of_values : api::Time();
+      suspect.next_step = needs_restart ? "Then " + restart : "";
+    }
+  }
+  if (!explanation.is_trouble()) return;
+  const bool names_rollout = reads_template && !rollout.empty(),
+             names_restart =
+                 reads_values && keeps_its_values(pod) && explanation.remedy.find(restart) == std::string::npos;
+  if (names_rollout && names_restart && rollout == restart)
+    return append(explanation.remedy, "After any change, " + restart);
+  if (names_rollout) append(explanation.remedy, "After a change of the template, " + rollout);
+  if (names_restart) append(explanation.remedy, "After a change of its ConfigMaps or Secrets, " + restart);
+}
+
+/// The cause of the last death, after a sentence about all of them.
+Explanation explain_deaths(Reader& reader, const std::string& subject, const Deaths& deaths,
+                           const Objects<corev1::Pod>& pods) {
+  const auto own =
+      std::ranges::find_if(pods, [&](const auto& pod) { return pod->metadata.uid == deaths.last.pod_uid; });
+  const corev1::Pod nobody, &pod = own != pods.end() ? **own : pods.empty() ? nobody : *pods.front();
+  PodFacts facts = own != pods.end() ? facts_of(reader, pod) : PodFacts{pod, reader.now()};
+  if (deaths.last.end == api::Run::End::kExited) add_references(reader, facts);
+  Explanation found = explain_death(facts, deaths.last);
+  found.cause = fmt::format("{} {} {}. {}", subject, deaths.is_trouble ? "keeps dying:" : "has died",
+                            occurrences(deaths.times), found.cause);
+  found.since = api::Time::from_unix(deaths.times.first);
+  if (own != pods.end() && !subject.starts_with("Pod ")) found.culprit = name_of(pod);
+  if (!deaths.is_trouble) return as_note(std::move(found));
+  if (!pods.empty()) add_history_and_steps(reader, pod, found);
+  return found;
+}
+
+Explanation explain_present(Reader& reader, const corev1::Pod& pod, const Objects<corev1::Pod>& alone) {
+  const std::string& ns = pod.metadata.namespace_;
+  PodFacts facts = facts_of(reader, pod);
+  facts.node_trouble = node_trouble(reader, pod);
   if (is_well(pod, reader.now())) {
     facts.policies = reader.policies(ns).value_or({});
-  } else if (!api::is_finished(pod)) {
+  } else {
     if (pod.status.phase == corev1::kPodPending) facts.claim_trouble = claim_trouble(reader, pod);
-    ReferenceCheck references(reader, ns);
-    facts.missing = references.run(pod.spec);
-    facts.references = references.checked();
+    add_references(reader, facts);
     for (const auto& secret : pod.spec.image_pull_secrets) {
       if (reader.is_missing<corev1::Secret>(ns, secret.name)) facts.missing_pull_secret = secret.name;
     }
   }
   Explanation explanation = explain_pod(facts);
-  const Objects<corev1::Pod> alone{std::make_shared<const corev1::Pod>(pod)};
   if (explanation.health == Health::kHealthy) return unless_contradicted(reader, alone, std::move(explanation));
   fetch_evidence(reader, alone);
-  if (const auto failure = recorded_failure(reader, pod)) {
-    explanation.cause += " " + failure->cause;
-    explanation.remedy = trimmed(failure->remedy + " " + explanation.remedy);
+  explanation.since =
+      trouble_start(history_of(reader, alone, api::workload_key(pod), pod.metadata.creation_timestamp), pod);
+  for (const auto& finding : {stale_values(reader, pod), recorded_failure(reader, pod)}) {
+    if (!finding) continue;
+    append(explanation.cause, finding->cause);
+    explanation.remedy = std::string(trimmed(finding->remedy + " " + explanation.remedy));
+    for (Suspect suspect : finding->suspects) {
+      suspect.until = finding->since;
+      explanation.suspects.push_back(std::move(suspect));
+    }
   }
-  explanation.since = trouble_start(pod);
+  add_history_and_steps(reader, pod, explanation);
   return explanation;
+}
+
+}  // namespace
+
+Explanation explain_object(Reader& reader, const corev1::Pod& pod) {
+  const Objects<corev1::Pod> alone{std::make_shared<const corev1::Pod>(pod)};
+  Explanation present = explain_present(reader, pod, alone);
+  History history = history_of(reader, alone, api::workload_key(pod), pod.metadata.creation_timestamp);
+  std::erase_if(history, [&](const api::Run& run) { return run.pod_uid != pod.metadata.uid; });
+  if (!api::is_finished(pod))
+    return with_history(reader, "Pod " + pod.metadata.name, history, alone, std::move(present));
+  present.runs = runs_as_value(history);
+  return present;
+}
+
+Explanation with_history(Reader& reader, const std::string& subject, const History& history,
+                         const Objects<corev1::Pod>& pods, Explanation present) {
+  // The explanation of a pod that is not well has the cause of that pod's last death already.
+  const bool is_explained =
+      (present.is_trouble() || present.is_note) && std::ranges::any_of(pods, [&](const auto& pod) {
+        return !is_well(*pod, reader.now()) && (present.culprit == name_of(*pod) || pods.size() == 1);
+      });
+  std::optional<Explanation> worst;
+  if (const auto deaths = is_explained ? std::nullopt : recent_deaths(history, pods, reader.now()))
+    worst = explain_deaths(reader, subject, *deaths, pods);
+  combine(worst, std::move(present));
+  worst->runs = runs_as_value(history);
+  return *std::move(worst);
 }
 
 Explanation unless_contradicted(Reader& reader, const Objects<corev1::Pod>& pods, Explanation well) {

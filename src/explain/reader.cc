@@ -34,14 +34,26 @@ Result<Policies> Reader::policies(std::string_view ns) {
   return list<api::networkingv1::NetworkPolicy, api::networkingv1::NetworkPolicyList>(ns);
 }
 
+const Objects<corev1::Service>& Reader::services(const std::string& ns) {
+  if (!all_services_) all_services_ = list<corev1::Service, corev1::ServiceList>("");
+  if (all_services_->ok()) return **all_services_;
+  const auto [own, is_new] = services_.try_emplace(ns);
+  if (is_new) own->second = list<corev1::Service, corev1::ServiceList>(ns).value_or({});
+  return own->second;
+}
+
+const std::string& Reader::log_tail(const corev1::Pod& pod, const std::string& container, bool previous) {
+  const std::string path =
+      fmt::format("/api/v1/namespaces/{}/pods/{}/log?container={}&previous={}&tailLines=40&limitBytes=262144",
+                  pod.metadata.namespace_, pod.metadata.name, container, previous);
+  if (std::exchange(log_path_, path) != path) log_ = raw().get_path(path, {}, "*/*").value_or("");
+  return log_;
+}
+
 std::string Reader::last_output(const corev1::Pod& pod, const std::string& container, bool previous) {
   constexpr size_t kLongestQuotedLine = 200;
-  const auto log = raw().get_path(
-      fmt::format("/api/v1/namespaces/{}/pods/{}/log?container={}&previous={}&tailLines=40&limitBytes=262144",
-                  pod.metadata.namespace_, pod.metadata.name, container, previous),
-      {}, "*/*");
   std::vector<std::string> lines;
-  for (const std::string_view line : split_list(log.ok() ? std::string_view(*log) : "", '\n')) {
+  for (const std::string_view line : split_list(log_tail(pod, container, previous), '\n')) {
     size_t size = std::min(line.size(), kLongestQuotedLine);
     while (size > 0 && size < line.size() && (line[size] & 0xC0) == 0x80) --size;  // Not inside a character of UTF-8.
     lines.emplace_back(line.substr(0, size));
@@ -57,6 +69,12 @@ std::string Reader::last_output(const corev1::Pod& pod, const std::string& conta
   if (tail - first > 2) quoted.emplace_back("...");
   quoted.insert(quoted.end(), tail, lines.end());
   return join_texts(quoted, " | ");
+}
+
+bool Reader::may_list_pods(const std::string& ns) {
+  return raw()
+      .list(api::resource_of<corev1::Pod>(), ns, {.field_selector = kWholeObjects, .limit = 1, .metadata_only = true})
+      .ok();
 }
 
 bool Reader::may_proxy_to(const std::string& ns, const std::string& service) {

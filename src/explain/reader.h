@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -90,8 +91,13 @@ class Reader {
   Result<Objects<api::corev1::Pod>> pods(std::string_view ns, std::string label_selector = {});
   Result<Policies> policies(std::string_view ns);
   Events events(std::string_view ns, const std::string& uid);
-  /// The last lines of a container's log on one line; empty if they cannot be read.
+  /// Those of all namespaces, or those of `ns` if the user may not list them all. They are read once.
+  const Objects<api::corev1::Service>& services(const std::string& ns);
+  /// The last 40 lines of a container's log; empty if they cannot be read. The last answer is reused.
+  const std::string& log_tail(const api::corev1::Pod& pod, const std::string& container, bool previous);
+  /// The last of those lines and their last error, on one line.
   std::string last_output(const api::corev1::Pod& pod, const std::string& container, bool previous);
+  bool may_list_pods(const std::string& ns);
   bool may_proxy_to(const std::string& ns, const std::string& service);
 
   client::Client& helper() { return helper_; }
@@ -124,6 +130,10 @@ class Reader {
   NodeChecks checks_;
   Evidence evidence_{helper_.raw(), checks_};
   std::optional<Objects<api::corev1::Node>> nodes_;
+  std::optional<Result<Objects<api::corev1::Service>>> all_services_;
+  std::map<std::string, Objects<api::corev1::Service>> services_;  ///< By namespace.
+  std::string log_path_;
+  std::string log_;
   bool may_connect_ = true;
   const WallTime now_;
 };

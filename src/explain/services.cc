@@ -14,7 +14,9 @@
 #include "base/text.h"
 #include "explain/ingress_requests.h"
 #include "explain/last_hops.h"
+#include "explain/pod_failures.h"
 #include "explain/pods.h"
+#include "explain/refused_calls.h"
 #include "explain/suspects.h"
 #include "ingress/upstreams.h"
 
@@ -47,6 +49,16 @@ std::optional<Explanation> scaled_to_zero(Reader& reader, const corev1::Service&
         {name_of(*each), "spec.replicas"});
   }
   return std::nullopt;
+}
+
+/// A Service that is scaled to zero is a trouble if clients have called it.
+Explanation with_refused_clients(Reader& reader, const corev1::Service& service, Explanation idle) {
+  fetch_all_evidence(reader);
+  const auto refusals = refused_clients(reader, service);
+  if (!refusals) return idle;
+  append(idle.cause, fmt::format("Its clients were refused, {}.", occurrences(*refusals)));
+  idle.health = Health::kTrouble;
+  return idle;
 }
 
 /// The hops of the worst port. Charts publish ports of features that are off, and a headless Service may have a
@@ -244,11 +256,14 @@ Explanation explain_object(Reader& reader, const corev1::Service& service) {
     return healthy(fmt::format("Service {} is answered by the DNS server on each node.", name));
   Objects<corev1::Pod> ready;
   Explanation endpoints = explain_endpoints(reader, service, ready);
+  if (endpoints.health == Health::kProgressing && endpoints.culprit && endpoints.culprit->kind != "Pod")
+    return with_refused_clients(reader, service, std::move(endpoints));
   // Monitoring charts create headless Services for components that a cluster need not have. Operators create a Service
   // for each role, such as a database's replicas, even if no pod has that role.
   const bool may_be_unused = service.spec.cluster_ip == "None" || api::controller_of(service.metadata) != nullptr;
   if (may_be_unused && endpoints.is_trouble() && !endpoints.culprit) return as_note(endpoints);
   if (endpoints.health == Health::kHealthy) endpoints = follow_ports(reader, service, endpoints.cause);
+  endpoints.is_only_ready = true;
   if (endpoints.health == Health::kHealthy && service.spec.external_traffic_policy == "Local")
     endpoints.cause += " From outside, only nodes with one of them answer, because its externalTrafficPolicy is Local.";
   if (!endpoints.healthy() || service.spec.type != corev1::kServiceTypeLoadBalancer ||

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "api/containers.h"
+#include "explain/next_steps.h"
 
 namespace trireme::explain {
 namespace {
@@ -67,7 +68,7 @@ std::optional<Explanation> stale_values(Reader& reader, const corev1::Pod& pod) 
       return as_note(
           trouble(fmt::format("{} {} was written after container {} of pod {} started, and {} keeps the old values.",
                               resource.kind, source.name, status.name, pod.metadata.name, source.way),
-                  "If it needs the new ones, replace the pod, for example with `kubectl rollout restart`."));
+                  "If it needs the new ones, " + restart_step(owner_of(reader, pod), pod, reader.now())));
     }
   }
   return std::nullopt;

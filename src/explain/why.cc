@@ -144,11 +144,14 @@ class TroubleSearch {
     Explanation explanation = explain_known(reader_, object);
     constexpr bool kPassesOn = std::is_same_v<T, corev1::Service> || std::is_same_v<T, networkingv1::Ingress>;
     // The pod or Service behind it has an entry of its own.
-    if (!kPassesOn || !explanation.culprit || !explanation.hops.empty()) enter(name_of(object), std::move(explanation));
+    const bool is_passed_on = kPassesOn && explanation.hops.empty() && explanation.culprit &&
+                              (explanation.culprit->kind == "Pod" || explanation.culprit->kind == "Service");
+    if (!is_passed_on) enter(name_of(object), std::move(explanation));
   }
 
   void enter(ObjectName object, Explanation explanation) {
     if (!explanation.is_trouble() && !explanation.is_note) return;
+    explanation.runs = {};
     std::vector<Troubles::Entry>& entries = explanation.is_trouble() ? troubles_.entries : troubles_.notes;
     const auto has_same_cause = [&](const Troubles::Entry& entry) {
       return entry.object.ns == object.ns && entry.explanation.cause == explanation.cause;
@@ -163,15 +166,27 @@ class TroubleSearch {
     return suspects_.contains(object.metadata.uid);
   }
 
+  bool has_died(const History& runs) const {
+    return std::ranges::any_of(runs, [&](const api::Run& run) {
+      return run.is_death() && reader_.now() - api::Time::from_unix(run.ended).wall() < kDeathsCountFor;
+    });
+  }
+
   /// From the pods upwards, because each level marks its owners.
   void examine_workloads(const Objects<corev1::Pod>& pods) {
     const auto lacks_pods = [&](const auto& workload) {
       const Replicas replicas = replicas_of(workload);
-      return replicas.ready < replicas.wanted || is_marked(workload);
+      return replicas.ready < replicas.wanted || is_marked(workload) ||
+             has_died(reader_.evidence().runs_of(
+                 api::workload_key(workload.metadata.namespace_, name_of(workload).kind, workload.metadata.name)));
     };
     const auto lags = [&](const auto& workload) { return lacks_pods(workload) || held_rollout(workload); };
     fetch_evidence(reader_, pods);
-    examine(pods, [&](const auto& pod) { return !is_well(pod, reader_.now()) || has_recorded_failures(reader_, pod); });
+    fetch_all_evidence(reader_);
+    examine(pods, [&](const auto& pod) {
+      return !is_well(pod, reader_.now()) || has_recorded_failures(reader_, pod) ||
+             has_died(api::runs_of(pod, api::Time(reader_.now()).unix_seconds()));
+    });
     examine(list<corev1::ReplicationController, corev1::ReplicationControllerList>(), lacks_pods);
     examine(list<appsv1::ReplicaSet, appsv1::ReplicaSetList>(), lacks_pods);
     examine(list<appsv1::Deployment, appsv1::DeploymentList>(), lags);

@@ -3,9 +3,14 @@
 #include <fmt/format.h>
 
 #include "api/conditions.h"
+#include "api/pod_phase.h"
+#include "api/pod_selectors.h"
 #include "api/selectors.h"
+#include "explain/next_steps.h"
+#include "explain/pod_failures.h"
 #include "explain/pods.h"
 #include "explain/remedies.h"
+#include "explain/services.h"
 #include "explain/suspects.h"
 
 namespace trireme::explain {
@@ -15,6 +20,8 @@ namespace appsv1 = api::appsv1;
 namespace batchv1 = api::batchv1;
 using api::corev1::Pod;
 using api::corev1::ReplicationController;
+
+constexpr int kMaxServicesExamined = 3;
 
 template <typename Workload>
 std::string subject_of(const Workload& workload) {
@@ -120,31 +127,78 @@ std::optional<Explanation> held_by_on_delete(const Workload& workload, int32_t a
                        "Delete those pods one at a time, unless an operator does that.");
 }
 
-/// `remedy_without_pods` is for a workload that wants none.
 template <typename Workload>
-Explanation explain_replicas(Reader& reader, const Workload& workload, const char* remedy_without_pods) {
+Explanation with_history_of(Reader& reader, const Workload& workload, const Objects<Pod>& pods, Explanation present) {
+  fetch_evidence(reader, pods);
+  // A StatefulSet deletes a failed pod, and its next one may run on another node.
+  if (std::is_same_v<Workload, appsv1::StatefulSet>) fetch_all_evidence(reader);
+  const api::metav1::ObjectMeta& metadata = workload.metadata;
+  const std::string key = api::workload_key(metadata.namespace_, api::resource_of<Workload>().kind, metadata.name);
+  // Without pods, the user may lack the right to list them, and must then not see their runs.
+  if (pods.empty() && !reader.may_list_pods(metadata.namespace_)) return present;
+  return with_history(reader, subject_of(workload), history_of(reader, pods, key, metadata.creation_timestamp), pods,
+                      std::move(present));
+}
+
+/// A trouble of a Service in front of the pod. It is only a note, because the workload may have other clients.
+std::optional<Explanation> failing_service(Reader& reader, const Pod& pod) {
+  int examined = 0;
+  for (const auto& service :
+       reader.list<api::corev1::Service, api::corev1::ServiceList>(pod.metadata.namespace_).value_or({})) {
+    if (service->spec.selector.empty() || !api::service_selector(*service).matches(pod.metadata.labels)) continue;
+    if (++examined > kMaxServicesExamined) break;
+    if (Explanation found = explain_object(reader, *service); found.is_trouble())
+      return as_note(caused_by(name_of(*service), std::move(found)));
+  }
+  return std::nullopt;
+}
+
+/// Successful calls are not recorded, so the best word for pods that run is "ready".
+Explanation explain_running(Reader& reader, const Objects<Pod>& pods, const std::string& cause) {
+  Explanation found = unless_contradicted(reader, pods, only_ready(cause));
+  if (found.health != Health::kHealthy) return found;
+  const auto living = std::ranges::find_if(pods, [](const auto& pod) { return !api::is_finished(*pod); });
+  // The list of troubles examines the Services themselves.
+  if (living != pods.end() && reader.may_connect()) {
+    if (auto service = failing_service(reader, **living)) return caused_by(*service->culprit, *service, cause);
+  }
+  const bool has_records = living != pods.end() && std::ranges::all_of(pods, [&](const auto& pod) {
+                             return api::is_finished(*pod) || reader.evidence().recorded_since(pod->spec.node_name);
+                           });
+  found.remedy = has_records ? "No failed call is recorded, but its answers were not checked."
+                             : "Its calls and answers were not checked.";
+  return found;
+}
+
+template <typename Workload>
+Explanation explain_present(Reader& reader, const Workload& workload, const Objects<Pod>& pods) {
   const auto [wanted, ready] = replicas_of(workload);
   const std::string subject = subject_of(workload);
-  if (wanted == 0) return idle(subject + " wants no pods.", remedy_without_pods);
-  // A Deployment's condition is current. The events of other kinds outlast their cause.
-  if (ready < wanted || std::is_same_v<Workload, appsv1::Deployment>) {
-    if (auto refusal = refusal_of(reader, workload)) return *refusal;
-  }
-  const Objects<Pod> pods = pods_of(reader, workload);
   if (auto pod = explain_unwell_pod(reader, pods)) {
     add_rollout_remedy(workload, pods, *pod);
     return *pod;
   }
   if (ready >= wanted) {
-    std::optional<Explanation> worst = unless_contradicted(
-        reader, pods,
-        healthy(wanted == 1 ? subject + " is healthy: its pod is ready."
-                            : fmt::format("{} is healthy: all of its {} pods are ready.", subject, wanted)));
+    std::optional<Explanation> worst =
+        explain_running(reader, pods, fmt::format("{} is ready: {} of {} pods.", subject, ready, wanted));
     if constexpr (requires { held_rollout(workload); }) keep_worse(worst, held_rollout(workload));
     return *worst;
   }
   if (auto pod = newest_failed_pod(reader, pods)) return *pod;
   return progressing(fmt::format("{} has {} of {} pods ready.", subject, ready, wanted));
+}
+
+/// `remedy_without_pods` is for a workload that wants none.
+template <typename Workload>
+Explanation explain_replicas(Reader& reader, const Workload& workload, const char* remedy_without_pods) {
+  const auto [wanted, ready] = replicas_of(workload);
+  if (wanted == 0) return idle(subject_of(workload) + " wants no pods.", remedy_without_pods);
+  // A Deployment's condition is current. The events of other kinds outlast their cause.
+  if (ready < wanted || std::is_same_v<Workload, appsv1::Deployment>) {
+    if (auto refusal = refusal_of(reader, workload)) return *refusal;
+  }
+  const Objects<Pod> pods = pods_of(reader, workload);
+  return with_history_of(reader, workload, pods, explain_present(reader, workload, pods));
 }
 
 constexpr const char* kScaleUp = "Raise its replicas to run it.";
@@ -158,6 +212,29 @@ Explanation failed_job(Reader& reader, const batchv1::Job& job, const batchv1::J
       .value_or(trouble(cause,
                         "Its pods are deleted. With restartPolicy Never, the failed pods of a new Job keep "
                         "their logs."));
+}
+
+Explanation explain_unfinished(Reader& reader, const batchv1::Job& job, const Objects<Pod>& pods) {
+  const std::string subject = subject_of(job);
+  if (auto pod = explain_unwell_pod(reader, pods)) return *pod;
+  if (job.status.active > 0) return explain_running(reader, pods, subject + " is running.");
+  return newest_failed_pod(reader, pods, subject + " will try again.")
+      .value_or(progressing(subject + " has no running pod at the moment."));
+}
+
+bool has_failed(const batchv1::Job& job) { return api::is_condition_true(job.status.conditions, "Failed"); }
+
+/// A Job that runs has no outcome yet, so the failure of the one before it still counts, unless the template differs.
+std::optional<Explanation> failed_predecessor(Reader& reader, const Objects<batchv1::Job>& jobs) {
+  if (jobs.size() < 2 || jobs.back()->status.completion_time || has_failed(*jobs.back())) return std::nullopt;
+  const batchv1::Job& before = **(jobs.end() - 2);
+  if (!has_failed(before) ||
+      api::encode_json(before.spec.template_.spec) != api::encode_json(jobs.back()->spec.template_.spec))
+    return std::nullopt;
+  const Explanation failure =
+      caused_by(name_of(before), explain_object(reader, before),
+                fmt::format("Job {} runs, but the one before it did not succeed.", jobs.back()->metadata.name));
+  return jobs.size() > 2 && has_failed(**(jobs.end() - 3)) ? failure : as_note(failure);
 }
 
 }  // namespace
@@ -220,6 +297,7 @@ Explanation explain_object(Reader& reader, const batchv1::Job& job) {
     if (condition.type == "Failed" || condition.type == "FailureTarget") {
       Explanation failure = failed_job(reader, job, condition);
       if (!failure.since) failure.since = condition.last_transition_time;
+      failure.runs = runs_as_value(history_of(reader, pods_of(reader, job), "", job.metadata.creation_timestamp));
       return failure;
     }
     if (condition.type == "Complete") return healthy(subject + " has completed.");
@@ -227,10 +305,7 @@ Explanation explain_object(Reader& reader, const batchv1::Job& job) {
   if (job.spec.suspend.value_or(false)) return idle(subject + " is suspended.", "Set suspend to false to run it.");
   if (auto refusal = refusal_of(reader, job)) return *refusal;
   const Objects<Pod> pods = pods_of(reader, job);
-  if (auto pod = explain_unwell_pod(reader, pods)) return *pod;
-  if (job.status.active > 0) return unless_contradicted(reader, pods, healthy(subject + " is running."));
-  return newest_failed_pod(reader, pods, subject + " will try again.")
-      .value_or(progressing(subject + " has no running pod at the moment."));
+  return with_history_of(reader, job, pods, explain_unfinished(reader, job, pods));
 }
 
 Explanation explain_object(Reader& reader, const batchv1::CronJob& cron_job) {
@@ -242,13 +317,14 @@ Explanation explain_object(Reader& reader, const batchv1::CronJob& cron_job) {
     return trouble(fmt::format("{} cannot create Jobs: {}", subject, clause(attempt->message)),
                    "Change the Job template, or the policy that the message names.");
   }
-  std::shared_ptr<const batchv1::Job> newest;
-  for (const auto& job : reader.list<batchv1::Job, batchv1::JobList>(cron_job.metadata.namespace_).value_or({})) {
-    const auto is_owner = [&](const auto& owner) { return owner.uid == cron_job.metadata.uid; };
-    if (std::ranges::none_of(job->metadata.owner_references, is_owner)) continue;
-    if (!newest || job->metadata.creation_timestamp >= newest->metadata.creation_timestamp) newest = job;
-  }
-  if (!newest) return idle(subject + " waits for its next scheduled time.");
+  Objects<batchv1::Job> jobs = reader.list<batchv1::Job, batchv1::JobList>(cron_job.metadata.namespace_).value_or({});
+  std::erase_if(jobs, [&](const auto& job) {
+    return std::ranges::count(job->metadata.owner_references, cron_job.metadata.uid,
+                              &api::metav1::OwnerReference::uid) == 0;
+  });
+  std::ranges::stable_sort(jobs, {}, [](const auto& job) { return job->metadata.creation_timestamp; });
+  if (jobs.empty()) return idle(subject + " waits for its next scheduled time.");
+  const auto newest = jobs.back();
   Explanation of_job = caused_by(name_of(*newest), explain_object(reader, *newest));
   const auto* skipped = events.newest_of({"JobAlreadyActive"});
   if (of_job.health == Health::kHealthy && newest->status.active > 0 && skipped != nullptr &&
@@ -258,10 +334,19 @@ Explanation explain_object(Reader& reader, const batchv1::CronJob& cron_job) {
         trouble(fmt::format("{} skips its runs, because Job {} still runs and its concurrencyPolicy is Forbid.",
                             subject, newest->metadata.name),
                 "If that Job hangs, delete it, and give the template an activeDeadlineSeconds.")));
+  const Objects<Pod> pods = pods_of_cron_job(reader, cron_job.metadata.namespace_, cron_job.metadata.name);
+  fetch_evidence(reader, pods);
+  const History history = history_of(reader, pods, "", cron_job.metadata.creation_timestamp);
+  if (!of_job.is_trouble() && !of_job.is_note) of_job = with_history(reader, subject, history, pods, std::move(of_job));
+  if (auto earlier = of_job.is_trouble() ? std::nullopt : failed_predecessor(reader, jobs);
+      earlier && (earlier->is_trouble() || !of_job.is_note))
+    of_job = *std::move(earlier);
+  of_job.runs = runs_as_value(history);
   for (Suspect& suspect : of_job.suspects) {
     if (suspect.object.kind != "Pod" && suspect.object.kind != "Job") continue;
     const char* prefix = suspect.object.kind == "Pod" ? "spec.jobTemplate.spec.template" : "spec.jobTemplate";
-    suspect = {name_of(cron_job), fields_below(prefix, suspect.fields)};
+    suspect.object = name_of(cron_job);
+    suspect.fields = fields_below(prefix, suspect.fields);
     of_job.since = newest->metadata.creation_timestamp;
   }
   return of_job;

@@ -5,7 +5,7 @@
 #include "explain/explanation.h"
 #include "explain/reader.h"
 
-/// A workload is explained by why it cannot create pods, or by one pod with trouble.
+/// A workload is explained by why it cannot create pods, by one pod with trouble, or by the history of its runs.
 namespace trireme::explain {
 
 struct Replicas {
@@ -28,7 +28,7 @@ Explanation explain_object(Reader& reader, const api::appsv1::ReplicaSet& set);
 Explanation explain_object(Reader& reader, const api::appsv1::StatefulSet& set);
 Explanation explain_object(Reader& reader, const api::appsv1::DaemonSet& set);
 Explanation explain_object(Reader& reader, const api::batchv1::Job& job);
-/// By its newest Job.
+/// By its newest Job, and the failures of those before it.
 Explanation explain_object(Reader& reader, const api::batchv1::CronJob& cron_job);
 
 /// A note if pods have an earlier template, and the controller will not replace them.
