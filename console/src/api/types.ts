@@ -169,9 +169,11 @@ export interface Change {
   object: ObjectName & { kind: string };
   /** Why an explanation offers no revert of it. */
   reason?: string;
+  /** What must follow its revert, so that it reaches the pods. */
+  nextStep?: string;
 }
 
-export type Health = "healthy" | "unknown" | "progressing" | "trouble";
+export type Health = "healthy" | "ready" | "unknown" | "progressing" | "trouble";
 
 export interface Hop {
   name: string;
@@ -180,8 +182,25 @@ export interface Hop {
   object?: ObjectName;
 }
 
+/** One start of a container. */
+export interface Run {
+  pod: string;
+  container: string;
+  template: string;
+  started: string;
+  readySeconds: number;
+  died: boolean;
+  ended?: string;
+  reason?: string;
+  exitCode?: number;
+}
+
 export interface Explanation {
   health: Health;
+  /** With "unknown": something unusual was seen. */
+  note?: boolean;
+  /** Of a pod or workload, newest first. */
+  runs?: Run[];
   cause: string;
   remedy: string;
   culprit?: ObjectName & { kind: string };

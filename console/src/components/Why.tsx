@@ -2,14 +2,20 @@ import type { ComponentChildren } from "preact";
 import type { Explanation, Hop } from "../api/types";
 import { objectHref } from "../lib/router";
 
-const TONES = { healthy: "good", unknown: "plain", progressing: "warn", trouble: "bad" } as const;
+const TONES = { healthy: "good", ready: "good", unknown: "plain", progressing: "warn", trouble: "bad" } as const;
 
 /** Shows what the server has put between backticks as code. */
 export function WithCode({ text }: { text: string }) {
   return <>{text.split("`").map((part, index) => (index % 2 ? <code key={part}>{part}</code> : part))}</>;
 }
 
-const VERDICTS = { healthy: "passes", unknown: "not checked", progressing: "waits", trouble: "stops here" } as const;
+const VERDICTS = {
+  healthy: "passes",
+  ready: "passes",
+  unknown: "not checked",
+  progressing: "waits",
+  trouble: "stops here",
+} as const;
 
 function Route({ hops }: { hops: Hop[] }) {
   return (
@@ -29,14 +35,14 @@ function Route({ hops }: { hops: Hop[] }) {
 
 export function Why({ explanation, heading }: { explanation: Explanation; heading?: ComponentChildren }) {
   const { health, cause, remedy, culprit, hops } = explanation;
-  // The server states the trouble first. After a colon it quotes a message, which may be long.
-  const colon = health === "healthy" ? -1 : cause.indexOf(": ");
+  // The server states the trouble first. After a colon it gives the cause, which may be long.
+  const colon = TONES[health] === "good" ? -1 : cause.indexOf(": ");
   return (
     <div class={`why ${TONES[health]}`} data-health={health}>
       {heading}
       <p class="cause">
         {colon < 0 ? cause : cause.slice(0, colon + 2)}
-        {colon >= 0 && <span class="muted">{cause.slice(colon + 2)}</span>}
+        {colon >= 0 && <span class="detail">{cause.slice(colon + 2)}</span>}
       </p>
       {(remedy || culprit) && (
         <p class="remedy">

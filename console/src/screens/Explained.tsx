@@ -1,6 +1,6 @@
 import type { Explanation } from "../api/types";
 import { Card } from "../components/States";
-import { Why } from "../components/Why";
+import { Why, WithCode } from "../components/Why";
 import { Entry } from "./Timeline";
 
 /** An explanation, with the change that may have caused the trouble. */
@@ -14,6 +14,11 @@ export function Explained({ explanation }: { explanation: Explanation }) {
           <ol class="timeline">
             <Entry key={change.revision} change={change} withObject />
           </ol>
+          {explanation.change?.nextStep && (
+            <p>
+              A revert alone does not reach the pods. <WithCode text={explanation.change.nextStep} />
+            </p>
+          )}
         </Card>
       )}
     </>

@@ -85,7 +85,7 @@ function TroubleList({ namespaces, version }: { namespaces: string[]; version: n
             {troubles.length === 0 && (
               <Why
                 explanation={{
-                  health: notes.length + unexamined > 0 ? "unknown" : "healthy",
+                  health: notes.length + unexamined > 0 ? "unknown" : "ready",
                   cause: `Nothing in ${namespaces[0] ? namespacesText(namespaces) : "the cluster"} has trouble.`,
                   remedy: unchecked,
                 }}

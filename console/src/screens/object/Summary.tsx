@@ -14,6 +14,7 @@ import { ContainerList } from "./ContainerList";
 import { Events } from "./Events";
 import { Relations } from "./Relations";
 import { Rules } from "./Rules";
+import { Runs } from "./Runs";
 import type { Subject } from "./subject";
 
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
@@ -117,7 +118,9 @@ export function Summary({ subject }: { subject: Subject }) {
     : [];
   return (
     <>
-      {explanation && (explanation.health !== "unknown" || explanation.hops) && <Explained explanation={explanation} />}
+      {explanation && (explanation.health !== "unknown" || explanation.note || explanation.hops) && (
+        <Explained explanation={explanation} />
+      )}
       <Rules subject={subject} />
       <Relations subject={subject} version={everything} />
       <div class="columns">
@@ -135,6 +138,7 @@ export function Summary({ subject }: { subject: Subject }) {
           <Values title="Annotations" values={annotations} secret={isSecret ? String : undefined} />
         </div>
         <div>
+          <Runs runs={explanation?.runs ?? []} />
           <Events subject={subject} />
           {conditions.length > 0 && <Conditions conditions={conditions} />}
         </div>
