@@ -305,6 +305,8 @@ void apply_to_log(const Configuration& config) {
 std::string configz(KubeletOptions options) {
   Value root;
   Value& config = root["kubeletconfig"];
+  config["apiVersion"] = "kubelet.config.k8s.io/v1beta1";
+  config["kind"] = "KubeletConfiguration";
   config["authentication"]["anonymous"]["enabled"] = false;
   config["authorization"]["mode"] = "Webhook";
   for (const SettingGroup& group : settings_of(options)) {

@@ -130,9 +130,7 @@ TEST(KubeletConfiguration, ConfigzCanBeReadBack) {
   KubeletOptions options;
   options.max_pods = 7;
   options.token_cache_ttl = std::chrono::seconds(90);
-  api::Value shown = api::parse_value(configz(options)).value()["kubeletconfig"];
-  shown["kind"] = "KubeletConfiguration";
-  shown["apiVersion"] = "kubelet.config.k8s.io/v1beta1";
+  const api::Value shown = api::parse_value(configz(options)).value()["kubeletconfig"];
   const auto config = parse_configuration({api::to_json(shown)});
   ASSERT_TRUE(config.ok()) << config.status().to_string();
   EXPECT_EQ(config->options.max_pods, 7);
