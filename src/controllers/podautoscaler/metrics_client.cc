@@ -50,13 +50,21 @@ Result<std::vector<Value>> items_of(const std::string& body) {
   return std::move(items->as_array());
 }
 
+/// An adapter that replaces the built-in API may answer in JSON although the client prefers protobuf.
+Result<metricsv1beta1::PodMetricsList> list_pod_metrics(client::RawClient& client, std::string_view ns,
+                                                        const client::ListOptions& options) {
+  using List = metricsv1beta1::PodMetricsList;
+  TRY_ASSIGN(const std::string body, client.list(api::resource_of<metricsv1beta1::PodMetrics>(), ns, options));
+  return body.starts_with(std::string_view("k8s\0", 4)) ? api::decode_proto<List>(body) : api::decode_json<List>(body);
+}
+
 }  // namespace
 
 Result<PodMetricMap> MetricsClient::resource(std::string_view ns, const api::LabelSelector& pods,
                                              std::string_view resource, std::string_view container) {
   client::ListOptions options;
   options.label_selector = pods.to_string();
-  auto listed = client_.list<metricsv1beta1::PodMetrics, metricsv1beta1::PodMetricsList>(ns, options);
+  auto listed = list_pod_metrics(client_.raw(), ns, options);
   if (!listed.ok()) return listed.status().with_context("unable to fetch metrics from resource metrics API");
   if (listed->items.empty()) return Status::unavailable("no metrics returned from resource metrics API");
   PodMetricMap out;
