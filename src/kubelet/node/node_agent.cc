@@ -1,6 +1,7 @@
 #include "kubelet/node/node_agent.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "api/codec.h"
@@ -32,6 +33,11 @@ constexpr std::chrono::seconds kRuntimeDownAfter{30};
 bool is_ready(const NodeStatus& status) {
   return std::any_of(status.conditions.begin(), status.conditions.end(),
                      [](const auto& condition) { return condition.type == "Ready" && condition.status == "True"; });
+}
+
+/// The labels that the kubelet restores whenever a client changes them.
+std::array<std::pair<std::string_view, std::string_view>, 2> platform_labels(const MachineInfo& machine) {
+  return {{{"kubernetes.io/os", "linux"}, {"kubernetes.io/arch", machine.architecture}}};
 }
 
 }  // namespace
@@ -90,6 +96,9 @@ void NodeAgent::observe(const Node& node) {
   }
   const std::lock_guard lock(mutex_);
   is_deleted_ = false;
+  lacks_platform_ = std::ranges::any_of(platform_labels(machine_), [&](const auto& label) {
+    return node.metadata.labels.get(label.first) != label.second;
+  });
   const bool shows_outage = note_version(node);
   news = news || shows_outage || !unfounded.empty();
   extended_ = std::move(extended);
@@ -217,6 +226,11 @@ Status NodeAgent::register_node(const NodeFacts& facts) {
 }
 
 Status NodeAgent::write_metadata() {
+  if (const std::lock_guard lock(mutex_); metadata_patch_.empty() && std::exchange(lacks_platform_, false)) {
+    api::Value patch;
+    for (const auto& [key, value] : platform_labels(machine_)) patch["metadata"]["labels"][key] = value;
+    metadata_patch_ = api::to_json(patch);
+  }
   if (metadata_patch_.empty()) return {};
   TRY(client_.patch<Node>("", name_, client::PatchType::kMerge, metadata_patch_).status());
   metadata_patch_.clear();

@@ -59,7 +59,8 @@ class NodeAgent {
   void run(std::stop_token stop);
   NodeFacts gather();
   Status register_node(const NodeFacts& facts);
-  /// Writes the labels and annotations that the Node lacked at the registration, unless that has succeeded before.
+  /// Writes the labels and annotations that the Node lacked at the registration, unless that has succeeded before,
+  /// and the labels of the platform if a client has changed them.
   Status write_metadata();
   /// Gathers the facts, and reports them or registers the node. With `is_conditional`, a report fails with Conflict if
   /// the node has a version that the agent has not seen.
@@ -89,6 +90,7 @@ class NodeAgent {
   std::vector<std::string> addresses_;
   Status network_;
   bool is_deleted_ = false;
+  bool lacks_platform_ = false;  ///< The Node's label of the operating system or of the architecture is wrong.
   Status trouble_;
   Duration trouble_since_{};
   std::optional<Duration> unanswered_since_;  ///< The first call to the runtime after its last answer.

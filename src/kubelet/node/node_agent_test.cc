@@ -121,6 +121,21 @@ TEST_F(NodeAgentTest, CloudControllerInitializesTheNodeAndOwnsItsAddresses) {
   EXPECT_EQ(node.status.addresses.at(0).address, "198.51.100.1");
 }
 
+TEST_F(NodeAgentTest, RestoresTheLabelsOfThePlatform) {
+  agent_.start(10250);
+  ASSERT_TRUE(until([&] { return ready().status == "True"; }));
+  const auto changed =
+      client_.patch<Node>("", "n1", client::PatchType::kMerge,
+                          R"({"metadata":{"labels":{"kubernetes.io/os":"plan9","kubernetes.io/hostname":"mine"}}})");
+  ASSERT_TRUE(changed.ok());
+  agent_.observe(*changed);
+  const auto label = [&](const char* key) {
+    return std::string(client_.get<Node>("", "n1")->metadata.labels.get(key));
+  };
+  EXPECT_TRUE(in_time([&] { return label("kubernetes.io/os") == "linux"; }));
+  EXPECT_EQ(label("kubernetes.io/hostname"), "mine");
+}
+
 TEST_F(NodeAgentTest, ReturningFromAnOutageIsOneTransition) {
   agent_.start(10250);
   ASSERT_TRUE(until([&] { return ready().status == "True"; }));
