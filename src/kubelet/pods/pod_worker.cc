@@ -447,6 +447,7 @@ PodStatus PodWorker::make_status(const RuntimePod& runtime, const std::map<std::
       terminal, failure, node_.clock->now()};
   const cri::SandboxStatus* sandbox = runtime.newest_sandbox();
   inputs.recursive_read_only = node_.features.of(sandbox ? sandbox->runtime_handler : "").recursive_read_only_mounts;
+  inputs.has_volumes = volumes_complete_;
   PodStatus status = make_pod_status(inputs);
   report_resize(merged, runtime, resize, inputs.now, status);
   if (!terminal) report_device_health(merged, node_.allocator, node_.claims, status);

@@ -569,6 +569,7 @@ struct StatusFixture {
   ProbeResults probes;
   bool terminal = false;
   std::optional<PodFailure> failure;
+  bool has_volumes = true;
 
   api::corev1::PodStatus make() {
     return make_pod_status({pod,
@@ -580,7 +581,9 @@ struct StatusFixture {
                             "containerd",
                             terminal,
                             failure,
-                            test::VirtualClock::kDefaultStart});
+                            test::VirtualClock::kDefaultStart,
+                            /*recursive_read_only=*/false,
+                            has_volumes});
   }
 };
 
@@ -630,6 +633,18 @@ TEST(PodStatus, OfANewPod) {
   EXPECT_EQ(condition(status, "PodReadyToStartContainers"), "False");
   EXPECT_EQ(condition(status, "Initialized"), "True");
   EXPECT_EQ(status.host_ip, "192.168.0.1");
+}
+
+TEST(PodStatus, IsNotReadyToStartContainersWithoutItsVolumes) {
+  StatusFixture fixture;
+  fixture.runtime = RuntimeView().pod;
+  fixture.has_volumes = false;
+  EXPECT_EQ(condition(fixture.make(), "PodReadyToStartContainers"), "False");
+  fixture.has_volumes = true;
+  fixture.pod.status = fixture.make();
+  EXPECT_EQ(condition(fixture.pod.status, "PodReadyToStartContainers"), "True");
+  fixture.has_volumes = false;
+  EXPECT_EQ(condition(fixture.make(), "PodReadyToStartContainers"), "True") << "after a restart of the kubelet";
 }
 
 TEST(PodStatus, OfARunningPod) {

@@ -433,10 +433,17 @@ class StatusMaker {
     status_.conditions.push_back(std::move(condition));
   }
 
-  void add_conditions() {
+  bool is_ready_to_start() const {
     const cri::SandboxStatus* sandbox = in_.runtime.newest_sandbox();
-    add_condition("PodReadyToStartContainers", sandbox != nullptr && sandbox->state == cri::SandboxState::kReady &&
-                                                   (host_network(pod_) || !sandbox->ips.empty()));
+    if (sandbox == nullptr || sandbox->state != cri::SandboxState::kReady) return false;
+    if (!host_network(pod_) && sandbox->ips.empty()) return false;
+    // A restarted kubelet reports before it has looked at the volumes.
+    return in_.has_volumes || in_.runtime.any_running() ||
+           api::is_condition_true(old_.conditions, api::corev1::kPodReadyToStartContainers);
+  }
+
+  void add_conditions() {
+    add_condition(api::corev1::kPodReadyToStartContainers, is_ready_to_start());
     bool succeeded = status_.phase == "Succeeded";
     // A pod stays initialized while its init containers run again, for example after RestartAllContainers.
     if (initialized_ || pod_.spec.init_containers.empty() || api::is_condition_true(old_.conditions, "Initialized")) {

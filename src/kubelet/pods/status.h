@@ -48,6 +48,7 @@ struct StatusInputs {
   std::optional<PodFailure> failure;
   WallTime now;
   bool recursive_read_only = false;  ///< Whether the pod's runtime can make such mounts.
+  bool has_volumes = true;           ///< The pod's volumes are set up, which happens beside its sandbox.
 };
 
 api::corev1::PodStatus make_pod_status(const StatusInputs& inputs);

@@ -20,7 +20,7 @@ INDIVIDUAL = {"containerID", "hostIP", "hostIPs", "podIP", "podIPs", "startTime"
 # Which pod pulls the shared image is chance, and Trireme pulls while it sets volumes up.
 IMAGE_EVENTS = {"Pulling", "Pulled"}
 MEANT = {
-    r"no-(secret|host-path): .*(PodReadyToStartContainers\].status|podIP)": "Trireme creates the sandbox while it sets volumes up.",
+    r"no-(secret|host-path): .*podIP": "Trireme creates the sandbox while it sets volumes up.",
     r"not-alive: .*Killing": "Trireme's event names the probe.",
 }
 
