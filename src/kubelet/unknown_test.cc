@@ -187,6 +187,35 @@ TEST_F(UnknownOutcomeTest, TheRemainingContainersDecideWithoutTheRecordOfInitCon
   EXPECT_EQ(std::ranges::count(runtime_->calls(), "start:wipe"), 1);
 }
 
+TEST_F(UnknownOutcomeTest, AStaticPodKeepsTheResultsOfItsProbesThroughARestart) {
+  run_static(
+      "app",
+      R"(  - {name: probed, image: 'app:1', startupProbe: {exec: {command: [a]}}, readinessProbe: {exec: {command: [b]}}}
+)");
+  const auto status = [&] { return client_.get<Pod>("default", "app-n1")->status; };
+  ASSERT_TRUE(in_time([&] { return status().container_statuses.at(1).ready; }));
+  kubelet_.reset();
+  runtime_->exit(runtime_->container_id("app"), 1);
+  fail_calls("exec_sync");
+  restart();
+  ASSERT_TRUE(in_time([&] { return status().container_statuses.at(0).restart_count == 1; }));
+  EXPECT_EQ(status().container_statuses.at(1).started, true);
+  EXPECT_TRUE(status().container_statuses.at(1).ready);
+}
+
+TEST_F(UnknownOutcomeTest, AMirrorStaysUntilItsStaticPodHasStopped) {
+  run_static("app", fmt::format("  {}\n", kLongGrace));
+  fail_calls("stop_container");
+  ASSERT_TRUE(std::filesystem::remove(file_of("app")));
+  expect_spared({"app"});
+  EXPECT_TRUE(in_time([&] {
+    const auto mirror = client_.get<Pod>("default", "app-n1");
+    return mirror.ok() && mirror->metadata.deletion_timestamp;
+  }));
+  expect_end_after_recovery();
+  EXPECT_TRUE(in_time([&] { return client_.get<Pod>("default", "app-n1").status().is(Reason::kNotFound); }));
+}
+
 TEST_F(UnknownOutcomeTest, AHalfWrittenManifestKeepsItsStaticPodThroughARestart) {
   const std::string rest = "  - {name: second, image: 'app:1'}\n";
   run_static("app", rest);

@@ -235,7 +235,24 @@ bool PodWorker::waits_for_predecessors() {
 }
 
 void PodWorker::set_mirror(std::shared_ptr<const Pod> mirror) {
-  const std::lock_guard lock(mutex_);
+  {
+    const std::lock_guard lock(mutex_);
+    found_mirror_.reset();
+    if (mirror_ || !mirror || mirror->status.container_statuses.empty()) return attach_mirror_locked(std::move(mirror));
+    found_mirror_ = std::move(mirror);
+  }
+  wake();
+}
+
+void PodWorker::inherit_probe_results(const Pod& pod, const Pod& mirror) {
+  const auto runtime = observe(pod);
+  if (!runtime) return;
+  const auto reported = std::make_shared<Pod>(pod);
+  reported->status = mirror.status;
+  sync_probes(reported, *runtime);
+}
+
+void PodWorker::attach_mirror_locked(std::shared_ptr<const Pod> mirror) {
   const bool is_new = mirror && (!mirror_ || mirror_->metadata.uid != mirror->metadata.uid);
   if (mirror_ && (is_new || !mirror)) node_.statuses.forget(mirror_->metadata.uid);
   mirror_ = std::move(mirror);
@@ -307,13 +324,14 @@ bool PodWorker::interrupted() const {
 
 void PodWorker::run() {
   while (true) {
-    std::shared_ptr<const Pod> pod;
+    std::shared_ptr<const Pod> pod, found_mirror;
     bool removed, failed, discards;
     {
       std::lock_guard lock(mutex_);
       if (stopped_.stop_requested()) return;
       again_ = false;
       pod = allocated_;
+      found_mirror = found_mirror_;
       removed = removed_;
       failed = failure_.has_value();
       discards = discards_;
@@ -322,12 +340,14 @@ void PodWorker::run() {
     if (stage_ == Stage::kRunning) {
       const Duration began = node_.clock->monotonic();
       const bool ends = deleted || failed || api::is_finished(pod->status);
+      if (found_mirror && !ends) inherit_probe_results(*pod, *found_mirror);
       ends ? terminate(pod) : sync(pod);
       node_.metrics->pod_syncs.observe({ends ? "kill" : "sync"}, node_.clock->monotonic() - began);
     }
     if (stage_ == Stage::kStopped && deleted) clean_up(pod, !removed);
     if (stage_ == Stage::kStopped && discards && !deleted) (void)remove_containers(*pod);
     std::lock_guard lock(mutex_);
+    if (found_mirror && found_mirror_) attach_mirror_locked(std::exchange(found_mirror_, nullptr));
     if (again_ && stage_ != Stage::kGone && !stopped_.stop_requested()) continue;
     scheduled_ = false;
     return;

@@ -87,6 +87,9 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   void recheck_exits(const RuntimePod& runtime);
   void read_termination_messages(const api::corev1::Pod& pod, const RuntimePod& runtime);
   void announce_oom_kill(const api::corev1::Pod& pod, const cri::ContainerStatus& container);
+  void attach_mirror_locked(std::shared_ptr<const api::corev1::Pod> mirror);
+  /// Lets the running containers of a static pod keep the results of their probes that `mirror` shows.
+  void inherit_probe_results(const api::corev1::Pod& pod, const api::corev1::Pod& mirror);
   void sync_probes(const std::shared_ptr<const api::corev1::Pod>& pod, const RuntimePod& runtime);
   void report(const RuntimePod& runtime, bool terminal);
   /// What a status is made of, but for the probes' verdicts.
@@ -174,6 +177,8 @@ class PodWorker : public std::enable_shared_from_this<PodWorker> {
   Status sandbox_outcome_;
   std::vector<std::weak_ptr<PodWorker>> predecessors_;
   std::shared_ptr<const api::corev1::Pod> mirror_;
+  /// A mirror from before the kubelet's start. It becomes `mirror_` when the probes have taken its results over.
+  std::shared_ptr<const api::corev1::Pod> found_mirror_;
   std::optional<Duration> first_seen_;  ///< Of a new pod, until it runs.
   std::optional<api::corev1::PodStatus> status_;
   std::unique_ptr<Clock::Timer> timer_;

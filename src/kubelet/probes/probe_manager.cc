@@ -101,9 +101,10 @@ void ProbeManager::sync(const std::shared_ptr<const Pod>& pod, const RuntimePod&
         drop(key);
         entry = probes_.end();
       }
-      if (kind == ProbeKind::kStartup && entry == probes_.end() && was(*pod, status->id, kind)) {
+      // The probes of a static pod begin before its mirror is known.
+      if (kind == ProbeKind::kStartup && was(*pod, status->id, kind) && results_.get(status->id, kind) != false) {
         results_.set(status->id, kind, true);
-        continue;
+        wanted = false;
       }
       if (!wanted) {
         if (entry != probes_.end() && kind == ProbeKind::kStartup) probes_.erase(entry);  // its verdict stays
@@ -111,6 +112,9 @@ void ProbeManager::sync(const std::shared_ptr<const Pod>& pod, const RuntimePod&
       }
       if (entry != probes_.end()) {
         entry->second.host = host;
+        const bool has_result = entry->second.successes + entry->second.failures > 0;
+        if (kind == ProbeKind::kReadiness && !has_result && was(*pod, status->id, kind))
+          results_.set(status->id, kind, true);
         continue;
       }
       Probe probe;

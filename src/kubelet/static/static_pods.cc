@@ -202,8 +202,14 @@ bool StaticPods::sync_mirrors(client::Informer<api::corev1::Pod>& pods) {
     const auto pod = running_.find(client::key_of(mirror->metadata));
     const bool is_current = pod != running_.end() && pod->second->metadata.uid == mirrored_uid(*mirror);
     if (is_current && !mirror->metadata.deletion_timestamp) continue;
+    // The mirror of a pod that is being stopped stays as terminating, which takes it out of its Services.
+    const auto worker = is_current ? nullptr : manager_.find_uid(mirrored_uid(*mirror));
+    const bool is_stopping = worker && !worker->has_ended();
+    complete = complete && !is_stopping;
+    if (is_stopping && mirror->metadata.deletion_timestamp) continue;
     const Status removed = node_.client->remove<api::corev1::Pod>(
-        mirror->metadata.namespace_, mirror->metadata.name, {.grace_period_seconds = 0, .uid = mirror->metadata.uid});
+        mirror->metadata.namespace_, mirror->metadata.name,
+        {.grace_period_seconds = is_stopping ? std::nullopt : std::optional<int64_t>(0), .uid = mirror->metadata.uid});
     complete = complete && removed.ok();
   }
   const auto node = node_.own_node->get("", node_.options.node_name);
