@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "api/value.h"
+#include "base/bytes.h"
 #include "integration/support/test_api_server.h"
 
 namespace trireme {
@@ -130,6 +131,19 @@ TEST(Patch, StrictValidationReadsAnApplyInJsonAndTheOperationsOfAJsonPatch) {
   EXPECT_THAT(applied.at({"message"}), ::testing::EndsWith(R"(line 1: key "a" already set in map)"));
   const Answer patched = server.patch(path, R"([{"op":"add","path":"/data","value":{},"vaule":1}])", kJson);
   EXPECT_THAT(patched.at({"message"}), ::testing::EndsWith(R"(json patch unknown field "[0].vaule")"));
+}
+
+TEST(Patch, ChangesAClaimFromBeforeDataSourceRef) {
+  TestApiServer server;
+  const std::string old =
+      R"({"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"old","namespace":"default"},
+      "spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}},
+              "dataSource":{"kind":"PersistentVolumeClaim","name":"origin"}}})";
+  ASSERT_TRUE(server.store().put("/registry/persistentvolumeclaims/default/old", share(old), 0, 0).ok());
+  server.restart();
+  const Answer patched =
+      server.patch("/api/v1/namespaces/default/persistentvolumeclaims/old", R"({"metadata":{"labels":{"a":"b"}}})");
+  EXPECT_EQ(patched.at({"spec", "dataSourceRef", "name"}), "origin") << patched.body;
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include "api/value.h"
 #include "apiserver/strategy/pods.h"
 #include "apiserver/strategy/services.h"
+#include "apiserver/watch/read_defaults.h"
 
 namespace trireme::apiserver::strategy {
 namespace {
@@ -74,21 +75,6 @@ void update_volume_status(corev1::PersistentVolume& volume, const corev1::Persis
     if (!since) since = before;
   } else if (!since || since == before) {
     since = Time(now);
-  }
-}
-
-/// dataSource and dataSourceRef name the same thing unless another namespace is meant (KEP-1495).
-void sync_data_sources(corev1::PersistentVolumeClaimSpec& spec) {
-  if (spec.data_source && !spec.data_source_ref) {
-    auto& reference = spec.data_source_ref.emplace();
-    reference.api_group = spec.data_source->api_group;
-    reference.kind = spec.data_source->kind;
-    reference.name = spec.data_source->name;
-  } else if (spec.data_source_ref && !spec.data_source && spec.data_source_ref->namespace_.value_or("").empty()) {
-    auto& source = spec.data_source.emplace();
-    source.api_group = spec.data_source_ref->api_group;
-    source.kind = spec.data_source_ref->kind;
-    source.name = spec.data_source_ref->name;
   }
 }
 

@@ -10,12 +10,12 @@
 #include "api/custom_resource.h"
 #include "api/defaults/defaults.h"
 #include "api/types/apiextensionsv1.h"
-#include "api/types/corev1.h"
 #include "api/value.h"
 #include "apiserver/watch/encoding.h"
 #include "apiserver/watch/gzip.h"
 #include "apiserver/watch/older_definition.h"
 #include "apiserver/watch/older_version.h"
+#include "apiserver/watch/read_defaults.h"
 
 namespace trireme::apiserver {
 
@@ -180,16 +180,6 @@ const api::TypeInfo& stored_custom_type(const api::TypeInfo& usual, std::string_
 }
 
 /// Upstream's servers store some kinds as JSON, and any when they are told to.
-/// A Service that was last written before dual-stack (1.20) has only `clusterIP`.
-void complete_old_service(api::corev1::ServiceSpec& spec) {
-  if (spec.cluster_ip.empty() || !spec.cluster_ips.empty()) return;
-  spec.cluster_ips = {spec.cluster_ip};
-  // A headless Service gets the cluster's family at its next write.
-  if (!spec.ip_families.empty() || spec.cluster_ip == "None") return;
-  spec.ip_families = {spec.cluster_ip.find(':') == std::string::npos ? "IPv4" : "IPv6"};
-  spec.ip_family_policy = "SingleStack";
-}
-
 Result<api::Object> decode_stored_json(const api::TypeInfo& wanted, std::string_view bytes) {
   TRY_ASSIGN(api::Value value, api::parse_value(bytes));
   if (!value.is_object()) return Status::internal("the stored object is no JSON object");
@@ -234,7 +224,7 @@ Result<api::Object> decode_stored(const api::ResourceInfo& resource, std::string
   }
   // Upstream leaves them out where it resets a field after it has filled in what clients left out.
   api::apply_defaults(object);
-  if (auto* service = object.as<api::corev1::Service>()) complete_old_service(service->spec);
+  apply_read_defaults(object);
   if (&object.type() == &wanted) return object;
   return api::convert(object, wanted);
 }
