@@ -10,6 +10,7 @@
 #include "apiserver/admission/plugins.h"
 #include "apiserver/audit/auditor.h"
 #include "base/base64.h"
+#include "base/text.h"
 #include "integration/support/test_api_server.h"
 #include "net/test_support.h"
 
@@ -158,6 +159,16 @@ TEST_F(Webhooks, AConditionAsksTheAuthorizerTwiceAtMost) {
   EXPECT_EQ(create("a").status, 201);
   install("thrice", asking(3));
   EXPECT_THAT(create("b").at({"message"}), HasSubstr("actual cost limit exceeded"));
+}
+
+TEST_F(Webhooks, ConditionsShareOneBudget) {
+  start(Level::kMetadata);
+  std::vector<std::string> conditions;
+  for (int i = 0; i < 8; ++i)
+    conditions.push_back(
+        fmt::format(R"x({{"name":"c{}","expression":"authorizer.path('/').check('get').allowed()"}})x", i));
+  install("w", R"("matchConditions":[)" + join_texts(conditions, ",") + "],");
+  EXPECT_THAT(create("a").at({"message"}), HasSubstr("running out of cost budget"));
 }
 
 }  // namespace

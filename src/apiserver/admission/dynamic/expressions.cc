@@ -66,15 +66,21 @@ cel::Outcome Evaluation::evaluate(const Program& program) {
 cel::Outcome Evaluation::run(const Program& program) {
   if (!program.expression.ok()) return program.expression.status().with_context("compilation error");
   const cel::Outcome value = evaluate(program);
+  if (!value.ok() && budget_.exhausted())
+    return Status::bad_request(
+        "validation failed due to running out of cost budget, no further validation rules will be run");
   return value.ok() ? value
                     : cel::Outcome(
                           value.status().with_context(fmt::format("expression '{}' resulted in error", program.text)));
 }
 
 Result<bool> Evaluation::meets(const std::vector<Program>& conditions) {
+  cel::Budget of_conditions(2'500'000);  // As upstream, conditions share a smaller budget of their own.
   std::vector<std::string> errors;
   for (const Program& condition : conditions) {
+    std::swap(budget_, of_conditions);
     const cel::Outcome value = run(condition);
+    std::swap(budget_, of_conditions);
     if (!value.ok()) {
       errors.push_back(value.status().message());
     } else if (*value == cel::Value(false)) {
