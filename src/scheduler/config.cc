@@ -284,6 +284,14 @@ ProfileConfig read_profile(const Value& value, const Path& path, ErrorList& erro
     for (size_t i = 0; i < kConfigPoints; ++i) {
       plugins.object(std::string(kNames[i]), [&](Reader& set) { read_plugin_set(set, profile.plugins[i]); });
     }
+    // These points serve pod groups, which are alpha. A configuration that upstream has printed names them anyway.
+    for (const char* name : {"placementGenerate", "placementScore"}) {
+      plugins.object(name, [&](Reader& set) {
+        set.take("disabled");
+        set.each("enabled",
+                 [&](const Value&, const Path& at) { errors.forbidden(at, "pod groups are not supported"); });
+      });
+    }
   });
   std::set<std::string> configured;
   reader.each("pluginConfig", [&](const Value& item, const Path& at) {

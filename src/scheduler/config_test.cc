@@ -131,6 +131,11 @@ TEST(Configuration, NamesTheFieldThatIsWrong) {
   EXPECT_FALSE(parse_configuration("kind: Pod\napiVersion: v1").ok());
 }
 
+TEST(Configuration, TakesTheEmptyPointsOfPodGroups) {
+  EXPECT_EQ(error_of("profiles: [{plugins: {placementGenerate: {}, placementScore: {}}}]"), "");
+  EXPECT_THAT(error_of("profiles: [{plugins: {placementScore: {enabled: [{name: A}]}}}]"), HasSubstr("pod groups"));
+}
+
 TEST(Profiles, ArePluginsInUpstreamsOrder) {
   const Profile profile = default_profile();
   EXPECT_THAT(plugins_at(profile, Point::kFilter),
