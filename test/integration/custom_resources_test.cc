@@ -580,6 +580,14 @@ TEST_F(CustomResources, DuplicateFieldsAreFoundAtEveryLevel) {
               ::testing::EndsWith(R"(strict decoding error: duplicate field "spec.port", duplicate field "status")"));
 }
 
+TEST_F(CustomResources, ABracketInAScalesPathIsAPartOfTheName) {
+  define(
+      R"("subresources":{"scale":{"specReplicasPath":".spec.extra.n[0]","statusReplicasPath":".status.replicas"}},)");
+  ASSERT_EQ(server_.post(std::string(kTabs), cron_tab("a", R"("cronSpec":"* * * * *","extra":{"n[0]":2})")).status,
+            201);
+  EXPECT_EQ(server_.get(tab("a") + "/scale").at({"spec", "replicas"}), "2");
+}
+
 TEST_F(CustomResources, AScaleTakesNoStrategicPatch) {
   define(R"("subresources":{"scale":{"specReplicasPath":".spec.replicas","statusReplicasPath":".status.replicas"}},)");
   ASSERT_EQ(server_.post(std::string(kTabs), cron_tab("a")).status, 201);
