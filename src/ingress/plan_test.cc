@@ -648,7 +648,7 @@ TEST(Configuration, NothingFromAnObjectEndsItsPlace) {
         ++servers;
         for (const Directive& inner : each.block) {
           static const std::set<std::string> kKnown = {
-              "listen", "server_name", "ssl_certificate", "ssl_certificate_key", "location", "if"};
+              "listen", "server_name", "ssl_certificate", "ssl_certificate_key", "location", "if", "access_log"};
           ASSERT_TRUE(kKnown.contains(inner.words[0])) << inner.words[0];
           ASSERT_EQ(inner.block.size(), inner.words[0] == "location" || inner.words[0] == "if" ? 1u : 0u);
         }
