@@ -31,13 +31,16 @@ Status record_owner_of_logs(const Folder& folder, uid_t owner) {
 }
 
 Status check_owner(const Request& request) {
-  if (!request.has_default_name) return {};
+  // Only kind's verbs demand a context. Scripts written for kind delete by name whatever they find.
+  const bool is_kinds_delete = request.action == "delete" && !request.context.empty();
+  if (!request.has_default_name && !is_kinds_delete) return {};
   TRY_ASSIGN(const Folder folder, Folder::of(request.cluster));
   const std::optional<uid_t> owner = owner_of(folder);
   if (!owner || caller_acts_for(*owner)) return {};
-  return {Reason::kForbidden,
-          fmt::format("the cluster \"{0}\" belongs to the user {1}; to use it anyway, add --name {0}", folder.name,
-                      user_name(*owner))};
+  const std::string remedy = is_kinds_delete ? fmt::format("delete it with `trireme cluster delete {}`", folder.name)
+                                             : "use it with --name " + folder.name;
+  return {Reason::kForbidden, fmt::format("the cluster \"{}\" belongs to the user {}; only a user with sudo can {}",
+                                          folder.name, user_name(*owner), remedy)};
 }
 
 void warn_of_other_owner(std::string_view kind, const std::string& name, uid_t owner) {

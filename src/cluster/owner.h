@@ -26,7 +26,7 @@ std::optional<uid_t> owner_of(const Folder& folder);
 /// Records the owner in the folder of a failed cluster's logs.
 Status record_owner_of_logs(const Folder& folder, uid_t owner);
 
-/// Forbidden if the user has named no cluster, and the default one is another user's.
+/// Forbidden for another user's cluster if the user has not named it, or if the request is kind's "delete".
 Status check_owner(const Request& request);
 /// Prints a warning unless the caller acts for `owner`. `kind` is "cluster" or "snapshot".
 void warn_of_other_owner(std::string_view kind, const std::string& name, uid_t owner);

@@ -46,9 +46,12 @@ Words node_names_of(const cluster::Spec& spec) {
   return names;
 }
 
-Result<std::vector<cluster::ListedCluster>> kind_clusters() {
+/// Omits other users' clusters, except the one `named`, because scripts pipe kind's lists into its other verbs.
+Result<std::vector<cluster::ListedCluster>> kind_clusters(const std::string& named = "") {
   TRY_ASSIGN(auto clusters, cluster::list_clusters());
-  std::erase_if(clusters, [](const auto& each) { return each.spec.context != cluster::kind_context(each.name); });
+  std::erase_if(clusters, [&](const auto& each) {
+    return each.spec.context != cluster::kind_context(each.name) || (!each.is_own() && each.name != named);
+  });
   return clusters;
 }
 
@@ -66,8 +69,13 @@ Status kind_create(const KindFlags& flags, const Words&) {
   fmt::print(stderr, "Creating cluster \"{}\" ...\n", name);
   const auto made =
       cluster::create_with_context({.action = "create", .cluster = name, .option = flags.retain ? "retain" : ""}, spec);
-  if (!made.ok() && made.status().message().starts_with(fmt::format("the cluster \"{}\" exists already", name)))
-    return {Reason::kAlreadyExists, fmt::format("node(s) already exist for a cluster with the name \"{}\"", name)};
+  if (!made.ok() && made.status().message().starts_with(fmt::format("the cluster \"{}\" exists already", name))) {
+    TRY_ASSIGN(const cluster::Folder folder, cluster::Folder::of(name));
+    std::string message = fmt::format("node(s) already exist for a cluster with the name \"{}\"", name);
+    if (const auto owner = cluster::owner_of(folder); owner && !cluster::caller_acts_for(*owner))
+      message += "; it belongs to the user " + cluster::user_name(*owner);
+    return {Reason::kAlreadyExists, std::move(message)};
+  }
   TRY(made.status());
   cluster::warn_of_kubeconfig(*made, /*was_named=*/!flags.kubeconfig.empty());
   fmt::print(
@@ -98,9 +106,7 @@ Status kind_delete_many(const KindFlags& flags, const Words& given) {
   Words names = flags.all ? Words() : given;
   if (flags.all) {
     TRY_ASSIGN(const auto clusters, kind_clusters());
-    for (const cluster::ListedCluster& each : clusters) {
-      if (each.is_own()) names.push_back(each.name);
-    }
+    for (const cluster::ListedCluster& each : clusters) names.push_back(each.name);
   }
   for (const std::string& name : names) TRY(kind_delete_named(name, flags));
   fmt::print(stderr, "Deleted clusters: {}\n", go_quoted(names));
@@ -116,7 +122,7 @@ Status kind_get_clusters(const KindFlags&, const Words&) {
 
 Status kind_get_nodes(const KindFlags& flags, const Words&) {
   if (!flags.all) TRY(cluster::check_owner(kind_request("describe", flags.name, flags.has_default_name)));
-  TRY_ASSIGN(auto clusters, kind_clusters());
+  TRY_ASSIGN(auto clusters, kind_clusters(flags.all ? "" : flags.name));
   std::erase_if(clusters, [&](const auto& each) { return !flags.all && each.name != flags.name; });
   if (clusters.empty())
     fmt::print(stderr, "No kind nodes {}.\n",
