@@ -325,8 +325,8 @@ Status Cluster::unpublish(const std::vector<uint16_t>& host_ports) {
 Status Cluster::check_owns(const Snapshot& snapshot, std::string_view remedy) const {
   if (!linux::exists(snapshot.state.spec_file())) return {};
   TRY_ASSIGN(const Spec saved, snapshot.state.read_spec());
-  // A snapshot outlives its cluster, whose name another user may have taken since.
-  if (saved.kubeconfig_owner != spec_.kubeconfig_owner && !caller_acts_for(saved.kubeconfig_owner))
+  // The caller counts, and not the cluster's owner, because --name also reaches another user's cluster.
+  if (!caller_acts_for(saved.kubeconfig_owner))
     return {Reason::kConflict, fmt::format("the snapshot \"{}\" belongs to the user {}; {}", snapshot.name,
                                            user_name(saved.kubeconfig_owner), remedy)};
   const bool has_name = !saved.saved_from.empty();
