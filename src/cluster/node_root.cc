@@ -10,7 +10,10 @@
 #include <filesystem>
 
 #include "base/environment.h"
+#include "base/text.h"
+#include "base/word_list.h"
 #include "cluster/kind_folders.h"
+#include "config/data_folder.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
 #include "linux/process.h"
@@ -45,6 +48,8 @@ constexpr const char* kSharedPaths[] = {"/usr",
                                         "/etc/protocols",
                                         "/etc/services",
                                         "/etc/ssl/certs"};
+/// The node writes to these, so a read-only folder of the host must not cover them.
+constexpr std::string_view kOwnFolders = "/ /etc /opt /run /tmp /var /var/lib /var/log";
 /// The node's programs, which may be installed elsewhere.
 constexpr const char* kPrograms[] = {"containerd", "ctr", "runc", "etcd", "nginx", "helm"};
 
@@ -114,6 +119,15 @@ Result<std::vector<Mount>> shared_mounts() {
   share(plugins, kHostPlugins);
   share("/proc/self/exe", kNodeProgram);
   mounts.push_back({"/dev", "/dev"});
+  // The node inherits these variables, and would trust no CA without their files.
+  for (const char* variable : {"SSL_CERT_DIR", "SSL_CERT_FILE"}) {
+    for (const std::string_view entry : split_list(environment_value(variable), ':')) {
+      if (!entry.starts_with('/')) continue;
+      const std::string path = config::DataFolder::at(std::string(entry)).data_dir;
+      const auto has_path = [&](const Mount& each) { return (path + "/").starts_with(each.node_path + "/"); };
+      if (!is_among(kOwnFolders, path) && std::ranges::none_of(mounts, has_path)) share(path, path);
+    }
+  }
   return mounts;
 }
 

@@ -7,6 +7,7 @@
 #include <cctype>
 
 #include "base/text.h"
+#include "config/data_folder.h"
 #include "linux/file.h"
 
 namespace trireme::cluster {
@@ -41,7 +42,16 @@ ProxyVariables proxy_among(const std::vector<std::string_view>& environment) {
 ProxyVariables callers_proxy() {
   std::vector<std::string_view> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);
-  return proxy_among(environment);
+  ProxyVariables variables = proxy_among(environment);
+  // The keeper and the nodes have other working directories.
+  for (auto& [name, value] : variables) {
+    if (name != "SSL_CERT_FILE" && name != "SSL_CERT_DIR") continue;
+    std::vector<std::string> paths;
+    for (const std::string_view path : split_list(value, ':'))
+      paths.push_back(config::DataFolder::at(std::string(path)).data_dir);
+    value = join_texts(paths, ":");
+  }
+  return variables;
 }
 
 bool names_proxy(const ProxyVariables& variables) {

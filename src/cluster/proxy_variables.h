@@ -16,7 +16,7 @@ using ProxyVariables = std::map<std::string, std::string>;
 
 /// Those among the entries NAME=VALUE that have a value.
 ProxyVariables proxy_among(const std::vector<std::string_view>& environment);
-/// Those of this process.
+/// Those of this process, with full paths in SSL_CERT_FILE and SSL_CERT_DIR.
 ProxyVariables callers_proxy();
 /// Whether a variable has the URL of a proxy, which NO_PROXY has not.
 bool names_proxy(const ProxyVariables& variables);
