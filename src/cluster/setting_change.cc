@@ -7,6 +7,7 @@
 #include "base/word_list.h"
 #include "cluster/json_lists.h"
 #include "cluster/node_command.h"
+#include "settings/resolve.h"
 
 namespace trireme::cluster {
 namespace {
@@ -27,9 +28,21 @@ std::string key_of_value(const std::string& value) {
   return std::ranges::count(value, '=') == 1 ? value.substr(0, value.find('=')) : value;
 }
 
+/// The NAME=VALUE within a kubelet-arg that overrides the node's setting `name`; otherwise `setting` itself. The
+/// kubelet's flag --config, and those named like a setting of the servers, mean something else.
+std::string without_kubelet_arg(const std::string& setting, const std::string& name) {
+  if (name_of_setting(setting) != "kubelet-arg" || name == "config") return setting;
+  std::string argument = value_of_setting(setting);
+  if (argument.starts_with("--")) argument.erase(0, 2);
+  const bool overrides =
+      name_of_setting(argument) == name && settings::Input(settings::Role::kJoin, "").flags().has(name);
+  return overrides ? argument : setting;
+}
+
 /// An empty `value` matches all. Returns the number of erased settings.
 size_t erase_settings(std::vector<std::string>& settings, const std::string& name, const std::string& value) {
-  return std::erase_if(settings, [&](const std::string& each) {
+  return std::erase_if(settings, [&](const std::string& setting) {
+    const std::string each = without_kubelet_arg(setting, name);
     const std::string its = value_of_setting(each);
     return name_of_setting(each) == name && (value.empty() || its == value || key_of_value(its) == value);
   });

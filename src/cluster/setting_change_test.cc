@@ -38,6 +38,15 @@ TEST(SettingChange, RemovesByNameKeyOrValue) {
   EXPECT_TRUE(spec.mounts.empty() && spec.host_ports.empty());
 }
 
+TEST(SettingChange, DropsTheKubeletArgThatWouldOverrideTheSetting) {
+  const Spec before{
+      .nodes = {{.name = "node-1", .settings = {"kubelet-arg=max-pods=60", "kubelet-arg=config=/k.yaml"}}},
+      .settings = {"kubelet-arg=--max_pods=70"}};
+  const Spec spec = changed_spec(before, {.settings = {"max-pods=50", "config=/t.yaml"}}).value_or({});
+  EXPECT_THAT(spec.settings, ElementsAre("max-pods=50", "config=/t.yaml"));
+  EXPECT_THAT(spec.nodes.at(0).settings, ElementsAre("kubelet-arg=config=/k.yaml"));
+}
+
 TEST(SettingChange, RefusesWhatItCannotDo) {
   const std::pair<SettingChange, const char*> cases[] = {
       {{.removed = {"dns-host=mail"}}, "has no setting dns-host=mail"},
