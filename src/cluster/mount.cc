@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "config/data_folder.h"
 
@@ -25,6 +27,18 @@ Result<Mount> Mount::parse(std::string_view text) {
   mount.node_path = config::DataFolder::at(parts.back()).data_dir;
   if (mount.node_path == "/") return Status::bad_request(fmt::format("\"{}\" would hide the node's own files", text));
   return mount;
+}
+
+std::vector<std::string> paths_for_settings(const std::vector<Mount>& mounts) {
+  std::vector<std::string> paths;
+  for (const Mount& mount : mounts) {
+    if (mount.is_for_setting) paths.push_back(mount.node_path);
+  }
+  return paths;
+}
+
+void mark_for_settings(std::vector<Mount>& mounts, const std::vector<std::string>& paths) {
+  for (Mount& mount : mounts) mount.is_for_setting = std::ranges::count(paths, mount.node_path) > 0;
 }
 
 }  // namespace trireme::cluster

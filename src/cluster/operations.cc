@@ -166,7 +166,7 @@ Status Cluster::check_running() const {
 
 Status Cluster::check_may_start(const Spec& spec) const {
   TRY(check_host(spec));
-  TRY(check_mounts_exist(spec));
+  TRY(check_mounts_exist(folder_.name, spec));
   if (folder_.keeper_pid() == 0) TRY(check_ports_are_unused(folder_, spec));
   return check_disk_space();
 }

@@ -87,11 +87,14 @@ Status check_host(const Spec& spec) {
   return spec.registry_port == 0 ? Status() : find_registry_program().status();
 }
 
-Status check_mounts_exist(const Spec& spec) {
+Status check_mounts_exist(const std::string& cluster, const Spec& spec) {
   for (const Mount& mount : spec.all_mounts()) {
     if (!linux::exists(mount.host_path))
       return Status::not_found(
-          fmt::format("{} does not exist, but the nodes mount it; create it first", mount.host_path));
+          fmt::format("{} does not exist, but the nodes mount it; create it, or run `trireme cluster set --name {} "
+                      "--unset mount={}`{}",
+                      mount.host_path, cluster, mount.node_path,
+                      mount.is_for_setting ? " with an --unset for the setting that names it" : ""));
   }
   return {};
 }

@@ -13,7 +13,7 @@ namespace trireme::cluster {
 Status check_host(const Spec& spec);
 
 /// Fails if a file or folder that the nodes mount is missing.
-Status check_mounts_exist(const Spec& spec);
+Status check_mounts_exist(const std::string& cluster, const Spec& spec);
 
 /// The bytes that are free for the folder of all clusters.
 uint64_t free_disk_space();

@@ -63,6 +63,16 @@ size_t erase_mounts(Spec& spec, const std::string& path) {
   return erased;
 }
 
+/// Whether a setting or the kubelet's configuration names the path, or a file below it.
+bool is_named(const Spec& spec, const std::string& path) {
+  const auto names_path = [&](const std::string& setting) {
+    return (setting + "/").find("=" + path + "/") != std::string::npos;
+  };
+  const auto node_names_path = [&](const NodeSpec& node) { return std::ranges::any_of(node.settings, names_path); };
+  return std::ranges::any_of(spec.settings, names_path) || std::ranges::any_of(spec.nodes, node_names_path) ||
+         spec.kubelet_config.find(path) != std::string::npos;
+}
+
 Status remove_setting(Spec& spec, const std::string& removed) {
   const std::string name = name_of_setting(removed);
   const std::string value = value_of_setting(removed);
@@ -84,6 +94,7 @@ Result<SettingChange> SettingChange::parse(std::string_view json) {
   for (const std::string& text : texts_at(root, "mounts")) {
     TRY_ASSIGN(change.mounts.emplace_back(), Mount::parse(text));
   }
+  mark_for_settings(change.mounts, texts_at(root, "settingMounts"));
   for (const api::Value& port : array_at(root, "hostPorts")) {
     TRY_ASSIGN(change.host_ports.emplace_back(), parse_port_number(api::to_json(port)));
   }
@@ -96,6 +107,7 @@ std::string SettingChange::to_json() const {
   const api::Value root = api::Value::Map{{"removed", to_array(removed)},
                                           {"settings", to_array(settings)},
                                           {"mounts", std::move(mount_texts)},
+                                          {"settingMounts", to_array(paths_for_settings(mounts))},
                                           {"hostPorts", api::Value::Array(host_ports.begin(), host_ports.end())}};
   return api::to_json(root);
 }
@@ -128,6 +140,7 @@ Result<Spec> changed_spec(Spec spec, const SettingChange& change) {
     erase_mounts(spec, mount.node_path);
     spec.mounts.push_back(mount);
   }
+  std::erase_if(spec.mounts, [&](const Mount& each) { return each.is_for_setting && !is_named(spec, each.node_path); });
   spec.host_ports.insert(spec.host_ports.end(), change.host_ports.begin(), change.host_ports.end());
   if (spec.no_node && (!spec.mounts.empty() || !spec.host_ports.empty()))
     return Status::bad_request("a cluster with --no-node has no mounts or host ports");

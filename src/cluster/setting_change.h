@@ -23,6 +23,7 @@ struct SettingChange {
 
 /// A removal or replacement also applies to the nodes' own settings, which would override the cluster's. Fails for a
 /// removal that matches nothing, and for a setting that is fixed at the cluster's creation. It checks no value.
+/// A mount that a setting has brought is removed with the last setting that names it.
 Result<Spec> changed_spec(Spec spec, const SettingChange& change);
 
 }  // namespace trireme::cluster

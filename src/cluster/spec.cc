@@ -111,6 +111,7 @@ Result<Spec> Spec::parse(std::string_view json) {
   spec.kubelet_config = root.text_at({"kubeletConfig"});
   spec.registry_config = root.text_at({"registryConfig"});
   TRY_ASSIGN(spec.mounts, parse_all<Mount>(root, "mounts"));
+  mark_for_settings(spec.mounts, texts_at(root, "settingMounts"));
   TRY_ASSIGN(spec.api, Port::parse(root.text_at({"api"})));
   TRY_ASSIGN(spec.ports, parse_all<Port>(root, "ports"));
   for (const Value& port : array_at(root, "hostPorts")) {
@@ -144,6 +145,7 @@ std::string Spec::to_json() const {
   root["kubeletConfig"] = kubelet_config;
   if (!registry_config.empty()) root["registryConfig"] = registry_config;
   root["mounts"] = to_array(mounts);
+  if (const auto paths = paths_for_settings(mounts); !paths.empty()) root["settingMounts"] = to_array(paths);
   root["api"] = api.to_string();
   root["ports"] = to_array(ports);
   root["hostPorts"] = Value::Array(host_ports.begin(), host_ports.end());

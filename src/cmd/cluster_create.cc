@@ -50,7 +50,11 @@ Status add_host_setting(const std::string& setting, Spec& spec) {
   if (is_path && linux::exists(value) && std::ranges::none_of(spec.mounts, has_value)) {
     value = config::DataFolder::at(value).data_dir;
     const bool is_written = linux::is_directory(value) || setting.starts_with("audit-log-path=");
-    if (!spec.no_node) spec.mounts.push_back({value, value, /*is_read_only=*/!is_written});
+    const auto is_same = [&](const cluster::Mount& mount) {
+      return mount.host_path == value && mount.node_path == value;
+    };
+    if (!spec.no_node && std::ranges::none_of(spec.mounts, is_same))
+      spec.mounts.push_back({value, value, /*is_read_only=*/!is_written, /*is_for_setting=*/true});
   }
   spec.settings.push_back(setting.substr(0, equals + 1) + value);
   return {};
