@@ -1,6 +1,7 @@
 #include "cluster/startup.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <future>
 #include <map>
@@ -37,14 +38,27 @@ Status await_success(const std::function<Status()>& attempt) {
   return status;
 }
 
-Status await_node(const Folder& folder, const NodeSpec& node) {
+size_t log_size(const Folder& folder, const NodeSpec& node) {
+  struct stat info {};
+  return ::stat(folder.log_file(node.name).c_str(), &info) == 0 ? static_cast<size_t>(info.st_size) : 0;
+}
+
+/// Omits the first `former_size` bytes, which an earlier run has written.
+std::string end_of_log(const Folder& folder, const NodeSpec& node, size_t former_size) {
+  const std::string lines = linux::last_log_lines(folder.log_file(node.name), 10);
+  const size_t size = log_size(folder, node);
+  if (size < former_size || size - former_size > lines.size()) return lines;
+  return size == former_size ? "" : lines.substr(lines.size() + 1 - (size - former_size));
+}
+
+Status await_node(const Folder& folder, const NodeSpec& node, size_t former_log_size) {
   const auto is_ready = [&] { return linux::exists(folder.state().node_root(node) + kReadyFile); };
   const bool has_ended =
       wait_until([&] { return is_ready() || folder.node_pid(node) == 0; }, seconds(180), milliseconds(5));
   if (is_ready()) return {};
   return Status::unavailable(fmt::format("{} {}. Its log ends:\n{}", node.name,
                                          has_ended ? "has ended at its start" : "is not ready",
-                                         linux::last_log_lines(folder.log_file(node.name), 10)));
+                                         end_of_log(folder, node, former_log_size)));
 }
 
 bool is_invited(const State& state, const NodeSpec& node) {
@@ -185,7 +199,9 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
   const State state = folder.state();
   std::vector<const NodeSpec*> nodes;
   std::vector<const NodeSpec*> joining;  // The Node of an older node may have the conditions of its last run.
+  std::map<std::string, size_t> log_sizes;
   for (const NodeSpec& node : spec.nodes) {
+    log_sizes[node.name] = log_size(folder, node);
     if (!node.is_stopped) nodes.push_back(&node);
     if (!spec.no_node && !node.is_stopped && !linux::exists(state.data_folder(node).kubelet_folder()))
       joining.push_back(&node);
@@ -204,7 +220,7 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
     return {};
   }
   for (const NodeSpec* node : nodes) {
-    if (node->is_server && is_invited(state, *node)) TRY(await_node(folder, *node));
+    if (node->is_server && is_invited(state, *node)) TRY(await_node(folder, *node, log_sizes[node->name]));
   }
   TRY_ASSIGN(client::Client admin, admin_client(state, spec));
   // The nodes share the host's kernel and programs, so the trial of one holds for all.
@@ -219,10 +235,10 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
     TRY(invite(state, spec, *node, admin));
     if (!node->is_server) continue;
     TRY(apply_spec(folder));
-    TRY(await_node(folder, *node));  // etcd takes one new member at a time.
+    TRY(await_node(folder, *node, log_sizes[node->name]));  // etcd takes one new member at a time.
   }
   TRY(apply_spec(folder));
-  for (const NodeSpec* node : nodes) TRY(await_node(folder, *node));
+  for (const NodeSpec* node : nodes) TRY(await_node(folder, *node, log_sizes[node->name]));
   for (const NodeSpec* node : nodes) await_loaded_images(folder, *node);
   TRY(announce_registry(spec, admin));
   TRY(await_objects(spec, admin));
