@@ -8,6 +8,7 @@
 #include "api/conditions.h"
 #include "api/containers.h"
 #include "api/restart_rules.h"
+#include "api/runs.h"
 #include "api/selectors.h"
 #include "base/text.h"
 #include "explain/deletions.h"
@@ -33,6 +34,11 @@ constexpr int kKilledBySigkill = 137;
 constexpr int kKilledBySigterm = 143;
 
 bool is_in_loop(const corev1::ContainerStatus& container, WallTime now) {
+  // A worker may end by design after a good run.
+  if (const auto& end = container.last_state.terminated;
+      end && end->exit_code == 0 && end->started_at && end->finished_at &&
+      end->finished_at.unix_seconds() - end->started_at.unix_seconds() >= api::kSteadySeconds)
+    return false;
   return container.restart_count >= kRestartsOfLoop && container.last_state.terminated && container.state.running &&
          container.state.running->started_at && now - container.state.running->started_at.wall() < kSteadyRun;
 }

@@ -34,5 +34,18 @@ TEST(PodExplanation, NamesTheImageOfAFailedPullOnce) {
             "Pod p cannot get the image of container c: docker.io/library/a:b: not found.");
 }
 
+TEST(PodExplanation, AWorkerThatEndsWellAfterAGoodRunIsInNoLoop) {
+  auto pod = api::decode_json<api::corev1::Pod>(
+      R"({"metadata":{"name":"p"},"spec":{"nodeName":"n","containers":[{"name":"c"}]},
+      "status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}],
+      "containerStatuses":[{"name":"c","ready":true,"restartCount":9,"state":{"running":{"startedAt":"2026-01-01T00:01:20Z"}},
+      "lastState":{"terminated":{"exitCode":0,"startedAt":"2026-01-01T00:00:00Z","finishedAt":"2026-01-01T00:01:15Z"}}}]}})");
+  auto& container = pod->status.container_statuses[0];
+  const WallTime now = container.state.running->started_at.wall();
+  EXPECT_FALSE(explain_pod({*pod, now}).is_trouble());
+  container.last_state.terminated->exit_code = 1;
+  EXPECT_TRUE(explain_pod({*pod, now}).is_trouble());
+}
+
 }  // namespace
 }  // namespace trireme::explain
