@@ -27,6 +27,8 @@ import os, struct
 acl = struct.pack("<I" + "HHi" * 5, 2, 1, 6, -1, 2, 6, 1234, 4, 0, -1, 16, 6, -1, 32, 0, -1)
 try:
     os.setxattr("file", "user.colour", b"bl\0ue")
+    os.setxattr("file", "user.rsync.%stat", b"1")
+    os.setxattr("file", "user.a=b%25", b"2")
     os.setxattr("empty", "system.posix_acl_access", acl)
     os.setxattr("closed", "system.posix_acl_default", acl)
 except OSError:

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "linux/file.h"
 #include "linux/write_all.h"
+#include "net/http.h"
 
 namespace trireme::host {
 namespace {
@@ -154,7 +155,8 @@ void set_attributes(const std::string& path, archive_entry* entry, bool of_acls)
   for (int left = archive_entry_xattr_reset(entry); left > 0; --left) {
     archive_entry_xattr_next(entry, &name, &value, &size);
     if (std::string_view(name).starts_with("system.posix_acl_") != of_acls) continue;
-    if (::lsetxattr(path.c_str(), name, value, size, 0) == 0) continue;
+    // libarchive and GNU tar write the name with percent escapes, and libarchive's reader leaves them in.
+    if (::lsetxattr(path.c_str(), net::percent_decode(name).value_or(name).c_str(), value, size, 0) == 0) continue;
     const Status failure = linux::errno_status("set", name, errno);
     log::warning("A restored file lacks an attribute", {{"file", archive_entry_pathname(entry)}, {"error", failure}});
   }
