@@ -55,6 +55,9 @@ Status send_advertisement(int link, const MacAddress& mac, const IpAddress& addr
   constexpr int kHops = 255;  // receivers take no other for one of a neighbour
   const Descriptor socket(::socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6));
   ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &kHops, sizeof kHops);
+  // A listener on this machine would take the advertisement for another node's claim.
+  constexpr int kNoLoop = 0;
+  ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_MULTICAST_LOOP, &kNoLoop, sizeof kNoLoop);
   ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_MULTICAST_IF, &link, sizeof link);
   struct {
     nd_neighbor_advert head;

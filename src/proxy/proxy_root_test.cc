@@ -14,6 +14,7 @@
 #include "proxy/recent_refusals.h"
 #include "proxy/service_route.h"
 #include "proxy/testing/objects.h"
+#include "proxy/yielder.h"
 #include "support/sctp.h"
 #include "support/wires.h"
 
@@ -507,6 +508,9 @@ TEST_F(ProxyRootTest, AddressesOfBalancersAreAnsweredForOnTheLink) {
 
   ASSERT_TRUE(layer2->apply(all, all, fresh).ok());
   EXPECT_THAT(fresh, ::testing::UnorderedElementsAreArray(all));
+  // A stopping node listens for other nodes' claims while its own last ones go out.
+  const auto yielder = yield_announced_addresses();
+  ASSERT_TRUE(yielder.ok());
   EXPECT_TRUE(layer2->tell(fresh).ok());
   EXPECT_EQ(from_client("192.0.2.100", 80), "a 10.244.1.1");
   EXPECT_EQ(from_client("2001:db8:2::100", 80), "a fd00:244:1::1");
