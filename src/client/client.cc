@@ -1,11 +1,13 @@
 #include "client/client.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 
 #include "api/custom_resource.h"
 #include "api/status_convert.h"
+#include "base/text.h"
 #include "client/watch_frames.h"
 
 namespace trireme::client {
@@ -117,12 +119,20 @@ Reason reason_of_code(int code) {
   }
 }
 
+/// A health endpoint lists every check, and the passed ones would push the failed ones out of a message.
+std::string without_passed_checks(std::string_view body) {
+  if (!body.starts_with("[+]") && !body.starts_with("[-]")) return std::string(body);
+  std::vector<std::string_view> lines = split_list(body, '\n');
+  std::erase_if(lines, [](std::string_view line) { return line.starts_with("[+]"); });
+  return fmt::format("{}", fmt::join(lines, "; "));
+}
+
 Status error_of(int code, std::string_view body) {
   if (Status decoded = decode_status(body); !decoded.ok())
     return decoded.code() == code ? decoded : decoded.with_code(code);
   constexpr size_t kShown = 512;
   std::string message = fmt::format("the server answered {}", code);
-  if (!body.empty()) message.append(": ").append(body.substr(0, kShown));
+  if (!body.empty()) message.append(": ").append(without_passed_checks(body).substr(0, kShown));
   return Status(reason_of_code(code), std::move(message)).with_code(code);
 }
 

@@ -19,6 +19,16 @@ class ClientTest : public ::testing::Test {
   const api::ResourceInfo& nodes_ = api::resource_of<api::corev1::Node>();
 };
 
+TEST_F(ClientTest, AFailedHealthCheckIsNamedBehindManyPassedOnes) {
+  net::Response answer;
+  answer.status = 500;
+  for (int count = 0; count < 50; ++count) answer.body += "[+]poststarthook/passed ok\n";
+  answer.body += "[-]etcd failed: reason withheld\nreadyz check failed\n";
+  wire_->answer(std::move(answer));
+  EXPECT_EQ(json_.get_path("/readyz").status().message(),
+            "the server answered 500: [-]etcd failed: reason withheld; readyz check failed");
+}
+
 TEST_F(ClientTest, TargetsFollowTheResource) {
   const auto& leases = *api::find_resource("coordination.k8s.io", "v1", "leases");
   struct Case {
