@@ -27,6 +27,8 @@ namespace {
 using upgrade::Phase;
 
 constexpr Duration kHealthPoll = std::chrono::milliseconds(500);
+/// A short --timeout is for the tried program. Giving up on the other one early would advise a needless restore.
+constexpr Duration kShortestReturnTimeout = std::chrono::minutes(2);
 /// A program that fails soon after its start must not count as healthy.
 constexpr Duration kSteadyTime = std::chrono::seconds(10);
 constexpr size_t kQuotedLogLines = 15;
@@ -93,7 +95,8 @@ class TrialRun {
   }
 
   Status verify() {
-    return record_.phase == Phase::kGoingBack ? Status::unavailable(record_.message) : blame(await_health());
+    return record_.phase == Phase::kGoingBack ? Status::unavailable(record_.message)
+                                              : blame(await_health(record_.timeout));
   }
 
   /// Quotes the log now, because the other program will add its own lines.
@@ -117,7 +120,7 @@ class TrialRun {
       if (linux::exists(next_program(record_.program))) TRY(linux::remove_tree(record_.fallback));
       TRY(linux::remove_tree(next_program(record_.program)));
       TRY(start_from(record_.fallback));
-      return await_health();
+      return await_health(std::max(record_.timeout, kShortestReturnTimeout));
     }();
     return {};
   }
@@ -144,9 +147,9 @@ class TrialRun {
     return admin->get_path("/readyz").status().with_context("the API server");
   }
 
-  Status await_health() const {
+  Status await_health(Duration timeout) const {
     Clock& clock = *host_.clock;
-    const Duration deadline = clock.monotonic() + record_.timeout;
+    const Duration deadline = clock.monotonic() + timeout;
     Duration last_unwell = clock.monotonic();
     WaitNotice notice(clock);
     for (pid_t seen = 0;; clock.sleep_for(kHealthPoll, {})) {
@@ -159,7 +162,7 @@ class TrialRun {
       notice.show(healthy.ok() ? "the program must stay healthy for ten seconds" : healthy.message());
       if (healthy.ok()) continue;
       last_unwell = now;
-      if (now > deadline) return healthy.with_context("after " + format_duration(record_.timeout));
+      if (now > deadline) return healthy.with_context("after " + format_duration(timeout));
     }
   }
 
