@@ -98,7 +98,7 @@ def line_pattern(line):
     parts = re.split(r"\{\{(.*?)\}\}", line.rstrip())
     pattern = ""
     for index, part in enumerate(parts):
-        pattern += part if index % 2 else re.sub(r"(?:\\ )+", r"\\s+", re.escape(part))
+        pattern += f"(?:{part})" if index % 2 else re.sub(r"(?:\\ )+", r"\\s+", re.escape(part))
     return pattern
 
 
