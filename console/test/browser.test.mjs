@@ -745,8 +745,16 @@ describe("the console", () => {
     await open("object/deployments.apps/shop/web/logs");
     await see("ready to serve");
     await shot("logs-laptop");
+    // Long names give the other columns their greatest width.
+    const long = "a-name-that-fills-its-whole-column";
+    kubectl(`create namespace ${long}`);
+    const involvedObject = { kind: "Pod", name: long, namespace: long };
+    const lastTimestamp = new Date().toISOString();
+    apply(long, object("Event", long, { involvedObject, lastTimestamp, type: "Warning", reason: long, message: long }));
     await open("list/events");
-    assert.ok((await page.locator(".message").first().boundingBox()).width > 320);
+    const { width } = await page.locator(".message", { hasText: long }).boundingBox();
+    kubectl(`delete namespace ${long} --wait=false`);
+    assert.ok(width > 320, `a message is ${width} pixels wide`);
     await page.locator(".rows").hover();
     const last = page.locator(`tr[aria-rowindex="${await page.getByRole("table").getAttribute("aria-rowcount")}"]`);
     const isCut = (messages) => messages.some((each) => each.scrollHeight > each.clientHeight);

@@ -38,7 +38,7 @@ const LETTER_WIDTH = 0.88;
 const CELL_SPACE = 5;
 const WIDEST_COLUMN = 56;
 /** A message takes the width that the other columns leave. */
-const NARROWEST_MESSAGE = 44;
+const NARROWEST_MESSAGE = 36;
 /** The widest column beside a message, or on a phone. */
 const WIDEST_IF_CROWDED = 20;
 const STEPS: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1 };
