@@ -181,7 +181,8 @@ Status refine(const CustomVersion& version, api::CustomResource& object, api::st
   TRY(prune(version, members, &unknown));
   if (problems != nullptr) {
     for (const std::string& path : repeated) problems->push_back("duplicate field \"" + path + "\"");
-    std::ranges::stable_partition(*problems, [](const std::string& each) { return each.starts_with("duplicate"); });
+    std::stable_partition(problems->begin(), problems->end(),
+                          [](const std::string& each) { return each.starts_with("duplicate"); });
     for (const std::string& path : unknown) problems->push_back("unknown field \"" + path + "\"");
   }
   add_defaults(version, members, forbidden);
