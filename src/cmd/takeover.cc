@@ -26,8 +26,8 @@ namespace {
 
 constexpr VerbHelp kTakeoverVerbs[] = {
     {"k3s",
-     "trireme takeover k3s [flags]\n\nExperimental: back up first. No real k3s "
-     "was run in its tests. Replaces this machine's k3s.",
+     "trireme takeover k3s [flags]\n\nExperimental: back up first. It is untested "
+     "with a real k3s. Replaces this machine's k3s.",
      "accept accept-differences accept-losses timeout first-server set output snapshot token-file k3s-config "
      "k3s-data-dir k3s-unit-file"},
     {"kubeadm",
@@ -45,7 +45,7 @@ FlagSet takeover_flags(takeover::Options& options, std::string& output) {
   FlagSet flags(
       "trireme takeover [k3s|kubeadm] [flags]\n       trireme takeover undo [flags]\n       trireme takeover finish "
       "[flags]\n\n"
-      "Experimental: back up first. No real k3s was run in its tests. Puts "
+      "Experimental: back up first. It is untested with a real k3s. Puts "
       "Trireme in the place of this machine's k3s or kubeadm, with the cluster's objects, keys, volumes and images. It "
       "rehearses first, and lists the changes and losses that it finds. Run it on one server, then on the other "
       "machines. `undo` returns, and `finish` removes the former installation.");
