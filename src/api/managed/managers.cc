@@ -232,27 +232,50 @@ void note_update(Managers& managers, const Value& before, const Value& after, co
 /// Fields below their parents, for what may be taken away as a whole.
 FieldSet whole(const FieldSet& fields, const Shape& shape) { return with_parents(fields, shape); }
 
-/// `merged` without what the manager has applied before and applies no longer, as far as nobody else owns it.
+/// The version of the request itself needs no conversion. Empty for a version that no longer exists.
+std::optional<OtherVersion> version_named(const std::string& api_version, const Write& write) {
+  if (api_version != write.api_version) return write.other_version ? write.other_version(api_version) : std::nullopt;
+  const auto same = [](const Value& object) -> Result<Value> { return object; };
+  return OtherVersion{write.shape, same, same};
+}
+
+/// `pruned`, with the `owned` fields of `merged` restored. All three are of the version that has `shape`.
+Value with_owned(const Value& merged, const Value& pruned, const FieldSet& owned, const Shape& shape) {
+  const FieldSet kept = united(whole(fields_of(pruned, shape), shape), whole(owned, shape));
+  return reduced(merged, without(whole(fields_of(merged, shape), shape), kept), shape);
+}
+
+/// `merged` without what the manager has applied before and applies no longer, as far as no other manager owns it.
 Result<Value> prune(Value merged, const Managers& managers, const Owned& last, const Write& write) {
   if (last.fields.empty()) return merged;
-  std::optional<OtherVersion> other;
-  if (last.api_version != write.api_version) {
-    other = write.other_version ? write.other_version(last.api_version) : std::nullopt;
-    if (!other) return merged;
-    TRY_ASSIGN(merged, other->convert(merged));
+  const std::optional<OtherVersion> then = version_named(last.api_version, write);
+  if (!then) return merged;
+  const bool is_converted = last.api_version != write.api_version;
+  Value converted;
+  if (is_converted) {
+    TRY_ASSIGN(converted, then->convert(merged));
   }
-  const Shape& shape = other ? other->shape : write.shape;
-  Value pruned = reduced(merged, whole(last.fields, shape), shape);
-  // Put back what others own. Their fields in other versions count by the names that they have there, as a rule the
-  // same.
-  FieldSet owned;
-  for (const auto& [id, manager] : managers) owned = united(std::move(owned), manager.fields);
-  const FieldSet all = whole(fields_of(merged, shape), shape);
-  const auto kept = [&] { return whole(fields_of(pruned, shape), shape); };
-  pruned = reduced(merged, without(all, united(kept(), whole(owned, shape))), shape);
+  const Value& before = is_converted ? converted : merged;
+  const Shape& shape = then->shape;
+  std::map<std::string, FieldSet> owned;
+  for (const auto& [id, manager] : managers)
+    owned[manager.api_version] = united(std::move(owned[manager.api_version]), manager.fields);
+  const FieldSet applied = whole(last.fields, shape);
+  Value pruned = with_owned(before, reduced(before, applied, shape), owned[last.api_version], shape);
+  // A conversion may rename fields, so each manager's are restored in the version that it has used.
+  for (const auto& [api_version, fields] : owned) {
+    const auto other = api_version != last.api_version ? version_named(api_version, write) : std::nullopt;
+    if (!other) continue;
+    TRY_ASSIGN(const Value all, other->convert(merged));
+    TRY_ASSIGN(pruned, then->convert_back(pruned));
+    TRY_ASSIGN(pruned, other->convert(pruned));
+    TRY_ASSIGN(pruned, other->convert_back(with_owned(all, pruned, fields, other->shape)));
+    TRY_ASSIGN(pruned, then->convert(pruned));
+  }
   // Only what was applied before may go; what is below it and was not stays.
-  pruned = reduced(merged, common(without(all, kept()), whole(last.fields, shape)), shape);
-  return other ? other->convert_back(pruned) : pruned;
+  const FieldSet missing = without(whole(fields_of(before, shape), shape), whole(fields_of(pruned, shape), shape));
+  pruned = reduced(before, common(missing, applied), shape);
+  return is_converted ? then->convert_back(pruned) : pruned;
 }
 
 std::string printed(const ManagerId& id, const std::string& api_version) {

@@ -56,8 +56,11 @@ def without_noise(value):
 
 def convert(item, version):
     """Version 1 has `address`, version 2 `host` and `port`. The label `shown-as`, if an object has it, names the version."""
-    spec = item["spec"]
-    if version.endswith("v2"):
+    spec = item.get("spec", {})
+    if item["kind"] == "Renamed":
+        old, new = ("host", "address") if version.endswith("v2") else ("address", "host")
+        spec = {new if name == old else name: value for name, value in spec.items()}
+    elif version.endswith("v2"):
         spec = dict(zip(("host", "port"), spec["address"].split(":")))
     else:
         spec = {"address": f"{spec['host']}:{spec['port']}"}
