@@ -23,10 +23,33 @@ std::string_view members_text(const api::CustomResource& object) {
   return object.members.empty() ? "{}" : std::string_view(object.members.text);
 }
 
+bool is_pruned(const CustomVersion& version) {
+  return version.schema && !version.definition->definition->spec.preserve_unknown_fields;
+}
+
+void prune_unknown(const CustomVersion& version, api::Value& members, std::vector<std::string>* unknown) {
+  if (is_pruned(version)) api::structural::prune(members, *version.schema, true, unknown);
+}
+
 Status prune(const CustomVersion& version, api::Value& members, std::vector<std::string>* unknown) {
-  if (!version.schema || version.definition->definition->spec.preserve_unknown_fields) return {};
-  api::structural::prune(members, *version.schema, true, unknown);
+  if (!is_pruned(version)) return {};
+  prune_unknown(version, members, unknown);
   return api::structural::clean_embedded(members, *version.schema, IllTyped::kRefuse, unknown);
+}
+
+/// Both are one value that was pruned by different schemas, so their lists have the same lengths.
+void add_missing(api::Value& value, const api::Value& other) {
+  if (value.is_array()) {
+    for (size_t i = 0; i < value.as_array().size(); ++i) add_missing(value.as_array()[i], other.as_array()[i]);
+  } else if (value.is_object()) {
+    for (const auto& [name, member] : other.as_object()) {
+      if (api::Value* own = value.find(name)) {
+        add_missing(*own, member);
+      } else {
+        value[name] = member;
+      }
+    }
+  }
 }
 
 void add_defaults(const CustomVersion& version, api::Value& members, api::structural::Nulls forbidden) {
@@ -44,6 +67,13 @@ api::Value whole(const api::Object& object) {
   value["kind"] = object.type().kind;
   auto metadata = api::to_value(api::type_info<api::metav1::ObjectMeta>(), &object.metadata());
   value["metadata"] = metadata.ok() ? std::move(*metadata) : api::Value::object();
+  return value;
+}
+
+/// Without the fields of other versions, which the new object has lost too.
+api::Value whole_before(const CustomVersion& version, const api::Object& old) {
+  api::Value value = whole(old);
+  prune_unknown(version, value, nullptr);
   return value;
 }
 
@@ -198,9 +228,21 @@ Status prune_converted(const CustomVersion& version, api::CustomResource& object
   return {};
 }
 
-void fill_in_defaults(const CustomVersion& version, api::CustomResource& object) {
-  if (!version.schema || !version.schema->has_defaults) return;
+void refine_stored(const CustomVersion& version, api::CustomResource& object) {
+  if (!version.schema) return;
   api::Value members = api::members_of(object);
+  std::vector<std::string> removed;
+  prune_unknown(version, members, &removed);
+  if (removed.empty() && !version.schema->has_defaults) return;
+  // Without a webhook, the stored object also holds the fields that only another version declares.
+  if (!removed.empty() && !version.definition->converter) {
+    for (const CustomVersion& other : version.definition->versions) {
+      if (&other == &version || !other.spec->served) continue;
+      api::Value declared = api::members_of(object);
+      prune_unknown(other, declared, nullptr);
+      add_missing(members, declared);
+    }
+  }
   add_defaults(version, members, api::structural::Nulls::kRemove);
   api::set_members(object, members);
 }
@@ -258,7 +300,7 @@ std::vector<StatusCause> validate(const CustomVersion& version, const api::Objec
   const api::Value now = whole(object);
   validation::ErrorList faults = check_content(version, now, nullptr, subresource == kStatus, level);
   if (!faults.empty() && old != nullptr) {
-    const api::Value before = whole(*old);
+    const api::Value before = whole_before(version, *old);
     faults = check_content(version, now, &before, subresource == kStatus, level);
   }
   errors.append(std::move(faults));
@@ -271,7 +313,7 @@ std::vector<StatusCause> validate(const CustomVersion& version, const api::Objec
     return std::ranges::find(kReasons, cause.type) != kReasons.end();
   };
   if (std::ranges::none_of(errors.causes(), keeps_from_rules)) {
-    const api::Value before = old != nullptr ? whole(*old) : api::Value();
+    const api::Value before = old != nullptr ? whole_before(version, *old) : api::Value();
     version.rules->check(now, old != nullptr ? &before : nullptr, errors);
   } else {
     errors.invalid(validation::Path("<nil>"), validation::BadValue::null(),

@@ -22,9 +22,9 @@ Status refine(const CustomVersion& version, api::CustomResource& object, api::st
               std::vector<std::string>* problems);
 /// Prunes an object that a conversion webhook returned. As upstream, it gets no defaults of its new version.
 Status prune_converted(const CustomVersion& version, api::CustomResource& object);
-/// The defaults alone, for objects as the store holds them: without those of their status, and perhaps from before the
-/// schema had them.
-void fill_in_defaults(const CustomVersion& version, api::CustomResource& object);
+/// For objects as the store holds them, which may be older than their schema: removes the fields that the definition no
+/// longer declares, and fills in defaults.
+void refine_stored(const CustomVersion& version, api::CustomResource& object);
 
 /// The strategies of upstream: status only by its subresource where there is one, generation counts changes of
 /// everything but metadata and status (of everything but metadata, where the status is a part like others).

@@ -147,7 +147,7 @@ DefinitionPointer make_definition(const CachedPointer& object, const CachedObjec
   std::string storage;
   for (const auto& version : definition.spec.versions) {
     if (version.storage) storage = version.name;
-    if (version.served || version.storage) wanted.push_back(&version);
+    wanted.push_back(&version);  // Managed fields and stored objects may name a version that is no longer served.
   }
   std::ranges::sort(wanted, [](const auto* a, const auto* b) { return version_before(a->name, b->name); });
   made->versions.reserve(wanted.size());
@@ -164,13 +164,17 @@ DefinitionPointer make_definition(const CachedPointer& object, const CachedObjec
   return made;
 }
 
+bool is_in_use(const CustomVersion& version) { return version.spec->served || version.spec->storage; }
+
 /// Whether a built-in resource has the definition's URL or its place in the store. Serving such a definition would take
 /// the built-in objects for its own, and deleting it would delete them.
 bool overlaps_built_in(const Definition& definition) {
   const api::ResourceInfo& own = *definition.storage->resource;
   return std::ranges::any_of(api::resources(), [&](const api::ResourceInfo& built_in) {
     if (built_in.group != own.group || built_in.resource != own.resource) return false;
-    const auto has_its_version = [&](const CustomVersion& each) { return each.spec->name == built_in.version; };
+    const auto has_its_version = [&](const CustomVersion& each) {
+      return is_in_use(each) && each.spec->name == built_in.version;
+    };
     return key_prefix("", built_in) == key_prefix("", own) || std::ranges::any_of(definition.versions, has_its_version);
   });
 }
@@ -237,7 +241,7 @@ CustomVersionPointer Served::find_kind(std::string_view api_version, std::string
   const std::string_view group = api_version.substr(0, api_version.find('/'));
   for (const DefinitionPointer& definition : definitions_of_group(definitions, group)) {
     for (const CustomVersion& version : definition->versions) {
-      if (version.resource->kind == kind && version.resource->type->api_version == api_version)
+      if (is_in_use(version) && version.resource->kind == kind && version.resource->type->api_version == api_version)
         return {definition, &version};
     }
   }
@@ -280,7 +284,7 @@ Definitions::Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_conne
     const DefinitionPointer definition = state->get()->find(resource.group, resource.resource);
     if (!definition) return;
     const CustomVersion* version = definition->converter ? definition->version_of(object.type()) : definition->storage;
-    if (version != nullptr) fill_in_defaults(*version, *api::as_custom(object));
+    if (version != nullptr) refine_stored(*version, *api::as_custom(object));
   });
 }
 

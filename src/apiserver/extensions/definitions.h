@@ -53,13 +53,13 @@ using CustomVersionPointer = std::shared_ptr<const CustomVersion>;
 struct Definition {
   CachedPointer object;
   const api::apiextensionsv1::CustomResourceDefinition* definition = nullptr;  ///< The object's outline.
-  std::vector<CustomVersion> versions;  ///< Served ones and the storage version, by upstream's version priority.
+  std::vector<CustomVersion> versions;  ///< Also those that are not served, by upstream's version priority.
   const CustomVersion* storage = nullptr;
   bool established = false;
   bool terminating = false;
   std::shared_ptr<webhook::Client> converter;  ///< Null when all versions have the same members.
 
-  /// Null when objects of that type are neither served nor stored now.
+  /// Null when the definition has no such version now.
   const CustomVersion* version_of(const api::TypeInfo& type) const;
 };
 using DefinitionPointer = std::shared_ptr<const Definition>;

@@ -136,6 +136,8 @@ void Rules::check_level(const Level& level, const Value& value, const Value* old
       check_level(*level.others, member, member_of(old, name), at.key(name), run);
     }
   } else if (value.is_array() && level.items) {
+    // Elements without keys have no old values, so they are spared only while the whole list is unchanged.
+    if (old != nullptr && level.schema->rules().list_type != "map" && *old == value) return;
     for (size_t i = 0; i < value.as_array().size(); ++i) {
       const Value& element = value.as_array()[i];
       check_level(*level.items, element, counterpart(old, element, *level.schema), at.index(i), run);
