@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/text.h"
+#include "cel/format.h"
 #include "cel/functions.h"
 #include "cel/unifier.h"
 
@@ -200,7 +201,11 @@ class Checker {
   std::vector<Type> loop_variables(Typed& typed) {
     const Expression& node = *typed.expression;
     const Type range = typed.parts[0].type;
-    if (node.name == "cel.bind") return {range};
+    if (node.name == "cel.bind") {
+      if (std::ranges::find(variables_, node.name, &Declarations::value_type::first) == variables_.end())
+        report_undeclared(node);
+      return {range};
+    }
     if (node.name.starts_with("opt")) return {resolve_overload(typed, "value", /*method=*/true, {range})};
     if (range.is("map")) return range.parameters;
     if (range.is("list"))
@@ -265,6 +270,7 @@ class Checker {
       require_one_type(typed, 1, 2);
     }
     if (node.kind == Kind::kCall) check_literal_argument(node);
+    if (node.kind == Kind::kCall && node.name == "format") check_literal_format(typed);
   }
 
   void require_one_type(const Typed& literal, size_t first, size_t stride) {
@@ -276,12 +282,24 @@ class Checker {
   }
 
   void check_literal_argument(const Expression& node) {
-    if (node.name != "duration" && node.name != "timestamp" && node.name != "matches") return;
-    const Expression& argument = node.parts.back();
+    const bool takes_pattern = node.name == "matches" || node.name == "find" || node.name == "findAll";
+    if (!takes_pattern && node.name != "duration" && node.name != "timestamp") return;
+    const Expression& argument = node.parts[takes_pattern ? 1 : 0];
     if (argument.kind != Kind::kLiteral) return;
-    std::vector<Value> arguments(node.parts.size(), argument.literal);
-    if (node.name == "matches") arguments[0] = std::string();
+    std::vector<Value> arguments{argument.literal};
+    if (takes_pattern) arguments.insert(arguments.begin(), Value(std::string()));
     if (!cel::call(node.name, arguments).ok()) report(argument, fmt::format("invalid {} argument", node.name));
+  }
+
+  void check_literal_format(const Typed& call) {
+    const Expression& pattern = call.expression->parts.front();
+    const Typed& list = call.parts.back();
+    if (pattern.kind != Kind::kLiteral || list.expression->kind != Kind::kList) return;
+    std::vector<std::string> types;
+    types.reserve(list.parts.size());
+    for (const Typed& part : list.parts) types.push_back(part.type.name);
+    if (const Status fits = check_format(*pattern.literal.as<std::string>(), types); !fits.ok())
+      report(*call.expression, fits.message());
   }
 
   const std::string_view text_;

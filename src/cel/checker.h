@@ -12,7 +12,7 @@
 
 namespace trireme::cel {
 
-/// The variables that an expression may use.
+/// The variables that an expression may use. The macro `cel.bind` must be declared, too.
 using Declarations = std::vector<std::pair<std::string, Type>>;
 
 /// A node of an expression with its type. Refers to the node.

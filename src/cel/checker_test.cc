@@ -44,6 +44,23 @@ TEST(CheckerTest, NamesTheFaultAndItsPlace) {
   EXPECT_EQ(type_or_error("self.text.matches('(')"), "ERROR: <input>:1:19: invalid matches argument");
 }
 
+TEST(CheckerTest, RefusesLiteralPatternsThatCannotWork) {
+  EXPECT_EQ(type_or_error("self.text.find('(')"), "ERROR: <input>:1:16: invalid find argument");
+  EXPECT_EQ(type_or_error("self.text.findAll('(?=a)', 2)"), "ERROR: <input>:1:19: invalid findAll argument");
+  EXPECT_EQ(type_or_error("'%d'.format([self.text])"),
+            "ERROR: <input>:1:12: error during formatting: clause %d cannot be used on string");
+  EXPECT_EQ(type_or_error("'%s %s'.format([1])"), "ERROR: <input>:1:15: index 1 out of range");
+  EXPECT_EQ(type_or_error("'%s'.format([1, 2])"),
+            "ERROR: <input>:1:12: too many arguments supplied to string.format (expected 1, got 2)");
+  EXPECT_EQ(type_or_error("'%d%% %.1f %s'.format([self.count, dyn(self.text), self.names])"), "string");
+}
+
+TEST(CheckerTest, BindsOnlyWhereThatIsDeclared) {
+  EXPECT_EQ(type_or_error("cel.bind(a, 1, a)"),
+            "ERROR: <input>:1:9: undeclared reference to 'cel.bind' (in container '')");
+  EXPECT_TRUE(check_text("cel.bind(a, 1, a)", {{"cel.bind", Type()}}).ok());
+}
+
 TEST(CheckerTest, TypesThatDoubleInEachStepStaySmall) {
   std::string text = "[1]";
   for (int i = 0; i < 100; ++i) text += ".map(a, {a: a})";

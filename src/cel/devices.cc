@@ -82,7 +82,7 @@ Result<DeviceSelector> DeviceSelector::compile(std::string_view text) {
 Status DeviceSelector::check(std::string_view text) {
   TRY_ASSIGN(const DeviceSelector selector, compile(text));
   const Type device = device_type();
-  const auto typed = cel::check(*selector.expression_, text, {{"device", device}});
+  const auto typed = cel::check(*selector.expression_, text, {{"device", device}, {"cel.bind", Type()}});
   if (!typed.ok()) return typed.status().with_context("compilation failed");
   if (!typed->type.is("bool") && !typed->type.is("dyn"))
     return Status::bad_request("must evaluate to bool or the unknown type, not " + typed->type.to_string());

@@ -478,7 +478,7 @@ TEST_F(DefaultChainTest, APolicyHasVariablesAndABudget) {
       "variables":[{"name":"unused","expression":"object.missing"},{"name":"all","expression":"variables"},
                    {"name":"letters","expression":"object.metadata.name.split('')"}],
       "validations":[{"expression":"size(variables.letters) != 2","message":"two"},
-                     {"expression":"cel.bind(l, variables.letters, l.all(a, l.all(b, l.all(c, l.all(d, true)))))"}],
+                     {"expression":"[variables.letters].all(l, l.all(a, l.all(b, l.all(c, l.all(d, true)))))"}],
       "matchConstraints":{"resourceRules":)json";
   ASSERT_EQ(admin("POST", kRegistration + "validatingadmissionpolicies", policy + kEverything + "}}}").status, 201);
   ASSERT_EQ(admin("POST", kRegistration + "validatingadmissionpolicybindings",
