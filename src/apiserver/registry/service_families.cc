@@ -32,9 +32,9 @@ std::string inferred_policy(const Service* stored, const Service& service) {
   return std::string(api::corev1::kIPFamilyPolicySingleStack);
 }
 
-/// Whether `now` is a shorter form of `before`.
+/// An empty list is not specified.
 bool is_reduced(const std::vector<std::string>& before, const std::vector<std::string>& now) {
-  return !now.empty() && now.size() < before.size() && now[0] == before[0];
+  return !now.empty() && now.size() < before.size();
 }
 
 void follow_policy_change(const Service& stored, Service& service, ErrorList& errors) {
