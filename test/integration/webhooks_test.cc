@@ -139,6 +139,17 @@ TEST_F(Webhooks, AreAuditedWithTheirPatchOnlyWhereTheRequestIs) {
   EXPECT_THAT(audited_->get("patch.webhook.admission.k8s.io/round_0_index_0"), HasSubstr(R"("path":"/data/c")"));
 }
 
+TEST_F(Webhooks, CannotChangeTheKindOrVersion) {
+  start(Level::kMetadata);
+  install("w");
+  for (const std::string field : {"kind", "apiVersion"}) {
+    answer_with(R"([{"op":"replace","value":"Other","path":"/)" + field + R"("}])");
+    const Answer answer = create("a");
+    EXPECT_EQ(answer.status, 500);
+    EXPECT_THAT(answer.body, HasSubstr("may not change the object's " + field));
+  }
+}
+
 TEST_F(Webhooks, CannotDamageManagedFields) {
   start(Level::kMetadata);
   install("w");

@@ -101,6 +101,12 @@ Result<const Review*> Reviews::in(const api::ResourceInfo& version) {
 }
 
 Result<bool> Reviews::replace_object(const api::ResourceInfo& version, const api::Value& object) {
+  TRY_ASSIGN(const Review* review, in(version));
+  TRY_ASSIGN(const api::Value* shown, review->object.whole());
+  for (const char* field : {"apiVersion", "kind"}) {
+    if (const std::string_view now = object.text_at({field}); !now.empty() && now != shown->text_at({field}))
+      return Status::bad_request(fmt::format("a patch may not change the object's {}", field));
+  }
   const api::Object before = attributes_.object->clone();
   TRY(store(version, object));
   return !api::validation::semantic_equal(before.type(), before.data(), attributes_.object->data());
