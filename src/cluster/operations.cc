@@ -208,6 +208,8 @@ Status Cluster::change(const SettingChange& change, const std::optional<ProxyVar
   TRY_ASSIGN(const ProxyVariables former_proxy, stored_proxy(folder_));
   if (spec.to_json() == former.to_json() && proxy.value_or(former_proxy) == former_proxy) return {};
   TRY(check_may_start(spec));
+  if (::isatty(STDERR_FILENO) != 0)
+    fmt::print(stderr, "Restarting the nodes. If you interrupt this, run `trireme cluster start` afterwards.\n");
   TRY(stop_nodes(folder_, former));
   Status changed = store_settings(std::move(spec), proxy);
   if (changed.ok()) changed = start_checked();

@@ -55,6 +55,10 @@ Status add_host_setting(const std::string& setting, Spec& spec) {
     };
     if (!spec.no_node && std::ranges::none_of(spec.mounts, is_same))
       spec.mounts.push_back({value, value, /*is_read_only=*/!is_written, /*is_for_setting=*/true});
+  } else if (setting.starts_with("audit-log-path=") && value != "-" && !spec.no_node &&
+             std::ranges::none_of(spec.mounts, has_value)) {
+    fmt::print(stderr, "Warning: the audit log stays inside the servers. To get it on this host, create {} first\n",
+               value);
   }
   spec.settings.push_back(setting.substr(0, equals + 1) + value);
   return {};
