@@ -48,20 +48,27 @@ Counters::Counters(std::string name, std::string help, Labels labels)
 
 std::atomic<uint64_t>& Counters::of(const Labels& values) {
   const std::lock_guard lock(mutex_);
-  return values_.try_emplace(values, 0).first->second;
+  auto& series = series_.use(values);
+  series.is_pinned = true;
+  return series.value;
+}
+
+void Counters::add(const Labels& values, uint64_t by) {
+  const std::lock_guard lock(mutex_);
+  series_.use(values).value += by;
 }
 
 uint64_t Counters::value(const Labels& values) const {
   const std::lock_guard lock(mutex_);
-  const auto found = values_.find(values);
-  return found == values_.end() ? 0 : found->second.load();
+  const auto found = series_.all().find(values);
+  return found == series_.all().end() ? 0 : found->second.value.load();
 }
 
 void Counters::print(std::string& out) const {
   const std::lock_guard lock(mutex_);
   print_head(out, name_, "counter", help_);
-  for (const auto& [values, count] : values_) {
-    out += fmt::format("{}{} {}\n", name_, label_text(labels_, values), count.load());
+  for (const auto& [values, series] : series_.all()) {
+    out += fmt::format("{}{} {}\n", name_, label_text(labels_, values), series.value.load());
   }
 }
 
@@ -98,13 +105,20 @@ Histograms::Histograms(std::string name, std::string help, Labels labels, std::v
 
 Distribution& Histograms::of(const Labels& values) {
   const std::lock_guard lock(mutex_);
-  return values_.try_emplace(values, bounds_).first->second;
+  auto& series = series_.use(values, bounds_);
+  series.is_pinned = true;
+  return series.value;
+}
+
+void Histograms::observe(const Labels& values, Duration duration) {
+  const std::lock_guard lock(mutex_);
+  series_.use(values, bounds_).value.observe(duration);
 }
 
 void Histograms::print(std::string& out) const {
   const std::lock_guard lock(mutex_);
   print_head(out, name_, "histogram", help_);
-  for (const auto& [values, distribution] : values_) distribution.print(out, name_, labels_, values);
+  for (const auto& [values, series] : series_.all()) series.value.print(out, name_, labels_, values);
 }
 
 }  // namespace trireme::metrics

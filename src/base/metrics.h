@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <map>
@@ -7,6 +8,7 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -24,6 +26,41 @@ void print_head(std::string& out, std::string_view name, std::string_view type, 
 /// `{a="x",b="y"}`, values escaped; empty without labels. `extra` (such as `le="1"`) comes last.
 std::string label_text(const Labels& names, const Labels& values, std::string_view extra = {});
 
+/// The series of one name, by the values of their labels. Users choose some labels, such as the name of a webhook. So
+/// beyond `kMaxSeries` a new series replaces the one that has been unused for the longest time. Not thread-safe.
+template <typename Value>
+class SeriesMap {
+ public:
+  static constexpr size_t kMaxSeries = 500;
+
+  struct Series {
+    template <typename... Arguments>
+    explicit Series(const Arguments&... arguments) : value(arguments...) {}
+
+    Value value;
+    uint64_t last_use = 0;
+    bool is_pinned = false;  ///< A caller refers to `value`, so the series is never replaced.
+  };
+
+  /// A new series is constructed from `arguments`.
+  template <typename... Arguments>
+  Series& use(const Labels& values, const Arguments&... arguments) {
+    const auto [used, is_new] = series_.try_emplace(values, arguments...);
+    used->second.last_use = ++uses_;
+    if (is_new && series_.size() > kMaxSeries) {
+      const auto oldest = std::ranges::min_element(
+          series_, {}, [](const auto& entry) { return std::pair(entry.second.is_pinned, entry.second.last_use); });
+      if (oldest != used) series_.erase(oldest);
+    }
+    return used->second;
+  }
+  const std::map<Labels, Series>& all() const { return series_; }
+
+ private:
+  std::map<Labels, Series> series_;
+  uint64_t uses_ = 0;
+};
+
 /// Counters of one name, told apart by the values of their labels. One that was never touched is not printed, unless
 /// there are no labels.
 class Counters {
@@ -31,7 +68,7 @@ class Counters {
   Counters(std::string name, std::string help, Labels labels = {});
   /// The counter itself, for those who count often; lives as long as this.
   std::atomic<uint64_t>& of(const Labels& values);
-  void add(const Labels& values, uint64_t by = 1) { of(values) += by; }
+  void add(const Labels& values, uint64_t by = 1);
   uint64_t value(const Labels& values) const;
   void print(std::string& out) const;
 
@@ -39,7 +76,7 @@ class Counters {
   const std::string name_, help_;
   const Labels labels_;
   mutable std::mutex mutex_;
-  std::map<Labels, std::atomic<uint64_t>> values_;
+  SeriesMap<std::atomic<uint64_t>> series_;
 };
 
 /// Durations in seconds, or other numbers, by buckets.
@@ -66,7 +103,7 @@ class Histograms {
   Histograms(std::string name, std::string help, Labels labels, std::vector<double> bounds);
   /// As Counters::of.
   Distribution& of(const Labels& values);
-  void observe(const Labels& values, Duration duration) { of(values).observe(duration); }
+  void observe(const Labels& values, Duration duration);
   void print(std::string& out) const;
 
  private:
@@ -74,7 +111,7 @@ class Histograms {
   const Labels labels_;
   const std::vector<double> bounds_;
   mutable std::mutex mutex_;
-  std::map<Labels, Distribution> values_;
+  SeriesMap<Distribution> series_;
 };
 
 /// Whoever has metrics besides those that all of its kind have.

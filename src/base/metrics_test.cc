@@ -22,6 +22,26 @@ TEST(MetricsTest, CountersArePrintedByTheirLabels) {
             "jobs_total{mode=\"a \\\"quoted\\\\\\\"\\nname\",result=\"ok\"} 1\n");
 }
 
+TEST(MetricsTest, NewSeriesReplaceThoseThatAreNoLongerUsed) {
+  constexpr size_t kMaxSeries = SeriesMap<int>::kMaxSeries;
+  Counters counters("calls_total", "Calls", {"name"});
+  Histograms durations("call_seconds", "Durations", {"name"}, {});
+  std::atomic<uint64_t>& held = counters.of({"held"});
+  for (size_t i = 0; i < 2 * kMaxSeries; ++i) {
+    counters.add({"busy"});
+    counters.add({std::to_string(i)});
+    durations.observe({std::to_string(i)}, milliseconds(1));
+  }
+  ++held;
+  EXPECT_EQ(counters.value({"held"}), 1u);
+  EXPECT_EQ(counters.value({"busy"}), 2 * kMaxSeries);
+  EXPECT_EQ(counters.value({"0"}), 0u);
+  EXPECT_EQ(counters.value({std::to_string(2 * kMaxSeries - 1)}), 1u);
+  std::string out;
+  durations.print(out);
+  EXPECT_EQ(std::ranges::count(out, '\n'), 2 + 3 * kMaxSeries);
+}
+
 TEST(MetricsTest, OneWithoutLabelsIsThereFromTheBeginning) {
   const Counters counters("lost_total", "Lost");
   std::string out;
