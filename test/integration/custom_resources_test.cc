@@ -93,6 +93,18 @@ TEST_F(CustomResources, AreServedAsSoonAsTheirDefinitionIsThere) {
   EXPECT_EQ(server_.get("/apis/stable.example.com/v2/crontabs").status, 404);
 }
 
+TEST_F(CustomResources, TheirMetricsGoWithTheirDefinition) {
+  define();
+  ASSERT_EQ(server_.post(std::string(kTabs), cron_tab("a")).status, 201);
+  EXPECT_THAT(server_.get("/metrics").body, testing::HasSubstr(R"(resource="crontabs")"));
+
+  ASSERT_EQ(server_.remove(std::string(kDefinitions) + "/crontabs.stable.example.com").status, 200);
+  ASSERT_TRUE(soon("/apis/stable.example.com", 404));
+  const std::string metrics = server_.get("/metrics").body;
+  EXPECT_THAT(metrics, testing::Not(testing::HasSubstr("crontabs")));
+  EXPECT_THAT(metrics, testing::HasSubstr(R"(apiserver_request_total{code="201",group="apiextensions.k8s.io")"));
+}
+
 TEST_F(CustomResources, DefaultsAndPruning) {
   define();
   const Answer made = server_.post(

@@ -274,9 +274,10 @@ struct Definitions::State {
   }
 };
 
-Definitions::Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_connectors)
+Definitions::Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_connectors, OnRemoval on_removal)
     : caches_(std::move(caches)),
       webhooks_(std::make_shared<webhook::Client>(caches_, std::move(pod_connectors))),
+      on_removal_(std::move(on_removal)),
       state_(std::make_shared<State>()) {
   // Called while a cache is filled or follows the store: it must not wait for anything, and takes what is known.
   caches_->set_refine([state = state_](const api::ResourceInfo& resource, api::Object& object) {
@@ -321,6 +322,7 @@ Result<std::shared_ptr<const Served>> Definitions::served() {
   std::ranges::sort(fresh->definitions, {}, [](const DefinitionPointer& each) {
     return std::tie(each->definition->spec.group, each->definition->spec.names.plural);
   });
+  const size_t changed_count = outdated.size();
   for (const DefinitionPointer& before : old->definitions) {
     if (!fresh->find(before->definition->metadata.name)) outdated.push_back(before->storage->resource);
   }
@@ -330,6 +332,7 @@ Result<std::shared_ptr<const Served>> Definitions::served() {
   }
   // Read again, with the new schema; watches end, and whoever watched lists anew.
   for (const api::ResourceInfo* resource : outdated) caches_->forget(*resource);
+  if (outdated.size() > changed_count) on_removal_(*fresh);
   return std::shared_ptr<const Served>(fresh);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -80,8 +81,11 @@ struct Served {
 /// Follows the definitions in the store. What it hands out is immutable. Thread-safe.
 class Definitions {
  public:
+  /// Gets the remaining definitions after one has been removed. It must not call `served` or `find`.
+  using OnRemoval = std::function<void(const Served&)>;
+
   /// Fills in the defaults of custom objects that `caches` reads from the store, from then on.
-  Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_connectors);
+  Definitions(std::shared_ptr<Caches> caches, PodConnectors pod_connectors, OnRemoval on_removal);
   ~Definitions();
 
   /// As of now, every acknowledged write included.
@@ -93,6 +97,7 @@ class Definitions {
   struct State;
   std::shared_ptr<Caches> caches_;
   std::shared_ptr<webhook::Client> webhooks_;
+  OnRemoval on_removal_;
   std::mutex mutex_;  ///< Held while a new state is made.
   std::shared_ptr<State> state_;
 };

@@ -45,11 +45,18 @@ void Metrics::finished(const RequestInfo& info, bool custom, int code, Duration 
   auto found = series_.find(key);
   if (found == series_.end()) {
     if (series_.size() >= kMaxSeries) return;
-    found = series_.emplace(std::move(key), Series()).first;
+    found = series_.emplace(std::move(key), Series{.is_custom = custom}).first;
   }
   ++found->second.by_code[code];
   ++found->second.durations.counts[bucket];
   found->second.durations.sum += seconds;
+}
+
+void Metrics::drop_undefined(const std::function<bool(std::string_view, std::string_view)>& is_defined) {
+  const std::scoped_lock lock(mutex_);
+  std::erase_if(series_, [&](const auto& entry) {
+    return entry.second.is_custom && !is_defined(entry.first.group, entry.first.resource);
+  });
 }
 
 std::string Metrics::text() const {

@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -22,6 +23,8 @@ class Metrics {
 
   /// `custom`: the resource is one of a custom kind; of others only the built-in ones are counted by name.
   void finished(const RequestInfo& info, bool custom, int code, Duration took);
+  /// Deletes the series of the custom resources for which `is_defined` is false.
+  void drop_undefined(const std::function<bool(std::string_view group, std::string_view resource)>& is_defined);
   /// Counts a request as being executed for as long as it lives.
   class InFlight {
    public:
@@ -51,8 +54,9 @@ class Metrics {
     double sum = 0;
   };
   struct Series {
-    std::map<int, uint64_t> by_code;
-    Durations durations;
+    bool is_custom = false;
+    std::map<int, uint64_t> by_code = {};
+    Durations durations = {};
   };
   static constexpr size_t kMaxSeries = 5000;  ///< Clients choose the labels of failed requests.
 

@@ -107,7 +107,13 @@ Status may_create(authz::Authorizer& authorizer, const RequestContext& context) 
 Registry::Registry(const Options& options, std::shared_ptr<Metrics> metrics)
     : options_(options),
       clock_(options.clock),
-      definitions_(std::make_shared<extensions::Definitions>(options.caches, options.pod_connectors)),
+      definitions_(std::make_shared<extensions::Definitions>(options.caches, options.pod_connectors,
+                                                             [metrics](const extensions::Served& left) {
+                                                               metrics->drop_undefined([&](std::string_view group,
+                                                                                           std::string_view resource) {
+                                                                 return left.find(group, resource) != nullptr;
+                                                               });
+                                                             })),
       lifecycle_(std::make_shared<extensions::Lifecycle>(options.caches, definitions_, options.clock)),
       storage_(std::make_shared<Storage>(options.caches, options.clock, options.event_ttl)),
       reader_(options.caches, options.clock, std::move(metrics), options.random),
