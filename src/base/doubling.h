@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 
 #include "base/clock.h"
 
@@ -19,5 +20,8 @@ constexpr Duration doubled_times(Duration first, int doublings, Duration longest
   for (int i = 0; i < doublings && delay < longest; ++i) delay = doubled(delay, longest);
   return delay;
 }
+
+/// Between half of `delay` and all of it, so that clients that have failed together do not return together.
+constexpr Duration jittered_down(Duration delay, uint32_t random) { return delay * (50 + random % 51) / 100; }
 
 }  // namespace trireme

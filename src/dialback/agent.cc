@@ -47,8 +47,7 @@ void Agent::run(const std::stop_token& stop) {
     const bool has_worked = clock_->monotonic() - began > kLongestListenPause;
     pause = has_worked ? kFirstListenPause
                        : doubled(pause, ended.is(Reason::kNotFound) ? kLongestPauseAfterRefusal : kLongestListenPause);
-    // Between half of the pause and all of it, so that the nodes of a restarted server do not return together.
-    if (!clock_->sleep_for(pause * (50 + api::system_random() % 51) / 100, stop)) return;
+    if (!clock_->sleep_for(jittered_down(pause, api::system_random()), stop)) return;
   }
 }
 

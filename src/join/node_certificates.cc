@@ -6,6 +6,7 @@
 #include <random>
 #include <utility>
 
+#include "api/names.h"
 #include "api/node_authority.h"
 #include "base/cut_off.h"
 #include "base/doubling.h"
@@ -380,7 +381,7 @@ void NodeCertificates::run(std::stop_token stop) {
 
     std::unique_lock lock(mutex_);
     if (generation_ != generation) continue;  // interrupted for the new addresses
-    Duration wait = retry;
+    Duration wait = jittered_down(retry, api::system_random());
     if (status.ok()) {
       const WallTime next =
           std::min(client_held_->renew_at, asks_for_serving_ ? serving_held_->renew_at : WallTime::max());

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "api/names.h"
 #include "base/clock.h"
 #include "base/doubling.h"
 #include "base/log.h"
@@ -21,7 +22,8 @@ Status wait_to_start(const config::Machine& machine, health::PartName part, cons
       log::warning("The start waits", {{"problem", problem.text()}});
       static_cast<void>(health::write_problems_file(machine.problems_file(), {problem}));  // The log has it, too.
     }
-    if (!real_clock()->sleep_for(pause, stop)) return Status::timeout("stopped while the start was waiting");
+    if (!real_clock()->sleep_for(jittered_down(pause, api::system_random()), stop))
+      return Status::timeout("stopped while the start was waiting");
   }
 }
 

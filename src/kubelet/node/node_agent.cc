@@ -9,8 +9,10 @@
 #include "api/dial_back.h"
 #include "api/ingress_source.h"
 #include "api/local_path.h"
+#include "api/names.h"
 #include "api/validation/resources.h"
 #include "api/value.h"
+#include "base/doubling.h"
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "client/time_limit.h"
@@ -369,6 +371,7 @@ void NodeAgent::run(std::stop_token stop) {
     if (!troubled) troubled_since.reset();
     if (troubled && !troubled_since) troubled_since = now;
     if (troubled) wait = std::min<Duration>(wait, now - *troubled_since > kSoon ? kLateCheck : kUnreadyCheck);
+    if (failing) wait = jittered_down(wait, api::system_random());
     std::stop_token awake;
     {
       const std::lock_guard lock(mutex_);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/names.h"
 #include "api/types/coordinationv1.h"
 #include "base/doubling.h"
 #include "base/log.h"
@@ -24,11 +25,15 @@ void NodeLease::run(int32_t duration_seconds, const std::stop_token& stop) {
     Duration wait = std::max<Duration>(began + period - clock_->monotonic(), Duration::zero());
     if (renewed.ok()) {
       was_renewed_ = true;
-      if (std::exchange(failures, 0) > 0) log::info("The node's lease is renewed again", {{"node", name_}});
+      if (std::exchange(failures, 0) > 0) {
+        log::info("The node's lease is renewed again", {{"node", name_}});
+        wait = jittered_down(wait, api::system_random());  // Otherwise all nodes stay in step after an outage.
+      }
     } else {
       if (failures == 0)
         log::warning("Could not renew the node's lease; will try again", {{"node", name_}, {"error", renewed}});
-      wait = doubled_times(std::chrono::milliseconds(100), failures++, std::chrono::seconds(1));
+      wait = jittered_down(doubled_times(std::chrono::milliseconds(100), failures++, std::chrono::seconds(1)),
+                           api::system_random());
     }
     if (!clock_->sleep_for(wait, stop) || stop.stop_requested()) return;
   }
