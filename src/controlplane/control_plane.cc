@@ -24,6 +24,7 @@
 #include "controlplane/elected.h"
 #include "controlplane/etcd_member.h"
 #include "controlplane/etcd_members.h"
+#include "controlplane/etcd_metrics_route.h"
 #include "controlplane/handover.h"
 #include "controlplane/identity_route.h"
 #include "controlplane/key_route.h"
@@ -97,6 +98,8 @@ class InProcessControlPlane final : public ControlPlane {
                               /*authorize=*/true);
                  api.add_path(std::string(join::kStandbyPath), standbys_, /*authorize=*/true);
                  api.add_path(std::string(kIdentityPath), identity_route(machine_, shares_store()), /*authorize=*/true);
+                 if (settings_.store.runs_member)
+                   api.add_path("/metrics/etcd", etcd_metrics_route(settings_.store.member), /*authorize=*/true);
                  api.add_path(std::string(kKeysPath),
                               key_route(
                                   settings_, [this] { return started_api_.load(); }, clock_),

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
+#include <iterator>
 #include <utility>
 
 #include "base/host_port.h"
@@ -138,6 +140,25 @@ Status check_etcd_program(const std::string& folder) {
 std::string lasting_flags(std::vector<std::string> words) {
   std::erase_if(words, [](const std::string& word) { return word.starts_with("--initial-cluster"); });
   return join_texts(words, " ");
+}
+
+/// An operator can replace each of these by its environment variable. etcd refuses to start with both.
+std::vector<std::string> tuning_flags() {
+  std::vector<std::string> flags;
+  const auto add = [&](const char* variable, const char* flag) {
+    if (std::getenv(variable) == nullptr) flags.emplace_back(flag);
+  };
+  // etcd keeps the entries since its last snapshot in memory.
+  add("ETCD_SNAPSHOT_COUNT", "--snapshot-count=10000");
+  // A write is durable once it is in etcd's log. Each commit of the database rewrites several pages more.
+  add("ETCD_BACKEND_BATCH_INTERVAL", "--backend-batch-interval=10s");
+  add("ETCD_BACKEND_BATCH_LIMIT", "--backend-batch-limit=200");
+  if (host::version_of_program("etcd") >= host::ProgramVersion{3, 6}) {
+    add("ETCD_FEATURE_GATES", "--feature-gates=InitialCorruptCheck=true");
+  } else {
+    add("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", "--experimental-initial-corrupt-check=true");
+  }
+  return flags;
 }
 
 /// Behind NAT, no interface has the advertised address. Go listens in both families for 0.0.0.0.
@@ -299,6 +320,7 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--pre-vote=true",  // A member that returns from a partition does not depose the leader.
             "--logger=zap",
             "--log-level=warn"};
+  std::ranges::move(tuning_flags(), std::back_inserter(words_));
   if (own.drops_others) words_.emplace_back("--force-new-cluster");
   identity_ = linux::read_file(identity_file(own.folder)).value_or("");
   TRY_ASSIGN(trusted_, linux::read_file(own.files.authority));

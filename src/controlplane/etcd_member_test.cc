@@ -8,12 +8,15 @@
 #include <filesystem>
 #include <map>
 
+#include "api/value.h"
 #include "controlplane/etcd_members.h"
 #include "controlplane/etcd_upkeep.h"
 #include "linux/file.h"
 #include "linux/process.h"
+#include "net/transport.h"
 #include "store/checks.h"
 #include "store/etcd_store.h"
+#include "support/eventually.h"
 #include "support/raw_listener.h"
 #include "support/virtual_clock.h"
 
@@ -172,6 +175,39 @@ TEST_F(EtcdMemberTest, AFileOfMostlyFreePagesIsDefragmented) {
   ASSERT_GT(own.space()->file_bytes, 12 << 20);
   ASSERT_TRUE(EtcdUpkeep(own, 32 << 20, clock_).tend().ok());
   EXPECT_LT(own.space()->file_bytes, 1 << 20);
+}
+
+TEST_F(EtcdMemberTest, ChecksWriteNothing) {
+  const auto member = EtcdMember::start(options("a"), clock_).value();
+  const auto log_length = [&] {
+    const std::string pki = folder_ + "/pki/etcd/";
+    const auto tls = etcd_client_tls({pki + "ca.crt", pki + "member.crt", pki + "member.key"}).value();
+    const auto etcd = net::http_transport({.base_url = urls_.at("a"), .tls = tls}).value();
+    const auto status = etcd->round_trip({.method = "POST", .target = "/v3/maintenance/status", .body = "{}"}).value();
+    return std::stoi(std::string(api::parse_value(status.body).value().text_at({"raftIndex"})));
+  };
+  const int before = log_length();
+  EtcdMembers own = members(urls_.at("a"));
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(own.check().ok());
+  EXPECT_LT(log_length() - before, 5);  // A new member also records its version.
+}
+
+TEST_F(EtcdMemberTest, AnOperatorsVariableReplacesATuningFlag) {
+  ::setenv("ETCD_SNAPSHOT_COUNT", "500", /*replace=*/1);
+  const auto member = EtcdMember::start(options("a"), clock_);
+  ::unsetenv("ETCD_SNAPSHOT_COUNT");
+  ASSERT_TRUE(member.ok()) << member.status().to_string();
+  const std::vector<std::string> words = linux::command_line_of(linux::read_pid_file(folder_ + "/a/etcd.pid"));
+  EXPECT_EQ(std::ranges::count(words, "--snapshot-count=10000"), 0);
+  EXPECT_EQ(std::ranges::count(words, "--backend-batch-interval=10s"), 1);
+}
+
+TEST_F(EtcdMemberTest, AWriteOutlivesAKillBeforeTheDatabasesCommit) {
+  const auto member = EtcdMember::start(options("a"), clock_).value();
+  ASSERT_TRUE(store_in("a")->put("/registry/kept", share("value"), 0).ok());
+  ASSERT_EQ(::kill(linux::read_pid_file(folder_ + "/a/etcd.pid"), SIGKILL), 0);
+  EXPECT_TRUE(test::Eventually{.limit = std::chrono::seconds(60)}(
+      [&] { return members(urls_.at("a")).check().ok() && store_in("a")->get("/registry/kept").ok(); }));
 }
 
 TEST_F(EtcdMemberTest, IsStartedAgainWhenItEnds) {

@@ -41,6 +41,13 @@ int64_t number_in(std::string_view digits) {
 
 std::string with_id(const std::string& id) { return fmt::format(R"({{"ID":"{}"}})", id); }
 
+net::Request call_request(const std::string& method, std::string body) {
+  net::Request request{.method = "POST", .target = "/v3/" + method, .body = std::move(body)};
+  request.headers.add("Content-Type", "application/json");
+  request.headers.add("Grpc-Metadata-Hasleader", "true");  // A member without a leader refuses at once.
+  return request;
+}
+
 }  // namespace
 
 Result<EtcdMembers> EtcdMembers::connect(const std::vector<std::string>& servers, const net::TlsClientOptions& tls,
@@ -55,13 +62,7 @@ Result<EtcdMembers> EtcdMembers::connect(const std::vector<std::string>& servers
 }
 
 Result<std::string> EtcdMembers::call(const std::string& method, std::string body, const std::stop_token& stop) {
-  net::Request request;
-  request.method = "POST";
-  request.target = "/v3/" + method;
-  request.headers.add("Content-Type", "application/json");
-  request.headers.add("Grpc-Metadata-Hasleader", "true");  // A member without a leader refuses at once.
-  request.body = std::move(body);
-  auto answer = transport_->round_trip(request, stop);
+  auto answer = transport_->round_trip(call_request(method, std::move(body)), stop);
   if (!answer.ok()) return answer.status().with_context("etcd");
   if (answer->status != 200) return read_etcd_failure(answer->status, answer->body);
   return std::move(answer->body);
@@ -90,6 +91,12 @@ Result<std::string> EtcdMembers::cluster_version(const std::stop_token& stop) {
 }
 
 Status EtcdMembers::check(const std::stop_token& stop) {
+  // A read needs a quorum, too. In etcd 3.4, each request for /health is written to the log of every member.
+  net::Request read = call_request("kv/range", fmt::format(R"({{"key":"{}"}})", base64_encode("health")));
+  read.headers.add("Grpc-Timeout", "1S");
+  const auto found = transport_->round_trip(read, stop);
+  if (!found.ok() || found->status == 200) return found.status().with_context("etcd");
+  // A learner refuses reads, and so does a member with the alarm CORRUPT.
   net::Request request;
   request.target = "/health";
   const auto answer = transport_->round_trip(request, stop);
