@@ -181,6 +181,11 @@ Status check_version_fits(const std::string& folder, const std::string& version_
   return program && data ? host::check_containerd_reads(*program, *data, folder) : Status();
 }
 
+/// Go lets a heap double between collections. The shims use this percentage instead, and it suits containerd too.
+linux::Environment memory_settings() {
+  return std::getenv("GOGC") == nullptr ? linux::Environment{{"GOGC", "40"}} : linux::Environment();
+}
+
 /// Invalid if nothing listens.
 Descriptor connect_to_containerd(const std::string& socket) {
   sockaddr_un address{};
@@ -311,9 +316,10 @@ Status Containerd::launch() {
   if (!linux::find_program("containerd")) {
     return Status::not_found("containerd is not installed; on Debian: apt-get install containerd runc");
   }
-  TRY_ASSIGN(const linux::ChildProcess child,
-             linux::ChildProcess::spawn(
-                 {{"containerd", "--config", configuration_file_}, {}, log_file_, /*new_session=*/true}));
+  TRY_ASSIGN(
+      const linux::ChildProcess child,
+      linux::ChildProcess::spawn(
+          {{"containerd", "--config", configuration_file_}, memory_settings(), log_file_, /*new_session=*/true}));
   pid_ = child.pid();
   linux::KeptProcess(linux::kKeptContainerd, folder_).record(pid_);
   // Under its shims the containers outlive it, but nothing can be started or stopped without it: it is the last to go.

@@ -74,6 +74,23 @@ TEST_F(ContainerdTest, OneIsLeftWhenItIsStartedAnew) {
   EXPECT_THAT(running(), IsEmpty());
 }
 
+TEST_F(ContainerdTest, KeepsASmallHeapUnlessTheOperatorSaysOtherwise) {
+  const test::RawListener socket(folder_ + "/socket");
+  install("echo $GOGC >>" + folder_ + "/percents; ln -s " + folder_ + "/socket " + options_.containerd_folder() +
+          "/containerd.sock");
+  Runtime runtime(real_clock());
+  const auto prepare = [&] {
+    return runtime.prepare({.machine = {options_}, .runtime = {.cni_config_folder = "/one", .cni_bin_dir = folder_}});
+  };
+  ::setenv("GOGC", "200", /*replace=*/1);
+  EXPECT_TRUE(prepare().ok());
+  runtime.stop(/*remove_pods=*/false);
+  ::unsetenv("GOGC");
+  EXPECT_TRUE(prepare().ok());
+  runtime.stop(/*remove_pods=*/false);
+  EXPECT_EQ(linux::read_file(folder_ + "/percents").value_or(""), "200\n40\n");
+}
+
 TEST_F(ContainerdTest, OutlivesTheNodeWhileItHasContainers) {
   const test::RawListener socket(folder_ + "/socket");
   install("ln -s " + folder_ + "/socket " + options_.containerd_folder() + "/containerd.sock");
