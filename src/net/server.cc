@@ -28,6 +28,7 @@
 #include "base/log.h"
 #include "base/thread_name.h"
 #include "base/watched_loop.h"
+#include "net/backlog.h"
 #include "net/session.h"
 #include "net/socket_stream.h"
 #include "net/tls_context.h"
@@ -710,13 +711,25 @@ class HttpServer final : public Server {
       accepting_ = false;
       if (stopping_ || error == asio::error::operation_aborted) return;
       if (!error) {
-        admit(std::move(socket));
+        admit_first_fresh(std::move(socket));
         return accept();
       }
       // Out of descriptors, most likely: the backlog waits until some are free.
       log::warning("Cannot accept a connection", {{"error", error.message()}});
       accept_later();
     });
+  }
+
+  /// The loop admits one connection a turn, so that handshakes and first lists cannot crowd out other requests.
+  void admit_first_fresh(tcp::socket socket) {
+    constexpr int kMostShedInTurn = 64;
+    for (int shed = 1; should_shed(acceptor_.native_handle(), socket.native_handle(), {}); ++shed) {
+      if (shed == kMostShedInTurn) return;
+      error_code error;
+      socket = acceptor_.accept(error);
+      if (error) return;
+    }
+    admit(std::move(socket));
   }
 
   void accept_later() {

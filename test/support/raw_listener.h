@@ -39,6 +39,7 @@ class RawListener {
   RawListener& operator=(const RawListener&) = delete;
 
   uint16_t port() const { return port_; }
+  int descriptor() const { return descriptor_; }
   std::string url() const { return "http://127.0.0.1:" + std::to_string(port_); }
   int accept() const { return ::accept(descriptor_, nullptr, nullptr); }
   /// Makes `accept` fail, also on another thread that waits in it.
