@@ -77,44 +77,50 @@ class Pods:
         wait_until(lambda: not json.loads(Api()("GET", PODS))["items"], 600, 1)
 
 
-def idle(machine, program):
+def idle(machine, pid):
     """Resident megabytes, the anonymous ones among them, and percent of a core."""
     def read():
-        fields = machine.shell(f"cat /proc/$(pgrep -ox {program})/stat").stdout.split()
+        fields = machine.shell(f"cat /proc/{pid}/stat").stdout.split()
         return int(fields[23]) * os.sysconf("SC_PAGE_SIZE") / 2**20, (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
 
     time.sleep(15)
     before = read()[1]
     time.sleep(IDLE_SECONDS)
     megabytes, after = read()
-    anonymous = int(machine.shell(f"grep RssAnon /proc/$(pgrep -ox {program})/status").stdout.split()[1]) / 1024
+    anonymous = int(machine.shell(f"grep RssAnon /proc/{pid}/status").stdout.split()[1]) / 1024
     return f"{megabytes:.0f} MB, {anonymous:.0f} MB anonymous, {(after - before) / IDLE_SECONDS * 100:.2f} % of a core"
 
 
-def measure(machine, program):
+def pid_of(machine, program):
+    return int(machine.shell(f"pgrep -x {program}").stdout)
+
+
+def measure(machine, program, pid):
     def tell(what, figure):
         print(f"{program:8} {what:32} {figure}", flush=True)
 
     pods = Pods(machine.name)
-    tell("0 pods", idle(machine, program))
+    tell("0 pods", idle(machine, pid))
     pods.start(1)  # pulls the images
     tell("one pod to Running, median of 9", f"{statistics.median(pods.start(1) for _ in range(9)):.2f} s")
     tell("a dead container, median of 9", f"{statistics.median(pods.kill(machine, number) for number in range(2, 11)):.2f} s")
     pods.delete()
     tell("50 pods at once to Running", f"{pods.start(50):.1f} s")
-    tell("50 pods", idle(machine, program))
+    tell("50 pods", idle(machine, pid))
     for _ in range(3):
         pods.start(50)
-    tell("200 pods", idle(machine, program))
+    tell("200 pods", idle(machine, pid))
     pods.delete()
 
 
 def main():
     if "--inside" in sys.argv:
         _, members = nodes.attach(os.environ[nodes.STATE])
-        measure(members["node-2"].machine, "trireme")
-        measure(members["node-3"].machine, "kubelet")
-        print(f"{'kube-proxy':41} {idle(members['node-3'].machine, 'kube-proxy')}")
+        ours, theirs = members["node-2"], members["node-3"].machine
+        # The machine's first process and the DNS fallback are named trireme, too.
+        measure(ours.machine, "trireme", int((ours.data_dir / "lock").read_text()))
+        measure(theirs, "kubelet", pid_of(theirs, "kubelet"))
+        print(f"{'kube-proxy':41} {idle(theirs, pid_of(theirs, 'kube-proxy'))}")
         return 0
     parser = argparse.ArgumentParser()
     for name in ("--trireme", "--images", "--kubelet"):
