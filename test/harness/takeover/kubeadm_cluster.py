@@ -38,10 +38,10 @@ def prepare_runtime(host):
     return release
 
 
-def prepare(host):
+def prepare(host, max_pods=77):
     host.write("/etc/systemd/system/kubelet.service", unit("/usr/local/bin/kubelet"))
     host.write("/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", KUBELET_UNIT)
-    host.write("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--max-pods=77\n")
+    host.write("/etc/default/kubelet", f"KUBELET_EXTRA_ARGS=--max-pods={max_pods}\n")
     host.write("/usr/local/bin/etcd", ETCD, 0o755)
     host.run("systemctl enable kubelet")
     return prepare_runtime(host)
@@ -58,17 +58,28 @@ def prepare_network(bed, host):
 
 
 def create(bed):
-    server, *workers = bed.hosts
+    start(bed, prepare_all(bed))
+
+
+def prepare_all(bed, servers=1, **options):
+    """Returns the release of kubeadm."""
     for host in bed.hosts:
         prepare_network(bed, host)
-    release = [prepare(host) for host in bed.hosts][0]
-    server.write("/etc/kubernetes/pki/encryption.json", ENCRYPTION)
-    server.write("/etc/patches/etcd+json.json", WITHOUT_PROBES)
+    for server in bed.hosts[:servers]:
+        server.write("/etc/kubernetes/pki/encryption.json", ENCRYPTION)
+        server.write("/etc/patches/etcd+json.json", WITHOUT_PROBES)
+    return [prepare(host, **options) for host in bed.hosts][0]
+
+
+def start(bed, release, servers=1):
+    """The first `servers` machines run the control plane."""
+    server, *others = bed.hosts
     server.write("/etc/kubeadm.yaml", "\n---\n".join(map(json.dumps, [
         {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "InitConfiguration", "nodeRegistration": {"taints": []}, "patches": {"directory": "/etc/patches"}},
         {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration", "kubernetesVersion": release, "encryptionAlgorithm": "ECDSA-P256",
          "networking": {"podSubnet": "10.200.0.0/16"},
-         "apiServer": {"certSANs": ["api.example.test"], "extraArgs": [{"name": "encryption-provider-config", "value": "/etc/kubernetes/pki/encryption.json"}]}},
+         "apiServer": {"certSANs": ["api.example.test"], "extraArgs": [{"name": "encryption-provider-config", "value": "/etc/kubernetes/pki/encryption.json"}]},
+         **({"controlPlaneEndpoint": server.address} if servers > 1 else {})},
         KUBELET | {"cgroupDriver": "systemd"},
         {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
          "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"}}])))
@@ -79,6 +90,8 @@ def create(bed):
     bed.kubectl("-n", "kube-system", "patch", "configmap/coredns", "-p", json.dumps({"data": {"Corefile": corefile}}))
     bed.kubectl("-n", "kube-system", "patch", "deployment/coredns", "-p",
                 json.dumps({"spec": {"replicas": 1, "template": {"spec": {"containers": [{"name": "coredns", "command": ["coredns"]}]}}}}))
-    for worker in workers:
-        worker.run(server.output("kubeadm token create --print-join-command") + " --ignore-preflight-errors=all")
+    key = servers > 1 and server.output("kubeadm init phase upload-certs --upload-certs --config=/etc/kubeadm.yaml | tail -n 1")
+    for host in others:
+        as_server = f" --control-plane --certificate-key={key} --patches=/etc/patches" if host in bed.hosts[:servers] else ""
+        host.run(server.output("kubeadm token create --print-join-command") + " --ignore-preflight-errors=all" + as_server)
     expect(lambda: bed.field("{.status.numberReady}", "-n", "kube-system", "daemonset/kube-proxy"), str(len(bed.hosts)))
