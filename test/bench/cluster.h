@@ -44,6 +44,8 @@ class Cluster {
 
   net::Transport& admin() const { return *api_.transport; }
   const std::string& authority() const { return authority_.certificate_pem; }
+  /// Of the first Trireme server.
+  std::string data_dir() const { return data_dir(port_); }
   std::vector<int> ports() const {
     return system_ == System::kTriremeOnEtcd ? std::vector{port_, port_ + 1, port_ + 2} : std::vector{port_};
   }
@@ -69,6 +71,14 @@ class Cluster {
                                                     .not_after = now + std::chrono::hours(24)}));
   }
 
+  /// A new transport to the first server.
+  std::unique_ptr<net::Transport> connect(const net::CertifiedKey& user) const {
+    return must(net::http_transport(
+        {.base_url = fmt::format("https://127.0.0.1:{}", port_),
+         .tls = {.ca_pem = authority(), .certificate_pem = user.certificate_pem, .key_pem = user.key_pem},
+         .max_idle_connections = 32}));
+  }
+
   /// Kills the API servers.
   void stop_api_servers() { api_.stop(Duration::zero()); }
   /// Returns when the first one is ready.
@@ -84,11 +94,7 @@ class Cluster {
         if (port != port_) start_trireme(port);
       }
     }
-    const net::CertifiedKey admin = certificate("admin", "system:masters");
-    api_.transport = must(net::http_transport(
-        {.base_url = fmt::format("https://127.0.0.1:{}", port_),
-         .tls = {.ca_pem = authority(), .certificate_pem = admin.certificate_pem, .key_pem = admin.key_pem},
-         .max_idle_connections = 32}));
+    api_.transport = connect(certificate("admin", "system:masters"));
     await_ready(api_, dir_);
   }
 

@@ -2,8 +2,10 @@
 
 #include <openssl/pem.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 
 #include <atomic>
+#include <csignal>
 #include <list>
 #include <map>
 #include <mutex>
@@ -43,32 +45,48 @@ enum class Role {
   kWholeNodeWithPolicies,
 };
 
+/// Thread-safe.
+class Latencies {
+ public:
+  struct Summary {
+    size_t count = 0;
+    double p50_ms = 0;
+    double p99_ms = 0;
+  };
+
+  void note(double milliseconds) {
+    const std::lock_guard lock(mutex_);
+    noted_.push_back(milliseconds);
+  }
+  /// Of those noted since the last call.
+  Summary take() {
+    std::unique_lock lock(mutex_);
+    std::vector<double> all = std::exchange(noted_, {});
+    lock.unlock();
+    std::ranges::sort(all);
+    return all.empty() ? Summary() : Summary{all.size(), all[all.size() / 2], all[all.size() * 99 / 100]};
+  }
+
+ private:
+  std::mutex mutex_;
+  std::vector<double> noted_;
+};
+
 /// What the kubelets have seen. Thread-safe.
 struct Tally {
   std::atomic<int> connected = 0;  ///< Kubelets that have renewed their lease and watch their pods on this connection.
+  std::atomic<int> listing = 0;    ///< Lists of the network view that are not complete yet.
   std::atomic<int> started = 0;    ///< Pods.
   std::atomic<int> removed = 0;
   std::atomic<int> lost = 0;     ///< Nodes that were seen as not ready.
   std::atomic<int> expired = 0;  ///< Watches that could not resume.
   std::atomic<int64_t> watched_bytes = 0;
-  std::atomic<int> failed = 0;  ///< Answers of 429 or 5xx.
+  std::atomic<int> failed = 0;     ///< Answers of 429 or 5xx.
+  std::atomic<int> abandoned = 0;  ///< Handshakes that took too long.
+  Latencies requests;              ///< All single requests.
+  Latencies renewals;              ///< Of the leases of connected kubelets, with all attempts.
 
-  void note_latency(double milliseconds) {
-    const std::lock_guard lock(mutex_);
-    latencies_.push_back(milliseconds);
-  }
-  /// Of the single requests since the last call, sorted.
-  std::vector<double> take_latencies() {
-    std::unique_lock lock(mutex_);
-    std::vector<double> taken = std::exchange(latencies_, {});
-    lock.unlock();
-    std::ranges::sort(taken);
-    return taken;
-  }
-
- private:
-  std::mutex mutex_;
-  std::vector<double> latencies_;
+  bool has_joined(int nodes) const { return connected == nodes && listing == 0; }
 };
 
 /// What the kubelets share. Only the thread of the fleet uses it, apart from the tally.
@@ -127,6 +145,11 @@ class Kubelet {
   void connect() {
     connect(connection_);
     if (loop_.role != Role::kKubelet) connect(for_requests_);
+    after(kHandshakeTimeout, [this] {
+      if (connection_->is_established() && (!for_requests_ || for_requests_->is_established())) return;
+      ++loop_.tally.abandoned;
+      reconnect();
+    });
     if (is_registered_) return begin();
     send("POST", "/api/v1/nodes", own_node(), [this](int, const std::string&) {
       is_registered_ = true;
@@ -141,15 +164,7 @@ class Kubelet {
   }
 
   void exchange() {
-    if (!connection_ || is_exchanged()) return;
-    connection_.reset();
-    for_requests_.reset();
-    if (has_lease_ && has_pods_) --loop_.tally.connected;
-    has_lease_ = has_pods_ = false;
-    busy_.clear();
-    peer_stream_ = 0;
-    ++connections_;
-    after(loop_.between(seconds(1), seconds(2)), [this] { connect(); });
+    if (connection_ && !is_exchanged()) reconnect();
   }
 
  private:
@@ -160,6 +175,7 @@ class Kubelet {
     std::string version = {};  ///< From which it resumes. Empty: it begins with all objects.
     bool is_ended = false;
   };
+  static constexpr seconds kHandshakeTimeout{10};  // client-go's
   static constexpr const char* kProtobuf = "application/vnd.kubernetes.protobuf";
   static constexpr const char* kView = "?view=network&";
   static constexpr const char* kLeases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -188,6 +204,18 @@ class Kubelet {
     connection.emplace(tls, port_);
     epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data = {.ptr = this}};
     ::epoll_ctl(loop_.epoll.get(), EPOLL_CTL_ADD, connection->descriptor(), &event);
+  }
+
+  void reconnect() {
+    connection_.reset();
+    for_requests_.reset();
+    if (has_lease_ && has_pods_) --loop_.tally.connected;
+    has_lease_ = has_pods_ = false;
+    loop_.tally.listing -= std::exchange(listing_, 0);
+    busy_.clear();
+    peer_stream_ = 0;
+    ++connections_;
+    after(loop_.between(seconds(1), seconds(2)), [this] { connect(); });
   }
 
   /// False when a connection is broken. What arrives on one may start a call on the other.
@@ -241,7 +269,7 @@ class Kubelet {
     call.on_data = [pending](std::string_view bytes) { pending->body += bytes; };
     call.on_end = [this, pending, method = std::move(method), path = std::move(path), body = std::move(body),
                    answer = std::move(answer)] {
-      loop_.tally.note_latency(milliseconds_since(pending->begun));
+      loop_.tally.requests.note(milliseconds_since(pending->begun));
       const int status = pending->status;
       if (status == 0 || status == 429 || status >= 500) {
         ++loop_.tally.failed;
@@ -285,8 +313,12 @@ class Kubelet {
   }
 
   void list(Watch& watch) {
+    ++listing_;
+    ++loop_.tally.listing;
     send("GET", watch.path.substr(0, watch.path.size() - 1), "", [this, &watch](int status, const std::string& body) {
       if (status != 200) fail(fmt::format("{}: {}", watch.path, body));
+      --listing_;
+      --loop_.tally.listing;
       loop_.tally.watched_bytes += std::ssize(body);
       watch.version = version_of(body, /*ListMeta.resourceVersion*/ 2);
       open(watch);
@@ -360,6 +392,7 @@ class Kubelet {
     lease_.spec.lease_duration_seconds = 40;
     lease_.spec.renew_time = api::MicroTime(real_clock()->now());
     const std::string own = fmt::format("{}/{}", kLeases, name_);
+    const auto begun = has_lease_ && has_pods_ ? std::optional(Steady::now()) : std::nullopt;
     const bool is_new = lease_.metadata.resource_version.empty();
     send(is_new ? "POST" : "PUT", is_new ? kLeases : own, api::encode_proto(lease_),
          [=, this](int status, const std::string& body) {
@@ -371,6 +404,7 @@ class Kubelet {
            }
            lease_ = must(api::decode_proto<api::coordinationv1::Lease>(body));
            lease_.metadata.managed_fields.clear();
+           if (begun) loop_.tally.renewals.note(milliseconds_since(*begun));
            note_progress(has_lease_);
            after(loop_.between(seconds(10), std::chrono::milliseconds(10'400)), [this] { renew_lease(); });
          });
@@ -476,6 +510,7 @@ class Kubelet {
   int32_t peer_stream_ = 0;
   int connections_ = 0;
   int addresses_ = 0;
+  int listing_ = 0;
   api::coordinationv1::Lease lease_;
   std::list<Watch> watches_;          ///< The first is that of its pods.
   std::set<std::string> namespaces_;  ///< Whose ConfigMap is watched.
@@ -488,8 +523,13 @@ class Kubelet {
 
 class Fleet {
  public:
-  /// Issues the certificates. The kubelets take turns among the API servers.
-  Fleet(const Cluster& cluster, int nodes, Role role) : kubelets_(static_cast<size_t>(nodes)) {
+  /// Issues the certificates. The kubelets are numbered from `first`, and take turns among the API servers.
+  Fleet(const Cluster& cluster, int nodes, Role role, int first = 0) : kubelets_(static_cast<size_t>(nodes)) {
+    std::signal(SIGPIPE, SIG_IGN);
+    rlimit files{};
+    ::getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = files.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &files);
     loop_.role = role;
     SSL_CTX_set1_groups_list(loop_.tls.get(), "X25519:P-256");  // as a kubelet, whose TLS is Go's
     SSL_CTX_set_session_cache_mode(loop_.tls.get(), SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
@@ -502,8 +542,8 @@ class Fleet {
     const std::vector<int> ports = cluster.ports();
     load({}, 2, nodes, [&](int i) {
       const auto index = static_cast<size_t>(i);
-      kubelets_[index].emplace(loop_, i, ports[index % ports.size()],
-                               cluster.certificate("system:node:" + node_name(i), "system:nodes"));
+      kubelets_[index].emplace(loop_, first + i, ports[index % ports.size()],
+                               cluster.certificate("system:node:" + node_name(first + i), "system:nodes"));
     });
   }
 

@@ -3,9 +3,6 @@
 //
 //   fleet_bench TRIREME DIR [--system=trireme|etcd|upstream] [--nodes=5000] [--role=kubelet|node|policies]
 #include <fmt/ranges.h>
-#include <sys/resource.h>
-
-#include <csignal>
 
 #include "bench/fleet.h"
 
@@ -47,19 +44,18 @@ class Run {
   std::pair<double, std::map<std::string, double>> fill() {
     fmt::print(
         "| Phase | Seconds | CPU seconds | Simulated nodes, CPU seconds | Resident, MB | Requests of kubelets | p50, "
-        "ms | p99, ms | 429 or 5xx | "
+        "ms | p99, ms | Leases' p99, ms | 429 or 5xx | "
         "Watched, MB |\n"
-        "|---|---|---|---|---|---|---|---|---|---|\n");
+        "|---|---|---|---|---|---|---|---|---|---|---|\n");
     for (int i = 0; i < kNamespaces; ++i) {
       create(api(), "/api/v1/namespaces", named_json(fmt::format("team-{}", i)));
       if (role_ != Role::kWholeNodeWithPolicies) continue;
       create(api(), fmt::format("/apis/networking.k8s.io/v1/namespaces/team-{}/networkpolicies", i),
              R"({"metadata":{"name":"own"},"spec":{"podSelector":{},"ingress":[{"from":[{"podSelector":{}}]}]}})");
     }
-    phase(fmt::format("{} nodes join", nodes_), [&] {
-      const int per_second = role_ == Role::kKubelet ? 250 : 30;
-      fleet_.start(seconds(std::max(10, nodes_ / per_second)));
-      await([&] { return tally().connected == nodes_; }, "the kubelets");
+    phase(fmt::format("{} nodes join at once", nodes_), [&] {
+      fleet_.start(seconds(0));
+      await([&] { return tally().has_joined(nodes_); }, "the kubelets");
     });
     phase(fmt::format("{} Services, sent to every node", nodes_ / kDeploymentsPerService), [&] {
       load({}, 8, nodes_ / kDeploymentsPerService, [&](int i) {
@@ -111,12 +107,11 @@ class Run {
       for (const pid_t id : ids) cpu.back() -= before[id];
       resident.push_back(after.resident_mb);
     }
-    const std::vector<double> all = tally().take_latencies();
-    const auto percentile = [&](size_t percent) { return all.empty() ? 0 : all[all.size() * percent / 100]; };
-    fmt::print("| {} | {:.0f} | {:.1f} | {:.1f} | {:.0f} | {} | {:.1f} | {:.0f} | {} | {} |\n", name,
+    const Latencies::Summary all = tally().requests.take();
+    fmt::print("| {} | {:.0f} | {:.1f} | {:.1f} | {:.0f} | {} | {:.1f} | {:.0f} | {:.0f} | {} | {} |\n", name,
                milliseconds_since(begun) / 1000, fmt::join(cpu, ", "), usage_of({&self, 1}).cpu_seconds - own_before,
-               fmt::join(resident, ", "), all.size(), percentile(50), percentile(99), tally().failed.exchange(0),
-               tally().watched_bytes.exchange(0) >> 20);
+               fmt::join(resident, ", "), all.count, all.p50_ms, all.p99_ms, tally().renewals.take().p99_ms,
+               tally().failed.exchange(0), tally().watched_bytes.exchange(0) >> 20);
     std::fflush(stdout);
   }
 
@@ -168,11 +163,6 @@ int run(int argc, char** argv) {
   const std::map<std::string, Role> roles = {
       {"kubelet", Role::kKubelet}, {"node", Role::kWholeNode}, {"policies", Role::kWholeNodeWithPolicies}};
   if (!roles.contains(role)) fail("--role is kubelet, node or policies");
-  std::signal(SIGPIPE, SIG_IGN);
-  rlimit files{};
-  ::getrlimit(RLIMIT_NOFILE, &files);
-  files.rlim_cur = files.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &files);
 
   Cluster cluster(systems.at(system), words[0], words[1], kPort);
   Run run(cluster, nodes, roles.at(role));

@@ -67,6 +67,7 @@ class Http2Connection {
   Http2Connection& operator=(const Http2Connection&) = delete;
 
   int descriptor() const { return socket_.get(); }
+  bool is_established() const { return SSL_is_init_finished(tls_) != 0; }
 
   /// The request is sent by `exchange`. Callbacks may call this. Returns the stream.
   int32_t start(Call call) {
@@ -105,7 +106,7 @@ class Http2Connection {
 
   /// Only sends.
   bool flush() {
-    if (SSL_is_init_finished(tls_) == 0) return true;
+    if (!is_established()) return true;
     const uint8_t* data = nullptr;
     for (ssize_t made = 0; (made = nghttp2_session_mem_send(session_, &data)) > 0;) {
       unsent_.append(reinterpret_cast<const char*>(data), static_cast<size_t>(made));

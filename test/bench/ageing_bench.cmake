@@ -1,0 +1,1 @@
+trireme_bench(ageing_bench DEPS trireme_client trireme_linux)
