@@ -353,7 +353,7 @@ class Takeover {
     std::string reason;
     const auto is_ready = [&] {
       const auto node = cluster.get<api::corev1::Node>("", former_.node_name);
-      const bool is_ours = node.ok() && node->status.node_info.kubelet_version.ends_with("+trireme");
+      const bool is_ours = node.ok() && node->status.node_info.kubelet_version.find("+trireme") != std::string::npos;
       const auto* ready = is_ours ? api::find_condition(node->status.conditions, api::corev1::kNodeReady) : nullptr;
       reason = ready != nullptr ? ready->message : "its kubelet has not reported";
       return ready != nullptr && ready->status == api::corev1::kConditionTrue;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <optional>
 #include <vector>
@@ -25,13 +24,6 @@ bool lists(std::string_view sums, const std::string& digest, const std::string& 
     return line.size() > name_at && same_ignoring_case(line.substr(0, digest.size()), digest) &&
            (line.substr(name_at) == name || line.substr(name_at) == "./" + name);
   });
-}
-
-std::vector<int> numbers_of(std::string_view release) {
-  std::vector<int> numbers;
-  for (const std::string_view part : split(release.substr(0, release.find_first_not_of("0123456789.")), '.'))
-    std::from_chars(part.data(), part.data() + part.size(), numbers.emplace_back());
-  return numbers;
 }
 
 bool is_bare_program(const Release& release) { return release.content.starts_with("\177ELF"); }
@@ -104,8 +96,6 @@ Result<Version> version_of(const std::string& program) {
   if (version.release.empty() || version.build.empty()) return Status::bad_request("it does not print its version");
   return version;
 }
-
-bool is_older(std::string_view release, std::string_view other) { return numbers_of(release) < numbers_of(other); }
 
 std::string_view own_architecture() {
 #if defined(__aarch64__)

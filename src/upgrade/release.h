@@ -40,8 +40,6 @@ struct Version {
 };
 /// Runs the program, which also shows that it fits this machine.
 Result<Version> version_of(const std::string& program);
-/// Compares the numbers of two releases.
-bool is_older(std::string_view release, std::string_view other);
 
 /// Of this program, as in the names of tarballs: "amd64".
 std::string_view own_architecture();

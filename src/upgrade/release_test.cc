@@ -14,13 +14,6 @@
 namespace trireme::upgrade {
 namespace {
 
-TEST(ReleaseTest, ReleasesAreComparedByTheirNumbers) {
-  EXPECT_TRUE(is_older("0.9.3", "0.10.0"));
-  EXPECT_FALSE(is_older("1.0.0", "0.10.0"));
-  EXPECT_FALSE(is_older("0.1.0", "0.1.0_linux_amd64.tar.gz"));
-  EXPECT_FALSE(is_older("0.1.0", ""));
-}
-
 TEST(ReleaseTest, SignaturesOfOpensslCountOnlyForTheSignedChecksums) {
   for (const char* sign :
        {"openssl genpkey -algorithm RSA -out key; openssl dgst -sha256 -sign key -out $0.sig $0",

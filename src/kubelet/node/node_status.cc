@@ -238,7 +238,7 @@ NodeStatus make_node_status(const NodeFacts& facts, const NodeStatus& before) {
   info.kernel_version = facts.machine.kernel_version;
   info.os_image = facts.machine.os_image;
   info.container_runtime_version = facts.runtime.runtime_name + "://" + facts.runtime.runtime_version;
-  info.kubelet_version = kVersion;
+  info.kubelet_version = node_version();
   info.kube_proxy_version.clear();
   info.operating_system = "linux";
   info.architecture = facts.machine.architecture;

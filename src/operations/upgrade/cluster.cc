@@ -14,6 +14,7 @@
 #include "api/value.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/version.h"
 #include "base/wait_notice.h"
 #include "config/folder_marker.h"
 #include "controlplane/routes.h"
@@ -29,7 +30,6 @@ namespace {
 
 using api::corev1::Node;
 using upgrade::beside;
-using upgrade::is_older;
 using upgrade::kSignatureFile;
 using upgrade::kSumsFile;
 using upgrade::Order;
@@ -226,11 +226,11 @@ class ClusterUpgrade {
     const Target* oldest = &servers_.front();
     const Target* upgraded = nullptr;
     for (const Target& server : servers_) {
-      if (is_older(server.report.release, oldest->report.release)) oldest = &server;
+      if (is_earlier_release(server.report.release, oldest->report.release)) oldest = &server;
       if (server.obstacle.empty()) upgraded = &server;
     }
     const std::string release = upgraded != nullptr ? upgraded->report.release : release_in_name();
-    if (!is_older(oldest->report.release, release)) return {};
+    if (!is_earlier_release(oldest->report.release, release)) return {};
     return {Reason::kConflict,
             fmt::format("the server {} still runs {}, so no node was upgraded: upgrade it, and repeat the command",
                         oldest->name, oldest->report.release)};

@@ -5,6 +5,7 @@
 
 #include "backup/snapshots.h"
 #include "base/log.h"
+#include "base/version.h"
 #include "controlplane/etcd_roster.h"
 #include "host/programs.h"
 #include "linux/file.h"
@@ -94,7 +95,7 @@ Status prepare_trial(const host::Host& host, const settings::Settings& settings,
   log::print(fmt::format("{} is Trireme {}; {}\n", record.is_back ? previous_program(record.program) : file,
                          next->text(), origin));
   const upgrade::Version present = upgrade::version_of(trial.running_program).value_or({});
-  if (!record.is_back && upgrade::is_older(next->release, present.release))
+  if (!record.is_back && is_earlier_release(next->release, present.release))
     return Status::bad_request(fmt::format(
         "this machine runs the newer {}: `trireme upgrade --back` returns to the program before it", present.text()));
   record.build = next->build;
