@@ -14,6 +14,7 @@
 #include "base/host_name.h"
 #include "base/log.h"
 #include "base/thread_name.h"
+#include "base/version.h"
 #include "config/last_start.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -70,9 +71,10 @@ void prune_upgrades(const std::string& folder) {
   }
 }
 
-/// Whether this program comes before `last` in the chain of upgrades that has led to `last`. The first appearance
-/// counts, because earlier releases record a downgrade as an upgrade.
+/// Whether this program comes before `last`, by its number or in the chain of upgrades that has led to `last`. The
+/// first appearance counts, because earlier releases record a downgrade as an upgrade.
 bool is_downgrade_from(const std::string& last, const std::string& folder) {
+  if (is_earlier_release(kRelease, last)) return true;
   bool is_earlier = false;
   std::string version = last;
   for (const SnapshotFile& file : list_snapshots(folder, kBeforeUpgrade)) {

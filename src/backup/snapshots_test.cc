@@ -233,6 +233,13 @@ TEST_F(UpgradeSnapshotsTest, TheLastThreeVersionsAreKept) {
   EXPECT_EQ(versions(kBeforeUpgrade), "DDCB");
 }
 
+TEST_F(UpgradeSnapshotsTest, AStartOnALaterReleasesDataIsADowngrade) {
+  run_as("99.0.0");
+  ASSERT_TRUE(prepare_start(folder_, {}, open_, *clock_).ok());
+  EXPECT_EQ(versions(kBeforeDowngrade), "99.0.0");
+  EXPECT_EQ(versions(kBeforeUpgrade), "");
+}
+
 TEST_F(UpgradeSnapshotsTest, FailedUpgradesLeaveTheLastSuccessfulOneNewest) {
   upgrade_from("A");
   for (int attempt = 0; attempt < 4; ++attempt) {

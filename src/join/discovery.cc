@@ -228,6 +228,16 @@ Status check_version(std::string_view version_json) {
                   server.empty() ? "unknown" : server, own, kNewerMinors, api::Level::kOldest));
 }
 
+std::string release_skew_warning(std::string_view version_json) {
+  const api::Value version = api::parse_value(version_json).value_or({});
+  const std::string_view server = version.text_at({"triremeVersion"});
+  if (server.empty() || !is_earlier_release(server, kRelease)) return {};
+  return fmt::format(
+      "Warning: the server runs Trireme {}, and this machine the newer {}. Upgrade the servers; until then, newer "
+      "features may not work on this machine.\n",
+      server, kRelease);
+}
+
 Status check_name_is_free(client::Client client, const std::string& node_name) {
   auto node = client.get<api::corev1::Node>("", node_name);
   if (!node.ok()) return node.status().is(Reason::kNotFound) ? Status() : node.status();

@@ -52,6 +52,9 @@ Result<client::Client> bootstrap_client(const ClusterAddress& address, const Boo
 /// more (https://kubernetes.io/releases/version-skew-policy/#kubelet). `version_json` is what /version answers.
 Status check_version(std::string_view version_json);
 
+/// A warning if the server runs an earlier release of Trireme than this machine; otherwise empty.
+std::string release_skew_warning(std::string_view version_json);
+
 /// That no living node has this name. Conflict when there is one that is Ready.
 Status check_name_is_free(client::Client client, const std::string& node_name);
 

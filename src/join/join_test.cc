@@ -259,6 +259,12 @@ TEST(VersionTest, ANodeIsNeverNewerThanItsServer) {
   EXPECT_FALSE(check_version("no json").ok());
 }
 
+TEST(VersionTest, AServerOfAnEarlierReleaseIsWarnedOf) {
+  EXPECT_THAT(release_skew_warning(R"({"triremeVersion":"0.1.0"})"), testing::HasSubstr("runs Trireme 0.1.0"));
+  EXPECT_EQ(release_skew_warning(R"({"triremeVersion":"99.0.0"})"), "");
+  EXPECT_EQ(release_skew_warning(R"({"gitVersion":"v1.34.1"})"), "") << "kubeadm's server";
+}
+
 TEST(ClockDifferenceTest, IsReadFromTheAnswersDate) {
   net::Response response;
   EXPECT_FALSE(clock_difference(response, kNow));

@@ -62,6 +62,7 @@ Result<Joined> join_cluster(const Invitation& invitation, const config::Machine&
     TRY_ASSIGN(client::Client bootstrap, bootstrap_client(cluster, discovery.token));
     TRY_ASSIGN(const std::string version, bootstrap.raw().get_path("/version"));
     TRY(check_version(version));
+    if (const std::string warning = release_skew_warning(version); !warning.empty()) log::print(warning);
     TRY(check_may_have_name(bootstrap, node));
     TRY(linux::make_dirs(node.pki_folder(), 0700));
     joined.certificates =

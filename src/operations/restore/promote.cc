@@ -78,6 +78,7 @@ Result<Promoted> promote(const Runner& runner, const join::Membership& membershi
   auto restored = restore(runner, {.file = has_changes ? merged : recovery::standby_copy(data),
                                    .keys = keys,
                                    .looks_for_original = false,
+                                   .takes_later_release = true,
                                    .more = more});
   TRY(linux::remove_tree(merged));
   TRY(restored.status());

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/host_name.h"
+#include "base/text.h"
+#include "base/version.h"
 #include "config/folder_marker.h"
 #include "config/last_start.h"
 #include "controlplane/etcd_roster.h"
@@ -63,6 +65,15 @@ Result<bool> has_rotated_since(const config::DataFolder& data, const std::string
   return !ahead.empty() && backup.info.host == host_name();
 }
 
+/// A later release may have stored fields that this one would drop.
+Status check_not_of_later_release(const std::string& file) {
+  TRY_ASSIGN(const backup::BackupInfo info, backup::read_backup_info(file));
+  if (!is_earlier_release(kRelease, info.state_version)) return {};
+  return Status::bad_request(
+      fmt::format("{} has the state of Trireme {}, which is newer than this {}: restore it with that release", file,
+                  split(info.state_version, ' ').front(), kRelease));
+}
+
 /// Nothing in a dry run, which also works beside a running server.
 Result<std::optional<process::InstanceLock>> lock_for_restore(const Runner& runner) {
   if (runner.dry_run) return std::optional<process::InstanceLock>();
@@ -110,6 +121,7 @@ Result<std::string> summarize_restore(const config::DataFolder& data, const Rest
 Result<RestoreResult> restore(const Runner& runner, const RestoreRequest& request) {
   const config::DataFolder& data = runner.host.data;
   RestoreResult result;
+  if (!request.takes_later_release) TRY(check_not_of_later_release(request.file));
   if (request.with_volumes) {
     TRY_ASSIGN(result.volumes, backup::check_volumes(request.file, data));
   }
@@ -183,7 +195,10 @@ Result<RestoreResult> restore_volumes(const Runner& runner, const std::string& f
 Result<RestoreResult> roll_back(const Runner& runner, const std::string& snapshot, const recovery::KeyOptions& keys) {
   // The older program may not know the DNS fallback, which would then answer pods with the newer state's names.
   const Step end_dns{"end the DNS fallback", [&] { return node::remove_node_dns(runner.host.data.dns_folder()); }};
-  return restore(runner, {.file = snapshot, .keys = keys, .more = {.command = "trireme rollback", .steps = {end_dns}}});
+  return restore(runner, {.file = snapshot,
+                          .keys = keys,
+                          .takes_later_release = true,
+                          .more = {.command = "trireme rollback", .steps = {end_dns}}});
 }
 
 }  // namespace trireme::operations

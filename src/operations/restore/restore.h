@@ -22,6 +22,8 @@ struct RestoreRequest {
   bool rehearse = false;  ///< The folder becomes a rehearsal (recovery/restored_copy.h).
   /// False if the caller has made sure that the backup's cluster has stopped, or the operator has overruled that.
   bool looks_for_original = true;
+  /// True where the state is this machine's own, so that a refusal would only prolong an outage.
+  bool takes_later_release = false;
   backup::AfterRestore after = {};
   std::function<Status()> before_commit = nullptr;  ///< Begins the step that replaces the state.
   /// The command's name, and what it adds to the summary and the steps of the restore.
