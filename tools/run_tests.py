@@ -9,6 +9,7 @@ Both attempts get the same TRIREME_SEED.
 
 Only failures and the progress are printed; BUILD_DIR/tests.log gets all of ctest's output.
 BUILD_DIR/test-costs.tsv has the duration and CPU time of each test's last run, the dearest first.
+TRIREME_PROGRAM replaces build/release/bin/trireme in the tests' commands.
 A run in which no test passed fails. With CI=true, so does a skip that test/expected-skips.txt does not list.
 """
 
@@ -84,9 +85,11 @@ def earlier_failures(build: str) -> set[str]:
 def write_timing_project(build: str, folder: pathlib.Path) -> None:
     """A ctest project with the build's tests, each behind timed.sh. ctest has no launcher for scripts."""
     (folder / "times").touch()
+    built = os.path.abspath(pathlib.Path(build).with_name("release") / "bin/trireme")
     (folder / "CTestTestfile.cmake").write_text(f"""
 function(add_test name)
   cmake_parse_arguments(PARSE_ARGV 1 test "" "" "")
+  string(REPLACE [[{built}]] [[{os.path.abspath(os.environ.get("TRIREME_PROGRAM") or built)}]] test_UNPARSED_ARGUMENTS "${{test_UNPARSED_ARGUMENTS}}")
   _add_test("${{name}}" [[{TIMED}]] [[{folder}/times]] "${{name}}" ${{test_UNPARSED_ARGUMENTS}})
 endfunction()
 subdirs([[{os.path.abspath(build)}]])

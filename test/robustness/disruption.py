@@ -64,6 +64,15 @@ def own_disk():
             subprocess.run(["umount", "--lazy", folder], check=True)
 
 
+@contextlib.contextmanager
+def busy_processors():
+    """Two endless loops for each core."""
+    with contextlib.ExitStack() as cleanup:
+        for _ in range(2 * len(os.sched_getaffinity(0))):
+            cleanup.callback(cleanup.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"])).kill)
+        yield
+
+
 class Life:
     """The workloads run on `first` and `node`. `first` is the server, or a standby until it is promoted."""
 
@@ -149,6 +158,14 @@ class Life:
 
     def release(self, **options):
         return make_release(self.options.trireme, self.folder / f"release-{time.time_ns()}", self.folder / "key", **options)
+
+    def run_upgrade(self, argument, expected):
+        """Afterwards every machine runs the version of the program `expected`."""
+        with busy_processors() if self.options.busy else contextlib.nullcontext():
+            self.first.run("upgrade", "--cluster", argument)
+        version = subprocess.run([expected, "version"], capture_output=True, text=True, check=True).stdout
+        for each in (*self.servers, self.node):
+            assert each.machine.shell(f"/proc/$(cat {each.data}/lock)/exe version").stdout == version, each.machine.name
 
     @operation(None)
     def age(self):
@@ -248,7 +265,11 @@ class Life:
 
     @operation("Upgrade")
     def upgrade(self):
-        self.first.run("upgrade", "--cluster", self.release())
+        self.run_upgrade(self.release(), expected=self.options.trireme)
+
+    @operation("Upgrade")
+    def go_back(self):
+        self.run_upgrade("--back", expected=self.options.older or self.options.trireme)
 
     @operation("Upgrade that goes back")
     def failed_upgrade(self):
@@ -357,6 +378,8 @@ WHOLE_LIFE = """promote age restart_node restart_server kill_node kill_server st
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--trireme", required=True, type=os.path.abspath)
+    parser.add_argument("--older", type=os.path.abspath, help="the program that the machines run until they are upgraded")
+    parser.add_argument("--busy", action="store_true", help="keep all processors busy during upgrades")
     parser.add_argument("--hardened", action="store_true", help="with encryption, frequent compactions and a TCP balancer")
     parser.add_argument("--systemd", action="store_true", help="installed by `trireme install`, under a real systemd")
     parser.add_argument("--containerd-2", action="store_true", help="with that of Debian testing, unless the host has one")
@@ -376,7 +399,7 @@ def main():
     exit_on_sigterm()
     names = [name for name in options.operations if options.hardened or name not in ("age", "stall_balancer", "rotate_encryption_key")]
     count = 4 if {"promote", "join_servers"} & set(names) else 2
-    with own_disk() as disk, blank_machines(options.trireme, count, options.systemd) as (switch, services):
+    with own_disk() as disk, blank_machines(options.older or options.trireme, count, options.systemd) as (switch, services):
         life = Life(switch, services, disk, options)
         hosts = HostWatch([each.machine for each in services])
         life.begin(with_standby="promote" in names)

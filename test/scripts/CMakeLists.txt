@@ -25,6 +25,17 @@ foreach(name operator upgrade-command)
             --networks=lan,home,home "${CMAKE_CURRENT_SOURCE_DIR}/run_script.py" "${CMAKE_CURRENT_SOURCE_DIR}/nodes/${name}.test")
   set_tests_properties(scripts.nodes.${name}-at-home PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600 COST 40 LABELS "scripts;nodes")
 endforeach()
+# tools/build_older.sh builds the previous release for these.
+function(add_older_test name program)
+  add_test(NAME older.${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/${program}" --trireme $<TARGET_FILE:trireme> ${ARGN}
+    "${CMAKE_CURRENT_SOURCE_DIR}/run_script.py" "${CMAKE_CURRENT_SOURCE_DIR}/older/${name}.test")
+  set_tests_properties(older.${name} PROPERTIES
+    SKIP_RETURN_CODE 77 TIMEOUT 1800 PROCESSORS 3 LABELS long-older ENVIRONMENT "OLDER=${CMAKE_SOURCE_DIR}/build/older/trireme")
+endfunction()
+add_older_test(store with_cluster.py)
+foreach(name node policy server upgrade)
+  add_older_test(${name} with_nodes.py --images "${CMAKE_SOURCE_DIR}/build/images")
+endforeach()
 # ./check runs a script for each main job.
 foreach(name api.access api.backup api.configmap api.custom-resources api.kubecfg node.batch node.dns node.exec node.ingress node.redis
              node.restart node.rollout node.volumes nodes.guestbook nodes.policy-nodes nodes.why clusters.lifecycle)
