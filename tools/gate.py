@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""Builds the release, runs every check against its files, and records the results (docs/releasing.md).
+
+    tools/gate.py [--without PART]... [PART...]    runs the parts that are due, by default all
+    tools/gate.py --show [--without PART]...       only prints the record
+    tools/gate.py --list [--without PART]...       prints the parts' names as JSON
+
+A part is due until it has passed, and again after a change that can affect it. So the same command resumes after an
+interruption or a fix. The exit code is 0 if all the chosen parts have passed. build/gate has the release in dist/, and in
+record/ each part's result and log.
+"""
+
+import argparse
+import dataclasses
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from affected import matches
+
+FOLDER = Path("build/gate")
+RELEASE = "release"
+COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
+
+# Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
+# affects every part. Any change affects the release and `all`.
+REACH = {
+    "*.md docs/*": "manual readme* drill disruption booted cloud packages older",
+    "test/bench/* .github/* tools/*_test.py": "",
+    "src/*_test.cc test/integration/*": "asan tsan delays",
+    "test/booted/*": "booted",
+    "test/clients/*": "clients",
+    "test/cloud/*": "cloud",
+    "test/conformance/*": "conformance",
+    "test/drill/*": "drill",
+    "test/manual/*": "manual",
+    "test/readme/*": "readme*",
+    "test/scripts/older/*": "older",
+    "test/scripts/*.test": "asan tsan delays",
+}
+
+
+@dataclasses.dataclass
+class Result:
+    commit: str
+    verdict: str  # passed, FAILED or interrupted
+    counts: str = ""
+    minutes: int = 0
+
+
+def output_of(*command: str) -> str:
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+
+def all_parts() -> list[str]:
+    return [RELEASE, "all", *re.findall(r"^  (\S+)", output_of("./check", "--help"), re.MULTILINE)]
+
+
+def read_result(part: str) -> Result | None:
+    path = FOLDER / "record" / f"{part}.json"
+    return Result(**json.loads(path.read_bytes())) if path.exists() else None
+
+
+def write_result(part: str, result: Result) -> None:
+    unfinished = FOLDER / "record" / f"{part}.new"
+    unfinished.write_text(json.dumps(dataclasses.asdict(result)), encoding="utf-8")
+    unfinished.replace(unfinished.with_suffix(".json"))
+
+
+def is_affected(part: str, commit: str) -> bool:
+    """Whether a change since the commit can affect the part."""
+    if part in (RELEASE, "all"):  # The program names its commit.
+        return commit != output_of("git", "rev-parse", "HEAD")
+    diff = subprocess.run(["git", "diff", "--name-only", "--no-renames", "-z", commit, "HEAD"], capture_output=True, text=True, check=False)
+    return diff.returncode != 0 or any(matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))
+                                       for file in diff.stdout.split("\0") if file)
+
+
+def state_of(part: str) -> str:
+    result = read_result(part)
+    if result is None:
+        return "not run"
+    return "outdated" if result.verdict == "passed" and is_affected(part, result.commit) else result.verdict
+
+
+def unpack_release() -> dict[str, str]:
+    """Returns the variables that point the tests at the release's files."""
+    programs = (FOLDER / "bin").resolve()
+    shutil.rmtree(programs, ignore_errors=True)
+    programs.mkdir()
+    (tarball,) = (FOLDER / "dist").glob(f"trireme_*_linux_{output_of('dpkg', '--print-architecture')}.tar.gz")
+    subprocess.run(["tar", "-C", programs, "-xf", tarball], check=True)
+    return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_PACKAGES": str(programs.with_name("dist"))}
+
+
+def run_part(part: str) -> None:
+    if part == RELEASE:
+        shutil.rmtree(FOLDER / "dist", ignore_errors=True)
+        command, variables = ["tools/release.sh", str(FOLDER / "dist")], {}
+    else:
+        # With CI=true, a test that is skipped for lack of a program fails its part.
+        command, variables = ["./check", *([] if part == "all" else ["long"]), part], {"CI": "true", **unpack_release()}
+    log = FOLDER / "record" / f"{part}.log"
+    print(f"Running {part}; its log is {log}", flush=True)
+    commit, began = output_of("git", "rev-parse", "HEAD"), time.monotonic()
+    write_result(part, Result(commit, "interrupted"))
+    with log.open("wb") as file:
+        code = subprocess.run(command, stdout=file, stderr=subprocess.STDOUT, env={**os.environ, **variables}, check=False).returncode
+    if output_of("git", "status", "--porcelain") or commit != output_of("git", "rev-parse", "HEAD"):
+        sys.exit(f"The checkout has changed while {part} ran, so its result does not count")
+    counts = COUNTS.findall(log.read_text(encoding="utf-8", errors="replace"))
+    write_result(part, Result(commit, "FAILED" if code else "passed", counts[-1] if counts else "", round((time.monotonic() - began) / 60)))
+
+
+def run_due(parts: list[str]) -> None:
+    (FOLDER / "record").mkdir(parents=True, exist_ok=True)
+    if state_of(RELEASE) != "passed" or not (FOLDER / "dist").exists():
+        run_part(RELEASE)
+    for part in parts if state_of(RELEASE) == "passed" else ():
+        if part == "conformance" and not os.environ.get("TRIREME_E2E_DIR"):
+            print("conformance needs TRIREME_E2E_DIR; see docs/compatibility.md")
+        elif state_of(part) != "passed":
+            run_part(part)
+
+
+def print_record(parts: list[str]) -> None:
+    print("| Part | Result | Commit | Tests | Minutes |\n|---|---|---|---|---|")
+    for part in parts:
+        result = read_result(part)
+        details = f"{result.commit[:8]} | {result.counts} | {result.minutes}" if result else " |  | "
+        print(f"| {part} | {state_of(part)} | {details} |")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--show", action="store_true")
+    parser.add_argument("--list", action="store_true")
+    parser.add_argument("--without", action="append", default=[], metavar="PART", help="neither run nor demand this part")
+    parser.add_argument("parts", nargs="*", metavar="PART")
+    options = parser.parse_args()
+    os.chdir(Path(__file__).resolve().parent.parent)
+    parts = all_parts()
+    if unknown := {*options.parts, *options.without} - set(parts):
+        parser.error(f"there is no part {', '.join(sorted(unknown))}; there are: {', '.join(parts)}")
+    chosen = [part for part in options.parts or parts if part not in options.without]
+    if options.list:
+        print(json.dumps(chosen))
+        return 0
+    if output_of("git", "status", "--porcelain"):
+        sys.exit("Commit your changes first: the record names the commit of each result")
+    if not options.show:
+        run_due(chosen)
+    print_record(parts)
+    return 0 if all(state_of(part) == "passed" for part in chosen) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

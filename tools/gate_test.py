@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Runs gate.py in a repository whose ./check and release.sh only note their calls."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+CHECK = """#!/bin/bash
+[ "$1" != --help ] || { printf 'usage:\\n  storms  a\\n  manual  b\\n  conformance  c\\n'; exit; }
+part=${2:-$1}
+echo "$part" >>build/calls
+[ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
+[ "$part" != "$EDIT_AT" ] || touch stray
+[ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
+[ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse HEAD)" ] && echo "3 passed, 0 failed, 0 skipped"
+"""
+RELEASE = """#!/bin/bash
+echo release >>build/calls
+[ "$FAIL_AT" != release ] && mkdir "$1" && git rev-parse HEAD >build/trireme &&
+  tar -C build -czf "$1/trireme_1_linux_$(dpkg --print-architecture).tar.gz" trireme
+"""
+
+
+class GateTest(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.root / "tools").mkdir()
+        for file in pathlib.Path(__file__).parent.glob("*.py"):
+            shutil.copy(file, self.root / "tools")
+        subprocess.run(["git", "init", "--quiet"], cwd=self.root, check=True)
+        self.commit({"check": CHECK, "tools/release.sh": RELEASE, ".gitignore": "build\n__pycache__\n"})
+
+    def commit(self, files):
+        for name, text in files.items():
+            (self.root / name).parent.mkdir(exist_ok=True)
+            (self.root / name).write_text(text)
+            (self.root / name).chmod(0o755)
+        subprocess.run("git add . && git -c user.name=test -c user.email=test@example.com commit --quiet -m change",
+                       shell=True, cwd=self.root, check=True)
+
+    def gate(self, *arguments, **variables):
+        """The exit code, the parts that ran, and the record's results."""
+        calls = self.root / "build/calls"
+        calls.parent.mkdir(exist_ok=True)
+        calls.write_text("")
+        done = subprocess.run([self.root / "tools/gate.py", *arguments], capture_output=True, text=True, check=False,
+                              env={**os.environ, "TRIREME_E2E_DIR": "suite", **variables})
+        self.rows = [line.split(" | ") for line in done.stdout.splitlines() if line.startswith("| ")][1:]
+        return done.returncode, " ".join(calls.read_text().split()), ", ".join(row[1] for row in self.rows)
+
+    def test_each_part_runs_once_against_the_release(self):
+        self.assertEqual(self.gate(), (0, "release all storms manual conformance", "passed, passed, passed, passed, passed"))
+        self.assertEqual(self.rows[2][3], "3 passed, 0 failed, 0 skipped")
+        self.assertEqual(self.gate()[:2], (0, ""))
+
+    def test_a_failed_part_is_repeated_alone(self):
+        self.assertEqual(self.gate(FAIL_AT="storms")[::2], (1, "passed, passed, FAILED, passed, passed"))
+        self.assertEqual(self.gate()[:2], (0, "storms"))
+
+    def test_an_interrupted_run_resumes(self):
+        self.gate(KILL_AT="storms")
+        self.assertEqual(self.gate("--show"), (1, "", "passed, passed, interrupted, not run, not run"))
+        self.assertEqual(self.gate()[:2], (0, "storms manual conformance"))
+
+    def test_a_part_that_did_not_run_is_never_shown_as_passed(self):
+        self.assertEqual(self.gate(FAIL_AT="release"), (1, "release", "FAILED, not run, not run, not run, not run"))
+        self.assertEqual(self.gate(TRIREME_E2E_DIR="")[::2], (1, "passed, passed, passed, passed, not run"))
+        self.assertEqual(self.gate("--without", "conformance"), (0, "", "passed, passed, passed, passed, not run"))
+
+    def test_a_change_repeats_what_it_can_affect(self):
+        self.gate()
+        self.commit({"docs/page.md": "text"})
+        self.assertEqual(self.gate("--show"), (1, "", "outdated, outdated, passed, outdated, passed"))
+        self.assertEqual(self.gate()[:2], (0, "release all manual"))
+        self.commit({"src/main.cc": "code"})
+        self.assertEqual(self.gate()[:2], (0, "release all storms manual conformance"))
+
+    def test_an_edit_during_a_part_voids_its_result(self):
+        self.assertEqual(self.gate(EDIT_AT="all")[:2], (1, "release all"))
+        self.assertEqual(self.gate()[:2], (1, ""))
+        (self.root / "stray").unlink()
+        self.assertEqual(self.gate()[:2], (0, "all storms manual conformance"))
+
+
+if __name__ == "__main__":
+    unittest.main()
