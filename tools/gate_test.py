@@ -25,7 +25,7 @@ echo release >>build/calls
 
 
 class GateTest(unittest.TestCase):
-    def setUp(self):
+    def setUp(self) -> None:
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.root / "tools").mkdir()
         for file in pathlib.Path(__file__).parent.glob("*.py"):
@@ -33,7 +33,7 @@ class GateTest(unittest.TestCase):
         subprocess.run(["git", "init", "--quiet"], cwd=self.root, check=True)
         self.commit({"check": CHECK, "tools/release.sh": RELEASE, ".gitignore": "build\n__pycache__\n"})
 
-    def commit(self, files):
+    def commit(self, files: dict[str, str]) -> None:
         for name, text in files.items():
             (self.root / name).parent.mkdir(exist_ok=True)
             (self.root / name).write_text(text)
@@ -41,7 +41,7 @@ class GateTest(unittest.TestCase):
         subprocess.run("git add . && git -c user.name=test -c user.email=test@example.com commit --quiet -m change",
                        shell=True, cwd=self.root, check=True)
 
-    def gate(self, *arguments, **variables):
+    def gate(self, *arguments: str, **variables: str) -> tuple[int, str, str]:
         """The exit code, the parts that ran, and the record's results."""
         calls = self.root / "build/calls"
         calls.parent.mkdir(exist_ok=True)
@@ -51,34 +51,34 @@ class GateTest(unittest.TestCase):
         self.rows = [line.split(" | ") for line in done.stdout.splitlines() if line.startswith("| ")][1:]
         return done.returncode, " ".join(calls.read_text().split()), ", ".join(row[1] for row in self.rows)
 
-    def test_each_part_runs_once_against_the_release(self):
+    def test_each_part_runs_once_against_the_release(self) -> None:
         self.assertEqual(self.gate(), (0, "release all storms manual conformance", "passed, passed, passed, passed, passed"))
         self.assertEqual(self.rows[2][3], "3 passed, 0 failed, 0 skipped")
         self.assertEqual(self.gate()[:2], (0, ""))
 
-    def test_a_failed_part_is_repeated_alone(self):
+    def test_a_failed_part_is_repeated_alone(self) -> None:
         self.assertEqual(self.gate(FAIL_AT="storms")[::2], (1, "passed, passed, FAILED, passed, passed"))
         self.assertEqual(self.gate()[:2], (0, "storms"))
 
-    def test_an_interrupted_run_resumes(self):
+    def test_an_interrupted_run_resumes(self) -> None:
         self.gate(KILL_AT="storms")
         self.assertEqual(self.gate("--show"), (1, "", "passed, passed, interrupted, not run, not run"))
         self.assertEqual(self.gate()[:2], (0, "storms manual conformance"))
 
-    def test_a_part_that_did_not_run_is_never_shown_as_passed(self):
+    def test_a_part_that_did_not_run_is_never_shown_as_passed(self) -> None:
         self.assertEqual(self.gate(FAIL_AT="release"), (1, "release", "FAILED, not run, not run, not run, not run"))
         self.assertEqual(self.gate(TRIREME_E2E_DIR="")[::2], (1, "passed, passed, passed, passed, not run"))
         self.assertEqual(self.gate("--without", "conformance"), (0, "", "passed, passed, passed, passed, not run"))
 
-    def test_a_change_repeats_what_it_can_affect(self):
+    def test_a_change_repeats_what_it_can_affect(self) -> None:
         self.gate()
-        self.commit({"docs/page.md": "text"})
+        self.commit({"README.md": "text"})
         self.assertEqual(self.gate("--show"), (1, "", "outdated, outdated, passed, outdated, passed"))
         self.assertEqual(self.gate()[:2], (0, "release all manual"))
         self.commit({"src/main.cc": "code"})
         self.assertEqual(self.gate()[:2], (0, "release all storms manual conformance"))
 
-    def test_an_edit_during_a_part_voids_its_result(self):
+    def test_an_edit_during_a_part_voids_its_result(self) -> None:
         self.assertEqual(self.gate(EDIT_AT="all")[:2], (1, "release all"))
         self.assertEqual(self.gate()[:2], (1, ""))
         (self.root / "stray").unlink()

@@ -2,7 +2,7 @@
 // shows what the server holds after another tenth. Events and old revisions are kept for seconds instead of minutes, so
 // that their histories are full early.
 //
-//   ageing_bench TRIREME DIR [--etcd] [--jobs=100000]
+//   ageing_bench TRIREME DIR [--etcd] [--jobs=100000] [--tenants=1]
 #include <filesystem>
 
 #include "bench/cluster.h"
@@ -16,8 +16,6 @@ using growth::count_objects;
 constexpr int kPort = 22780;
 constexpr int kClients = 4;
 constexpr int kJobsPerRound = 100;
-/// For each round of Jobs, so many tenants come and go.
-constexpr int kTenantsPerRound = 1;
 constexpr std::chrono::seconds kHistory{10};
 constexpr const char* kJobs = "/apis/batch/v1/namespaces/default/jobs";
 
@@ -86,10 +84,10 @@ class Run {
       : cluster_(System::kTrireme, trireme, dir, kPort, flags_for(on_etcd)),
         namespaces_(count_objects(api(), "/api/v1/namespaces")) {}
 
-  void age(int jobs) {
+  void age(int jobs, int tenants_per_round) {
     for (const int end = jobs_ + jobs; jobs_ < end; jobs_ += kJobsPerRound) {
       run_jobs(api(), jobs_);
-      for (int i = 0; i < kTenantsPerRound; ++i) pass_tenant(api(), tenants_++);
+      for (int i = 0; i < tenants_per_round; ++i) pass_tenant(api(), tenants_++);
       // Jobs wait a second between their steps, so several rounds overlap.
       await([&] { return count_objects(api(), kJobs) <= 6 * kJobsPerRound; }, "Jobs to finish");
     }
@@ -141,19 +139,21 @@ class Run {
 int run(int argc, char** argv) {
   bool on_etcd = false;
   int jobs = 100'000;
+  int tenants = 1;
   FlagSet flags("ageing_bench TRIREME DIR [flags]");
   flags.add("etcd", &on_etcd, "use the server's own etcd, on its usual ports");
   flags.add("jobs", &jobs, "how many Jobs run");
+  flags.add("tenants", &tenants, "how many tenants come and go with each hundred Jobs");
   const std::vector<std::string> words = parse_arguments(flags, argc, argv, 2);
 
   Run run(words[0], words[1], on_etcd);
-  run.age(jobs / 10);
+  run.age(jobs / 10, tenants);
   const double early_restart = run.restart();
   fmt::print(
       "| Jobs | Tenants | Resident, MB | Threads | Descriptors | Lines of metrics | Files | Data folder, MB |\n"
       "|---|---|---|---|---|---|---|---|\n");
   for (int tenth = 2; tenth <= 10; ++tenth) {
-    run.age(jobs / 10);
+    run.age(jobs / 10, tenants);
     run.print_row();
   }
   fmt::print("\nA restart takes {:.0f} ms after the first tenth, and {:.0f} ms at the end.\n", early_restart,
