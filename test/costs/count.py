@@ -34,7 +34,7 @@ class Counts(NamedTuple):
     allocations: int
 
 
-# For one request. docs/performance.md has what is measured.
+# For one request.
 BUDGETS = {
     "create": Counts(530_000, 310),
     "get": Counts(90_000, 56),

@@ -1,4 +1,4 @@
-# The budgets of resident memory, in MB. docs/performance.md has what is measured.
+# The budgets of resident memory, in MB.
 set(cluster "${CMAKE_SOURCE_DIR}/test/scripts/with_cluster.py" --trireme $<TARGET_FILE:trireme>)
 set(budget "${CMAKE_CURRENT_SOURCE_DIR}/budget.py")
 
