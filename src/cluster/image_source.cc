@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "cluster/piped_program.h"
 #include "host/account.h"
 #include "linux/file.h"
 #include "linux/process.h"
@@ -83,7 +82,7 @@ Result<Answer> ImageSource::load(Request request) const {
   if (const auto id = short_image_id(name_); !id.empty())
     request.arguments.push_back(fmt::format("localhost/import:{}", id));
   if (name_.find('@') != std::string::npos) request.arguments.push_back(name_);
-  TRY_ASSIGN(PipedProgram engine, PipedProgram::start(save_command_));
+  TRY_ASSIGN(auto engine, linux::PipedChild::spawn({.arguments = save_command_}));
   request.input = engine.output.get();
   Result<Answer> images = submit(request);
   if (!engine.finish() && images.ok()) return Status::internal(join_texts(save_command_, " ") + " has failed");

@@ -16,7 +16,6 @@
 #include "cluster/contexts.h"
 #include "cluster/node_runtime.h"
 #include "cluster/old_builds.h"
-#include "cluster/piped_program.h"
 #include "cluster/preflight.h"
 #include "config/folder_marker.h"
 #include "kubelet/images/archive_name.h"
@@ -74,7 +73,7 @@ void remove_copies_of_killed_loads(const State& state) {
 Status receive_archive(const ImageLoad& load, const std::string& copy) {
   const Descriptor file(::open(copy.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file.valid()) return linux::errno_status("create", copy, errno);
-  TRY(read_pieces(load.input, [&](std::string_view piece) {
+  TRY(linux::read_pieces(load.input, [&](std::string_view piece) {
     TRY(check_disk_space(piece.size()));  // An endless input must not fill the disk of the cluster's store.
     return linux::write_all(file.get(), copy, piece);
   }));

@@ -6,8 +6,8 @@
 #include <filesystem>
 
 #include "cluster/folder.h"
-#include "cluster/piped_program.h"
 #include "host/account.h"
+#include "linux/file.h"
 #include "linux/process.h"
 #include "linux/write_all.h"
 
@@ -36,8 +36,8 @@ Status copy_log(const fs::path& from, const fs::path& to) {
     TRY(linux::make_dirs(to.parent_path()));
     const Descriptor copy(::open(to.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
     if (!copy.valid()) return linux::errno_status("create", to.string(), errno);
-    return read_pieces(source.get(),
-                       [&](std::string_view piece) { return linux::write_all(copy.get(), to.string(), piece); });
+    return linux::read_pieces(source.get(),
+                              [&](std::string_view piece) { return linux::write_all(copy.get(), to.string(), piece); });
   });
 }
 

@@ -4,7 +4,7 @@
 
 #include "api/value.h"
 #include "cluster/json_lists.h"
-#include "cluster/piped_program.h"
+#include "linux/file.h"
 #include "linux/write_all.h"
 
 namespace trireme::cluster {
@@ -54,13 +54,13 @@ std::string RequestLine::to_json() const {
 
 void RequestLine::send(int descriptor) const {
   const auto write = [&](std::string_view piece) { return linux::write_all(descriptor, "the request", piece); };
-  if (write(to_json() + "\n").ok() && request.input >= 0) static_cast<void>(read_pieces(request.input, write));
+  if (write(to_json() + "\n").ok() && request.input >= 0) static_cast<void>(linux::read_pieces(request.input, write));
 }
 
 Reply Reply::read(int descriptor) {
   std::string text;
   // A socket that its peer closes with unread data fails after the reply has been read.
-  static_cast<void>(read_pieces(descriptor, [&](std::string_view piece) {
+  static_cast<void>(linux::read_pieces(descriptor, [&](std::string_view piece) {
     return text.append(piece).size() <= kMaxMessageBytes ? Status() : Status::internal("the reply is too large");
   }));
   const size_t last = text.rfind('\n');

@@ -5,7 +5,6 @@
 #include "base/environment.h"
 #include "base/text.h"
 #include "cluster/node_command.h"
-#include "cluster/piped_program.h"
 #include "cluster/request_stream.h"
 #include "linux/mounts.h"
 #include "linux/process.h"
@@ -56,7 +55,8 @@ Result<Words> sudo_command(Prompt prompt) {
 
 Result<Answer> submit_through_sudo(const Request& request, Prompt prompt) {
   TRY_ASSIGN(Words command, sudo_command(prompt));
-  TRY_ASSIGN(PipedProgram child, PipedProgram::start(std::move(command), /*is_silent=*/prompt == Prompt::kNever));
+  TRY_ASSIGN(auto child, linux::PipedChild::spawn({.arguments = std::move(command),
+                                                   .log_file = prompt == Prompt::kNever ? "/dev/null" : ""}));
   with_environment(request, /*is_public=*/false).send(child.input.get());
   child.input = Descriptor();
   Reply reply = Reply::read(child.output.get());  // What PAM modules print before the answer is dropped.

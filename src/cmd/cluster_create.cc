@@ -7,7 +7,6 @@
 #include "client/kubeconfig.h"
 #include "cluster/kind_config.h"
 #include "cluster/node_command.h"
-#include "cluster/piped_program.h"
 #include "cluster/user_commands.h"
 #include "cmd/cluster_verbs.h"
 #include "linux/file.h"
@@ -133,7 +132,7 @@ Result<Spec> spec_by_kind_file(const std::string& file, std::string& name, const
   std::string text = file.empty() ? "{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4}" : "";
   if (file == "-") {
     // /dev/stdin cannot be opened if it is a socket, or another user's pipe.
-    TRY(cluster::read_pieces(STDIN_FILENO, [&](std::string_view piece) {
+    TRY(linux::read_pieces(STDIN_FILENO, [&](std::string_view piece) {
       return text.append(piece).size() <= kMaxKindFileBytes ? Status()
                                                             : Status::bad_request("the input is larger than 1 MiB");
     }));

@@ -209,4 +209,14 @@ TreeUsage tree_usage(const std::string& path) {
   return usage;
 }
 
+Status read_pieces(int descriptor, const std::function<Status(std::string_view piece)>& take) {
+  std::string buffer(256 << 10, '\0');
+  while (true) {
+    const ssize_t size = ::read(descriptor, buffer.data(), buffer.size());
+    if (size == 0) return {};
+    if (size < 0 && errno != EINTR) return errno_status("read", "the input", errno);
+    if (size > 0) TRY(take({buffer.data(), static_cast<size_t>(size)}));
+  }
+}
+
 }  // namespace trireme::linux

@@ -3,6 +3,7 @@
 #include <sys/types.h>
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,8 @@ Status errno_status(std::string_view action, std::string_view path, int error);
 
 /// The whole file; fails beyond `limit` bytes.
 Result<std::string> read_file(const std::string& path, size_t limit = size_t{16} << 20);
+/// Reads a descriptor to its end, or until `take` fails.
+Status read_pieces(int descriptor, const std::function<Status(std::string_view piece)>& take);
 /// Creates or truncates; `mode` applies whatever the umask.
 Status write_file(const std::string& path, std::string_view data, mode_t mode = 0600);
 /// Writes to an existing file in one call, without creating it: cgroup and proc files.

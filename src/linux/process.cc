@@ -114,33 +114,22 @@ Result<std::array<std::string, 2>> read_to_end(std::array<int, 2> descriptors, s
 }
 
 struct Pipe {
-  int read_end = -1;
-  int write_end = -1;
+  Descriptor read_end;
+  Descriptor write_end;
+
   bool open() {
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) return false;
-    read_end = ends[0];
-    write_end = ends[1];
+    read_end = Descriptor(ends[0]);
+    write_end = Descriptor(ends[1]);
     return true;
   }
-  void close_write() {
-    if (write_end >= 0) ::close(write_end);
-    write_end = -1;
-  }
-  ~Pipe() {
-    close_write();
-    if (read_end >= 0) ::close(read_end);
-  }
+  void close_write() { write_end = {}; }
 };
 
-}  // namespace
-
-Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
-  TRY_ASSIGN(const pid_t pid, spawn_with_sockets(options, {}));
-  return ChildProcess(pid);
-}
-
-Result<pid_t> spawn_with_sockets(const SpawnOptions& options, const std::vector<Descriptor>& sockets) {
+/// `input` and `output` become the program's standard input and output, unless they are -1.
+Result<pid_t> spawn_program(const SpawnOptions& options, const std::vector<Descriptor>& sockets, int input,
+                            int output) {
   std::vector<std::string> arguments = options.arguments;
   auto program = find_program(arguments.at(0));
   if (!program) return Status::not_found(fmt::format("program {} not found on PATH", arguments[0]));
@@ -169,17 +158,17 @@ Result<pid_t> spawn_with_sockets(const SpawnOptions& options, const std::vector<
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, nullptr);
     ::signal(SIGPIPE, SIG_DFL);
-    int null = ::open("/dev/null", O_RDONLY);
-    ::dup2(null, STDIN_FILENO);
+    ::dup2(input >= 0 ? input : ::open("/dev/null", O_RDONLY), STDIN_FILENO);
     if (log >= 0) {
       ::dup2(log, STDOUT_FILENO);
       ::dup2(log, STDERR_FILENO);
     }
+    if (output >= 0) ::dup2(output, STDOUT_FILENO);
     keep_only_standard_streams();
     for (const Descriptor& socket : sockets) ::fcntl(socket.get(), F_SETFD, 0);
     ::execve(program->c_str(), argument_pointers.data(), environment_pointers.data());
     int error = errno;
-    [[maybe_unused]] ssize_t written = ::write(failure.write_end, &error, sizeof error);
+    [[maybe_unused]] ssize_t written = ::write(failure.write_end.get(), &error, sizeof error);
     ::_exit(127);
   }
   if (log >= 0) ::close(log);
@@ -188,7 +177,7 @@ Result<pid_t> spawn_with_sockets(const SpawnOptions& options, const std::vector<
   int error = 0;
   ssize_t got;
   do {
-    got = ::read(failure.read_end, &error, sizeof error);
+    got = ::read(failure.read_end.get(), &error, sizeof error);
   } while (got < 0 && errno == EINTR);
   if (got > 0) {
     ::waitpid(pid, nullptr, 0);
@@ -196,6 +185,32 @@ Result<pid_t> spawn_with_sockets(const SpawnOptions& options, const std::vector<
     return system_error("start " + *program);
   }
   return pid;
+}
+
+}  // namespace
+
+Result<pid_t> spawn_with_sockets(const SpawnOptions& options, const std::vector<Descriptor>& sockets) {
+  return spawn_program(options, sockets, /*input=*/-1, /*output=*/-1);
+}
+
+Result<PipedChild> PipedChild::spawn(const SpawnOptions& options) {
+  Pipe input;
+  Pipe output;
+  if (!input.open() || !output.open()) return system_error("pipe");
+  TRY_ASSIGN(const pid_t pid, spawn_program(options, {}, input.read_end.get(), output.write_end.get()));
+  return PipedChild{pid, std::move(input.write_end), std::move(output.read_end)};
+}
+
+bool PipedChild::finish() {
+  input = {};
+  output = {};
+  int status = 0;
+  return ::waitpid(pid, &status, 0) == pid && status == 0;
+}
+
+Result<ChildProcess> ChildProcess::spawn(const SpawnOptions& options) {
+  TRY_ASSIGN(const pid_t pid, spawn_with_sockets(options, {}));
+  return ChildProcess(pid);
 }
 
 bool ChildProcess::running() {
@@ -340,8 +355,8 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, const
   pid_t pid = ::fork();
   if (pid == 0) {
     if (!options.interactive) ::dup2(input.get(), STDIN_FILENO);
-    ::dup2(output.write_end, STDOUT_FILENO);
-    if (!options.interactive) ::dup2(errors.write_end, STDERR_FILENO);
+    ::dup2(output.write_end.get(), STDOUT_FILENO);
+    if (!options.interactive) ::dup2(errors.write_end.get(), STDERR_FILENO);
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, nullptr);
@@ -357,11 +372,12 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, const
   if (pid < 0) return system_error("fork");
   output.close_write();
   errors.close_write();
-  auto texts = read_to_end({output.read_end, errors.read_end}, options.timeout, options.stop,
+  auto texts = read_to_end({output.read_end.get(), errors.read_end.get()}, options.timeout, options.stop,
                            options.must_finish ? std::stop_token() : cut_off());
   if (!texts.ok() && options.stop.stop_possible()) {
     ::kill(-pid, SIGTERM);
-    static_cast<void>(read_to_end({output.read_end, errors.read_end}, std::chrono::seconds(5), {}, cut_off()));
+    static_cast<void>(
+        read_to_end({output.read_end.get(), errors.read_end.get()}, std::chrono::seconds(5), {}, cut_off()));
     ::kill(-pid, SIGKILL);
   }
   if (!texts.ok()) ::kill(pid, SIGKILL);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/result.h"
 
 /// Programs that Trireme starts and minds.
@@ -41,6 +42,18 @@ class ChildProcess {
   explicit ChildProcess(pid_t pid) : pid_(pid) {}
   pid_t pid_;
   bool ended_ = false;
+};
+
+/// A child process whose standard input and output are pipes, for streams of any size.
+struct PipedChild {
+  pid_t pid = 0;
+  Descriptor input;
+  Descriptor output;
+
+  /// Without a `log_file` the child has this process's standard error, on which sudo may ask for a password.
+  static Result<PipedChild> spawn(const SpawnOptions& options);
+  /// Closes the pipes, waits, and returns whether the program has succeeded. Call it once.
+  bool finish();
 };
 
 /// Replaces this process by a program, which is searched on PATH. Returns only after a failure.

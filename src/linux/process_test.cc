@@ -12,7 +12,9 @@
 #include <mutex>
 #include <sstream>
 
+#include "linux/file.h"
 #include "linux/process_keeper.h"
+#include "linux/write_all.h"
 #include "support/eventually.h"
 
 namespace trireme::linux {
@@ -77,6 +79,22 @@ TEST(ProcessKeeper, StartsWhatHasEndedAgain) {
   EXPECT_EQ(started.size(), 4u);
   EXPECT_TRUE(executable_of(started.back()).has_value());
   for (const pid_t pid : started) terminate_process(pid, seconds(0));
+}
+
+TEST(Process, APipedChildStreamsAndReportsItsEnd) {
+  for (const bool succeeds : {true, false}) {
+    auto child = PipedChild::spawn({.arguments = {"sh", "-c", succeeds ? "cat" : "cat; exit 1"}}).value();
+    ASSERT_TRUE(write_all(child.input.get(), "the pipe", "salve").ok());
+    child.input = {};
+    std::string printed;
+    const auto keep = [&](std::string_view piece) {
+      printed += piece;
+      return Status();
+    };
+    ASSERT_TRUE(read_pieces(child.output.get(), keep).ok());
+    EXPECT_EQ(printed, "salve");
+    EXPECT_EQ(child.finish(), succeeds);
+  }
 }
 
 TEST(Process, AFailingProgramTellsItsError) {
