@@ -16,6 +16,8 @@ class CustomObjects : public ::testing::Test {
  protected:
   CustomObjects() {
     resource_.namespaced = true;
+    definition_.definition = &outline_;
+    version_.definition = &definition_;
     version_.resource = &resource_;
     auto schema = api::decode_json<api::apiextensionsv1::JSONSchemaProps>(
         R"({"type":"object","properties":{"spec":{"type":"object","required":["late"],
@@ -42,6 +44,8 @@ class CustomObjects : public ::testing::Test {
   }
 
   api::ResourceInfo resource_;
+  api::apiextensionsv1::CustomResourceDefinition outline_;
+  Definition definition_;
   CustomVersion version_;
 };
 
