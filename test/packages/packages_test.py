@@ -22,11 +22,22 @@ from harness.crashes import Crashes
 from harness.nodes import folders_of_group, remove_group
 from harness.processes import ROOT, SKIPPED, Registry, last_lines, wait_until, why_no_images
 from harness.debian_root import copy, dependencies, prepared, release_name, why_no_root
-from service_manager import ServiceManager
+from harness.takeover.testbed import Host
 
 COMPONENTS = "kube-apiserver kube-controller-manager kube-scheduler trireme-overlay trireme-dns kubelet kube-proxy"
 DATA = "var/lib/trireme"
 PACKAGES = ROOT / "build/packages"
+# $1 becomes the machine's root, and the host's files are out of its sight.
+OWN_ROOT = r"""
+mount --bind "$1" "$1"
+cd "$1"
+for each in dev sys; do mount --rbind /$each $each; done
+mount -t proc proc proc
+mount -t tmpfs tmpfs run
+pivot_root . mnt
+umount --lazy /mnt
+mount --make-rshared /
+"""
 
 
 STARTED = time.monotonic()
@@ -71,27 +82,31 @@ def write_archives(images, base, folder):
     return [folder / file for file in archives]
 
 
-class Debian:
+class Network(machines.Machine):
+    """A machine's network as the host's programs see it, because its Debian has no ip or nft."""
+
+    def enter(self):
+        return machines.enter(self.pid, ["net"])
+
+
+class Debian(Host):
     """A machine of its own that runs the Debian below `root`."""
 
     def __init__(self, switch, number, folder, base):
-        self.name = f"debian-{number}"
-        self.root = folder / self.name
+        name = f"debian-{number}"
+        self.group = f"{folder.name}-{number}"
+        self.root = folder / name
+        self.log = self.root / "var/log/services.log"
         copy(base, self.root)
-        self.machine = switch.add_machine(self.name, number, folder / f"machine-{number}")
-        for name in ("resolv.conf", "hosts", "hostname"):
-            shutil.copy(self.machine.folder / name, self.root / "etc" / name)
-        root = self.root
-        self.machine.shell(f"""set -e
-            mount --bind {root} {root}
-            for each in dev sys; do mount --rbind /$each {root}/$each; done
-            mount -t proc proc {root}/proc""")
-        self.services = ServiceManager(self.machine, root)
+        super().__init__(switch.add_machine(name, number, folder / f"machine-{number}", [f"--cgroup=/{self.group}"]))
+        for file in ("resolv.conf", "hosts", "hostname"):
+            shutil.copy(self.machine.folder / file, self.root / "etc" / file)
+        self.machine.run("sh", "-ec", OWN_ROOT, "sh", self.root)
 
-    def run(self, command, check=True):
-        """As root in a shell of its own."""
-        return self.machine.run("chroot", self.root, "env", "-i", "HOME=/root", "TERM=dumb", "DEBIAN_FRONTEND=noninteractive",
-                                "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "sh", "-c", command, check=check)
+    def services(self):
+        """The main process of each running service."""
+        units = [line.split()[0] for line in self.output("systemctl list-units --type=service --state=running --no-legend --plain").splitlines()]
+        return {unit: self.output(f"systemctl show --property=MainPID --value {unit}") for unit in units}
 
     def install(self, *packages):
         """What apt says to it."""
@@ -99,7 +114,7 @@ class Debian:
         for package in packages:
             shutil.copy(package, self.root / "tmp")
             names.append(f"/tmp/{package.name}")
-        installed = self.run(f"apt-get install -y --no-install-recommends {' '.join(names)}").stdout
+        installed = self.run(f"DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends {' '.join(names)}").stdout
         for name in names:
             (self.root / name[1:]).unlink()
         return installed
@@ -112,13 +127,11 @@ class Debian:
 
     def picture(self):
         """What a package may leave behind: files, mounts, processes, links, rules, control groups."""
-        others = ("./var/cache/", "./var/log/", "./var/lib/dpkg/", "./var/lib/apt/", "./var/lib/systemd/", "./var/lib/containerd", "./run/")
-        files = self.machine.shell(f"cd {self.root} && find . -xdev").stdout.splitlines()
-        mounts = self.machine.shell("cut -d' ' -f5 /proc/self/mountinfo | sort").stdout
-        processes = self.machine.shell("ps -e -o comm=").stdout
-        groups = "\n".join(map(str, control_groups()))
-        return "\n".join([*sorted(file for file in files if not file.startswith(others)), mounts, processes, groups,
-                          machines.picture(self.machine)])
+        others = ("./var/cache/", "./var/log/", "./var/lib/dpkg/", "./var/lib/apt/", "./var/lib/systemd/", "./var/lib/containerd")
+        files = self.run("cd / && find . -xdev").stdout.splitlines()
+        rest = self.run("cut -d' ' -f5 /proc/self/mountinfo; cat /proc/[0-9]*/comm; find /sys/fs/cgroup -name 'kubepods*'").stdout
+        network = Network(self.name, self.machine.number, self.machine.folder, self.machine.pid)
+        return "\n".join([*(file for file in files if not file.startswith(others)), rest, machines.picture(network)])
 
     def same_as(self, before):
         left = sorted(set(self.picture().splitlines()) ^ set(before.splitlines()))
@@ -126,13 +139,8 @@ class Debian:
 
     def close(self):
         self.machine.close()
-        for group in control_groups():
+        for group in folders_of_group(self.group):
             remove_group(group)
-
-
-def control_groups():
-    """A cluster in the default folder has its pods in these, whatever the namespace."""
-    return folders_of_group("kubepods")
 
 
 def redis(debian, *words):
@@ -144,14 +152,14 @@ def redis(debian, *words):
 def use_packages(debian, first, later, archives):
     installed = debian.install(first)
     check("the package installs, and tells how to go on", "systemctl enable --now trireme" in installed, installed)
-    check("nothing has started by itself", not debian.services.running)
+    check("nothing has started by itself", not debian.services())
     check("the data folder is root's alone", (debian.root / DATA).stat().st_mode & 0o777 == 0o700)
 
     debian.add_images(archives)
     with open(debian.root / "etc/trireme/config.yaml", "a") as settings:
         settings.write("https-port: 7443\n")
     debian.run("systemctl enable --now trireme")
-    check("the service starts", "trireme.service" in debian.services.running)
+    check("the service starts", "trireme.service" in debian.services())
     nodes = debian.run("kubectl get nodes").stdout
     check("root's kubectl finds the cluster", "debian-1" in nodes and " Ready" in nodes, nodes)
     check("the settings hold", ":7443" in debian.run("kubectl cluster-info").stdout)
@@ -161,16 +169,15 @@ def use_packages(debian, first, later, archives):
 
     started = "kubectl get pod redis -o 'jsonpath={.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}'"
     container = debian.run(started).stdout
-    main = debian.services.running["trireme.service"][0]
+    main = debian.services()["trireme.service"]
     upgraded = debian.install(later)
-    check("an upgrade restarts the service", debian.services.running["trireme.service"][0] != main,
-          upgraded + "\n".join(debian.services.calls))
+    check("an upgrade restarts the service", debian.services()["trireme.service"] != main, upgraded)
     check("the pod has run on meanwhile", redis(debian, "get", "key") == "kept")
     debian.run("kubectl wait --for=condition=Ready node/debian-1 pod/redis --timeout=60s")
     check("it is the same container", debian.run(started).stdout == container)
 
     debian.run("apt-get remove -y trireme")
-    check("after the removal nothing runs", not debian.services.running and redis(debian, "ping") != "PONG")
+    check("after the removal nothing runs", not debian.services() and redis(debian, "ping") != "PONG")
     check("its state stays", (debian.root / DATA / "store/state.db").exists())
     debian.install(later)
     debian.run("systemctl enable --now trireme")
@@ -182,7 +189,7 @@ def use_packages(debian, first, later, archives):
 
 
 def join_machine(debian, other, package, archives):
-    """As docs/install.md has it. One of the two runs pods: their control groups are this machine's."""
+    """As docs/install.md has it."""
     debian.install(package)
     with open(debian.root / "etc/trireme/config.yaml", "a") as settings:
         settings.write("no-node: true\n")
@@ -212,7 +219,7 @@ def use_components(debian, package, components, archives):
                                          '[plugins."io.containerd.grpc.v1.cri"]\nrestrict_oom_score_adj = true\n'))
     debian.run("systemctl start apiserver controller-manager kubelet proxy")
     check("the units of the 2014 guide start all components",
-          set(debian.services.running) == {f"{name}.service" for name in ["containerd", *COMPONENTS.split()]}, debian.services.running)
+          set(debian.services()) == {f"{name}.service" for name in ["containerd", *COMPONENTS.split()]}, debian.services())
     debian.run("kubecfg -c /usr/share/doc/trireme/examples/redis.json create /pods")
     debian.run("kubectl wait --for=condition=Ready pod/redis --timeout=60s")
     check("the redis pod answers", wait_until(lambda: redis(debian, "ping") == "PONG", 30))
@@ -250,7 +257,7 @@ def use_tarball(tarball, switch, folder):
 
 
 def debian_for(package):
-    return prepared(PACKAGES, [*dependencies(package), "kubernetes-client"])
+    return prepared(PACKAGES, [*dependencies(package), "kubernetes-client", "systemd"])
 
 
 def main():
@@ -259,8 +266,6 @@ def main():
     parser.add_argument("--images", required=True)
     options = parser.parse_args()
     reason = why_no_root() or machines.why_no_machines() or why_no_images(options.images)
-    if not reason and control_groups():
-        reason = "a cluster in the default folder runs on this machine, or has left control groups"
     if reason:
         print(f"skipped: {reason}")
         return SKIPPED
@@ -279,6 +284,7 @@ def main():
         debian, other = (Debian(switch, number, folder, base) for number in (1, 2))
         for each in (debian, other):
             cleanup.callback(each.close)
+            each.boot(each.group, each.log)
         archives = write_archives(options.images, base, folder)
         use_tarball(next(folder.glob("trireme_*.tar.gz")), switch, folder)
         try:
@@ -290,11 +296,11 @@ def main():
             use_components(debian, first, components, archives)
             check("purged they leave nothing", *debian.same_as(before))
             crashes = Crashes()
-            crashes.examine_files([debian.services.log, other.services.log])
+            crashes.examine_files([debian.log, other.log])
             check("no service has crashed", not crashes, crashes)
         except BaseException:
             for each in (debian, other):
-                print(f"--- log of {each.name}'s services\n{last_lines(each.services.log)}", flush=True)
+                print(f"--- log of {each.name}'s services\n{last_lines(each.log)}", flush=True)
             raise
     return 0
 

@@ -14,7 +14,7 @@ from ..processes import ROOT, SLOWDOWN, START_TIMEOUT, Registry, last_lines, wai
 IMAGES = ROOT / "build/images"
 UPSTREAM = ("kubeadm", "kubelet", "kube-proxy", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm", "coredns")
 PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-# $1 is the machine's folder, $2 its control group, $3 upstream's programs.
+# $1 is the machine's folder, $2 upstream's programs.
 OWN_INSTALLATION = r"""
 # Trireme leaves a note beneath the mount at /var/lib, so /var needs a layer too.
 for path in /usr /opt /root /var; do
@@ -25,14 +25,17 @@ for path in /var/lib /var/log; do mkdir -p "$1$path" && mount --bind "$1$path" "
 mount -t tmpfs tmpfs /run
 mount --make-rshared /
 rm -rf /etc/cni /etc/containerd /etc/crictl.yaml /etc/kubernetes /etc/rancher /etc/trireme /opt/cni /root/.kube /usr/local/bin /etc/systemd/system
-mkdir -p /etc/systemd/system /etc/systemd/system.conf.d /usr/local/bin /usr/local/upstream
-# systemd starts none of the host's services, and has no journal.
-rm -rf /usr/lib/systemd/system/*.wants /usr/lib/systemd/system-generators
+mkdir -p /usr/local/bin /usr/local/upstream
+mount --bind "$2" /usr/local/upstream
+"""
+# systemd starts none of the host's services, and has no journal. $1 is the machine's control group.
+BARE_SYSTEMD = r"""
+mkdir -p /etc/systemd/system /etc/systemd/system.conf.d
+rm -rf /usr/lib/systemd/system/*.wants /etc/systemd/system/*.wants /usr/lib/systemd/system-generators
 for name in sysinit basic multi-user network-online time-sync; do printf '[Unit]\nDefaultDependencies=no\n' >/etc/systemd/system/$name.target; done
 printf '[Manager]\nDefaultStandardOutput=append:/var/log/services.log\n' >/etc/systemd/system.conf.d/log.conf
-mount --bind "$3" /usr/local/upstream
 for groups in /sys/fs/cgroup /sys/fs/cgroup/*; do
-  if [ ! -L "$groups" ] && [ -e "$groups/$2/cgroup.procs" ]; then mount --bind "$groups/$2" "$groups"; fi
+  if [ ! -L "$groups" ] && [ -e "$groups/$1/cgroup.procs" ]; then mount --bind "$groups/$1" "$groups"; fi
 done
 """
 # systemd must be the first process of a namespace. The machine's first process stays, because it holds the others.
@@ -65,9 +68,9 @@ class Host:
     def __init__(self, machine):
         self.machine, self.name, self.address = machine, machine.name, machine.address
 
-    def boot(self):
+    def boot(self, group, log):
         """Commands run beside systemd from now on."""
-        log = self.machine.folder / "var/log/services.log"
+        self.machine.run("sh", "-ec", BARE_SYSTEMD, "sh", group)
         pid = self.machine.spawn(["sh", "-ec", START_SYSTEMD], log).pid
         wait_until(self.path("/run/systemd/private").exists, START_TIMEOUT)
         while pathlib.Path(f"/proc/{pid}/comm").read_text() != "systemd\n":
@@ -124,10 +127,10 @@ class Testbed:
         cleanup.callback(lambda: [nodes.remove_group(each) for each in nodes.folders_of_group(group)])
         machine = self.switch.add_machine(f"node-{number}", number, self.folder / f"node-{number}", [f"--cgroup=/{group}"])
         cleanup.callback(machine.close)
-        machine.run("sh", "-ec", OWN_INSTALLATION, "sh", machine.folder, group, self.programs)
+        machine.run("sh", "-ec", OWN_INSTALLATION, "sh", machine.folder, self.programs)
         Registry(IMAGES, machine.folder / "images", 5000, machine.enter())
         host = Host(machine)
-        host.boot()
+        host.boot(group, machine.folder / "var/log/services.log")
         links = {name: f"/usr/local/upstream/{name}" for name in UPSTREAM} | {"trireme": self.trireme, "flanneld": self.trireme, "modprobe": "/bin/true"}
         for name, target in links.items():
             host.path(f"/usr/local/bin/{name}").symlink_to(target)
