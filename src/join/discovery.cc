@@ -168,9 +168,10 @@ Result<ClusterAddress> discover(const DiscoveryOptions& options, Clock& clock) {
       continue;
     }
     TRY_ASSIGN(const api::corev1::ConfigMap same, info_of(*again, server));
-    if (same.data.get("kubeconfig") != map.data.get("kubeconfig")) {
-      return Status::unauthorized(fmt::format("{} says something else when asked as the cluster's own server", server));
-    }
+    // The address may differ, because the server that it named may have left meanwhile.
+    TRY_ASSIGN(const ClusterAddress verified, read_cluster_info(same));
+    if (verified.ca_pem != cluster.ca_pem)
+      return Status::unauthorized(fmt::format("{} names other authorities over a verified connection", server));
     cluster.server = server;
     return cluster;
   }

@@ -154,6 +154,25 @@ TEST_F(JoinFlowTest, TheClusterIsFoundAndNothingElseIsTakenForIt) {
   EXPECT_NE(join::discover(discovery(), ahead).status().message().find("ahead of the server's"), std::string::npos);
 }
 
+TEST_F(JoinFlowTest, TheClustersAddressMayChangeDuringDiscovery) {
+  // Discovery reads the time of day between its unverified and its verified read.
+  struct ChangingClock final : test::ForwardingClock {
+    WallTime now() const override {
+      change();
+      return ForwardingClock::now();
+    }
+    std::function<void()> change;
+  };
+  ChangingClock clock;
+  clock.change = [&] {
+    auto map = admin_->get<api::corev1::ConfigMap>(join::kPublicNamespace, join::kClusterInfo).value();
+    map.metadata.resource_version.clear();
+    map.data = join::cluster_info_map({"https://192.0.2.8:6443", pki_->authority_pem()}).data;
+    EXPECT_TRUE(admin_->update(map).ok());
+  };
+  EXPECT_EQ(join::discover(discovery(), clock).status().message(), "");
+}
+
 TEST_F(JoinFlowTest, TheKeysOfTokensAreFoundWhereTheServerIs) {
   const auto metadata = [&] {
     auto answer =
