@@ -126,6 +126,12 @@ Status EtcdMembers::compact(int64_t revision, const std::stop_token& stop) {
   return !status.ok() && status.message().find("has been compacted") != std::string::npos ? Status() : status;
 }
 
+Status EtcdMembers::commit_database() {
+  const auto answer = transport_->round_trip({.method = "POST", .target = "/v3/maintenance/hash", .body = "{}"});
+  TRY(answer.status().with_context("etcd"));
+  return answer->status == 200 ? Status() : read_etcd_failure(answer->status, answer->body);
+}
+
 Status EtcdMembers::defragment(const std::stop_token& stop) {
   return call("maintenance/defragment", "{}", stop).status();
 }

@@ -66,6 +66,8 @@ class EtcdMembers {
   Result<EtcdSpace> space(const std::stop_token& stop = {});
   /// OK also when etcd was compacted that far before.
   Status compact(int64_t revision, const std::stop_token& stop = {});
+  /// Has the member write its latest changes from its log into its database. Needs no quorum.
+  Status commit_database();
   /// The member answers nothing else meanwhile.
   Status defragment(const std::stop_token& stop = {});
   /// Disarms the NOSPACE alarms of all members.

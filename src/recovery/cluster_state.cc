@@ -33,6 +33,12 @@ Result<EtcdState> open_by_flags(std::vector<std::string> words) {
   return state;
 }
 
+Status commit_database(const controlplane::EtcdMemberOptions& member) {
+  TRY_ASSIGN(const net::TlsClientOptions tls, controlplane::etcd_client_tls(member.files));
+  TRY_ASSIGN(auto own, controlplane::EtcdMembers::connect({member.client_url()}, tls));
+  return own.commit_database();
+}
+
 }  // namespace
 
 Result<controlplane::ServerSettings> last_settings(const config::DataFolder& data) {
@@ -111,6 +117,12 @@ Result<std::unique_ptr<store::Snapshot>> survivors_snapshot(const config::DataFo
     return member.answers && !server.store.member.is_own(member.peer);
   });
   if (survey.quorum || 2 * static_cast<size_t>(others + 1) > members) return Found();
+  // The database of a running member is up to ten seconds behind its log.
+  const bool is_running = std::ranges::any_of(survey.members, [&](const controlplane::MemberHealth& member) {
+    return member.answers && server.store.member.is_own(member.peer);
+  });
+  if (const Status committed = is_running ? commit_database(server.store.member) : Status(); !committed.ok())
+    log::warning("The last ten seconds of writes may be missing", {{"error", committed}});
   TRY_ASSIGN(store::StoredState state, store::read_etcd_file(data.etcd_folder() + "/data/member/snap/db"));
   return store::snapshot_of(std::move(state));
 }
