@@ -17,7 +17,7 @@ class EtcdMetricsRoute final : public apiserver::PathHandler {
   void handle(apiserver::Call call) override { respond(call, scrape()); }
 
  private:
-  /// Each scrape connects anew, so it always has the current certificate.
+  /// Each scrape opens a new connection, so it always has the current certificate.
   Result<net::Response> scrape() const {
     constexpr Duration kScrapeTimeout = std::chrono::seconds(5);
     TRY_ASSIGN(net::TlsClientOptions tls, etcd_client_tls(member_.files));
