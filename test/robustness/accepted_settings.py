@@ -2,7 +2,7 @@
 """accepted_settings.py PROGRAM [CASES]: settings that pass their check must start a control plane.
 
 Each case gives a few settings seeded values. The server may refuse them before it prints "Starting Trireme", which is the check that
-`install` makes too. After that line it must become ready.
+`install` makes too. After that line it must become ready, or say that it waits for an interface which may still come up.
 """
 
 import pathlib
@@ -34,6 +34,10 @@ def read_settings(program):
     return {name: VALUES.get(kinds.get(kind, kind), VALUES["TEXT"]) for name, kind in found if not OF_THE_HOST.fullmatch(name)}
 
 
+def has_started(folder):
+    return (folder / "ready").exists() or b"Bring the overlay-interface up" in (folder / "log").read_bytes()
+
+
 def try_flags(program, flags):
     """Whether they were accepted, and the output if the start has failed afterwards."""
     with tempfile.TemporaryDirectory() as name:
@@ -42,8 +46,8 @@ def try_flags(program, flags):
         (folder / "text").write_text("some: text\n")
         words = [program, "up", "--no-node", "--data-dir=data", "--https-port=0", "--bind-address=127.0.0.1", "--ready-file=ready", *flags]
         with open(folder / "log", "wb") as log, subprocess.Popen(words, cwd=folder, stdout=log, stderr=log) as server:
-            wait_until(lambda: (folder / "ready").exists() or server.poll() is not None, START_TIMEOUT)
-            is_ready = (folder / "ready").exists()
+            wait_until(lambda: has_started(folder) or server.poll() is not None, START_TIMEOUT)
+            is_ready = has_started(folder)
             server.kill()
         output = (folder / "log").read_text(errors="replace")
         is_accepted = "Starting Trireme" in output or server.returncode != 1
