@@ -13,7 +13,7 @@ from ..processes import ROOT, SLOWDOWN, START_TIMEOUT, Registry, last_lines, wai
 
 IMAGES = ROOT / "build/images"
 UPSTREAM = ("kubeadm", "kubelet", "kube-proxy", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "helm", "coredns")
-PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # $1 is the machine's folder, $2 upstream's programs.
 OWN_INSTALLATION = r"""
 # Trireme leaves a note beneath the mount at /var/lib, so /var needs a layer too.
