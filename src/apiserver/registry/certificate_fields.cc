@@ -15,7 +15,9 @@ namespace {
 
 std::string_view ca_bundle_of(const CustomResourceDefinition& definition) {
   const auto& conversion = definition.spec.conversion;
-  if (!conversion || !conversion->webhook || !conversion->webhook->client_config) return {};
+  if (!conversion || conversion->strategy != api::apiextensionsv1::kWebhookConverter || !conversion->webhook ||
+      !conversion->webhook->client_config)
+    return {};
   return conversion->webhook->client_config->ca_bundle;
 }
 
