@@ -21,11 +21,6 @@
 namespace trireme::backup {
 namespace {
 
-// Clients must find that their revisions are gone, so the new ones lie far above the old. Nobody writes ten thousand
-// times a second for long, so two restores of one backup don't meet either.
-constexpr store::Revision kRevisionsSkipped = 1'000'000'000;
-constexpr store::Revision kRevisionsASecond = 10'000;
-
 constexpr int64_t kMebibyte = 1 << 20;
 
 Status move(const std::string& from, const std::string& to) {

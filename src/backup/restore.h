@@ -63,6 +63,11 @@ class Restoration {
   StateDigest digest_;
 };
 
+/// Clients must find that their revisions are gone, so the new ones lie far above the old. Nobody writes ten thousand
+/// times a second for long, so two restores of one backup don't meet either.
+inline constexpr store::Revision kRevisionsSkipped = 1'000'000'000;
+inline constexpr store::Revision kRevisionsASecond = 10'000;
+
 /// The revision from which a restored store goes on: above every revision that a client can have seen. Clients may know
 /// the cluster as it was at any time since the backup, and as an earlier restore of the same backup has made it.
 /// `existing` is the revision of the store that is replaced, 0 without one.

@@ -78,7 +78,7 @@ Result<process::InstanceLock> lock_stopped(const config::DataFolder& data) {
   return lock;
 }
 
-Result<EtcdState> start_own_etcd(const config::DataFolder& data) {
+Result<EtcdState> start_own_etcd(const config::DataFolder& data, std::optional<store::Revision> after) {
   TRY_ASSIGN(const controlplane::ServerSettings server, last_settings(data));
   const auto clock = real_clock();
   TRY(controlplane::ensure_etcd_certificates(server.machine, *clock));
@@ -88,6 +88,7 @@ Result<EtcdState> start_own_etcd(const config::DataFolder& data) {
   if (!controlplane::EtcdMember::exists(member.folder)) TRY(linux::remove_tree(data.etcd_roster_file()));
   const controlplane::EtcdFiles& files = member.files;
   TRY_ASSIGN(auto started, controlplane::EtcdMember::start(member, clock));
+  if (after) TRY(raise_revisions(member, *after, /*gap=*/0));
   TRY_ASSIGN(EtcdState state,
              open_by_flags({"--etcd-servers=" + member.client_url(), "--etcd-cafile=" + files.authority,
                             "--etcd-certfile=" + files.certificate, "--etcd-keyfile=" + files.key}));
@@ -104,6 +105,12 @@ Result<EtcdState> state_in_etcd(const config::DataFolder& data, const store::Etc
   if (stopped && controlplane::EtcdMember::exists(data.etcd_folder())) return start_own_etcd(data);
   std::vector<std::string> flags = last_etcd(data);
   return flags.empty() ? EtcdState() : open_by_flags(std::move(flags));
+}
+
+Status raise_revisions(const controlplane::EtcdMemberOptions& member, store::Revision at_least, store::Revision gap) {
+  const controlplane::EtcdFiles& files = member.files;
+  return store::raise_etcd_revisions({{member.client_url()}, files.authority, files.certificate, files.key}, at_least,
+                                     gap);
 }
 
 Result<std::unique_ptr<store::Snapshot>> survivors_snapshot(const config::DataFolder& data) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,7 +45,11 @@ struct EtcdState {
 Result<EtcdState> state_in_etcd(const config::DataFolder& data, const store::EtcdOptions& given, bool stopped);
 
 /// Starts the cluster's own etcd on this machine, a new one where there is none. The control plane must not run.
-Result<EtcdState> start_own_etcd(const config::DataFolder& data);
+/// With `after`, its revisions are raised above that one.
+Result<EtcdState> start_own_etcd(const config::DataFolder& data, std::optional<store::Revision> after = {});
+
+/// `store::raise_etcd_revisions` for the cluster's own etcd, whose member on this machine must run.
+Status raise_revisions(const controlplane::EtcdMemberOptions& member, store::Revision at_least, store::Revision gap);
 
 /// If this server's member of etcd has no quorum, and could not get one by starting: the state in its database, which
 /// lacks what the other members have committed without it. Null otherwise.

@@ -2,10 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
 #include <utility>
 #include <vector>
 
+#include "backup/restore.h"
 #include "controlplane/etcd_roster.h"
+#include "recovery/cluster_state.h"
 
 namespace trireme::recovery {
 
@@ -30,6 +33,9 @@ Status become_sole_member(const controlplane::ServerSettings& server) {
   options.join.clear();
   options.drops_others = controlplane::EtcdMember::exists(options.folder);
   TRY_ASSIGN(const auto member, controlplane::EtcdMember::start(options, real_clock()));
+  // The other members may have been ahead, or have been recovered before, and clients know their revisions.
+  const auto now = std::chrono::duration_cast<std::chrono::seconds>(real_clock()->now().time_since_epoch());
+  TRY(raise_revisions(options, now.count() * backup::kRevisionsASecond, backup::kRevisionsSkipped));
   TRY_ASSIGN(const net::TlsClientOptions tls, controlplane::etcd_client_tls(options.files));
   TRY_ASSIGN(auto alone, controlplane::EtcdMembers::connect({options.client_url()}, tls));
   const controlplane::EtcdRoster roster = controlplane::read_roster(machine).value_or({});

@@ -12,8 +12,8 @@ namespace trireme::recovery {
 /// Conflict while the member of another server answers.
 Status check_others_are_stopped(const controlplane::ServerSettings& server);
 
-/// Makes this server's member the only one, with the data that it has, or with none. The caller holds the data
-/// folder's lock.
+/// Makes this server's member the only one, with the data that it has, or with none, and raises its revisions. The
+/// caller holds the data folder's lock.
 Status become_sole_member(const controlplane::ServerSettings& server);
 
 }  // namespace trireme::recovery

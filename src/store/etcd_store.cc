@@ -15,6 +15,7 @@
 #include "store/etcd/client.h"
 #include "store/etcd/feed.h"
 #include "store/etcd/key_space.h"
+#include "store/etcd/revision_offset.h"
 #include "store/lease_book.h"
 
 namespace trireme::store {
@@ -176,14 +177,23 @@ class EtcdStore final : public Store {
   std::jthread compactor_;
 };
 
+Result<std::shared_ptr<etcd::Client>> connect(const EtcdOptions& options) {
+  return etcd::connect({.endpoints = options.servers,
+                        .ca_file = options.ca_file,
+                        .certificate_file = options.certificate_file,
+                        .key_file = options.key_file});
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Store>> etcd_store(const EtcdOptions& options) {
-  TRY_ASSIGN(auto client, etcd::connect({.endpoints = options.servers,
-                                         .ca_file = options.ca_file,
-                                         .certificate_file = options.certificate_file,
-                                         .key_file = options.key_file}));
-  return std::unique_ptr<Store>(std::make_unique<EtcdStore>(std::move(client), options));
+  TRY_ASSIGN(auto client, connect(options));
+  return std::unique_ptr<Store>(std::make_unique<EtcdStore>(etcd::with_revision_offset(std::move(client)), options));
+}
+
+Status raise_etcd_revisions(const EtcdOptions& options, Revision at_least, Revision gap) {
+  TRY_ASSIGN(const auto client, connect(options));
+  return etcd::raise_revision_offset(*client, at_least, gap);
 }
 
 }  // namespace trireme::store

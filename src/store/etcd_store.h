@@ -36,4 +36,9 @@ struct EtcdOptions {
 /// come. So etcd should serve this cluster alone.
 Result<std::unique_ptr<Store>> etcd_store(const EtcdOptions& options);
 
+/// Makes all revisions of the stores in this etcd, also those of unchanged keys, greater than `at_least`, and greater
+/// than the newest one by more than `gap`. Earlier ones count as compacted. Only for an etcd that no other program's
+/// API servers use: they would keep the earlier numbers.
+Status raise_etcd_revisions(const EtcdOptions& options, Revision at_least, Revision gap);
+
 }  // namespace trireme::store

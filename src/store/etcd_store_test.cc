@@ -182,6 +182,56 @@ TEST_F(RestoredEtcdTest, IsNoticedAfterOtherClientsHaveWrittenBeyondTheLostRevis
   EXPECT_TRUE(lost->wait_for_end().has_value());
 }
 
+TEST_F(RestoredEtcdTest, RaisedRevisionsLeaveTheLostOnesExpired) {
+  EtcdServer server;
+  const Revision kept = must_put(*open(server), "/registry/kept", "1");
+  save(server);
+  const Revision lost = must_put(*open(server), "/registry/kept", "lost", kept);
+  stop_and_restore(server);
+  server.start_all();
+  ASSERT_TRUE(raise_etcd_revisions({.servers = server.urls()}, 0, 100).ok());
+
+  const auto store = open(server);
+  const KeyValue found = store->get("/registry/kept").value();
+  EXPECT_GT(found.create_revision, lost);
+  EXPECT_EQ(found.mod_revision, found.create_revision);
+  EXPECT_TRUE(store->put("/registry/kept", share("2"), kept).status().is(Reason::kConflict));
+  EXPECT_TRUE(store->remove("/registry/kept", kept).status().is(Reason::kConflict));
+  EXPECT_TRUE(store->range("/registry/", "", {.revision = lost}).status().is(Reason::kExpired));
+  const auto stale = std::make_shared<Recorder>();
+  const auto refused = store->watch("/registry/", "", lost, stale);
+  EXPECT_TRUE((refused.ok() ? stale->wait_for_end().value_or(Status()) : refused.status()).is(Reason::kExpired));
+
+  const Revision written = must_put(*store, "/registry/kept", "2", found.mod_revision);
+  const auto sink = std::make_shared<Recorder>();
+  const auto running = watch(*store, found.mod_revision, sink);
+  const Revision removed = store->remove("/registry/kept", written).value();
+  const std::vector<Event> events = sink->wait_for_events(2);
+  ASSERT_EQ(events.size(), 2u);
+  EXPECT_EQ(events[0].entry.mod_revision, written);
+  EXPECT_EQ(events[1].entry.mod_revision, removed);
+  EXPECT_TRUE(store->compact(lost).ok());
+  EXPECT_TRUE(store->compact(written).ok());
+  EXPECT_EQ(store->range("/registry/", "", {.revision = written}).value().entries.size(), 1u);
+  EXPECT_TRUE(store->range("/registry/", "", {.revision = written - 1}).status().is(Reason::kExpired));
+}
+
+TEST_F(EtcdStoreTest, ARunningStoreFindsRaisedRevisionsWhenItConnectsAgain) {
+  EtcdServer server;
+  const auto store = open(server);
+  const auto before = std::make_shared<Recorder>();
+  const auto ended = watch(*store, 0, before);
+  ASSERT_TRUE(raise_etcd_revisions({.servers = server.urls()}, 5000, 0).ok());
+  server.stop();
+  server.start_all();
+  EXPECT_TRUE(before->wait_for_end().has_value());
+
+  const auto sink = std::make_shared<Recorder>();
+  const auto running = watch(*store, store->current_revision().value(), sink);
+  EXPECT_GT(must_put(*store, "/registry/fresh", "1"), 5000);
+  EXPECT_THAT(keys(sink->wait_for_events(1)), ElementsAre("/registry/fresh"));
+}
+
 TEST_F(EtcdStoreTest, AFullEtcdRefusesWritesOnlyAndStillTellsConflicts) {
   const EtcdServer server({.flags = {"--quota-backend-bytes=1000000"}});
   const auto store = open(server);

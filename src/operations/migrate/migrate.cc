@@ -144,7 +144,8 @@ class Move {
     std::vector<std::string> created = {data_.etcd_folder() + "/data", data_.pki_folder() + "/etcd"};
     std::erase_if(created, linux::exists);
     const auto start = [this]() -> Status {
-      TRY_ASSIGN(etcd_, recovery::start_own_etcd(data_));
+      TRY_ASSIGN(const auto state, store::sqlite_snapshot(data_.database_file()));
+      TRY_ASSIGN(etcd_, recovery::start_own_etcd(data_, state->revision()));
       return store::check_empty(*etcd_.store).with_context("the state can only move to an empty etcd");
     };
     return {"start a new etcd", start, [this, created]() -> Status {

@@ -14,6 +14,7 @@
 #include "etcd.pb.h"
 #include "linux/file.h"
 #include "net/digest.h"
+#include "store/etcd/revision_offset.h"
 
 namespace trireme::store {
 namespace {
@@ -166,6 +167,11 @@ Result<StoredState> parse_etcd_database(std::string_view bytes) {
     if (key == "finishedCompactRev") note_revision(value);
     return Status();
   }));
+  if (const auto found = state.entries.find(etcd::kRevisionOffsetKey); found != state.entries.end()) {
+    const auto offset = etcd::parse_revision_offset(*found->second.value);
+    if (!offset.ok()) return damaged_database();
+    state.revision += *offset;
+  }
   return state;
 }
 
