@@ -12,12 +12,12 @@
 #include "base/resolv_conf.h"
 #include "base/thread_name.h"
 #include "dns/forwarder.h"
-#include "dns/loop.h"
 #include "dns/record_feed.h"
 #include "dns/responder.h"
 #include "dns/tcp_server.h"
 #include "dns/udp_worker.h"
 #include "linux/file.h"
+#include "net/event_loop.h"
 #include "net/server.h"
 
 namespace trireme::dns {
@@ -61,7 +61,7 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   Status begin() {
     TRY_ASSIGN(zones_, zones_of(options_));
     TRY_ASSIGN(ForwardOptions forward, forwarding_of(options_));
-    TRY_ASSIGN(loop_, Loop::create(deps_.clock));
+    TRY_ASSIGN(loop_, net::EventLoop::create(deps_.clock));
     // The serial number must not go back when the process restarts.
     const auto now = std::chrono::duration_cast<std::chrono::seconds>(deps_.clock->now().time_since_epoch()).count();
     feed_ = std::make_unique<RecordFeed>(deps_.informers, std::exchange(deps_.saved_state, {}), deps_.save,
@@ -165,7 +165,7 @@ class DnsServerImpl final : public DnsServer, net::Handler {
   Zones zones_;
   std::unique_ptr<FailedLookups> failed_;
   std::unique_ptr<RecordFeed> feed_;
-  std::unique_ptr<Loop> loop_;
+  std::unique_ptr<net::EventLoop> loop_;
   std::unique_ptr<Forwarder> forwarder_;
   std::unique_ptr<Responder> responder_;
   std::unique_ptr<TcpServer> tcp_;

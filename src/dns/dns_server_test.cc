@@ -19,9 +19,7 @@
 #include <thread>
 #include <vector>
 
-#include "base/watched_loop.h"
 #include "client/informer_factory.h"
-#include "dns/loop.h"
 #include "dns/relay.h"
 #include "dns/udp_worker.h"
 #include "net/transport.h"
@@ -671,17 +669,6 @@ TEST_F(Server, TooManyForwardsAreRefused) {
     EXPECT_EQ(response[3] & 0xf, rcode::kRefused);
   }
   EXPECT_EQ(metric("coredns_forward_max_concurrent_rejects_total"), 6u);
-}
-
-TEST(Loop, TheWatchdogNoticesAHang) {
-  const std::unique_ptr<Loop> loop = Loop::create(real_clock()).value();
-  std::promise<void> released;
-  loop->post([&] { released.get_future().wait(); });
-  const std::jthread running([&] { loop->run(); });
-  EXPECT_TRUE(test::Eventually{}([] { return !WatchedLoop::ping_all(); }));
-  released.set_value();
-  EXPECT_TRUE(test::Eventually{}(WatchedLoop::ping_all));
-  loop->stop();
 }
 
 TEST(Upstreams, AreReadFromText) {

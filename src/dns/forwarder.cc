@@ -14,6 +14,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/descriptor.h"
 #include "base/doubling.h"
 #include "base/log.h"
 
@@ -92,13 +93,13 @@ struct Forwarder::Pending {
   uint16_t id = 0;
   bool edns = true;
   int forgeries = 0;
-  Loop::TimerId timer = 0;
+  net::EventLoop::TimerId timer = 0;
   std::vector<uint8_t> out;  // over TCP: what is left to send
   std::vector<uint8_t> in;
   bool done = false;
 };
 
-Forwarder::Forwarder(Loop& loop, ForwardOptions options)
+Forwarder::Forwarder(net::EventLoop& loop, ForwardOptions options)
     : loop_(loop), options_(std::move(options)), cache_(options_.cache_bytes) {
   const auto without_own = [&](std::vector<Endpoint> servers) {
     std::erase_if(servers, [&](const Endpoint& server) {
@@ -285,7 +286,7 @@ void Forwarder::attempt_udp(const std::shared_ptr<Pending>& pending) {
   // A connected socket takes datagrams of this server only, and hears when nobody listens there.
   const bool sent = pending->socket.valid() && connect_to(fd, pending->upstream->endpoint) == 0 &&
                     ::send(fd, packet.data(), packet.size(), 0) == static_cast<ssize_t>(packet.size()) &&
-                    loop_.watch(fd, EPOLLIN, [this, weak = std::weak_ptr(pending)](uint32_t) {
+                    loop_.watch(fd, {.read = true}, [this, weak = std::weak_ptr(pending)] {
                       if (const auto strong = weak.lock()) on_udp(strong);
                     });
   if (!sent) failed(pending);
@@ -332,21 +333,20 @@ void Forwarder::attempt_tcp(const std::shared_ptr<Pending>& pending) {
   const int fd = pending->socket.get();
   const bool connecting = pending->socket.valid() &&
                           (connect_to(fd, pending->upstream->endpoint) == 0 || errno == EINPROGRESS) &&
-                          loop_.watch(fd, EPOLLIN | EPOLLOUT, [this, weak = std::weak_ptr(pending)](uint32_t events) {
-                            if (const auto strong = weak.lock()) on_tcp(strong, events);
+                          loop_.watch(fd, {.read = true, .write = true}, [this, weak = std::weak_ptr(pending)] {
+                            if (const auto strong = weak.lock()) on_tcp(strong);
                           });
   if (!connecting) failed(pending);
 }
 
-void Forwarder::on_tcp(const std::shared_ptr<Pending>& pending, uint32_t events) {
+void Forwarder::on_tcp(const std::shared_ptr<Pending>& pending) {
   const int fd = pending->socket.get();
-  if (!pending->out.empty() && (events & (EPOLLOUT | EPOLLERR)) != 0) {
+  if (!pending->out.empty()) {
     const ssize_t sent = ::send(fd, pending->out.data(), pending->out.size(), MSG_NOSIGNAL);
     if (sent < 0 && errno != EAGAIN) return failed(pending);
     if (sent > 0) pending->out.erase(pending->out.begin(), pending->out.begin() + sent);
-    if (pending->out.empty()) loop_.change(fd, EPOLLIN);
+    if (pending->out.empty()) loop_.change(fd, {.read = true});
   }
-  if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) == 0) return;
   std::array<uint8_t, 16384> buffer;
   const ssize_t got = ::recv(fd, buffer.data(), buffer.size(), 0);
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
@@ -454,17 +454,18 @@ void Forwarder::probe(const std::shared_ptr<Upstream>& upstream, Duration wait) 
     const int fd = socket->get();
     const bool sent = socket->valid() && connect_to(fd, strong->endpoint) == 0 &&
                       ::send(fd, packet.data(), packet.size(), 0) > 0 &&
-                      loop_.watch(fd, EPOLLIN, [this, weak, fd](uint32_t) {
+                      loop_.watch(fd, {.read = true}, [this, weak, fd] {
                         std::array<uint8_t, kSmallPacket> buffer;
                         const ssize_t got = ::recv(fd, buffer.data(), buffer.size(), 0);
+                        if (got < 0 && errno == EAGAIN) return;
                         const auto server = weak.lock();
-                        if (!server || got < static_cast<ssize_t>(kHeaderSize)) return loop_.change(fd, 0);
+                        if (!server || got < static_cast<ssize_t>(kHeaderSize)) return loop_.change(fd, {});
                         if (server->down) {
                           log::info("An upstream DNS server answers again", {{"server", to_text(server->endpoint)}});
                         }
                         server->down = false;
                         server->failures = 0;
-                        loop_.change(fd, 0);
+                        loop_.change(fd, {});
                       });
     loop_.after(options_.attempt_timeout, [this, socket, sent, weak, wait] {
       if (sent) loop_.forget(socket->get());

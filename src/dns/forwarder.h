@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "dns/answer.h"
-#include "dns/loop.h"
 #include "dns/metrics.h"
 #include "dns/relay.h"
 #include "dns/upstreams.h"
+#include "net/event_loop.h"
 
 namespace trireme::dns {
 
@@ -41,7 +41,7 @@ struct ForwardRequest {
 /// however many clients wait for it; who is asked is what `UpstreamGroup` says.
 class Forwarder {
  public:
-  Forwarder(Loop& loop, ForwardOptions options);
+  Forwarder(net::EventLoop& loop, ForwardOptions options);
   ~Forwarder();
 
   /// What is known already, written to `out`; 0 when it must be asked. Any thread.
@@ -63,7 +63,7 @@ class Forwarder {
   void attempt_udp(const std::shared_ptr<Pending>& pending);
   void attempt_tcp(const std::shared_ptr<Pending>& pending);
   void on_udp(const std::shared_ptr<Pending>& pending);
-  void on_tcp(const std::shared_ptr<Pending>& pending, uint32_t events);
+  void on_tcp(const std::shared_ptr<Pending>& pending);
   void failed(const std::shared_ptr<Pending>& pending);
   void give_up(const std::shared_ptr<Pending>& pending);
   void answered(const std::shared_ptr<Pending>& pending, std::shared_ptr<const Relayed> relayed);
@@ -75,7 +75,7 @@ class Forwarder {
   bool is_loop_token(const ForwardRequest& request);
   void probe(const std::shared_ptr<Upstream>& upstream, Duration wait);
 
-  Loop& loop_;
+  net::EventLoop& loop_;
   const ForwardOptions options_;
   Cache cache_;
   Metrics metrics_;  ///< Of the loop's thread.

@@ -17,11 +17,10 @@ struct TcpServer::Connection {
   size_t pending = 0;  ///< Forwarded queries.
   Duration last_use{};
   std::list<uint64_t>::iterator place;
-  uint32_t interest = EPOLLIN;
   bool ended = false;  ///< The client sends no more.
 };
 
-TcpServer::TcpServer(Loop& loop, Responder& responder, const FailedLookups& failed, TcpOptions options)
+TcpServer::TcpServer(net::EventLoop& loop, Responder& responder, const FailedLookups& failed, TcpOptions options)
     : loop_(loop), responder_(responder), failed_(failed), options_(options), scratch_(kMaxMessage) {}
 
 TcpServer::~TcpServer() = default;
@@ -29,7 +28,7 @@ TcpServer::~TcpServer() = default;
 bool TcpServer::listen(Descriptor socket, bool v6) {
   const int fd = socket.get();
   listeners_.push_back(std::move(socket));
-  return loop_.watch(fd, EPOLLIN, [this, fd, v6](uint32_t) { accept(fd, v6); });
+  return loop_.watch(fd, {.read = true}, [this, fd, v6] { accept(fd, v6); });
 }
 
 void TcpServer::accept(int listener, bool v6) {
@@ -45,8 +44,8 @@ void TcpServer::accept(int listener, bool v6) {
       if (exhausted && !by_use_.empty()) {
         close(by_use_.front());
       } else if (exhausted) {
-        loop_.change(listener, 0);
-        loop_.after(std::chrono::milliseconds(100), [this, listener] { loop_.change(listener, EPOLLIN); });
+        loop_.change(listener, {});
+        loop_.after(std::chrono::milliseconds(100), [this, listener] { loop_.change(listener, {.read = true}); });
       }
       break;
     }
@@ -60,8 +59,8 @@ void TcpServer::accept(int listener, bool v6) {
     connection->socket = std::move(socket);
     connection->place = by_use_.insert(by_use_.end(), connection->id);
     connections_.emplace(connection->id, connection);
-    const bool watched = loop_.watch(fd, EPOLLIN, [this, weak = std::weak_ptr(connection)](uint32_t events) {
-      if (const auto strong = weak.lock()) on_ready(strong, events);
+    const bool watched = loop_.watch(fd, {.read = true}, [this, weak = std::weak_ptr(connection)] {
+      if (const auto strong = weak.lock()) on_ready(strong);
     });
     if (!watched) close(connection->id);
   }
@@ -85,10 +84,9 @@ void TcpServer::close(uint64_t id) {
   connections_.erase(found);
 }
 
-void TcpServer::on_ready(const std::shared_ptr<Connection>& connection, uint32_t events) {
-  if ((events & EPOLLERR) != 0) return close(connection->id);
-  if ((events & EPOLLOUT) != 0 && !flush(*connection)) return;
-  if ((events & (EPOLLIN | EPOLLHUP)) != 0 && !connection->ended) {
+void TcpServer::on_ready(const std::shared_ptr<Connection>& connection) {
+  if (!flush(*connection)) return;
+  if (takes_queries(*connection)) {
     std::array<uint8_t, 8192> buffer;
     const ssize_t got = ::recv(connection->socket.get(), buffer.data(), buffer.size(), 0);
     if (got < 0 && errno != EAGAIN && errno != EINTR) return close(connection->id);
@@ -143,7 +141,7 @@ void TcpServer::serve(const std::shared_ptr<Connection>& connection) {
   }
   if (taken > 0) connection->in.erase(connection->in.begin(), connection->in.begin() + static_cast<ptrdiff_t>(taken));
   if (!flush(*connection)) return;
-  update_interest(*connection);
+  loop_.change(connection->socket.get(), {.read = takes_queries(*connection), .write = !connection->out.empty()});
 }
 
 void TcpServer::send(Connection& connection, Bytes response) {
@@ -174,15 +172,9 @@ bool TcpServer::flush(Connection& connection) {
   return true;
 }
 
-void TcpServer::update_interest(Connection& connection) {
-  uint32_t interest = 0;
-  const bool full = connection.out.size() > options_.max_unsent || connection.pending >= options_.max_pending ||
-                    connection.in.size() > 2 * kMaxQuerySize;
-  if (!connection.ended && !full) interest |= EPOLLIN;
-  if (!connection.out.empty()) interest |= EPOLLOUT;
-  if (interest == connection.interest) return;
-  connection.interest = interest;
-  loop_.change(connection.socket.get(), interest);
+bool TcpServer::takes_queries(const Connection& connection) const {
+  return !connection.ended && connection.out.size() <= options_.max_unsent &&
+         connection.pending < options_.max_pending && connection.in.size() <= 2 * kMaxQuerySize;
 }
 
 }  // namespace trireme::dns

@@ -6,10 +6,11 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "dns/failed_lookups.h"
-#include "dns/loop.h"
 #include "dns/metrics.h"
 #include "dns/responder.h"
+#include "net/event_loop.h"
 
 namespace trireme::dns {
 
@@ -24,7 +25,7 @@ struct TcpOptions {
 /// DNS over TCP (RFC 7766): several queries a connection, answered as they are ready. Lives on the loop's thread.
 class TcpServer {
  public:
-  TcpServer(Loop& loop, Responder& responder, const FailedLookups& failed, TcpOptions options);
+  TcpServer(net::EventLoop& loop, Responder& responder, const FailedLookups& failed, TcpOptions options);
   ~TcpServer();
 
   /// Takes a listening socket.
@@ -35,15 +36,15 @@ class TcpServer {
  private:
   struct Connection;
   void accept(int listener, bool v6);
-  void on_ready(const std::shared_ptr<Connection>& connection, uint32_t events);
+  void on_ready(const std::shared_ptr<Connection>& connection);
   void serve(const std::shared_ptr<Connection>& connection);
   void send(Connection& connection, Bytes response);
   bool flush(Connection& connection);
-  void update_interest(Connection& connection);
+  bool takes_queries(const Connection& connection) const;
   void close(uint64_t id);
   void sweep();
 
-  Loop& loop_;
+  net::EventLoop& loop_;
   Responder& responder_;
   const FailedLookups& failed_;
   const TcpOptions options_;
@@ -52,7 +53,7 @@ class TcpServer {
   std::unordered_map<uint64_t, std::shared_ptr<Connection>> connections_;
   std::list<uint64_t> by_use_;  ///< The longest silent first.
   uint64_t last_id_ = 0;
-  Loop::TimerId sweeper_ = 0;
+  net::EventLoop::TimerId sweeper_ = 0;
   std::vector<uint8_t> scratch_;
   uint32_t rotation_ = 0;
 };

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/wakeup.h"
 #include "dns/failed_lookups.h"
-#include "dns/loop.h"
 #include "dns/responder.h"
 
 namespace trireme::dns {

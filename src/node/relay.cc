@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
@@ -16,8 +15,8 @@
 
 #include "base/host_port.h"
 #include "base/thread_name.h"
-#include "dns/loop.h"
 #include "linux/file.h"
+#include "net/event_loop.h"
 
 namespace trireme::node {
 namespace {
@@ -61,6 +60,12 @@ void switch_on(const Descriptor& socket, int level, int option) {
   ::setsockopt(socket.get(), level, option, &kOn, sizeof kOn);
 }
 
+bool has_error(const Descriptor& socket) {
+  int error = 0;
+  socklen_t size = sizeof error;
+  return ::getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0 || error != 0;
+}
+
 /// Invalid if it has failed at once.
 Descriptor begin_connect(const Destination& destination, bool is_udp) {
   Descriptor socket = open_socket(destination, is_udp);
@@ -76,6 +81,8 @@ Descriptor begin_connect(const Destination& destination, bool is_udp) {
 struct Flow {
   std::string unsent;
   bool has_ended = false;
+
+  bool takes_more() const { return unsent.empty() && !has_ended; }
 
   enum class Progress : uint8_t { kBlocked, kMore, kFailed };
   Progress pump(int from, int to, std::span<char> buffer) {
@@ -111,7 +118,7 @@ struct UdpClient {
   Descriptor server;
   size_t destination = 0;  ///< The listener's `preferred` when it began.
   Duration last_use{};
-  dns::Loop::TimerId patience = 0;
+  net::EventLoop::TimerId patience = 0;
 };
 
 struct Listener {
@@ -124,7 +131,7 @@ struct Listener {
 
 class LoopRelay final : public Relay {
  public:
-  LoopRelay(std::unique_ptr<dns::Loop> loop, std::vector<IpPrefix> clients)
+  LoopRelay(std::unique_ptr<net::EventLoop> loop, std::vector<IpPrefix> clients)
       : clients_(std::move(clients)),
         loop_(std::move(loop)),
         thread_(named_thread("relay", [this] { loop_->run(); })) {}
@@ -133,8 +140,8 @@ class LoopRelay final : public Relay {
   void add(const std::string& key, Descriptor socket, bool is_udp, Destinations destinations) override {
     on_loop([&] {
       Listener& listener = listeners_[key] = {std::move(socket), std::move(destinations)};
-      loop_->watch(listener.socket.get(), EPOLLIN,
-                   [this, &listener, is_udp](uint32_t) { is_udp ? receive(listener) : accept(listener); });
+      loop_->watch(listener.socket.get(), {.read = true},
+                   [this, &listener, is_udp] { is_udp ? receive(listener) : accept(listener); });
     });
   }
 
@@ -180,30 +187,33 @@ class LoopRelay final : public Relay {
       if (untried.empty()) return close(*connection, /*has_failed=*/true);
       connection->server = begin_connect(untried.front(), /*is_udp=*/false);
     }
-    loop_->watch(connection->server.get(), EPOLLOUT, [this, connection](uint32_t) {
+    loop_->watch(connection->server.get(), {.write = true}, [this, connection] {
       // The client's data is not passed to a destination before that has accepted it.
       SocketAddress peer;
-      if (::getpeername(connection->server.get(), peer.get(), &peer.size) != 0) return connect_next(connection);
-      loop_->forget(connection->server.get());
+      if (::getpeername(connection->server.get(), peer.get(), &peer.size) != 0) {
+        if (has_error(connection->server)) connect_next(connection);
+        return;
+      }
       for (const Descriptor* socket : {&connection->client, &connection->server}) {
         switch_on(*socket, IPPROTO_TCP, TCP_NODELAY);
         switch_on(*socket, SOL_SOCKET, SO_KEEPALIVE);
-        loop_->watch(socket->get(), EPOLLIN | EPOLLOUT | EPOLLET, [this, connection](uint32_t) { pump(connection); });
+        loop_->watch(socket->get(), {.read = true}, [this, connection] { pump(*connection); });
       }
     });
   }
 
-  void pump(const std::shared_ptr<Connection>& connection) {
-    auto& [client, server, untried, up, down] = *connection;
+  void pump(Connection& connection) {
+    auto& [client, server, untried, up, down] = connection;
     constexpr int kRounds = 16;  // Then other connections get their turn.
-    for (int round = 0; round < kRounds && client.valid(); ++round) {
+    for (int round = 0; round < kRounds; ++round) {
       const Flow::Progress progress =
           std::max(down.pump(server.get(), client.get(), buffer_), up.pump(client.get(), server.get(), buffer_));
       if (progress == Flow::Progress::kFailed || (up.has_ended && down.has_ended))
-        return close(*connection, progress == Flow::Progress::kFailed);
-      if (progress == Flow::Progress::kBlocked) return;
+        return close(connection, progress == Flow::Progress::kFailed);
+      if (progress == Flow::Progress::kBlocked) break;
     }
-    if (client.valid()) loop_->after(std::chrono::microseconds(1), [this, connection] { pump(connection); });
+    loop_->change(client.get(), {.read = up.takes_more(), .write = !down.unsent.empty()});
+    loop_->change(server.get(), {.read = down.takes_more(), .write = !up.unsent.empty()});
   }
 
   /// A failure reaches both ends as a reset, so that neither takes a part of the data for all of it.
@@ -250,7 +260,7 @@ class LoopRelay final : public Relay {
       listener.preferred = std::max(listener.preferred, client.destination + 1);
     };
     client.patience = loop_->after(kUdpPatience, prefer_next);
-    loop_->watch(client.server.get(), EPOLLIN, [this, &listener, &client, key, prefer_next](uint32_t) {
+    loop_->watch(client.server.get(), {.read = true}, [this, &listener, &client, key, prefer_next] {
       const ssize_t size = ::recv(client.server.get(), buffer_.data(), buffer_.size(), 0);
       if (size >= 0) {
         loop_->cancel(client.patience);
@@ -283,7 +293,7 @@ class LoopRelay final : public Relay {
   size_t connections_ = 0;
   std::array<char, 65536> buffer_;
   std::map<std::string, Listener> listeners_;
-  const std::unique_ptr<dns::Loop> loop_;
+  const std::unique_ptr<net::EventLoop> loop_;
   std::jthread thread_;
 };
 
@@ -309,7 +319,7 @@ uint16_t port_of(const Descriptor& socket) {
 }
 
 Result<std::unique_ptr<Relay>> Relay::start(std::vector<IpPrefix> clients) {
-  TRY_ASSIGN(auto loop, dns::Loop::create(real_clock()));
+  TRY_ASSIGN(auto loop, net::EventLoop::create(real_clock()));
   return std::unique_ptr<Relay>(std::make_unique<LoopRelay>(std::move(loop), std::move(clients)));
 }
 
