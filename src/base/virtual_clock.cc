@@ -85,6 +85,14 @@ void VirtualClock::advance(Duration duration) {
   changed_.notify_all();
 }
 
+void VirtualClock::jump(Duration duration) {
+  {
+    const std::scoped_lock lock(advance_mutex_, mutex_);
+    elapsed_ += std::max(duration, Duration::zero());
+  }
+  advance(Duration::zero());
+}
+
 bool VirtualClock::advance_to_next() {
   std::optional<Duration> due = next_due();
   if (!due) return false;

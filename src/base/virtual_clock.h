@@ -38,6 +38,8 @@ class VirtualClock final : public Clock {
   /// Moves time forward, fires what falls due and wakes sleepers. Returns when every due callback has returned;
   /// woken sleepers run on in their own threads. Not from inside a callback.
   void advance(Duration duration);
+  /// The same, but no callback or sleeper sees a time in between, as in a process that stood still.
+  void jump(Duration duration);
 
   /// Moves to the next timer's or sleeper's time. Returns false, and does nothing, when there is none.
   bool advance_to_next();

@@ -56,7 +56,7 @@ TEST_F(ControllersSuite, NodesGetTimeToReportAfterTheServerStoodStill) {
   Watched<Node> nodes(raw());
   const auto status_of = [&](const char* name) { return std::string(ready_status(*nodes.get("", name))); };
   ASSERT_TRUE(until_quiet());
-  clock_->advance(std::chrono::seconds(120));
+  clock_->jump(std::chrono::seconds(120));
   ASSERT_TRUE(until_quiet());
   EXPECT_EQ(status_of("alive"), "True");
   set_ready("alive", "True");
