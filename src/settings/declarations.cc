@@ -161,8 +161,10 @@ void declare_node(Table& table, Values& values) {
            "public addresses of this machine, also behind 1:1 NAT: for its certificates, its Node's ExternalIP, and "
            "the statuses of load balancers and Ingresses")
       .check_each(check_address);
-  table.add("overlay-interface", &values.overlay_interface,
-            "name or address of the interface that carries the overlay's packets, and has the default node-ip");
+  table
+      .add("overlay-interface", &values.overlay_interface,
+           "name or address of the interface that carries the overlay's packets, and has the default node-ip")
+      .check(check_interface);
   table
       .add("overlay-trusted-sources", &values.overlay_trusted_sources,
            "CIDR ranges from which VXLAN packets are accepted, besides the addresses of the nodes")

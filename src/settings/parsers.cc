@@ -1,6 +1,7 @@
 #include "settings/parsers.h"
 
 #include <fmt/format.h>
+#include <net/if.h>
 
 #include <algorithm>
 
@@ -57,6 +58,12 @@ Status check_at_least_one(int number) { return number >= 1 ? Status() : Status::
 
 Status check_address(const std::string& text) {
   return IpAddress::parse(text) ? Status() : Status::bad_request(fmt::format("\"{}\" is not an IP address", text));
+}
+
+Status check_interface(const std::string& text) {
+  if (IpAddress::parse(text) || (text.size() < IFNAMSIZ && text.find_first_of("/ \t\n") == std::string::npos))
+    return {};
+  return Status::bad_request(fmt::format("\"{}\" is neither an IP address nor the name of an interface", text));
 }
 
 Status check_host(const std::string& text) {

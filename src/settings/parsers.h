@@ -33,6 +33,8 @@ Status check_data_dir(const std::string& path);
 Status check_port(int port);
 Status check_at_least_one(int number);
 Status check_address(const std::string& text);
+/// Accepts an address, or a name that the kernel allows for a network interface.
+Status check_interface(const std::string& text);
 /// An address, or a host's name in any case.
 Status check_host(const std::string& text);
 /// An address, or a CIDR range.

@@ -50,6 +50,11 @@ TEST_F(ResolveTest, TheOverlaysInterfaceHasTheAddressOfAMachineThatHasNotRunElse
   EXPECT_EQ(settings({"--overlay-interface=eth1"}).machine.advertise_address, "192.0.2.7");
 }
 
+TEST_F(ResolveTest, AStartDoesNotWaitForAnInterfaceThatCannotExist) {
+  for (const std::string name : {"10.0.0.0/8", "eth 0", "sixteen-letters0"})
+    EXPECT_THAT(errors({"--overlay-interface=" + name}), ElementsAre(HasSubstr("nor the name of an interface")));
+}
+
 TEST_F(ResolveTest, AServersCertificateHasTheNamesByWhichNewMachinesCallIt) {
   const Words words = {"--initial-servers=a.example:7443,[2001:db8::2]:6443", "--server-token=abcdef.0123456789abcdef",
                        "--unsafe-skip-ca-verification"};
