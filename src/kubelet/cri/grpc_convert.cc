@@ -82,6 +82,14 @@ ContainerState state_of(wire::ContainerState state) {
   }
 }
 
+/// containerd reports a failed start as an exit. This is true if it had not yet made the task, and the cause is not the
+/// container's: the caller has ended, or containerd stood still while the shim waited for it to open the log's pipes.
+bool was_start_interrupted(const ContainerStatus& status) {
+  const auto says = [&](std::string_view words) { return status.message.find(words) != std::string::npos; };
+  return status.reason == "StartError" && status.message.starts_with("failed to create containerd task") &&
+         (says("context canceled") || (says("failed to start io pipe copy") && says("context deadline exceeded")));
+}
+
 }  // namespace
 
 void to_wire(const Resources& from, wire::LinuxContainerResources* to) {
@@ -268,11 +276,8 @@ ContainerStatus from_wire(const wire::ContainerStatus& from) {
   result.reason = from.reason();
   result.message = from.message();
   result.log_path = from.log_path();
-  // containerd reports a start that its caller's end has cancelled as an exit. If it had not yet made the task, the
-  // program has not run, so the container may start whatever its restart policy is.
-  if (result.reason == "StartError" && result.message.starts_with("failed to create containerd task") &&
-      result.message.find("context canceled") != std::string::npos)
-    result.state = ContainerState::kCreated;
+  // The program has not run, so the container may start whatever its restart policy is.
+  if (was_start_interrupted(result)) result.state = ContainerState::kCreated;
   if (from.user().has_linux()) {
     const wire::LinuxContainerUser& user = from.user().linux();
     result.user = {user.uid(), user.gid(), {user.supplemental_groups().begin(), user.supplemental_groups().end()}};

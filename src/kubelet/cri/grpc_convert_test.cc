@@ -5,6 +5,22 @@
 namespace trireme::kubelet::cri {
 namespace {
 
+TEST(CriConvertTest, OnlyAStartThatWasInterruptedIsNoRun) {
+  const auto state_after = [](const std::string& cause) {
+    wire::ContainerStatus status;
+    status.set_state(wire::CONTAINER_EXITED);
+    status.set_reason("StartError");
+    status.set_message("failed to create containerd task: failed to create shim task: " + cause);
+    return from_wire(status).state;
+  };
+  EXPECT_EQ(state_after("context canceled: unknown"), ContainerState::kCreated);
+  EXPECT_EQ(state_after("failed to start io pipe copy: unable to copy pipes: containerd-shim: opening w/o fifo "
+                        "\"/run/stdout\" failed: context deadline exceeded"),
+            ContainerState::kCreated);
+  EXPECT_EQ(state_after("context deadline exceeded: unknown"), ContainerState::kExited);
+  EXPECT_EQ(state_after("OCI runtime create failed: executable file not found in $PATH"), ContainerState::kExited);
+}
+
 TEST(CriConvertTest, ContainersThatHaveEndedUseNothing) {
   wire::ListContainerStatsResponse response;
   const auto add = [&](const char* id, const char* name) {
