@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <iterator>
 
@@ -23,20 +24,33 @@ std::string upper(std::string_view text) {
 std::string verb_label(const RequestInfo& info) {
   if (info.verb == "create") return "POST";
   if (info.verb == "update") return "PUT";
-  return upper(info.verb);
+  constexpr std::string_view kKnown[] = {"get",  "list", "watch", "patch",  "delete", "deletecollection",
+                                         "post", "put",  "head",  "options"};
+  return std::ranges::count(kKnown, info.verb) > 0 ? upper(info.verb) : "other";
+}
+
+/// Labels name only what is served, so that no client can fill the table with series.
+bool is_served(const RequestInfo& info, bool custom) {
+  if (!info.is_resource || info.verb.empty()) return false;
+  if (custom) return info.subresource.empty() || info.subresource == "status" || info.subresource == "scale";
+  const api::ResourceInfo* resource = api::find_resource(info.group, info.version, info.resource);
+  if (resource == nullptr) return false;
+  return info.subresource.empty() ? std::ranges::count(resource->verbs, info.verb) > 0
+                                  : std::ranges::count(resource->subresources, info.subresource) > 0;
 }
 
 }  // namespace
 
 void Metrics::finished(const RequestInfo& info, bool custom, int code, Duration took) {
   Key key{.verb = verb_label(info)};
-  if (info.is_resource && (custom || api::find_resource(info.group, info.version, info.resource) != nullptr)) {
+  if (is_served(info, custom)) {
     key.group = info.group;
     key.version = info.version;
     key.resource = info.resource;
     key.subresource = info.subresource;
     key.scope = !info.name.empty() ? "resource" : !info.ns.empty() ? "namespace" : "cluster";
   }
+  const bool is_custom = custom && !key.resource.empty();
   double seconds = std::chrono::duration<double>(took).count();
   size_t bucket = 0;
   while (bucket < kBounds.size() && seconds > kBounds[bucket]) ++bucket;
@@ -45,7 +59,7 @@ void Metrics::finished(const RequestInfo& info, bool custom, int code, Duration 
   auto found = series_.find(key);
   if (found == series_.end()) {
     if (series_.size() >= kMaxSeries) return;
-    found = series_.emplace(std::move(key), Series{.is_custom = custom}).first;
+    found = series_.emplace(std::move(key), Series{.is_custom = is_custom}).first;
   }
   ++found->second.by_code[code];
   ++found->second.durations.counts[bucket];
