@@ -2,3 +2,6 @@ trireme_module(ingress SMALL DEPS trireme_client trireme_linux trireme_net trire
 if(TARGET ingress_root_test)
   target_link_libraries(ingress_root_test PRIVATE trireme_apiserver trireme_store)
 endif()
+if(TARGET ingress_test)
+  target_link_libraries(ingress_test PRIVATE trireme_test_support)
+endif()

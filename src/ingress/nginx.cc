@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "base/wait_until.h"
 #include "ingress/nginx_text.h"
+#include "ingress/old_workers.h"
 #include "linux/file.h"
 #include "linux/process.h"
 #include "linux/socket_handover.h"
@@ -288,6 +289,10 @@ Status Nginx::apply(const std::string& configuration, bool is_checked) {
   // The next configuration must not be written while nginx reads this one.
   for (int i = 0; i < 1000 && !linux::exists(marker(!second)) && is_nginx(pid()); ++i)
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  const auto memory = static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+  if (const int ended = end_oldest_workers(pid(), memory / 10); ended > 0)
+    log::warning("The ingress closes its oldest connections, because reloads have left too many workers",
+                 {{"workers", ended}});
   return {};
 }
 
