@@ -446,6 +446,7 @@ void ServedApi::run_background(const std::stop_token& stop) {
   const bool compacts = settings_.compaction_interval > Duration::zero();
   const Duration interval = compacts ? settings_.compaction_interval : kUpkeepInterval;
   store::Revision previous = 0;
+  store::Revision compacted_to = 0;
   while (clock_->sleep_for(interval, stop)) {
     track_tokens();
     if (const Status kept = api_->keep_flow_objects(); !kept.ok())
@@ -456,10 +457,11 @@ void ServedApi::run_background(const std::stop_token& stop) {
     // The cache of a quiet kind advances too, or a list of any version would name a compacted revision.
     for (const auto& cache : caches_->loaded()) cache->request_bookmarks();
     // What was current one interval ago: clients that read slower than that start again.
-    if (compacts && previous > 0 && previous < *revision) {
+    if (compacts && previous > compacted_to) {
       Status compacted = settings_.store->compact(previous);
       if (compacted.ok() || compacted.is(Reason::kExpired)) {
         caches_->note_compaction(previous);
+        compacted_to = previous;
       } else {
         log::warning("Compaction failed", {{"revision", previous}, {"error", compacted}});
       }
