@@ -63,8 +63,8 @@ class Restoration {
   StateDigest digest_;
 };
 
-/// Clients must find that their revisions are gone, so the new ones lie far above the old. Nobody writes ten thousand
-/// times a second for long, so two restores of one backup don't meet either.
+/// Clients must find that their revisions are gone, so the new ones lie far above the old. No cluster writes ten
+/// thousand times a second for long, so two restores of one backup don't meet either.
 inline constexpr store::Revision kRevisionsSkipped = 1'000'000'000;
 inline constexpr store::Revision kRevisionsASecond = 10'000;
 

@@ -10,7 +10,7 @@
 namespace trireme::net {
 
 /// Asio's event loop for one thread, for modules that make their own system calls on sockets. Everything but `post` and
-/// `stop` belongs to the thread that runs it, or to whoever sets it up before.
+/// `stop` belongs to the thread that runs it, or to its creator until it runs.
 class EventLoop {
  public:
   /// `clock` is for `now`; timers use the machine's time.
