@@ -80,6 +80,7 @@ class Life:
         self.switch, self.disk, self.options = switch, disk, options
         self.first, self.node, *self.spares = services
         self.servers = []
+        self.is_upgraded = False
         self.folder = switch.machine.folder
         self.chance = random.Random(options.seed)
         self.bystander = Bystander(switch.machine, [self.first.machine, self.node.machine], self.kubeconfig,
@@ -166,6 +167,7 @@ class Life:
         version = subprocess.run([expected, "version"], capture_output=True, text=True, check=True).stdout
         for each in (*self.servers, self.node):
             assert each.machine.shell(f"/proc/$(cat {each.data}/lock)/exe version").stdout == version, each.machine.name
+        self.is_upgraded = expected == self.options.trireme
 
     @operation(None)
     def age(self):
@@ -374,6 +376,8 @@ WHOLE_LIFE = """promote age restart_node restart_server kill_node kill_server st
     renew rotate_ca rotate_front_proxy_ca rotate_account_key drop_account_key rotate_encryption_key back_up restore move_to_etcd restart_server join_servers
     rotate_etcd_ca rotate_encryption_key restart_server ship_programs restore lose_server remove_server move_to_file""".split()
 
+WITH_OLDER = "In addition, stop 0.1.0 or go back to it"
+
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
@@ -389,7 +393,7 @@ def main():
     parser.add_argument("operations", nargs="*", default=WHOLE_LIFE, help="default: %(default)s")
     options = parser.parse_args()
     costs = {None: [], **stated_costs()}
-    assert costs.keys() == {getattr(Life, name).row for name in WHOLE_LIFE}, "docs/disruption.md has other operations than this test"
+    assert costs.keys() == {getattr(Life, name).row for name in WHOLE_LIFE} | {WITH_OLDER}, "docs/disruption.md has other operations than this test"
     lacks_containerd = options.containerd_2 and not use_program("containerd", r" v?2\.\d+\.", "containerd", "testing")
     lacks_go = options.shipped and not shutil.which("go")
     if reason := nodes.why_no_nodes(ROOT / "build/images") or (lacks_containerd and "needs containerd 2") or (lacks_go and "needs Go"):
@@ -411,8 +415,9 @@ def main():
             for name in names:
                 action, began = getattr(life, name), time.monotonic()
                 print(f"{time.strftime('%T')} {name:24}", end="", flush=True)
+                meets_older = options.older and (name == "go_back" or not life.is_upgraded)
                 try:
-                    with bystander.judging(*costs[action.row]):
+                    with bystander.judging(*costs[action.row], *(costs[WITH_OLDER] if meets_older else [])):
                         action()
                     print(f"{time.monotonic() - began:4.0f} s  {', '.join(sorted(each.value for each in bystander.incurred)) or 'nothing'}")
                 except Noticed as noticed:

@@ -159,7 +159,8 @@ class Bystander:
                   Cost.POD_RESTART),
             probe("long connection", self._database.write, Cost.POD_RESTART, Cost.BLOCKED_WRITES),
             probe("unsaved rows", self._cache.write, Cost.POD_RESTART),
-            *(probe("request by announced address", functools.partial(traffic.request_announced, self.switch, address, pod), Cost.POD_RESTART)
+            *(probe("request by announced address", functools.partial(traffic.request_announced, self.switch, address, pod),
+                    Cost.ADDRESS_OUTAGE, Cost.POD_RESTART)
               for pod, address in self._announce(near, far)),
             probe("denied connection", try_denied, Cost.POD_RESTART, interval=0),
             probe("log reader", lambda: [each.read() for each in self._logs], interval=0.2),

@@ -20,6 +20,7 @@ class Cost(enum.Enum):
 
     API_OUTAGE = "API outage"
     DNS_OUTAGE = "DNS outage"
+    ADDRESS_OUTAGE = "address outage"
     RELIST = "relist"
     RECENT_WRITES = "recent writes"
     FAILED_START = "failed start"
