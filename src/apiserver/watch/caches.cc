@@ -114,9 +114,10 @@ Status Caches::fill(Slot& slot, const api::ResourceInfo& resource) {
   TRY_ASSIGN(slot.cache, ResourceCache::start(options, stored != nullptr ? *stored : resource, prefix));
   lock.lock();
   if (!is_event && first_loaded_at_ == 0) first_loaded_at_ = slot.cache->loaded_at();
-  // Clients know revisions of events from times without a cache.
+  // Clients know revisions of events from times without a cache, and those of a shared store from other servers.
+  const bool knows_later = is_event || !options.sole_writer;
   if (!forgotten_.contains(prefix))
-    slot.cache->allow_recall_up_to(is_event ? slot.cache->loaded_at() : first_loaded_at_);
+    slot.cache->allow_recall_up_to(knows_later ? slot.cache->loaded_at() : first_loaded_at_);
   return {};
 }
 

@@ -374,12 +374,12 @@ size_t ResourceCache::most_changes() const { return std::max(kRecentMost, tree_.
 
 size_t ResourceCache::most_bytes(size_t least) const { return std::max(least, tree_.size() * kFreshBytesPerObject); }
 
-void ResourceCache::recall(store::Revision after) {
+Status ResourceCache::recall(store::Revision after) {
   // A later revision may be from before a loss of the store's newest writes, and so mean another state.
-  if (after > newest_recallable_) return;
+  if (after > newest_recallable_) return {};
   const std::scoped_lock recalling(recall_mutex_);
   std::unique_lock lock(mutex_);
-  if (after >= forgotten_ || after < recallable_) return;
+  if (after >= forgotten_ || after < recallable_) return {};
   const store::Revision through = forgotten_;
   const size_t room = most_changes() - std::min(most_changes(), recent_.size());
   const size_t byte_room = most_bytes(kRecentBytes) - std::min(most_bytes(kRecentBytes), recent_bytes_);
@@ -390,17 +390,18 @@ void ResourceCache::recall(store::Revision after) {
     if (after < oldest) {
       lock.lock();
       recallable_ = std::max(recallable_, oldest);
-      return;
+      return {};
     }
   }
   const auto span = store::read_events(store(), prefix_, after, through, room, byte_room);
+  if (span.status().is(Reason::kServiceUnavailable)) return span.status();
   const auto changes = span.ok() ? changes_of(span->events, byte_limit) : span.status();
   lock.lock();
   if (!changes.ok()) {
     recallable_ = std::max(recallable_, changes.status().is(Reason::kExpired) ? after + 1 : through);
-    return;
+    return {};
   }
-  if (forgotten_ != through) return;
+  if (forgotten_ != through) return {};
   for (auto change = changes->rbegin(); change != changes->rend(); ++change) {
     recent_bytes_ += (*change)->bytes;
     recent_scopes_.push_front(scope_hashes(**change));
@@ -409,6 +410,7 @@ void ResourceCache::recall(store::Revision after) {
   forgotten_ = span->after;
   if (span->after > after) recallable_ = span->after;
   if (recent_bytes_ > kRecentBytes && !trim_timer_ && !broken_) arm_trim();
+  return {};
 }
 
 Result<std::deque<ChangePointer>> ResourceCache::changes_of(const std::deque<store::Event>& events, size_t byte_limit) {
@@ -790,7 +792,7 @@ Status ResourceCache::add_watcher(const std::shared_ptr<Watcher>& watcher, store
       return api::expired(fmt::format("resource version {} is newer than the store's newest, {}", after, newest));
     }
   }
-  if (after < loaded_at_) recall(after);
+  if (after < loaded_at_) TRY(recall(after));
   std::scoped_lock lock(mutex_);
   if (broken_) return cache_replaced();
   if (after < forgotten_) return api::too_old_resource_version(after, forgotten_);

@@ -185,7 +185,8 @@ class ResourceCache : public std::enable_shared_from_this<ResourceCache> {
   /// What they may cost: `least`, or more for a resource with many objects.
   size_t most_bytes(size_t least) const;
   /// Remembers the changes between `after` and the oldest remembered one, as far as they fit and the store has them.
-  void recall(store::Revision after);
+  /// Fails if the store does not answer now.
+  Status recall(store::Revision after);
   Result<std::deque<ChangePointer>> changes_of(const std::deque<store::Event>& events, size_t byte_limit);
   Result<CachedPointer> decode_entry(const store::KeyValue& entry);
   /// Called with `mutex_` locked. Returns the changes that are no longer remembered.

@@ -1,8 +1,10 @@
 #include "apiserver/watch/resource_cache.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 
 #include "api/types/apiextensionsv1.h"
@@ -43,6 +45,7 @@ class BreakableStore final : public store::Store {
   }
   Result<std::unique_ptr<store::Watch>> watch(std::string_view start, std::string_view end, store::Revision after,
                                               std::shared_ptr<store::WatchSink> sink) override {
+    if (is_unavailable) return Status::unavailable("etcd has no leader");
     newest_ = sink;
     if (silent) sink = std::make_shared<Deaf>();
     TRY_ASSIGN(auto watch, store_->watch(start, end, after, std::move(sink)));
@@ -61,6 +64,7 @@ class BreakableStore final : public store::Store {
 
   /// Watches that begin while it is set are told what the test tells them.
   bool silent = false;
+  std::atomic<bool> is_unavailable = false;  ///< For new watches.
   void report(store::Event event) { newest_->events({std::move(event)}); }
 
  private:
@@ -297,6 +301,31 @@ TEST(ResourceCacheTest, NoWatchResumesFromBeforeItsResourceWasForgotten) {
   EXPECT_EQ(server.watch(target).next().name(), "b");
   caches->forget(api::resource_of<ConfigMap>());
   EXPECT_EQ(server.watch(target).next().type, "ERROR");
+}
+
+TEST(ResourceCacheTest, AWatchResumesFromAnotherServersRevisionAlsoAfterAnOutage) {
+  TestApiServer server;
+  const auto store = std::make_shared<BreakableStore>(server.clock_pointer());
+  const auto caches =
+      std::make_shared<Caches>(CachesOptions{.store = store, .clock = server.clock_pointer(), .sole_writer = false});
+  ASSERT_TRUE(caches->of(api::resource_of<api::corev1::Namespace>()).ok());
+  const auto put = [&](const std::string& name) {
+    ConfigMap map;
+    map.metadata.namespace_ = "default";
+    map.metadata.name = name;
+    api::Object object = api::Object::of(std::move(map));
+    return store->put("/registry/configmaps/default/" + name, share(encode_stored(object)), 0, 0).value();
+  };
+  const store::Revision seen = put("a");
+  put("b");
+  ASSERT_TRUE(caches->of(api::resource_of<ConfigMap>()).ok());
+  server.restart({.store = store, .caches = caches});
+
+  const std::string target = kWatchMaps + "&resourceVersion=" + std::to_string(seen);
+  store->is_unavailable = true;
+  EXPECT_THAT(server.get(target + "&timeoutSeconds=1").body, testing::HasSubstr("etcd has no leader"));
+  store->is_unavailable = false;
+  EXPECT_EQ(server.watch(target).next().name(), "b");
 }
 
 TEST(ResourceCacheTest, OnlyAShortHistoryOfASharedStoreIsReplayed) {
