@@ -124,7 +124,11 @@ void Supervisor::attempt(Entry& entry) {
   const Duration limit = reconciles ? part.patience : kCheckTimeout;
   std::optional<TaskGroup> overrun(pool_);
   auto patience = clock_->call_after(limit, [&] {
-    overrun->post([&] { record(entry, Status::timeout("it has not finished in " + format_duration(limit))); });
+    overrun->post([&] {
+      record(entry, Status::timeout("it has not finished in " + format_duration(limit)));
+      const std::lock_guard overrun_lock(mutex_);
+      notify_waiters(entry);
+    });
   });
   const Outcome outcome = (reconciles ? part.reconcile : part.check.examine_)(stopping_.get_token());
   patience.reset();
@@ -144,7 +148,7 @@ void Supervisor::attempt(Entry& entry) {
   lock.lock();
   entry.is_scheduled = is_scheduled;
   entry.is_running = false;
-  start_due_parts();
+  notify_waiters(entry);
 }
 
 void Supervisor::record(Entry& entry, const Outcome& outcome) {
@@ -161,9 +165,12 @@ void Supervisor::record(Entry& entry, const Outcome& outcome) {
     log::warning("A part is not healthy", {{"part", text_of(entry.part.name)}, {"error", status}});
   // Before any waiter continues, so that a command that follows a start finds the problem.
   if (is_news) on_change_();
-  const std::lock_guard lock(mutex_);
-  if (!entry.first) entry.first = status;
-  entry.has_succeeded = entry.has_succeeded || status.ok();
+}
+
+/// The caller holds the lock.
+void Supervisor::notify_waiters(Entry& entry) {
+  if (!entry.first) entry.first = entry.status;
+  entry.has_succeeded = entry.has_succeeded || entry.status.ok();
   changed_.notify_all();
   start_due_parts();
 }

@@ -126,6 +126,7 @@ class Supervisor {
   void run_checks();
   void attempt(Entry& entry);
   void record(Entry& entry, const Outcome& outcome);
+  void notify_waiters(Entry& entry);
 
   const std::string machine_;
   const std::shared_ptr<Clock> clock_;
