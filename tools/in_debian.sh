@@ -4,7 +4,8 @@
 #   tools/in_debian.sh RELEASE FOLDER COMMAND...        tools/in_debian.sh trixie build/roots/trixie tools/package.sh
 #
 # The Debian is made in FOLDER the first time. It keeps the packages that commands install and the build folders in its
-# /trireme, so a second run compiles only what has changed. This machine's own packages stay as they are.
+# /trireme, so a second run compiles only what has changed. The caches of ccache and Go are in FOLDER.cache, so that they
+# outlast the Debian. This machine's own packages stay as they are.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ $# -ge 3 ] || { echo "usage: $0 RELEASE FOLDER COMMAND..." >&2; exit 2; }
@@ -31,6 +32,7 @@ if command -v go >/dev/null; then rsync --archive --copy-links --delete "$(go en
 cp --dereference /etc/resolv.conf /etc/hosts "$root/etc/"
 # Behind a company's proxy, npm and Go need this machine's CAs.
 cat "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" >"$root/etc/host-cas.crt" || true
+mkdir -p "$root.cache" "$root/root/.cache"
 # The mounts end with the command, because they are in a namespace of its own.
 # shellcheck disable=SC2016  # for the inner shell
 exec unshare --mount --propagation private sh -ec '
@@ -38,5 +40,6 @@ exec unshare --mount --propagation private sh -ec '
   shift
   mount --rbind /dev "$root/dev"
   mount -t proc proc "$root/proc"
+  mount --bind "$root.cache" "$root/root/.cache"
   exec chroot "$root" env --chdir=/trireme HOME=/root LC_ALL=C.UTF-8 TRIREME_IN_DEBIAN=1 PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/go/bin \
     NODE_EXTRA_CA_CERTS=/etc/host-cas.crt SSL_CERT_FILE=/etc/host-cas.crt "$@"' - "$root" "$@"
