@@ -6,8 +6,8 @@
     tools/gate.py --list [--without PART]...       prints the parts' names as JSON
 
 A part is due until it has passed, and again after a change that can affect it. So the same command resumes after an
-interruption or a fix. The exit code is 0 if all the chosen parts have passed. build/gate has the release in dist/, and in
-record/ each part's result and log.
+interruption or a fix; an interrupted part goes on with the tests that have not passed yet. The exit code is 0 if all the chosen
+parts have passed. build/gate has the release in dist/, and in record/ each part's result and log.
 """
 
 import argparse
@@ -99,19 +99,25 @@ def unpack_release() -> dict[str, str]:
 
 
 def run_part(part: str) -> None:
+    log, passed_tests = (FOLDER.resolve() / "record" / f"{part}.{suffix}" for suffix in ("log", "tests"))
+    before = read_result(part)
+    if before is None or before.verdict != "interrupted" or is_affected(part, before.commit):
+        log.unlink(missing_ok=True)
+        passed_tests.unlink(missing_ok=True)
     if part == RELEASE:
         shutil.rmtree(FOLDER / "dist", ignore_errors=True)
         command, variables = ["tools/release.sh", str(FOLDER / "dist")], {}
     else:
         # With CI=true, a test that is skipped for lack of a program fails its part.
-        command, variables = ["./check", *([] if part == "all" else ["long"]), part], {"CI": "true", **unpack_release()}
-    log = FOLDER / "record" / f"{part}.log"
+        command = ["./check", *([] if part == "all" else ["long"]), part]
+        variables = {"CI": "true", "TRIREME_PASSED_TESTS": str(passed_tests), **unpack_release()}
     print(f"Running {part}; its log is {log}", flush=True)
     commit, began = output_of("git", "rev-parse", "HEAD"), time.monotonic()
     write_result(part, Result(commit, "interrupted"))
-    with log.open("wb") as file:
+    with log.open("ab") as file:
         code = subprocess.run(command, stdout=file, stderr=subprocess.STDOUT, env={**os.environ, **variables}, check=False).returncode
     if output_of("git", "status", "--porcelain") or commit != output_of("git", "rev-parse", "HEAD"):
+        passed_tests.unlink(missing_ok=True)
         sys.exit(f"The checkout has changed while {part} ran, so its result does not count")
     counts = COUNTS.findall(log.read_text(encoding="utf-8", errors="replace"))
     write_result(part, Result(commit, "FAILED" if code else "passed", counts[-1] if counts else "", round((time.monotonic() - began) / 60)))

@@ -11,7 +11,8 @@ import unittest
 CHECK = """#!/bin/bash
 [ "$1" != --help ] || { printf 'usage:\\n  storms  a\\n  manual  b\\n  conformance  c\\n'; exit; }
 part=${2:-$1}
-echo "$part" >>build/calls
+echo "$part$([ ! -s "$TRIREME_PASSED_TESTS" ] || echo -rest)" >>build/calls
+echo first-test >>"$TRIREME_PASSED_TESTS"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
@@ -63,7 +64,12 @@ class GateTest(unittest.TestCase):
     def test_an_interrupted_run_resumes(self) -> None:
         self.gate(KILL_AT="storms")
         self.assertEqual(self.gate("--show"), (1, "", "passed, passed, interrupted, not run, not run"))
-        self.assertEqual(self.gate()[:2], (0, "storms manual conformance"))
+        self.assertEqual(self.gate()[:2], (0, "storms-rest manual conformance"))
+
+    def test_an_interrupted_part_starts_over_after_a_change(self) -> None:
+        self.gate(KILL_AT="storms")
+        self.commit({"src/main.cc": "code"})
+        self.assertEqual(self.gate()[:2], (0, "release all storms manual conformance"))
 
     def test_a_part_that_did_not_run_is_never_shown_as_passed(self) -> None:
         self.assertEqual(self.gate(FAIL_AT="release"), (1, "release", "FAILED, not run, not run, not run, not run"))

@@ -10,6 +10,7 @@ Both attempts get the same TRIREME_SEED.
 Only failures and the progress are printed; BUILD_DIR/tests.log gets all of ctest's output.
 BUILD_DIR/test-costs.tsv has the duration and CPU time of each test's last run, the dearest first.
 TRIREME_PROGRAM replaces build/release/bin/trireme in the tests' commands.
+TRIREME_PASSED_TESTS names a file that gets each test's name as it passes. Tests that it already lists are counted, but not run.
 A run in which no test passed fails. With CI=true, so does a skip that test/expected-skips.txt does not list.
 """
 
@@ -29,7 +30,7 @@ from xml.etree import ElementTree
 TIMED_OUT = "TIMED OUT"
 SUMMARY = re.compile(r"\d+% tests passed, ")
 ROUTINE = re.compile(r" +Start +\d+: |Internal ctest changing|Test project |$")
-FINE = re.compile(r" *(\d+)/(\d+) Test +#\d+: .*( Passed|\*Skipped) +[\d.]+ sec$")
+FINE = re.compile(r" *(\d+)/(\d+) Test +#\d+: (.*?) \.* *( Passed|\*+Skipped) +[\d.]+ sec$")
 PROGRESS_SECONDS = 300  # for a file; a terminal gets one line that changes
 FAILURES_FILE = "failed-tests"
 SKIP_REASON = re.compile(r"(?:^skipped: |: Skipped\n)(.+)", re.MULTILINE)  # of the harness, and of gtest
@@ -41,6 +42,7 @@ MOST_REPEATED = 5  # More time-outs than these are not bad luck.
 MOST_AT_ONCE = 24
 MOST_LINES = 40
 MOST_COLUMNS = 200
+PASSED_TESTS = os.environ.pop("TRIREME_PASSED_TESTS", os.devnull)  # Some tests run this program, and must not inherit it.
 
 
 @dataclasses.dataclass
@@ -58,11 +60,13 @@ def follow(lines: Iterable[str], log_path: pathlib.Path) -> list[str]:
     """Shows failures and the progress. Returns ctest's closing lines, without its list of skipped tests."""
     summary: list[str] = []
     clear, shown = "\r\033[K" if sys.stdout.isatty() else "", time.monotonic()
-    with open(log_path, "a", encoding="utf-8", buffering=1) as log:
+    with open(log_path, "a", encoding="utf-8", buffering=1) as log, open(PASSED_TESTS, "a", encoding="utf-8", buffering=1) as passed:
         for line in map(str.rstrip, lines):
             print(line, file=log)
             if fine := FINE.match(line):
                 summary = []  # It was the output of a test.
+                if fine[4] == " Passed":
+                    print(fine[3], file=passed)
                 if clear or time.monotonic() - shown >= PROGRESS_SECONDS:
                     print(f"{clear}  ran {fine[1]} of {fine[2]} tests", end="" if clear else "\n", flush=True)
                     shown = time.monotonic()
@@ -82,12 +86,21 @@ def earlier_failures(build: str) -> set[str]:
     return set(path.read_text(encoding="utf-8").splitlines()) if path.exists() else set()
 
 
+def passed_tests() -> set[str]:
+    path = pathlib.Path(PASSED_TESTS)
+    return set(path.read_text(encoding="utf-8").splitlines()) if path.exists() else set()
+
+
 def write_timing_project(build: str, folder: pathlib.Path) -> None:
     """A ctest project with the build's tests, each behind timed.sh. ctest has no launcher for scripts."""
     (folder / "times").touch()
     built = os.path.abspath(pathlib.Path(build).with_name("release") / "bin/trireme")
-    (folder / "CTestTestfile.cmake").write_text(f"""
+    left_out = "".join(f"set([==[passed {name}]==] 1)\n" for name in passed_tests())
+    (folder / "CTestTestfile.cmake").write_text(f"""{left_out}
 function(add_test name)
+  if(DEFINED "passed ${{name}}")
+    return()
+  endif()
   cmake_parse_arguments(PARSE_ARGV 1 test "" "" "")
   string(REPLACE [[{built}]] [[{os.path.abspath(os.environ.get("TRIREME_PROGRAM") or built)}]] test_UNPARSED_ARGUMENTS "${{test_UNPARSED_ARGUMENTS}}")
   _add_test("${{name}}" [[{TIMED}]] [[{folder}/times]] "${{name}}" ${{test_UNPARSED_ARGUMENTS}})
@@ -157,11 +170,12 @@ def unexpected_skips(run: Run) -> list[str]:
 
 def run_and_repeat(build: str, arguments: list[str]) -> tuple[bool, list[str]]:
     """Returns whether all tests passed, and the report."""
+    passed_before = len(passed_tests())
     # Most tests of real processes wait more than they compute, so more tests run than there are cores.
     first = ctest(build, ["-j", str(min(3 * len(os.sched_getaffinity(0)), MOST_AT_ONCE)), *arguments])
     not_run = unexpected_skips(first)
     report = [*excerpts(first), *first.summary, *not_run]
-    passed, failed = first.passed, len(first.failed)
+    passed, failed = passed_before + first.passed, len(first.failed)
     timed_out = [name for name, lines in first.failed if lines[-1:] == [TIMED_OUT]]
     for name in timed_out if len(timed_out) <= MOST_REPEATED else ():
         second = ctest(build, ["-R", f"^{re.escape(name)}$"])

@@ -97,8 +97,8 @@ class Repeats(InFolder):
         (self.folder / "CTestTestfile.cmake").write_text("\n".join(lines) + "\n", encoding="utf-8")
         return self.run_tests()
 
-    def run_tests(self, ci=""):
-        return run(ROOT / "tools/run_tests.py", self.folder, env={**os.environ, "TRIREME_SEED": "", "CI": ci})
+    def run_tests(self, ci="", **variables):
+        return run(ROOT / "tools/run_tests.py", self.folder, env={**os.environ, "TRIREME_SEED": "", "CI": ci, **variables})
 
     def seeds(self, name):
         return (self.folder / name).read_text(encoding="utf-8").split()
@@ -123,6 +123,15 @@ class Repeats(InFolder):
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertIn("not run (needs a lighthouse): absent", done.stdout)
         self.assertEqual(self.run_tests(ci="true").returncode, 1)
+
+    def test_resumed_run_counts_the_passed_tests_and_runs_the_others(self):
+        self.check(first="true", second="true")
+        passed = self.folder / "passed"
+        passed.write_text("first\n", encoding="utf-8")
+        done = self.run_tests(TRIREME_PASSED_TESTS=str(passed))
+        self.assertEqual(done.stdout.splitlines()[-1], "2 passed, 0 failed, 1 skipped")
+        self.assertEqual([len(self.seeds(name)) for name in ("first", "second")], [1, 2])
+        self.assertEqual(passed.read_text(encoding="utf-8").split(), ["first", "second"])
 
     def test_cost_includes_the_tests_children(self):
         self.check(idle="true", busy="python3 -c 'while __import__(\"time\").process_time() < 1: pass'")
