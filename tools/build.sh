@@ -14,6 +14,10 @@ fi
 preset=$1
 shift
 log=build/$preset.log
+mkdir -p "build/$preset"
+# Tests that run at the same time may each build. Two ninjas in one folder spoil each other's files.
+exec 9<"build/$preset"
+flock 9
 tools/fetch_api_packages.sh build/upstream
 install -D -m 644 /dev/null "build/$preset/.cmake/api/v1/query/codemodel-v2" # CMake then describes the targets for tools/affected.py.
 if ! cmake --preset "$preset" >"$log" 2>&1; then

@@ -3,11 +3,11 @@
 foreach(release bookworm trixie)
   add_test(NAME booted.${release}
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/booted_test.py" --release ${release} --images "${CMAKE_SOURCE_DIR}/build/images")
-  set_tests_properties(booted.${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 21600 LABELS long-booted RESOURCE_LOCK booted)
+  set_tests_properties(booted.${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 21600 LABELS long-booted RESOURCE_LOCK booted-debian)
 endforeach()
 
-# The full release on machines that stand for other kinds of hosts.
+# The full release on machines that stand for other kinds of hosts. They share folders with each other, but none with those above.
 foreach(host bare pi pi-unit-tests selinux lxc)
   add_test(NAME booted.${host} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/hosts_test.py" ${host})
-  set_tests_properties(booted.${host} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 14400 LABELS long-booted RESOURCE_LOCK booted)
+  set_tests_properties(booted.${host} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 14400 LABELS long-booted RESOURCE_LOCK booted-hosts)
 endforeach()

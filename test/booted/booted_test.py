@@ -142,7 +142,7 @@ def main():
         bench = Bench(machine, packages, read_images(options.images, folder), options)
         bench.old_package = old
         if "self-upgrade" in options.scenarios and (options.old_tarball or has_old_commit()):
-            bench.old_tarball = options.old_tarball or old_tarball(WORK / f"old-tarball-{release}", release)
+            bench.old_tarball = options.old_tarball or old_tarball(WORK / "old-tarball")
         try:
             return run_scenarios(bench)
         finally:

@@ -66,10 +66,10 @@ def old_package(folder, release, program=None):
     return find_old(folder, release)
 
 
-def old_tarball(folder, release):
-    """The same for the tarball of TARBALL_COMMIT."""
+def old_tarball(folder):
+    """The same for the tarball of TARBALL_COMMIT. One that is built on Debian 12 also runs on 13."""
     if not Packages.find(folder):
-        package_commit(TARBALL_COMMIT, folder, ["--release", release])
+        package_commit(TARBALL_COMMIT, folder, ["--release", "bookworm"])
     return Packages.find(folder).tarball
 
 
