@@ -92,10 +92,13 @@ def unpack_release() -> dict[str, str]:
     """Returns the variables that point the tests at the release's files."""
     programs = (FOLDER / "bin").resolve()
     shutil.rmtree(programs, ignore_errors=True)
-    programs.mkdir()
-    (tarball,) = (FOLDER / "dist").glob(f"trireme_*_linux_{output_of('dpkg', '--print-architecture')}.tar.gz")
-    subprocess.run(["tar", "-C", programs, "-xf", tarball], check=True)
-    return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_PACKAGES": str(programs.with_name("dist"))}
+    # The program would prefer shipped programs that are beside it, but most tests are about the host's.
+    for name, folder, members in (("trireme", programs, []), ("trireme-full", programs / "full", ["trireme-programs"])):
+        folder.mkdir()
+        (tarball,) = (FOLDER / "dist").glob(f"{name}_*_linux_{output_of('dpkg', '--print-architecture')}.tar.gz")
+        subprocess.run(["tar", "-C", folder, "-xf", tarball, *members], check=True)
+    (shipped,) = programs.glob("full/trireme-programs/*")
+    return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_SHIPPED_PROGRAMS": str(shipped), "TRIREME_PACKAGES": str(programs.with_name("dist"))}
 
 
 def run_part(part: str) -> None:

@@ -16,12 +16,14 @@ echo first-test >>"$TRIREME_PASSED_TESTS"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
-[ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse HEAD)" ] && echo "3 passed, 0 failed, 0 skipped"
+[ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse HEAD)" ] && cmp "$TRIREME_PROGRAM" "$TRIREME_SHIPPED_PROGRAMS/runc" &&
+  echo "3 passed, 0 failed, 0 skipped"
 """
 RELEASE = """#!/bin/bash
 echo release >>build/calls
 [ "$FAIL_AT" != release ] && mkdir "$1" && git rev-parse HEAD >build/trireme &&
-  tar -C build -czf "$1/trireme_1_linux_$(dpkg --print-architecture).tar.gz" trireme
+  tar -C build -czf "$1/trireme_1_linux_$(dpkg --print-architecture).tar.gz" trireme && install -D build/trireme build/trireme-programs/0/runc &&
+  tar -C build -czf "$1/trireme-full_1_linux_$(dpkg --print-architecture).tar.gz" trireme trireme-programs
 """
 
 

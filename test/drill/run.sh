@@ -7,7 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 build=$(realpath "$here/../../build")
 export DRILL=$here DRILL_PROGRAMS=$build/drill-programs
 # The shipped restic, if it has been built.
-shipped=$build/programs/$(dpkg --print-architecture)/trireme-programs/restic
+shipped=${TRIREME_SHIPPED_PROGRAMS:-$build/programs/$(dpkg --print-architecture)/trireme-programs}/restic
 if [ ! -e "$DRILL_PROGRAMS/installed" ]; then
   micromamba create -q -y -p "$DRILL_PROGRAMS" -c conda-forge minio-server postgresql sqlite >/dev/null || { echo "skipped: needs micromamba"; exit 77; }
   touch "$DRILL_PROGRAMS/installed"

@@ -3,6 +3,7 @@
 import io
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import tarfile
@@ -48,7 +49,9 @@ def make_release(program, folder, key, broken=False, programs=None):
 
 
 def shipped_programs():
-    """Builds those of the full release for this machine, and returns their folder."""
+    """The folder with those of the full release for this machine. They are built unless $TRIREME_SHIPPED_PROGRAMS names it."""
+    if given := os.environ.get("TRIREME_SHIPPED_PROGRAMS"):
+        return pathlib.Path(given)
     arch = ARCHITECTURES[os.uname().machine]
     subprocess.run([ROOT / "tools/install_deps.sh", "programs"], check=True)
     subprocess.run([ROOT / "tools/programs.py", arch, ROOT / "build/programs" / arch], check=True)

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
-# image_test.sh TRIREME IMAGES: runs image.test with the container image that $TRIREME_IMAGE_FILE names, or with a new one.
+# image_test.sh TRIREME IMAGES: runs image.test with the container image that $TRIREME_IMAGE_FILE names, the one in the folder
+# $TRIREME_PACKAGES, or a new one.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 if [ "$(id -u)" != 0 ]; then
   echo "skipped: needs root"
   exit 77
 fi
-if [ -z "${TRIREME_IMAGE_FILE:-}" ]; then
+if [ -z "${TRIREME_IMAGE_FILE:-}" ] && [ -n "${TRIREME_PACKAGES:-}" ]; then
+  TRIREME_IMAGE_FILE=$(realpath -e "$TRIREME_PACKAGES"/trireme_*_image_"$(dpkg --print-architecture)".tar)
+elif [ -z "${TRIREME_IMAGE_FILE:-}" ]; then
   packages=$(mktemp -d "$root/build/image.XXXXXX")
   trap 'rm -rf "$packages"' EXIT
   chmod 755 "$packages"
