@@ -8,6 +8,7 @@
     TRIREME_E2E_FOCUS    optional: a regular expression that the tests' names must match, too
     TRIREME_E2E_CLOSED   optional: if set, the server has no node, and the two nodes accept no TCP connection
 
+The nodes run the full release's containerd, runc and CNI plugins if Go can build them, or TRIREME_SHIPPED_PROGRAMS names their folder.
 Exits 0 only if every selected test has passed. OUTPUT_FOLDER gets Ginkgo's logs and reports.
 """
 
@@ -16,11 +17,13 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
 from harness import nodes
 from harness.processes import exit_on_sigterm
+from harness.release import shipped_programs
 
 CONFORMANCE = "[Conformance]"
 SERIAL = "[Serial]"
@@ -61,6 +64,14 @@ def summary(specs):
             f"conformance: {counts['passed']} of {len(specs)} passed, {failed} failed, {counts['skipped']} skipped"]
 
 
+def with_shipped_programs(program, folder):
+    """Lays the files out as the full release does. Returns the copy of the program, and the folder of the others."""
+    build = json.loads(subprocess.check_output([program, "version", "-o", "json"]))["build"]
+    shutil.rmtree(folder, ignore_errors=True)
+    others = shutil.copytree(shipped_programs(), folder / "trireme-programs" / build[:12])
+    return shutil.copy(program, folder / "trireme"), others
+
+
 def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
@@ -74,10 +85,16 @@ def main():
         sys.exit(f"The conformance run {reason}")
     output = pathlib.Path(sys.argv[2]).resolve()
     output.mkdir(parents=True, exist_ok=True)
+    program, flags = sys.argv[1], []
+    if os.environ.get("TRIREME_SHIPPED_PROGRAMS") or shutil.which("go"):
+        program, others = with_shipped_programs(program, output / "bin")
+        os.environ["PATH"] = f"{others}:{os.environ['PATH']}"  # For kubectl.
+        flags = ["--programs=shipped"]
     os.environ["PATH"] = f"{suite}:{os.environ['PATH']}"
     exit_on_sigterm()
     closed = {"flags": ["--no-node"], "networks": ["lan", "closed", "closed"]} if os.environ.get("TRIREME_E2E_CLOSED") else {}
-    with nodes.Cluster(sys.argv[1], images, **closed) as cluster:
+    with nodes.Cluster(program, images, node_flags=flags, **closed) as cluster:
+        cluster.run(["kubectl", "get", "nodes", "-o", "wide"])
         passes = [run_pass(cluster, suite, output, serial, os.environ.get("TRIREME_E2E_FOCUS", "")) for serial in (False, True)]
     specs = [spec for found, _ in passes for spec in found]
     print(*summary(specs), sep="\n")
