@@ -179,34 +179,50 @@ TEST_F(CertificatesSuite, OthersWaitForAPersonAndWrongOnesFail) {
   EXPECT_TRUE(requests.get("", "denied")->status.certificate.empty());
 }
 
-TEST_F(CertificatesSuite, AServingCertificateWaitsUntilAnOldNodeIsDeleted) {
-  for (const char* name : {"old", "n1"}) {
-    create(node(name));
-    change<Node>(
-        "", name,
-        [](Node& each) {
-          auto& address = each.status.addresses.emplace_back();
-          address.type = "InternalIP";
-          address.address = "192.0.2.7";
-        },
-        true);
+/// The nodes "old" and "n1" have the same address, and n1 has asked for a serving certificate.
+class ContestedAddressSuite : public CertificatesSuite {
+ protected:
+  void contest(Watched<CertificateSigningRequest>& requests) {
+    for (const char* name : {"old", "n1"}) {
+      create(node(name));
+      change<Node>(
+          "", name,
+          [](Node& each) {
+            auto& address = each.status.addresses.emplace_back();
+            address.type = "InternalIP";
+            address.address = "192.0.2.7";
+          },
+          true);
+    }
+    ServerNamesPublisher().publish(client(), {"https://192.0.2.1:6443", {"192.0.2.1"}});
+    run("kubelet-serving-approving-controller", options());
+    net::CertificateSpec spec = node_spec();
+    spec.dns_names = {"n1"};
+    spec.ip_addresses = {"192.0.2.7"};
+    net::Request post{.method = "POST", .target = "/apis/certificates.k8s.io/v1/certificatesigningrequests"};
+    post.headers = {{"Content-Type", "application/json"}};
+    post.body =
+        api::encode_json(make_request("n1", kKubeletServingSignerName, spec, {"server auth", "digital signature"}));
+    const net::Response made = server_->call(std::move(post), {.name = "system:node:n1", .groups = {"system:nodes"}});
+    ASSERT_EQ(made.status, 201) << made.body;
+    ASSERT_TRUE(requests.until([&] { return requests.get("", "n1") != nullptr; }));
+    ASSERT_TRUE(until_quiet());
+    ASSERT_FALSE(is_decided(*requests.get("", "n1"))) << "the old node has the address, too";
   }
-  ServerNamesPublisher().publish(client(), {"https://192.0.2.1:6443", {"192.0.2.1"}});
-  run("kubelet-serving-approving-controller", options());
+};
+
+TEST_F(ContestedAddressSuite, TheRequestWaitsUntilTheOldNodeIsDeleted) {
   Watched<CertificateSigningRequest> requests(raw());
-  net::CertificateSpec spec = node_spec();
-  spec.ip_addresses = {"192.0.2.7"};
-  net::Request post{.method = "POST", .target = "/apis/certificates.k8s.io/v1/certificatesigningrequests"};
-  post.headers = {{"Content-Type", "application/json"}};
-  post.body =
-      api::encode_json(make_request("n1", kKubeletServingSignerName, spec, {"server auth", "digital signature"}));
-  const net::Response made = server_->call(std::move(post), {.name = "system:node:n1", .groups = {"system:nodes"}});
-  ASSERT_EQ(made.status, 201) << made.body;
-  ASSERT_TRUE(requests.until([&] { return requests.get("", "n1") != nullptr; }));
-  ASSERT_TRUE(until_quiet());
-  ASSERT_FALSE(is_decided(*requests.get("", "n1"))) << "the old node has the address, too";
+  ASSERT_NO_FATAL_FAILURE(contest(requests));
   ASSERT_TRUE(remove<Node>("", "old").ok());
   EXPECT_TRUE(requests.until([&] { return is_decided(*requests.get("", "n1")); }));
+}
+
+TEST_F(ContestedAddressSuite, TheRequestIsDeletedWithItsNode) {
+  Watched<CertificateSigningRequest> requests(raw());
+  ASSERT_NO_FATAL_FAILURE(contest(requests));
+  ASSERT_TRUE(remove<Node>("", "n1").ok());
+  EXPECT_TRUE(requests.until([&] { return requests.get("", "n1") == nullptr; }));
 }
 
 TEST_F(CertificatesSuite, ServingCertificatesWaitForTheNamesOfEveryServer) {

@@ -263,6 +263,13 @@ Status ServingApprovingController::note_refused_addresses(const CertificateSigni
   return client().update_subresource(noted, "approval").status();
 }
 
+Status ServingApprovingController::delete_request(const CertificateSigningRequest& request) {
+  client::DeleteOptions options;
+  options.uid = request.metadata.uid;
+  const Status status = client().remove<CertificateSigningRequest>({}, request.metadata.name, options);
+  return status.is(Reason::kNotFound) ? Status() : status;
+}
+
 Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   const auto request = requests_.get(key);
   if (!request || !is_waiting(*request)) return Outcome::done();
@@ -271,7 +278,11 @@ Result<Outcome> ServingApprovingController::reconcile(const std::string& key) {
   const std::string& user = request->spec.username;
   if (user != info->common_name || !contains(request->spec.groups, kNodeGroup)) return Outcome::done();
   const auto node = nodes_.get(user.substr(kNodeUser.size()));
-  if (!node) return Outcome::done();
+  if (!node) {
+    // Without the annotation, the request may only be earlier than its Node.
+    if (!request->metadata.annotations.get(api::kRefusedAddresses).empty()) TRY(delete_request(*request));
+    return Outcome::done();
+  }
   const auto reserved = reserved_names(*info);
   if (!reserved.ok() && !reserved.status().is(Reason::kNotFound)) return reserved.status();
   const Status fits =

@@ -29,8 +29,9 @@ Status check_serving_names(const net::CertificateInfo& info, const api::corev1::
 /// Approves the serving certificates that kubelets ask for, when the node asks for itself and `check_serving_names`
 /// holds. Upstream leaves this signer's approval to people or to an add-on; without it no log of a joined node could be
 /// read before somebody ran `kubectl certificate approve`. What does not fit stays undecided: the node's status may
-/// follow, and people may decide otherwise. Meanwhile an annotation lets the node ask for less. Keys are names of
-/// requests. https://kubernetes.io/docs/reference/access-authn-authz/kubelet-tls-bootstrapping/#certificate-rotation
+/// follow, and people may decide otherwise. Meanwhile an annotation lets the node ask for less. Such a request is
+/// deleted with its Node, or the next machine of that name would get it approved. Keys are names of requests.
+/// https://kubernetes.io/docs/reference/access-authn-authz/kubelet-tls-bootstrapping/#certificate-rotation
 class ServingApprovingController final : public Controller {
  public:
   explicit ServingApprovingController(const ControllerContext& context);
@@ -45,6 +46,7 @@ class ServingApprovingController final : public Controller {
   Status note_refused_addresses(const api::certificatesv1::CertificateSigningRequest& request,
                                 const net::CertificateInfo& info, const api::corev1::Node& node,
                                 const ReservedNames& reserved);
+  Status delete_request(const api::certificatesv1::CertificateSigningRequest& request);
   void enqueue_waiting();
 
   client::Informer<api::certificatesv1::CertificateSigningRequest>& requests_;
