@@ -353,6 +353,10 @@ FlagSet cluster_flags(const Verb* verb, ClusterFlags& given) {
   return shown;
 }
 
+/// The nodes get these as their host's. A request for help must not call this, because `install` makes such requests
+/// for the man pages, and then checks the programs on its PATH.
+void use_own_programs() { host::set_programs_on_path(host::own_shipped_folder().has_value()); }
+
 Status run_cluster_verb(const Words& words) {
   const Verb* verb = std::ranges::find(kVerbs, words.empty() ? "" : words.front(), &Verb::name);
   ClusterFlags given;
@@ -376,15 +380,16 @@ Status run_cluster_verb(const Words& words) {
   if (verb->name != "exec" && std::ranges::count(arguments, "") > 0)
     return Status::bad_request(
         fmt::format("an argument is empty; usage: trireme cluster {} {}", verb->name, verb->arguments));
+  use_own_programs();
   return verb->run(given, arguments);
 }
 
 }  // namespace
 
 int cluster_command(const Words& words) {
-  host::set_programs_on_path(host::own_shipped_folder().has_value());  // The nodes get these as their host's.
-  if (!words.empty() && words.front() == "machine") return cluster_machine({words.begin() + 1, words.end()});
-  return exit_code(run_cluster_verb(words));
+  if (words.empty() || words.front() != "machine") return exit_code(run_cluster_verb(words));
+  use_own_programs();
+  return cluster_machine({words.begin() + 1, words.end()});
 }
 
 }  // namespace trireme::cmd

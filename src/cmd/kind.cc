@@ -110,13 +110,13 @@ Status run_kind(Words words) {
     return Status::bad_request(fmt::format("unknown command \"{}\" for \"kind {}\"", arguments->at(most), verb->name));
   if (arguments->empty() && most > 0 && !verb->arguments.starts_with('['))
     return Status::bad_request(fmt::format("usage: kind {} {}", verb->name, verb->arguments));
+  host::set_programs_on_path(host::own_shipped_folder().has_value());
   return verb->run(given, *arguments);
 }
 
 }  // namespace
 
 int kind_command(const Words& words) {
-  host::set_programs_on_path(host::own_shipped_folder().has_value());
   const Status status = run_kind(words);
   std::fflush(stdout);
   if (!status.ok()) fmt::print(stderr, "ERROR: {}\n", status.message());

@@ -136,6 +136,10 @@ def difficult_host(machine):
     machine.check_keeper()
     machine.refuses(f"{PROGRAM} upgrade --back", "nothing was changed")
 
+    machine.run("mount -o remount,bind,rw /usr")
+    machine.host.write("/usr/local/sbin/containerd", "#!/bin/sh\necho containerd 0.9.0\n", 0o755)
+    machine.refuses(f"{PROGRAM} install --programs=host", "containerd 0.9.0 cannot read the data")
+
 
 def packaged(machine):
     """The RPM by the real rpm and rpmlint, and the Ignition example by the real Ignition."""
