@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "host/program_versions.h"
 #include "linux/build_id.h"
 #include "linux/file.h"
 #include "linux/mounts.h"
@@ -95,7 +96,12 @@ Status record_programs(const config::DataFolder& data) {
   const std::string link = programs_link(data);
   const std::string wanted = shipped_folder_in_use() ? own_shipped_folder().value_or("") : "";
   if (recorded_programs(data) == wanted) return {};
-  if (wanted.empty()) return linux::remove_tree(link);
+  if (wanted.empty()) {
+    // A process that the host's program cannot replace keeps running, and still needs the link.
+    TRY(check_containerd_fits(data.containerd_folder()));
+    TRY(check_etcd_fits(data.etcd_folder()));
+    return linux::remove_tree(link);
+  }
   const std::string next = link + ".next";
   TRY(linux::remove_tree(next));
   if (::symlink(wanted.c_str(), next.c_str()) != 0) return linux::errno_status("link", next, errno);

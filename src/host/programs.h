@@ -33,7 +33,8 @@ std::optional<std::string> shipped_folder_in_use();
 /// A program on the PATH that is not a shipped one.
 std::optional<std::string> find_hosts_program(std::string_view name);
 /// Records in the data folder whether this process uses shipped programs, and which. The children of earlier
-/// processes find the new programs from then on.
+/// processes find the new programs from then on. The record of shipped programs stays while the host's cannot read
+/// their data.
 Status record_programs(const config::DataFolder& data);
 
 /// Forbidden, with `remedy` in its message, if a package manager owns the file.

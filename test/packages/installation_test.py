@@ -139,6 +139,8 @@ def difficult_host(machine):
     machine.run("mount -o remount,bind,rw /usr")
     machine.host.write("/usr/local/sbin/containerd", "#!/bin/sh\necho containerd 0.9.0\n", 0o755)
     machine.refuses(f"{PROGRAM} install --programs=host", "containerd 0.9.0 cannot read the data")
+    machine.run("sed -i '/^programs:/s/shipped/host/' /etc/trireme/config.yaml; systemctl restart trireme; [ -L /var/lib/trireme/programs ]")
+    expect(lambda: machine.output(f"{PROGRAM} status | grep -c -m1 'containerd 0.9.0 cannot read'"), "1")
 
 
 def packaged(machine):
