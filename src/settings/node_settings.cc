@@ -9,6 +9,7 @@
 #include "node/containerd.h"
 #include "node/kubelet_setup.h"
 #include "pki/credentials.h"
+#include "process/upstream_flags.h"
 #include "proxy/config.h"
 #include "settings/components.h"
 
@@ -187,6 +188,7 @@ kubelet::Configuration kubelet_configuration(const Resolution& in, const kubelet
                                       values.node_taints.end());
   FlagSet flags("");
   kubelet::add_flags(flags, kubelet);
+  process::add_upstream_flags(flags, "kubelet");
   std::vector<std::string> words;
   words.reserve(values.node_labels.size());
   for (const std::string& label : values.node_labels) words.push_back("--node-labels=" + label);
@@ -195,6 +197,7 @@ kubelet::Configuration kubelet_configuration(const Resolution& in, const kubelet
   for (const std::string& argument : values.kubelet_arguments)
     words.push_back(argument.starts_with("--") ? argument : "--" + argument);
   in.check(flags.parse(words).status().with_context("--kubelet-arg"));
+  config.flag_notes = flags.notes();
   if (kubelet.node_ip != defaults.node_ip) kubelet.is_node_ip_detected = false;
   for (const auto& [key, value] : kubelet.node_labels) in.check(check_own_label(key));
   in.check(kubelet::validate(kubelet).with_context("the kubelet's settings"));

@@ -93,6 +93,13 @@ TEST_F(ResolveTest, AllErrorsComeAtOnceAndNameTheirFlags) {
                   StartsWith("flag --dns-host: ")));
 }
 
+TEST_F(ResolveTest, KubeletArgumentsWithoutEffectAreNoted) {
+  const auto node = settings({"--kubelet-arg=read-only-port=0", "--kubelet-arg=anonymous-auth=false"}).node;
+  EXPECT_THAT(node.value_or(node::NodeSettings()).kubelet.flag_notes,
+              ElementsAre(HasSubstr("read-only-port"), HasSubstr("anonymous-auth")));
+  EXPECT_THAT(errors({"--kubelet-arg=manifest-url=https://example.test"}), ElementsAre(HasSubstr("manifest-url")));
+}
+
 TEST_F(ResolveTest, HostsAreAddressesOrNames) {
   for (const std::string flag : {"--advertise-address", "--apiserver-cert-extra-sans"}) {
     for (const char* good : {"192.0.2.1", "fd00::1", "Pi_4.example.test"})

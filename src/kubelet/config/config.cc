@@ -297,6 +297,7 @@ Result<Configuration> read_configuration(const std::string& file, const std::str
 
 void apply_to_log(const Configuration& config) {
   if (config.verbosity >= 2) log::set_level(log::Level::kDebug);
+  for (const std::string& note : config.flag_notes) log::info(note);
   for (const std::string& field : config.without_effect) {
     log::info("A field of the kubelet's configuration has no effect here", {{"field", field}});
   }

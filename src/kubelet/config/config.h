@@ -17,6 +17,8 @@ struct Configuration {
   int verbosity = 0;
   /// Paths of fields that were set and change nothing here.
   std::vector<std::string> without_effect;
+  /// A sentence for each such flag.
+  std::vector<std::string> flag_notes;
 };
 
 /// Binds the flags, by upstream's names.
@@ -30,7 +32,7 @@ Result<Configuration> parse_configuration(const std::vector<std::string>& texts,
 Result<Configuration> read_configuration(const std::string& file, const std::string& folder,
                                          KubeletOptions defaults = {});
 
-/// Applies `logging.verbosity`, and logs the fields that have no effect.
+/// Applies `logging.verbosity`, and logs the fields and flags that have no effect.
 void apply_to_log(const Configuration& config);
 
 /// The body of /configz.
