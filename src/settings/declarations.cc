@@ -292,7 +292,9 @@ void declare_control_plane(Table& table, Values& values) {
       .check_each(check_certificate_name);
   table.add("renew-kubeconfig", &values.renewed_kubeconfigs,
             "kubeconfigs of other programs whose client certificates this server renews before they expire");
-  table.add("cluster-name", &values.cluster_name, "name of the cluster and its contexts in kubeconfigs")
+  table
+      .add("cluster-name", &values.cluster_name,
+           "name of the cluster and its contexts in kubeconfigs; `trireme kubeconfig` adds six digits to the default")
       .check(config::check_cluster_name);
   table.add("fake-nodes", &values.fake_nodes, "for tests: nodes that report their pods as running, without containers")
       .check(simulator::check_fake_nodes);
