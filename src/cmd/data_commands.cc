@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cmd/commands.h"
 #include "config/folder_access.h"
+#include "config/installed_folder.h"
 #include "config/settings_file.h"
 #include "host/programs.h"
 #include "linux/file.h"
@@ -44,13 +45,17 @@ Result<offsite::Choice> parse_choice(const std::string& copy, const std::string&
       fmt::format("flag --before: \"{}\" is not a time (example: 2027-01-03T12:00:00Z)", before));
 }
 
-void print_settings(const backup::Restored& restored, bool in_etcd) {
+void print_settings(const config::DataFolder& data, const backup::Restored& restored, bool in_etcd) {
   const std::vector<std::string>& command = restored.summary.info.command;
   if (command.empty()) return;
   fmt::print("The control plane of the backup was started on {} by\n\n  {}\n\n", restored.summary.info.host,
              shell_command(command));
   if (std::ranges::count(command, fmt::format("--config={}", config::kSettingsFile)) > 0) {
-    fmt::print("With the package, start it by `systemctl enable --now trireme`.\n");
+    if (config::is_installed_folder(data)) {
+      fmt::print("With the package, start it by `systemctl enable --now trireme`.\n");
+    } else {
+      fmt::print("This folder is not the service's: start its server by hand, with --data-dir {}\n", data.data_dir);
+    }
   }
   const bool had_etcd =
       std::ranges::any_of(command, [](const std::string& word) { return word.starts_with("--etcd"); });

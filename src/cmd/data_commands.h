@@ -28,7 +28,7 @@ void add_dry_run_flag(FlagSet& flags, bool& dry_run);
 Result<offsite::Choice> parse_choice(const std::string& copy, const std::string& before);
 
 /// Prints how the control plane of a restored backup was started, and where the files are that its flags name.
-void print_settings(const backup::Restored& restored, bool in_etcd);
+void print_settings(const config::DataFolder& data, const backup::Restored& restored, bool in_etcd);
 
 /// Prints what has become of rotated keys, which encryption configuration the restored control plane needs, and what
 /// was left out for lack of one.

@@ -28,7 +28,7 @@ Status promote_standby(const config::DataFolder& data, const std::vector<std::st
   if (!restored) return {};
   fmt::print("This machine has the cluster's {} objects as of {}; later writes are lost.\n", restored->summary.entries,
              api::Time(promoted.current_until).to_string());
-  print_settings(*restored, /*in_etcd=*/false);
+  print_settings(data, *restored, /*in_etcd=*/false);
   if (!promoted.added_settings.empty())
     fmt::print("These settings of the server were added to {}:\n{}", config::kSettingsFile, promoted.added_settings);
   print_keys(*restored, promoted.restore);

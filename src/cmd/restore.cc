@@ -38,7 +38,7 @@ void print_restored(const config::DataFolder& data, const operations::RestoreReq
     fmt::print(
         "The servers keep their keys. Start this one first; the others then set their data aside, and join it.\n");
   } else {
-    print_settings(restored, result.in_etcd);
+    print_settings(data, restored, result.in_etcd);
   }
   print_keys(restored, result);
   if (restored.summary.has_volumes && !request.with_volumes)
