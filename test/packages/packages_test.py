@@ -234,7 +234,7 @@ def use_tarball(tarball, switch, folder):
     releases = ["bookworm", "trixie", "testing"]
     for number, release in enumerate(releases[releases.index(release_name()):], 3):
         try:
-            base = prepared(PACKAGES / release, ["apt"], release)
+            base = prepared(PACKAGES / release, ["mount"], release)
         except RuntimeError as error:
             print(f"not run on {release}, which cannot be installed here: {error}")
             continue
