@@ -11,7 +11,8 @@ FATAL = r"Fatal signal"
 # Each match has one of these. Looking for them first spares the slow pattern a script's disk images.
 KEYWORDS = ("Sanitizer", "runtime error", FATAL)
 SIGNALS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP, signal.SIGSYS)
-LINES_SHOWN = 30
+LINES_SHOWN = 70
+DEEP_FRAME = re.compile(r" +#([2-9]\d|\d{3}) ")  # Without these, the second stack of a data race is shown too.
 LARGEST_LOG = 256 << 20
 
 
@@ -33,7 +34,7 @@ class Crashes:
     def examine_text(self, place, text):
         if any(word in text for word in KEYWORDS) and (found := self._pattern.search(text)):
             lines = text[text.rfind("\n", 0, found.start()) + 1:].splitlines()
-            self._reports.setdefault(place, "\n".join(lines[:LINES_SHOWN]))
+            self._reports.setdefault(place, "\n".join([line for line in lines if not DEEP_FRAME.match(line)][:LINES_SHOWN]))
 
     def examine_files(self, paths):
         for path in paths:
