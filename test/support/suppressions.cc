@@ -12,10 +12,14 @@ extern "C" const char* __tsan_default_suppressions() {
 race:/libgrpc*.so
 race:/libgpr.so
 race:/libabsl_*.so
-race:/libprotobuf.so
+race:/libprotobuf*.so
 race:/include/grpcpp/
 race:/include/absl/
 race:/include/google/protobuf/
+# A stripped copy of the program has no file names.
+race:^grpc::internal::
+# The last owner of a channel frees its TLS connection. gRPC's atomic counts order that, and its frames are missing.
+race:^std::shared_ptr<grpc::ChannelInterface>::~shared_ptr
 )";
 }
 
