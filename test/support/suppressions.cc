@@ -3,6 +3,8 @@
 #include <absl/base/options.h>
 #include <dlfcn.h>
 
+#include <array>
+
 // NOLINTBEGIN(bugprone-reserved-identifier, readability-identifier-naming): the sanitizers look for these names
 extern "C" const char* __tsan_default_suppressions() {
   return R"(
@@ -32,6 +34,21 @@ leak:libcares.so
 
 extern "C" [[gnu::weak]] void __tsan_acquire(void* address);
 extern "C" [[gnu::weak]] void __tsan_release(void* address);
+
+extern "C" [[gnu::weak]] void __sanitizer_symbolize_pc(void* address, const char* format, char* text, size_t size);
+
+// Even a suppressed report needs symbols, and the process pauses for seconds while they are first read. This
+// reads them before gRPC's first connection, which would time out meanwhile.
+extern "C" void grpc_init() {
+  static const auto init = [] {
+    std::array<char, 64> unused{};
+    if (__tsan_acquire != nullptr)
+      __sanitizer_symbolize_pc(reinterpret_cast<void*>(&__tsan_default_suppressions), "%f", unused.data(),
+                               unused.size());
+    return reinterpret_cast<void (*)()>(dlsym(RTLD_NEXT, "grpc_init"));
+  }();
+  init();
+}
 
 // gRPC's threads share a TLS connection under this lock. Their races would be reported inside OpenSSL, without a frame
 // of gRPC, and a suppression of OpenSSL would hide our own.
