@@ -93,10 +93,10 @@ def unpack_release() -> dict[str, str]:
     programs = (FOLDER / "bin").resolve()
     shutil.rmtree(programs, ignore_errors=True)
     # The program would prefer shipped programs that are beside it, but most tests are about the host's.
-    for name, folder, members in (("trireme", programs, []), ("trireme-full", programs / "full", ["trireme-programs"])):
+    for name, folder in (("trireme", programs), ("trireme-full", programs / "full")):
         folder.mkdir()
         (tarball,) = (FOLDER / "dist").glob(f"{name}_*_linux_{output_of('dpkg', '--print-architecture')}.tar.gz")
-        subprocess.run(["tar", "-C", folder, "-xf", tarball, *members], check=True)
+        subprocess.run(["tar", "-C", folder, "-xf", tarball], check=True)
     (shipped,) = programs.glob("full/trireme-programs/*")
     return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_SHIPPED_PROGRAMS": str(shipped), "TRIREME_PACKAGES": str(programs.with_name("dist"))}
 
