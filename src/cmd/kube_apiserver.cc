@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/stop_delay.h"
 #include "base/text.h"
+#include "base/wait_until.h"
 #include "cmd/commands.h"
 #include "controllers/all.h"
 #include "controlplane/api_options.h"
@@ -146,6 +147,15 @@ Status start_test_components(const ServerFlags& given, controlplane::ServedApi& 
   return started.scheduler->start(stop);
 }
 
+/// Waits as long as upstream does for an etcd that starts at the same time. The start reports one that stays away.
+void await_etcd(const controlplane::ApiSettings& settings, const std::stop_token& stop) {
+  const auto is_away = [](const std::shared_ptr<store::Store>& store) {
+    return store && store->current_revision().status().is(Reason::kServiceUnavailable);
+  };
+  wait_until([&] { return stop.stop_requested() || !(is_away(settings.store) || is_away(settings.event_store)); },
+             std::chrono::seconds(20));
+}
+
 }  // namespace
 
 int kube_apiserver(const std::vector<std::string>& words) {
@@ -163,6 +173,8 @@ int kube_apiserver(const std::vector<std::string>& words) {
     TRY_ASSIGN(auto event_servers, controlplane::event_servers(given.etcd_overrides));
     TRY_ASSIGN(given.settings.event_store, controlplane::open_event_store(std::move(event_servers), given.etcd, clock));
     TRY_ASSIGN(given.settings.store, controlplane::open_etcd(given.etcd, clock));
+    await_etcd(given.settings, stop);
+    if (stop.stop_requested()) return {};
     given.settings.store_traits = {.etcd_prefix = given.etcd.prefix,
                                    .may_compact = given.etcd.compaction_interval > Duration::zero()};
     given.settings.sole_writer = false;
