@@ -220,7 +220,7 @@ describe("the console", () => {
     kubectl("delete -n team deployment/web");
   });
 
-  inTab("shows a viewer with a token no actions", async ({ page, open, see, link, press }) => {
+  inTab("shows a viewer with a token no actions", async ({ page, open, see, press }) => {
     kubectl("create serviceaccount -n shop viewer");
     kubectl("create rolebinding -n shop viewer --clusterrole=view --serviceaccount=shop:viewer");
     const request = JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest" });
@@ -234,7 +234,8 @@ describe("the console", () => {
     await page.getByRole("link", { name: "Terminal" }).waitFor({ state: "detached" });
     assert.equal(await page.getByRole("button", { name: /Delete|Scale|Restart/ }).count(), 0);
     kubectl("delete serviceaccount -n shop viewer");
-    await link("Pods");
+    // The link is already gone if one of the page's own requests has failed first.
+    await page.evaluate(() => document.querySelector("aside a[href*=pods]")?.click());
     await see("Your login has expired.");
   });
 
