@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <functional>
 #include <iostream>
 #include <iterator>
 #include <thread>
@@ -11,6 +12,7 @@
 
 #include "api/yaml.h"
 #include "base/whole_file.h"
+#include "client/retry.h"
 #include "kubecfg/table.h"
 #include "net/web_client.h"
 
@@ -157,13 +159,25 @@ Result<std::string> run_controller(Session& session, const Options& options, con
   return text + "---\n" + service_text;
 }
 
+/// Reads, changes and writes an object. It starts over if a controller has written the status in between.
+Result<Value> modify(Session& session, const std::string& path, const std::function<Status(Value&)>& change) {
+  Value object;
+  TRY(client::retry_on_conflict(*real_clock(), [&]() -> Status {
+    TRY_ASSIGN(object, session.send("GET", path));
+    TRY(change(object));
+    TRY_ASSIGN(object, session.send("PUT", path, api::to_json(object)));
+    return {};
+  }));
+  return object;
+}
+
 Result<std::string> resize(Session& session, const std::string& name, int64_t replicas) {
-  std::string path = "replicationControllers/" + net::percent_encode(name);
-  TRY_ASSIGN(Value controller, session.send("GET", path));
-  Value& desired = controller["desiredState"];
-  if (!desired.is_object()) desired = Value::object();
-  desired["replicas"] = replicas;
-  return yaml_of(session.send("PUT", path, api::to_json(controller)));
+  return yaml_of(modify(session, "replicationControllers/" + net::percent_encode(name), [&](Value& controller) {
+    Value& desired = controller["desiredState"];
+    if (!desired.is_object()) desired = Value::object();
+    desired["replicas"] = replicas;
+    return Status();
+  }));
 }
 
 Result<std::string> remove_controller(Session& session, const std::string& name) {
@@ -192,8 +206,7 @@ std::string selector_of(const Value& controller) {
 
 Result<std::string> rolling_update(Session& session, const Options& options, const std::string& name) {
   std::string path = "replicationControllers/" + net::percent_encode(name);
-  TRY_ASSIGN(Value controller, session.send("GET", path));
-  if (!options.image.empty()) {
+  const auto set_image = [&](Value& controller) -> Status {
     Value* containers = nullptr;
     if (const Value* found =
             controller.at_path({"desiredState", "podTemplate", "desiredState", "manifest", "containers"})) {
@@ -203,8 +216,10 @@ Result<std::string> rolling_update(Session& session, const Options& options, con
       return Status::bad_request(fmt::format("controller {} has no container whose image could be set", name));
     }
     containers->as_array().front()["image"] = options.image;
-    TRY_ASSIGN(controller, session.send("PUT", path, api::to_json(controller)));
-  }
+    return {};
+  };
+  TRY_ASSIGN(const Value controller,
+             options.image.empty() ? session.send("GET", path) : modify(session, path, set_image));
   std::string query = "&labels=" + net::percent_encode(selector_of(controller));
   TRY_ASSIGN(Value pods, session.send("GET", "pods", {}, query));
   const Value* items = pods.find("items");
@@ -252,9 +267,12 @@ Result<std::string> request(Session& session, const Options& options, const std:
     return print(created, options);
   }
   if (path.id.empty()) return usage("update wants one object: update " + path.resource + "/ID");
-  TRY_ASSIGN(Value current, session.send("GET", path.text()));
-  if (const Value* version = current.find("resourceVersion")) document["resourceVersion"] = *version;
-  TRY_ASSIGN(Value updated, session.send("PUT", path.text(), api::to_json(document)));
+  const auto replace = [&](Value& current) {
+    if (const Value* version = current.find("resourceVersion")) document["resourceVersion"] = *version;
+    current = document;
+    return Status();
+  };
+  TRY_ASSIGN(const Value updated, modify(session, path.text(), replace));
   return print(updated, options);
 }
 

@@ -325,6 +325,25 @@ TEST_F(KubecfgTest, ResizeStopAndRm) {
   EXPECT_EQ(server_.requests(), (Words{"GET" + path, "DELETE" + path}));
 }
 
+TEST_F(KubecfgTest, EveryChangeStartsOverAfterAConflict) {
+  const auto version = [](int number) {
+    return R"({"kind":"ReplicationController","resourceVersion":)" + std::to_string(number) +
+           R"(,"desiredState":{"podTemplate":{"desiredState":{"manifest":{"containers":[{"image":"old"}]}}}}})";
+  };
+  const std::string file = write("web.json", kController);
+  for (const Words& words :
+       {Words{"resize", "web", "1"}, Words{"stop", "web"}, Words{"-image=new", "rollingupdate", "web"},
+        Words{"-c", file, "update", "replicationControllers/web"}}) {
+    server_.reply(200, version(1));
+    server_.reply(409, R"({"kind":"Status","reason":"Conflict"})");
+    server_.reply(200, version(2));
+    server_.reply(200, R"({"kind":"ReplicationController","desiredState":{"replicas":0}})");
+    for (int lists = words[1] == "rollingupdate" ? 2 : 0; lists > 0; --lists) server_.reply(200, R"({"items":[]})");
+    EXPECT_EQ(run(words), 0) << err_;
+    EXPECT_NE(server_.requests().at(3).find(R"("resourceVersion":2)"), std::string::npos) << words[0];
+  }
+}
+
 TEST_F(KubecfgTest, ARollingUpdateReplacesPodAfterPod) {
   server_.reply(200, R"({"kind":"ReplicationController","id":"web","desiredState":{"replicas":2,
     "replicaSelector":{"name":"web"},"podTemplate":{"desiredState":{"manifest":{"containers":[{"image":"old"}]}}}}})");
