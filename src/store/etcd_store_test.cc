@@ -256,6 +256,17 @@ TEST_F(EtcdStoreTest, AnImportLeavesOutTheNotesOfAnEmbeddedStore) {
   EXPECT_EQ(store->range("", "", {})->count, 1);
 }
 
+TEST_F(EtcdStoreTest, AWatchBeginsAsSoonAsALateEtcdAnswers) {
+  EtcdServer server;
+  server.stop();
+  const auto store = open(server);
+  const auto sink = std::make_shared<Recorder>();
+  EXPECT_TRUE(store->watch("/registry/", prefix_end("/registry/"), 1, sink).status().is(Reason::kServiceUnavailable));
+  server.start_all();
+  ASSERT_TRUE(eventually([&] { return store->current_revision().ok(); }));
+  EXPECT_NE(watch(*store, 1, sink), nullptr);
+}
+
 TEST_F(EtcdStoreTest, WatchesGoOnAfterEtcdWasAway) {
   EtcdServer server;
   const auto store = open(server);

@@ -39,7 +39,11 @@ Feed::~Feed() {
 
 Result<std::shared_ptr<WatchHub>> Feed::hub(std::chrono::milliseconds patience) {
   std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, cut_off(), deadline_in(patience), [&] { return hub_ != nullptr || !failure_.ok(); });
+  // Once etcd has answered a request, the feed's next attempt will reach it, too.
+  const auto has_failed = [&] {
+    return !failure_.ok() && (expected_ == 0 || !failure_.is(Reason::kServiceUnavailable));
+  };
+  changed_.wait_until(lock, cut_off(), deadline_in(patience), [&] { return hub_ != nullptr || has_failed(); });
   if (hub_) return hub_;
   return failure_.ok() ? Status::unavailable("etcd has not answered yet") : failure_;
 }
