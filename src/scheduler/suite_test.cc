@@ -769,7 +769,7 @@ TEST_F(CarefulSuite, PermissionIsWaitedForOnlySoLong) {
   EXPECT_EQ(scheduled_condition("p").message,
             "0/1 nodes are available: 1 rejected due to timeout after waiting 30s at plugin Careful.");
   create_pod("q", asking("{cpu: 1}"));
-  ASSERT_TRUE(eventually([&] { return plugin_->read().size() >= 3; }));
+  ASSERT_TRUE(eventually([&] { return plugin_->read().size() >= 3 && pod("q") != nullptr; }));
   EXPECT_EQ(node_of("q"), "");
   plugin_->waiting->allow(pod("q")->metadata.uid, "Careful");
   ASSERT_TRUE(bound("q"));
