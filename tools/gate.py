@@ -30,9 +30,11 @@ COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MU
 # Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
 # affects every part. Any change affects the release and `all`.
 REACH = {
+    # No test follows these, and some are rewritten with the gate's results.
+    "ARCHITECTURE.md CONTRIBUTING.md docs/adr/* docs/compatibility.md docs/performance.md docs/releas* docs/testing.md": "packages",
     "*.md docs/*": "manual readme* drill disruption booted cloud packages older",
     "test/bench/* .github/* tools/*_test.py": "",
-    "src/*_test.cc test/integration/*": "asan tsan delays",
+    "src/*_test.cc test/integration/* test/released/* console/test/*": "asan tsan delays",
     "test/booted/*": "booted",
     "test/clients/*": "clients",
     "test/cloud/*": "cloud",

@@ -83,6 +83,8 @@ class GateTest(unittest.TestCase):
         self.commit({"README.md": "text"})
         self.assertEqual(self.gate("--show"), (1, "", "outdated, outdated, passed, outdated, passed"))
         self.assertEqual(self.gate()[:2], (0, "release all manual"))
+        self.commit({"docs/compatibility.md": "results"})
+        self.assertEqual(self.gate()[:2], (0, "release all"))
         self.commit({"src/main.cc": "code"})
         self.assertEqual(self.gate()[:2], (0, "release all storms manual conformance"))
 
