@@ -115,7 +115,7 @@ Status prepare_trial(const host::Host& host, const settings::Settings& settings,
   if (record.restart_command.empty() && host.main_process(host.unit()) != pid) {
     return Status::bad_request(fmt::format(
         "Trireme does not run as {} here. `trireme install` makes it a service; for another init system set "
-        "upgrade-restart-command",
+        "upgrade-restart-command in the settings file, or give it to this command",
         host.unit()));
   }
   // The running program is the way back, so it must be able to start again, too.
