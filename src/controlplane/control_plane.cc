@@ -78,6 +78,7 @@ class InProcessControlPlane final : public ControlPlane {
     settings.sole_writer = !shares_store();
     if (shares_store()) settings.compaction_interval = Duration::zero();  // the store sees to it
     TRY_ASSIGN(settings.credentials, credentials_of(pki));
+    note_keys_in_use(pki);
     controllers_credentials_->set(controllers_credentials_of(pki, settings.credentials));
     TRY(choose_tls_files(pki, settings.tls));
     api::Level::log_fixed_gates(settings_.feature_gates);
@@ -100,10 +101,11 @@ class InProcessControlPlane final : public ControlPlane {
                  api.add_path(std::string(kIdentityPath), identity_route(machine_, shares_store()), /*authorize=*/true);
                  if (settings_.store.runs_member)
                    api.add_path("/metrics/etcd", etcd_metrics_route(settings_.store.member), /*authorize=*/true);
-                 api.add_path(std::string(kKeysPath),
-                              key_route(
-                                  settings_, [this] { return started_api_.load(); }, clock_),
-                              /*authorize=*/true);
+                 api.add_path(
+                     std::string(kKeysPath),
+                     key_route(
+                         settings_, [this] { return started_api_.load(); }, [this] { return keys_in_use(); }, clock_),
+                     /*authorize=*/true);
                }));
     started_api_ = api_.get();
     TRY(publish_names(pki));
@@ -132,6 +134,7 @@ class InProcessControlPlane final : public ControlPlane {
     TRY_ASSIGN(ApiCredentials credentials, credentials_of(pki));
     TRY(api_->replace_credentials(credentials));
     controllers_credentials_->set(controllers_credentials_of(pki, credentials));
+    note_keys_in_use(pki);
     return publish_names(pki);
   }
 
@@ -194,6 +197,16 @@ class InProcessControlPlane final : public ControlPlane {
   }
 
  private:
+  void note_keys_in_use(const pki::Pki& pki) {
+    const std::lock_guard lock(keys_mutex_);
+    keys_in_use_ = pki;
+  }
+
+  pki::Pki keys_in_use() {
+    const std::lock_guard lock(keys_mutex_);
+    return keys_in_use_.value();
+  }
+
   Result<ApiCredentials> credentials_of(pki::Pki& pki) const {
     ApiCredentials credentials;
     credentials.authorities = {pki.authority_pem(), pki.front_proxy_authority().certificate_pem};
@@ -460,6 +473,8 @@ class InProcessControlPlane final : public ControlPlane {
   std::shared_ptr<Clock> clock_;
   std::mutex address_mutex_;
   std::string address_;  ///< The advertised one, which may change.
+  std::mutex keys_mutex_;
+  std::optional<pki::Pki> keys_in_use_;  ///< Set before the API is served.
   const std::shared_ptr<controllers::Credentials> controllers_credentials_ =
       std::make_shared<controllers::Credentials>(controllers::Credentials::Content());
   backup::OpenState open_state_;

@@ -19,8 +19,9 @@ using Type = pki::KeyKind::Type;
 
 class KeyService {
  public:
-  KeyService(const ServerSettings& settings, std::function<ServedApi*()> api, std::shared_ptr<Clock> clock)
-      : settings_(settings), api_(std::move(api)), clock_(std::move(clock)) {}
+  KeyService(const ServerSettings& settings, std::function<ServedApi*()> api, std::function<pki::Pki()> keys_in_use,
+             std::shared_ptr<Clock> clock)
+      : settings_(settings), api_(std::move(api)), keys_in_use_(std::move(keys_in_use)), clock_(std::move(clock)) {}
 
   Result<std::string> answer(const apiserver::Call& call) {
     TRY(check_is_master(call.user, "read or replace the cluster's keys"));
@@ -61,6 +62,8 @@ class KeyService {
         own.pending = follows.message();
     } else if (kind.type == Type::kAuthority && !has_current_certificate(kind, own.set)) {
       own.pending = "it has not renewed its certificates yet";
+    } else if (keys_in_use_().is_behind_folder()) {
+      own.pending = "it has not loaded the changed keys yet";
     }
     return own;
   }
@@ -97,6 +100,7 @@ class KeyService {
   const ServerSettings& settings_;
   const std::string folder_ = settings_.machine.pki_folder();
   const std::function<ServedApi*()> api_;
+  const std::function<pki::Pki()> keys_in_use_;
   const std::shared_ptr<Clock> clock_;
   std::mutex mutex_;
 };
@@ -126,8 +130,8 @@ Result<KeyReport> read_key_report(std::string_view json) {
 }
 
 std::shared_ptr<apiserver::PathHandler> key_route(const ServerSettings& settings, std::function<ServedApi*()> api,
-                                                  std::shared_ptr<Clock> clock) {
-  const auto service = std::make_shared<KeyService>(settings, std::move(api), std::move(clock));
+                                                  std::function<pki::Pki()> keys_in_use, std::shared_ptr<Clock> clock) {
+  const auto service = std::make_shared<KeyService>(settings, std::move(api), std::move(keys_in_use), std::move(clock));
   return route([service](const apiserver::Call& call) { return service->answer(call); });
 }
 

@@ -7,6 +7,7 @@
 #include "controlplane/served_api.h"
 #include "controlplane/settings.h"
 #include "pki/key_set.h"
+#include "pki/pki.h"
 
 /// /trireme/keys/KIND, by which a rotation reaches every server. GET returns the server's KeyReport, and PUT takes one
 /// with a newer set. Only for system:masters.
@@ -22,8 +23,9 @@ struct KeyReport {
 std::string key_report_json(const KeyReport& report);
 Result<KeyReport> read_key_report(std::string_view json);
 
-/// `settings` must outlive the handler. `api` returns null until the server has started.
+/// `settings` must outlive the handler. `api` returns null until the server has started. `keys_in_use`
+/// returns what the server has last loaded from its folder of keys.
 std::shared_ptr<apiserver::PathHandler> key_route(const ServerSettings& settings, std::function<ServedApi*()> api,
-                                                  std::shared_ptr<Clock> clock);
+                                                  std::function<pki::Pki()> keys_in_use, std::shared_ptr<Clock> clock);
 
 }  // namespace trireme::controlplane

@@ -164,6 +164,7 @@ Status ServedApi::replace_credentials(ApiCredentials credentials) {
     dialer_->set_credentials(kubelet_tls_of(settings_.credentials));
   }
   note_signer();
+  listener_->reload_tls_files();
   // Before the first time the background work does it, with what is there by then.
   return authorities_published_ ? publish_authorities() : Status();
 }

@@ -93,7 +93,7 @@ class ServedApi {
   uint16_t port() const { return listener_->port(); }
   /// From now on others reach the server by `address`: the service default/kubernetes leads there.
   Status advertise(const std::string& address);
-  /// Counts from now on: for tokens, connections to kubelets, and what is published.
+  /// Counts from now on: for tokens, TLS, connections to kubelets, and what is published.
   Status replace_credentials(ApiCredentials credentials);
   /// Moves the encryption configuration `next_file` to the place of --encryption-provider-config, uses it, and begins
   /// to rewrite the objects. Conflict, with nothing changed, if it lacks a key that writes now.

@@ -646,6 +646,10 @@ class HttpServer final : public Server {
 
   uint16_t port() const override { return port_; }
 
+  void reload_tls_files() override {
+    if (loop_->shared->tls) loop_->shared->tls->reload_if_changed();
+  }
+
   void shutdown(Duration grace) override {
     loop_->post([this] {
       stopping_ = true;

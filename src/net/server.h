@@ -59,6 +59,8 @@ class Server {
   static Result<std::unique_ptr<Server>> start(ServerOptions options, Handler& handler);
   virtual ~Server() = default;
   virtual uint16_t port() const = 0;
+  /// Changed TLS files apply to the next request. Without this call they apply within a second.
+  virtual void reload_tls_files() = 0;
   /// Stops accepting, closes streams after `grace`, and unanswered requests after twice that or at the cut-off.
   virtual void shutdown(Duration grace) = 0;
 };

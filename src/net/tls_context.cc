@@ -287,11 +287,13 @@ TlsServerContext::Stamps TlsServerContext::stamps() const {
   return stamps;
 }
 
+void TlsServerContext::reload_if_due() {
+  if (std::chrono::steady_clock::now() >= next_look_.load()) reload_if_changed();
+}
+
 void TlsServerContext::reload_if_changed() {
-  const auto now = std::chrono::steady_clock::now();
-  if (now < next_look_.load()) return;
   const std::lock_guard lock(mutex_);
-  next_look_ = now + std::chrono::seconds(1);
+  next_look_ = std::chrono::steady_clock::now() + std::chrono::seconds(1);
   const Stamps present = stamps();
   std::string secret = ticket_secret_ ? ticket_secret_() : std::string();
   if (present == loaded_ && secret == loaded_secret_) return;
@@ -307,7 +309,7 @@ void TlsServerContext::reload_if_changed() {
 }
 
 uint64_t TlsServerContext::generation() {
-  reload_if_changed();
+  reload_if_due();
   return generation_;
 }
 
@@ -317,7 +319,7 @@ TlsServerContext::Authorities TlsServerContext::authorities() const {
 }
 
 ssl_st* TlsServerContext::accept(int descriptor) {
-  reload_if_changed();
+  reload_if_due();
   const std::lock_guard lock(mutex_);
   SslPtr tls = new_session(context_, descriptor);
   if (!tls) return nullptr;

@@ -34,6 +34,8 @@ class TlsServerContext {
   ssl_st* accept(int descriptor);
   /// Changes whenever the files have been read again. Looks at the files as `accept` does.
   uint64_t generation();
+  /// Looks at the files now, however recent the last look was.
+  void reload_if_changed();
   /// Each is null without its file.
   struct Authorities {
     std::shared_ptr<x509_store_st> clients;
@@ -56,7 +58,7 @@ class TlsServerContext {
   /// Differs after every renewal and rotation.
   Result<std::string> ticket_key_material() const;
   Stamps stamps() const;
-  void reload_if_changed();
+  void reload_if_due();
 
   const TlsServerOptions options_;
   const std::string proxy_ca_file_;

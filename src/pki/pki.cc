@@ -120,6 +120,13 @@ Status Pki::reload() {
   return {};
 }
 
+bool Pki::is_behind_folder() const {
+  Pki present = *this;
+  return present.reload().ok() &&
+         (present.authority_pem() != authority_pem() || present.accepted_account_keys_ != accepted_account_keys_ ||
+          present.front_proxy_authority_.certificate_pem != front_proxy_authority_.certificate_pem);
+}
+
 Result<net::CertifiedKey> Pki::load_authority(std::string_view name) const {
   net::CertifiedKey authority;
   TRY_ASSIGN(authority.certificate_pem, linux::read_file(path(name) + ".crt"));

@@ -37,6 +37,8 @@ class Pki {
   static Result<Pki> open(std::string folder, Clock& clock);
   /// Takes up what was changed in the folder since; a failure leaves everything as it was.
   Status reload();
+  /// Whether `reload` would change who is trusted, or who signs.
+  bool is_behind_folder() const;
 
   /// Whom the cluster trusts: the authority that signs, first, and during its rotation the other one.
   const std::string& authority_pem() const { return authority_.certificate_pem; }

@@ -100,12 +100,15 @@ class Rotation {
     return is_authority_ ? pki::authority_step(pki_, name_) : pki::account_key_step(pki_);
   }
 
-  /// Changes this machine's files, and then those of the other servers.
+  /// Changes this machine's files, and then those of the other servers. Returns when the servers use them.
   Status change(Status (*of_authority)(pki::Pki&, const std::string&), Status (*of_key)(pki::Pki&)) {
     TRY(pki::raise_generation(pki_.folder(), kind_));
     TRY(is_authority_ ? of_authority(pki_, name_) : of_key(pki_));
     if (is_authority_) TRY(pki::renew_outdated(pki_, data_.data_dir));
-    return shares_ ? sharing_.share(pki::read_key_set(pki_.folder(), kind_)) : Status();
+    if (shares_) return sharing_.share(pki::read_key_set(pki_.folder(), kind_));
+    if (!servers_) return {};
+    TRY(sharing_.connect().status());  // With the renewed kubeconfig.
+    return sharing_.await_servers();
   }
 
   Status trust_next() {
