@@ -40,8 +40,11 @@ REACH = {
     "test/cloud/*": "cloud",
     "test/conformance/*": "conformance",
     "test/drill/*": "drill",
+    "test/fuzz/*": "fuzz",
     "test/manual/*": "manual",
+    "test/packages/*": "packages image",
     "test/readme/*": "readme*",
+    "test/robustness/*": "storms soaks recovery operations disruption older asan tsan delays",
     "test/scripts/older/*": "older",
     "test/scripts/*.test": "asan tsan delays",
 }
