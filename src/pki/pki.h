@@ -37,7 +37,7 @@ class Pki {
   static Result<Pki> open(std::string folder, Clock& clock);
   /// Takes up what was changed in the folder since; a failure leaves everything as it was.
   Status reload();
-  /// Whether `reload` would change who is trusted, or who signs.
+  /// Whether `reload` would change the CAs or the service account keys.
   bool is_behind_folder() const;
 
   /// Whom the cluster trusts: the authority that signs, first, and during its rotation the other one.
