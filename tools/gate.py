@@ -25,6 +25,7 @@ from affected import matches
 
 FOLDER = Path("build/gate")
 RELEASE = "release"
+OWN_BUILD = {"asan", "tsan", "fuzz"}  # These parts use none of the release's files.
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 
 # Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
@@ -118,7 +119,7 @@ def run_part(part: str) -> None:
     else:
         # With CI=true, a test that is skipped for lack of a program fails its part.
         command = ["./check", *([] if part == "all" else ["long"]), part]
-        variables = {"CI": "true", "TRIREME_PASSED_TESTS": str(passed_tests), **unpack_release()}
+        variables = {"CI": "true", "TRIREME_PASSED_TESTS": str(passed_tests), **({} if part in OWN_BUILD else unpack_release())}
     print(f"Running {part}; its log is {log}", flush=True)
     commit, began = output_of("git", "rev-parse", "HEAD"), time.monotonic()
     write_result(part, Result(commit, "interrupted"))
@@ -133,9 +134,11 @@ def run_part(part: str) -> None:
 
 def run_due(parts: list[str]) -> None:
     (FOLDER / "record").mkdir(parents=True, exist_ok=True)
-    if state_of(RELEASE) != "passed" or not (FOLDER / "dist").exists():
+    if set(parts) - OWN_BUILD and (state_of(RELEASE) != "passed" or not (FOLDER / "dist").exists()):
         run_part(RELEASE)
-    for part in parts if state_of(RELEASE) == "passed" else ():
+        if state_of(RELEASE) != "passed":
+            return
+    for part in parts:
         if part == "conformance" and not os.environ.get("TRIREME_E2E_DIR"):
             print("conformance needs TRIREME_E2E_DIR; see docs/compatibility.md")
         elif state_of(part) != "passed":

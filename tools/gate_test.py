@@ -16,6 +16,7 @@ echo first-test >>"$TRIREME_PASSED_TESTS"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
+[ "$part" != tsan ] || exit 0
 [ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse HEAD)" ] && cmp "$TRIREME_PROGRAM" "$TRIREME_SHIPPED_PROGRAMS/runc" &&
   echo "3 passed, 0 failed, 0 skipped"
 """
@@ -77,6 +78,10 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.gate(FAIL_AT="release"), (1, "release", "FAILED, not run, not run, not run, not run"))
         self.assertEqual(self.gate(TRIREME_E2E_DIR="")[::2], (1, "passed, passed, passed, passed, not run"))
         self.assertEqual(self.gate("--without", "conformance"), (0, "", "passed, passed, passed, passed, not run"))
+
+    def test_a_sanitizer_runs_without_the_release(self) -> None:
+        self.commit({"check": CHECK.replace("storms", "tsan")})
+        self.assertEqual(self.gate("tsan"), (0, "tsan", "not run, not run, passed, not run, not run"))
 
     def test_a_change_repeats_what_it_can_affect(self) -> None:
         self.gate()
