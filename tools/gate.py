@@ -6,8 +6,9 @@
     tools/gate.py --list [--without PART]...       prints the parts' names as JSON
 
 A part is due until it has passed, and again after a change that can affect it. So the same command resumes after an
-interruption or a fix; an interrupted part goes on with the tests that have not passed yet. The exit code is 0 if all the chosen
-parts have passed. build/gate has the release in dist/, and in record/ each part's result and log.
+interruption or a fix. A part keeps its passed tests after an interruption, and after a change to .test scripts alone; it starts
+over if a test has failed and is unchanged. The exit code is 0 if all the chosen parts have passed. build/gate has the release in
+dist/, and in record/ each part's result and log.
 """
 
 import argparse
@@ -22,11 +23,14 @@ import time
 from pathlib import Path
 
 from affected import matches
+from run_tests import TIMED_OUT
 
 FOLDER = Path("build/gate")
 RELEASE = "release"
 OWN_BUILD = {"asan", "tsan", "fuzz"}  # These parts use none of the release's files.
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
+FAILURE = re.compile(r"^ *\d+/\d+ Test +#\d+: (.*?) \.*\*{3}", re.MULTILINE)  # ctest's line; the test's output follows it.
+SCRIPT = re.compile(r"test/scripts/(api|node|nodes|clusters)/([^/.]+)\.test")
 
 # Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
 # affects every part. Any change affects the release and `all`.
@@ -78,20 +82,45 @@ def write_result(part: str, result: Result) -> None:
     unfinished.replace(unfinished.with_suffix(".json"))
 
 
-def is_affected(part: str, commit: str) -> bool:
-    """Whether a change since the commit can affect the part."""
+def changes_affecting(part: str, commit: str) -> list[str]:
+    """The files that have changed since the commit and can affect the part. "." means the whole tree."""
     if part in (RELEASE, "all"):  # The program names its commit.
-        return commit != output_of("git", "rev-parse", "HEAD")
+        return [] if commit == output_of("git", "rev-parse", "HEAD") else ["."]
     diff = subprocess.run(["git", "diff", "--name-only", "--no-renames", "-z", commit, "HEAD"], capture_output=True, text=True, check=False)
-    return diff.returncode != 0 or any(matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))
-                                       for file in diff.stdout.split("\0") if file)
+    if diff.returncode != 0:
+        return ["."]
+    return [file for file in diff.stdout.split("\0")
+            if file and matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))]
+
+
+def failed_tests(log: str) -> dict[str, str]:
+    """The tests that failed, each with its output."""
+    _, *pieces = FAILURE.split(log)
+    return dict(zip(pieces[::2], pieces[1::2], strict=True))
+
+
+def tests_to_keep(part: str, log: Path, passed_tests: Path) -> list[str]:
+    """The tests whose pass in the part's last run still counts."""
+    before = read_result(part)
+    if before is None or not passed_tests.exists():
+        return []
+    scripts = [SCRIPT.fullmatch(file) for file in changes_affecting(part, before.commit)]
+    if not all(scripts) or (before.verdict == "FAILED" and not scripts):
+        return []
+    changed = tuple(f"scripts.{script[1]}.{script[2]}{variant}" for script in scripts if script for variant in ("", "-at-home"))
+    passed = passed_tests.read_text(encoding="utf-8").splitlines()
+    for name, output in failed_tests(log.read_text(encoding="utf-8", errors="replace")).items():
+        awaits_second_attempt = before.verdict == "interrupted" and TIMED_OUT in output.splitlines()
+        if name not in passed and name not in changed and not awaits_second_attempt:
+            return []
+    return [name for name in passed if name not in changed]
 
 
 def state_of(part: str) -> str:
     result = read_result(part)
     if result is None:
         return "not run"
-    return "outdated" if result.verdict == "passed" and is_affected(part, result.commit) else result.verdict
+    return "outdated" if result.verdict == "passed" and changes_affecting(part, result.commit) else result.verdict
 
 
 def unpack_release() -> dict[str, str]:
@@ -109,10 +138,10 @@ def unpack_release() -> dict[str, str]:
 
 def run_part(part: str) -> None:
     log, passed_tests = (FOLDER.resolve() / "record" / f"{part}.{suffix}" for suffix in ("log", "tests"))
-    before = read_result(part)
-    if before is None or before.verdict != "interrupted" or is_affected(part, before.commit):
-        log.unlink(missing_ok=True)
-        passed_tests.unlink(missing_ok=True)
+    kept = tests_to_keep(part, log, passed_tests)
+    passed_tests.write_text("".join(f"{name}\n" for name in kept), encoding="utf-8")
+    if not kept:
+        log.write_bytes(b"")
     if part == RELEASE:
         shutil.rmtree(FOLDER / "dist", ignore_errors=True)
         command, variables = ["tools/release.sh", str(FOLDER / "dist")], {}

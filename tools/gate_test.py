@@ -12,7 +12,9 @@ CHECK = """#!/bin/bash
 [ "$1" != --help ] || { printf 'usage:\\n  storms  a\\n  manual  b\\n  conformance  c\\n'; exit; }
 part=${2:-$1}
 echo "$part$([ ! -s "$TRIREME_PASSED_TESTS" ] || echo -rest)" >>build/calls
-echo first-test >>"$TRIREME_PASSED_TESTS"
+cp "$TRIREME_PASSED_TESTS" build/kept
+printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
+[ -z "$FAILURE" ] || printf '3/4 Test #3: scripts.api.third ...***Failed  0.1 sec\\n%s\\n' "$FAILURE"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
@@ -39,10 +41,10 @@ class GateTest(unittest.TestCase):
 
     def commit(self, files: dict[str, str]) -> None:
         for name, text in files.items():
-            (self.root / name).parent.mkdir(exist_ok=True)
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text)
             (self.root / name).chmod(0o755)
-        subprocess.run("git add . && git -c user.name=test -c user.email=test@example.com commit --quiet -m change",
+        subprocess.run("git add . && git -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty -m change",
                        shell=True, cwd=self.root, check=True)
 
     def gate(self, *arguments: str, **variables: str) -> tuple[int, str, str]:
@@ -54,6 +56,11 @@ class GateTest(unittest.TestCase):
                               env={**os.environ, "TRIREME_E2E_DIR": "suite", **variables})
         self.rows = [line.split(" | ") for line in done.stdout.splitlines() if line.startswith("| ")][1:]
         return done.returncode, " ".join(calls.read_text().split()), ", ".join(row[1] for row in self.rows)
+
+    def sanitizer(self, **variables: str) -> tuple[int, str, str]:
+        """Runs the gate's part tsan, which takes the place of storms."""
+        self.commit({"check": CHECK.replace("storms", "tsan")})
+        return self.gate("tsan", **variables)
 
     def test_each_part_runs_once_against_the_release(self) -> None:
         self.assertEqual(self.gate(), (0, "release all storms manual conformance", "passed, passed, passed, passed, passed"))
@@ -80,8 +87,28 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.gate("--without", "conformance"), (0, "", "passed, passed, passed, passed, not run"))
 
     def test_a_sanitizer_runs_without_the_release(self) -> None:
-        self.commit({"check": CHECK.replace("storms", "tsan")})
-        self.assertEqual(self.gate("tsan"), (0, "tsan", "not run, not run, passed, not run, not run"))
+        self.assertEqual(self.sanitizer(), (0, "tsan", "not run, not run, passed, not run, not run"))
+
+    def test_a_changed_script_is_repeated_alone(self) -> None:
+        self.sanitizer()
+        self.commit({"test/scripts/api/first.test": "$ true"})
+        self.assertEqual(self.gate("tsan")[:2], (0, "tsan-rest"))
+        self.assertEqual((self.root / "build/kept").read_text(), "scripts.api.second\n")
+
+    def test_only_a_change_of_the_failed_script_keeps_the_other_tests(self) -> None:
+        for number, (files, calls) in enumerate(((["api/third.test"], "tsan-rest"), (["api/first.test"], "tsan"), (["api/third.test", "a.py"], "tsan"))):
+            with self.subTest(files=files):
+                shutil.rmtree(self.root / "build", ignore_errors=True)
+                self.sanitizer(FAIL_AT="tsan", FAILURE="wrong answer")
+                self.commit({f"test/scripts/{file}": f"change {number}" for file in files})
+                self.assertEqual(self.gate("tsan")[:2], (0, calls))
+
+    def test_an_interruption_does_not_hide_a_failure(self) -> None:
+        for failure, calls in (("wrong answer", "tsan"), ("TIMED OUT", "tsan-rest")):
+            with self.subTest(failure=failure):
+                shutil.rmtree(self.root / "build", ignore_errors=True)
+                self.sanitizer(KILL_AT="tsan", FAILURE=failure)
+                self.assertEqual(self.gate("tsan")[:2], (0, calls))
 
     def test_a_change_repeats_what_it_can_affect(self) -> None:
         self.gate()
