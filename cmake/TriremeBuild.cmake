@@ -183,7 +183,8 @@ function(trireme_test target)
     set(cost 10)
   endif()
   # A sanitizer's report from a child process does not change the test's exit code. LABELS is last, because CMake flattens lists here.
-  gtest_discover_tests(${target} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 120
+  # A parameter's printed value can hold an address, and the gate needs names that stay the same from build to build.
+  gtest_discover_tests(${target} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 120 NO_PRETTY_VALUES
     PROPERTIES TIMEOUT ${ARG_TIMEOUT} COST ${cost} FAIL_REGULAR_EXPRESSION "SUMMARY: .*Sanitizer" LABELS "${ARG_LABELS}")
 endfunction()
 
