@@ -399,6 +399,9 @@ def main():
     if reason := nodes.why_no_nodes(ROOT / "build/images") or (lacks_containerd and "needs containerd 2") or (lacks_go and "needs Go"):
         print(f"skipped: {reason}")
         return SKIPPED
+    if "HAS_OWN_MOUNTS" not in os.environ:
+        # The machines of another run would inherit this run's disk, and report its removal as a change to their hosts.
+        os.execvp("unshare", ["unshare", "--mount", "env", "HAS_OWN_MOUNTS=1", sys.executable, *sys.argv])
     print(f"TRIREME_SEED={options.seed}", flush=True)
     exit_on_sigterm()
     names = [name for name in options.operations if options.hardened or name not in ("age", "stall_balancer", "rotate_encryption_key")]
