@@ -26,7 +26,7 @@ PACKAGE=(debhelper dpkg-dev)
 # With Go, for the full release.
 PROGRAMS=(gcc make pkg-config python3 jq rpm dpkg-dev libseccomp-dev libssl-dev libpcre2-dev zlib1g-dev libzstd-dev libcrypt-dev)
 # Of the full release.
-JUDGES=(rpmlint)
+JUDGES=(rpm rpmlint)
 CONTAINERS=(podman podman-compose netavark aardvark-dns)
 BOOTED=(qemu-system-x86 qemu-system-arm cpio kmod qemu-utils mmdebstrap e2fsprogs openssh-client skopeo zstd)
 # For ./check, and the further ones for ./check all.
