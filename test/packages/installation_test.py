@@ -18,7 +18,7 @@ import urllib.parse
 
 from harness import nodes
 from harness.processes import ROOT, SKIPPED, exit_on_sigterm
-from harness.release import copies_of_hosts_programs, make_release, shipped_programs
+from harness.release import ARCHITECTURES, copies_of_hosts_programs, make_release, shipped_programs
 from harness.takeover.testbed import Testbed, check, expect
 
 FOLDER = "/opt/kubernetes/bin"
@@ -148,7 +148,9 @@ def packaged(machine):
     output = pathlib.Path(os.environ.get("TRIREME_PACKAGES", machine.bed.folder / "packages"))
     if not output.exists():
         subprocess.run([ROOT / "tools/package.sh", "--full", "--output", output], check=True, stdout=subprocess.DEVNULL)
-    rpm, tarball = next(output.glob("*.rpm")), next(output.glob("trireme-full_*_linux_*"))
+    processor = os.uname().machine
+    (rpm,) = output.glob(f"*.{processor}.rpm")
+    (tarball,) = output.glob(f"trireme-full_*_linux_{ARCHITECTURES[processor]}.tar.gz")
     check(tarball.stat().st_size <= 120e6, f"the full tarball has {tarball.stat().st_size} bytes")
     subprocess.run(["rpmlint", "--rpmlintrc", ROOT / "packaging/rpm/rpmlintrc", rpm], check=True)
     machine.hide("containerd", "containerd-shim-runc-v2", "ctr", "runc", "etcd", "nginx", "kubectl", "iptables")
