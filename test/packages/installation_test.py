@@ -139,6 +139,8 @@ def difficult_host(machine):
     machine.run("mount -o remount,bind,rw /usr")
     machine.host.write("/usr/local/sbin/containerd", "#!/bin/sh\necho containerd 0.9.0\n", 0o755)
     machine.refuses(f"{PROGRAM} install --programs=host", "containerd 0.9.0 cannot read the data")
+    # The host's etcd may be older than the shipped one, and then the server would not start at all.
+    machine.run("cp /var/lib/trireme/programs/etcd /usr/local/sbin/")
     machine.run("sed -i '/^programs:/s/shipped/host/' /etc/trireme/config.yaml; systemctl restart trireme; [ -L /var/lib/trireme/programs ]")
     expect(lambda: machine.output(f"{PROGRAM} status | grep -c -m1 'containerd 0.9.0 cannot read'"), "1")
 
