@@ -9,7 +9,7 @@ import time
 
 from ..processes import wait_until
 from . import workloads
-from .places import ApiClient
+from .places import ApiClient, ApiError
 from .record import RECOVERY_TIMEOUT, Cost, Record
 
 JOBS_PER_NODE = 2
@@ -80,9 +80,17 @@ class Batch:
         for name in jobs.keys() | self._created.keys():
             self._verify_job(name, jobs.get(name))
             if name in jobs:
-                self.api("DELETE", f"{self.prefix}/jobs/{name}?propagationPolicy=Background")
+                self._delete(name, jobs[name])
         self._created.clear()
         self._verify_cron_job()
+
+    def _delete(self, name: str, job: workloads.Object) -> None:
+        try:
+            self.api("DELETE", f"{self.prefix}/jobs/{name}?propagationPolicy=Background")
+        except ApiError as error:
+            # The CronJob controller deletes its own Jobs beyond the history limit.
+            if error.code != 404 or "ownerReferences" not in job["metadata"]:
+                raise
 
     def _pods_of(self, job: str) -> list[workloads.Object]:
         return self.api("GET", f"/api/v1/namespaces/{self.namespace}/pods?labelSelector=job-name={job}")["items"]
