@@ -89,6 +89,13 @@ TEST_F(CoordinatorTest, OneOfTwoServersUploadsTheStateInEachRound) {
   }
 }
 
+TEST_F(CoordinatorTest, TheFirstRoundCopiesTheVolumesThoughItsRecordIsCreatedASecondLater) {
+  const WallTime began = real_clock()->now();
+  ASSERT_TRUE(test::Eventually()([&] { return api::Time(real_clock()->now()).wall() > began; }));
+  ASSERT_TRUE(write_key(admin_, kRoundKey, api::MicroTime(began).to_string()).ok());
+  EXPECT_EQ(start("first")->tasks_for("a")->volumes.size(), 1U);
+}
+
 TEST_F(CoordinatorTest, AShareThatIsNotMountedGetsNoCopy) {
   ASSERT_TRUE(linux::remove_tree(settings_.address).ok());
   const auto coordinator = start("first");

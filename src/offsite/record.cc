@@ -136,8 +136,10 @@ std::vector<std::string> View::volumes_of(const std::string& claim) const {
 }
 
 bool View::awaits(const Item& item) const {
+  // The first round creates the record, possibly in the next second, and no item's `since` is earlier than that.
+  const api::Time began = std::max(api::Time::parse(round).value_or({}), record.metadata.creation_timestamp);
   // A new volume waits for the next round, because its database may still be setting itself up.
-  const bool is_in_round = item.volume.empty() || item.since <= api::Time::parse(round).value_or({});
+  const bool is_in_round = item.volume.empty() || item.since <= began;
   return !round.empty() && is_in_round && !item.is_excluded && !item.restore && item.entry.backup.id != round;
 }
 
