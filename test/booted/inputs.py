@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import tarfile
 
+from harness.debian_root import release_name
 from harness.processes import ROOT, Registry
 
 RELEASES = {"bookworm": "12", "trixie": "13"}
@@ -62,22 +63,26 @@ def has_old_commit():
 def old_package(folder, release, program=None):
     """The package of OLD_COMMIT, made by that commit's own script and kept in `folder`. Without `program` that is a whole build."""
     if not find_old(folder, release):
-        package_commit(OLD_COMMIT, folder, ["--program", program] if program else ["--release", release])
+        package_commit(OLD_COMMIT, folder, release, program)
     return find_old(folder, release)
 
 
 def old_tarball(folder):
     """The same for the tarball of TARBALL_COMMIT. One that is built on Debian 12 also runs on 13."""
     if not Packages.find(folder):
-        package_commit(TARBALL_COMMIT, folder, ["--release", "bookworm"])
+        package_commit(TARBALL_COMMIT, folder, "bookworm")
     return Packages.find(folder).tarball
 
 
-def package_commit(commit, folder, arguments):
+def package_commit(commit, folder, release, program=None):
     clone = folder / "clone"
     shutil.rmtree(clone, ignore_errors=True)
     subprocess.run(["git", "clone", "--quiet", "--no-checkout", ROOT, clone], check=True)
     subprocess.run(["git", "-C", clone, "checkout", "--quiet", "--detach", commit], check=True)
+    if release != release_name():
+        # The old scripts would make a Debian that lacks this machine's apt settings.
+        subprocess.run([ROOT / "tools/in_debian.sh", release, clone / f"build/roots/{release}-amd64", "true"], check=True)
+    arguments = ["--program", program] if program else ["--release", release]
     subprocess.run([clone / "tools/package.sh", *arguments, "--output", folder], check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["rm", "-rf", "--one-file-system", clone], check=True)
 
