@@ -31,6 +31,7 @@ OWN_BUILD = {"asan", "tsan", "fuzz"}  # These parts use none of the release's fi
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 FAILURE = re.compile(r"^ *\d+/\d+ Test +#\d+: (.*?) \.*\*{3}", re.MULTILINE)  # ctest's line; the test's output follows it.
 SCRIPT = re.compile(r"test/scripts/(api|node|nodes|clusters)/([^/.]+)\.test")
+NOT_PACKAGED = "test/* src/*_test.cc console/test/* .github/* tools/*_test.py tools/gate.py"
 
 # Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
 # affects every part. Any change affects the release and `all`.
@@ -38,7 +39,7 @@ REACH = {
     # No test follows these, and some are rewritten with the gate's results.
     "ARCHITECTURE.md CONTRIBUTING.md docs/adr/* docs/compatibility.md docs/performance.md docs/releas* docs/testing.md": "packages",
     "*.md docs/*": "manual readme* drill disruption booted cloud packages older",
-    "test/bench/* .github/* tools/*_test.py": "",
+    "test/bench/* .github/* tools/*_test.py tools/gate.py": "",
     "src/*_test.cc test/integration/* test/released/* console/test/*": "asan tsan delays",
     "test/booted/*": "booted",
     "test/clients/*": "clients",
@@ -82,15 +83,16 @@ def write_result(part: str, result: Result) -> None:
     unfinished.replace(unfinished.with_suffix(".json"))
 
 
+def changes_since(commit: str) -> list[str]:
+    """The files that have changed since the commit. "." means the whole tree."""
+    diff = subprocess.run(["git", "diff", "--name-only", "--no-renames", "-z", commit, "HEAD"], capture_output=True, text=True, check=False)
+    return [file for file in diff.stdout.split("\0") if file] if diff.returncode == 0 else ["."]
+
+
 def changes_affecting(part: str, commit: str) -> list[str]:
-    """The files that have changed since the commit and can affect the part. "." means the whole tree."""
     if part in (RELEASE, "all"):  # The program names its commit.
         return [] if commit == output_of("git", "rev-parse", "HEAD") else ["."]
-    diff = subprocess.run(["git", "diff", "--name-only", "--no-renames", "-z", commit, "HEAD"], capture_output=True, text=True, check=False)
-    if diff.returncode != 0:
-        return ["."]
-    return [file for file in diff.stdout.split("\0")
-            if file and matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))]
+    return [file for file in changes_since(commit) if matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))]
 
 
 def failed_tests(log: str) -> dict[str, str]:
@@ -161,9 +163,21 @@ def run_part(part: str) -> None:
     write_result(part, Result(commit, "FAILED" if code else "passed", counts[-1] if counts else "", round((time.monotonic() - began) / 60)))
 
 
+def needs_new_release(parts: list[str]) -> bool:
+    """After a change to tests alone, the long parts use the release's present files."""
+    if not set(parts) - OWN_BUILD:
+        return False
+    built = read_result(RELEASE)
+    if built is None or built.verdict != "passed" or not (FOLDER / "dist").exists():
+        return True
+    if RELEASE in parts or "all" in parts:
+        return state_of(RELEASE) != "passed"
+    return not all(matches(file, NOT_PACKAGED) for file in changes_since(built.commit))
+
+
 def run_due(parts: list[str]) -> None:
     (FOLDER / "record").mkdir(parents=True, exist_ok=True)
-    if set(parts) - OWN_BUILD and (state_of(RELEASE) != "passed" or not (FOLDER / "dist").exists()):
+    if needs_new_release(parts):
         run_part(RELEASE)
         if state_of(RELEASE) != "passed":
             return

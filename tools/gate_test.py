@@ -19,7 +19,7 @@ printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
 [ "$part" != tsan ] || exit 0
-[ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse HEAD)" ] && cmp "$TRIREME_PROGRAM" "$TRIREME_SHIPPED_PROGRAMS/runc" &&
+[ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse "${BUILT_AT:-HEAD}")" ] && cmp "$TRIREME_PROGRAM" "$TRIREME_SHIPPED_PROGRAMS/runc" &&
   echo "3 passed, 0 failed, 0 skipped"
 """
 RELEASE = """#!/bin/bash
@@ -119,6 +119,14 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.gate()[:2], (0, "release all"))
         self.commit({"src/main.cc": "code"})
         self.assertEqual(self.gate()[:2], (0, "release all storms manual conformance"))
+
+    def test_a_long_part_keeps_the_release_after_a_change_to_tests_alone(self) -> None:
+        self.gate()
+        self.commit({"test/manual/page.py": "test"})
+        self.assertEqual(self.gate("manual", BUILT_AT="HEAD~"), (0, "manual", "outdated, outdated, passed, passed, passed"))
+        self.assertEqual(self.gate("all")[:2], (0, "release all"))
+        self.commit({"test/manual/page.py": "another test", "docs/page.md": "text"})
+        self.assertEqual(self.gate("manual")[:2], (0, "release manual"))
 
     def test_an_edit_during_a_part_voids_its_result(self) -> None:
         self.assertEqual(self.gate(EDIT_AT="all")[:2], (1, "release all"))
