@@ -69,7 +69,7 @@ def tarball(bench):
     *setup, request = commands_of("../README.md", "auth-type=basic")
     machine.run("\n".join(setup))
     bench.wait("the page answers with the password", f"{request} --fail")
-    codes = machine.run(f"""{request.replace("-u alice:", "-u alice:not")} -s -o /dev/null -w '%{{http_code}} '
+    codes = machine.run(f"""{request.replace("-u alice:", "-u alice:not")} --no-fail -s -o /dev/null -w '%{{http_code}} '
         curl -s -o /dev/null -w '%{{http_code}}' -H 'Host: hello.example.com' http://127.0.0.1/""")
     bench.check("a wrong password is refused, and HTTP is redirected", codes == "401 308", codes)
     machine.run("\n".join(commands_of("install.md", "tar -C /opt/kubernetes/bin")).replace("trireme-full_", "trireme_") + f"\n{request} --fail")
@@ -320,7 +320,9 @@ def self_upgrade(bench):
     machine.boot()
     bench.wait("the machine goes back by itself", f"grep 'earlier program runs again' {DATA}/upgrade/record.json")
     left = machine.run("ls /opt/kubernetes/bin/trireme.* /etc/systemd/system/trireme-upgrade.service 2>/dev/null", check=False)
-    bench.check("it runs the program of before, and no file of the trial is left", machine.run(running_build) == new_build and not left, left)
+    bench.check("it runs the program of before, and no file of the trial is left",
+                machine.run(running_build) == new_build and left == "/opt/kubernetes/bin/trireme.previous", left)
+    bench.check("the first upgrade's earlier program is kept", machine.run(f"{left} version --build") == old_build)
     bench.check_pods_return(restarts=None)
     machine.run("journalctl --rotate; journalctl --vacuum-size=1")  # The broken program's failures were expected.
 
@@ -342,7 +344,8 @@ def throw_away(bench):
     machine.reboot()
     bench.wait("it answers after a reboot", page)
     bench.wait("the cluster is deleted", "trireme cluster delete")
-    machine.run("rmdir /var/lib/trireme-clusters; rm -r /root/.kube; ! ls -d /sys/fs/cgroup/trireme-*")
+    machine.run("trireme cluster clear-cache; rm /var/lib/trireme-clusters/.lock; rmdir /var/lib/trireme-clusters")
+    machine.run("rm -r /root/.kube; ! ls -d /sys/fs/cgroup/trireme-*")
     bench.check_blank()
 
 
