@@ -13,10 +13,10 @@ from machine import Failure
 # The step of a round after which the power is cut, and the longest delay: about as long as the next step takes under emulation.
 MOMENTS = {"the archive was added": 6.0, "the layer was unpacked": 1.0, "the pod was created": 15.0, "the pod became Ready": 3.0}
 MOST_WRITES = 2000
-# Holds the service between containerd's import and its own sync.
+# Holds the service between containerd's import and its own sync. The service also runs `ctr images import --help`.
 HOLD_AFTER_IMPORT = """pid=$(systemctl show --property=MainPID --value trireme)
 {add}
-timeout 60 sh -c 'until pgrep -x ctr; do :; done'
+timeout 60 sh -c 'until pgrep -f "^[^ ]*ctr .* import .*[.]tar$"; do :; done'
 kill -STOP $pid
 while pgrep -x --runstates R,S,D ctr; do sleep 0.2; done"""
 
