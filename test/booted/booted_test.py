@@ -135,8 +135,10 @@ def main():
         old = find_old_package(options) if "upgrade" in options.scenarios else None
         print(f"Debian {RELEASES[release]}, {packages.trireme.name}", flush=True)
         machine = VirtualMachine(WORK / release)
+        # The old tarball unpacks archives of images with the host's zstd.
+        for_old_tarball = ["zstd"] if "self-upgrade" in options.scenarios else []
         try:
-            machine.build(release, *needed_by(packages.trireme, packages.components, *([old] if old else [])))
+            machine.build(release, *needed_by(packages.trireme, packages.components, *([old] if old else [])), *for_old_tarball)
         except RuntimeError as error:
             return skip(f"no Debian can be installed here: {error}")
         bench = Bench(machine, packages, read_images(options.images, folder), options)
