@@ -125,7 +125,7 @@ class GateTest(unittest.TestCase):
         self.commit({"test/manual/page.py": "test"})
         self.assertEqual(self.gate("manual", BUILT_AT="HEAD~"), (0, "manual", "outdated, outdated, passed, passed, passed"))
         self.assertEqual(self.gate("all")[:2], (0, "release all"))
-        self.commit({"test/manual/page.py": "another test", "docs/page.md": "text"})
+        self.commit({"test/manual/page.py": "another test", "README.md": "text"})
         self.assertEqual(self.gate("manual")[:2], (0, "release manual"))
 
     def test_an_edit_during_a_part_voids_its_result(self) -> None:
