@@ -46,7 +46,8 @@ class VirtualMachine:
         if stamp.exists() and stamp.read_text() == recipe:
             return
         subprocess.run(["rm", "-rf", "--one-file-system", self.folder], check=True)
-        built = subprocess.run([HERE / script, self.folder, *arguments], capture_output=True, text=True, check=False)
+        # An interrupted mmdebstrap leaves its mounts. They end with the namespace, so the next run can remove the folder.
+        built = subprocess.run(["unshare", "--mount", HERE / script, self.folder, *arguments], capture_output=True, text=True, check=False)
         if built.returncode != 0:
             raise RuntimeError("\n".join(built.stderr.splitlines()[-10:]))
         stamp.write_text(recipe)
