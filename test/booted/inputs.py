@@ -36,6 +36,13 @@ class Packages:
                        stdout=subprocess.DEVNULL)
         return cls.find(folder)
 
+    def container_image(self):
+        """The image beside the tarball. It is made only if it is missing, because a release's checksums cover its own."""
+        image = self.tarball.with_name(self.tarball.name.replace("_linux_", "_image_").removesuffix(".gz"))
+        if not image.exists():
+            subprocess.run([ROOT / "tools/container_image.sh", self.tarball], check=True, stdout=subprocess.DEVNULL)
+        return image
+
 
 def newest(folder, pattern):
     return max(folder.glob(pattern), default=None)

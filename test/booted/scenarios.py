@@ -2,7 +2,6 @@
 
 import gzip
 import json
-import subprocess
 import tarfile
 import time
 
@@ -353,8 +352,7 @@ def container(bench):
     """the container image with control groups v2, privileged by runc: a pod with limits, no zombie, a stop"""
     machine = bench.machine
     bench.state = None
-    image = subprocess.run([ROOT / "tools/container_image.sh", bench.packages.tarball], check=True, stdout=subprocess.PIPE, text=True)
-    with tarfile.open(image.stdout.strip()) as archive:
+    with tarfile.open(bench.packages.container_image()) as archive:
         layer, = json.load(archive.extractfile("manifest.json"))[0]["Layers"]
         machine.run("mkdir rootfs && tar -C rootfs -xf -", data=gzip.decompress(archive.extractfile(layer).read()))
     config = json.loads(machine.run("runc spec && cat config.json"))
