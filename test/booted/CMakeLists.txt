@@ -3,7 +3,7 @@
 foreach(release bookworm trixie)
   add_test(NAME booted.${release}
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/booted_test.py" --release ${release} --images "${CMAKE_SOURCE_DIR}/build/images")
-  set_tests_properties(booted.${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 21600 LABELS long-booted RESOURCE_LOCK booted-debian)
+  set_tests_properties(booted.${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 21600 LABELS long-booted)
 endforeach()
 
 # The full release on machines that stand for other kinds of hosts. They share folders with each other, but none with those above.

@@ -1,6 +1,8 @@
 """What the scenarios bring into the machine: packages, archives of images, and commands from the manual."""
 
+import contextlib
 import dataclasses
+import fcntl
 import gzip
 import hashlib
 import io
@@ -32,15 +34,17 @@ class Packages:
 
     @classmethod
     def build(cls, program, folder):
-        subprocess.run([ROOT / "tools/package.sh", *(["--program", program] if program else []), "--output", folder], check=True,
-                       stdout=subprocess.DEVNULL)
+        with locked(ROOT / "build/booted"):
+            subprocess.run([ROOT / "tools/package.sh", *(["--program", program] if program else []), "--output", folder], check=True,
+                           stdout=subprocess.DEVNULL)
         return cls.find(folder)
 
     def container_image(self):
         """The image beside the tarball. It is made only if it is missing, because a release's checksums cover its own."""
         image = self.tarball.with_name(self.tarball.name.replace("_linux_", "_image_").removesuffix(".gz"))
-        if not image.exists():
-            subprocess.run([ROOT / "tools/container_image.sh", self.tarball], check=True, stdout=subprocess.DEVNULL)
+        with locked(ROOT / "build/booted"):
+            if not image.exists():
+                subprocess.run([ROOT / "tools/container_image.sh", self.tarball], check=True, stdout=subprocess.DEVNULL)
         return image
 
 
@@ -67,17 +71,28 @@ def has_old_commit():
     return subprocess.run(["git", "-C", ROOT, "cat-file", "-e", OLD_COMMIT], capture_output=True, check=False).returncode == 0
 
 
+@contextlib.contextmanager
+def locked(folder):
+    """The tests of both Debians run at the same time, and build into the same folders."""
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / "lock").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
 def old_package(folder, release, program=None):
     """The package of OLD_COMMIT, made by that commit's own script and kept in `folder`. Without `program` that is a whole build."""
-    if not find_old(folder, release):
-        package_commit(OLD_COMMIT, folder, release, program)
+    with locked(folder):
+        if not find_old(folder, release):
+            package_commit(OLD_COMMIT, folder, release, program)
     return find_old(folder, release)
 
 
 def old_tarball(folder):
     """The same for the tarball of TARBALL_COMMIT. One that is built on Debian 12 also runs on 13."""
-    if not Packages.find(folder):
-        package_commit(TARBALL_COMMIT, folder, "bookworm")
+    with locked(folder):
+        if not Packages.find(folder):
+            package_commit(TARBALL_COMMIT, folder, "bookworm")
     return Packages.find(folder).tarball
 
 
