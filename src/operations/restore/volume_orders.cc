@@ -264,10 +264,12 @@ Status await_restores(const client::Client& admin, Names volumes, Clock& clock) 
   size_t failures = 0;
   for (WaitNotice notice(clock); !volumes.empty(); clock.sleep_for(std::chrono::milliseconds(500), {})) {
     TRY_ASSIGN(const offsite::View view, offsite::read_view(admin));
+    // The view's record is older than its volumes, so it may lack the result of an order that is already withdrawn.
+    TRY_ASSIGN(const api::corev1::ConfigMap record, offsite::read_record(admin));
     for (const std::string& volume : Names(volumes)) {
       const auto item = std::ranges::find(view.volumes, volume, &offsite::Item::volume);
       if (item == view.volumes.end()) return Status::not_found(fmt::format("the volume {} was deleted", volume));
-      const offsite::Attempt& attempt = item->entry.restore;
+      const offsite::Attempt attempt = offsite::Entry::parse(record.data.get(offsite::key_of_volume(volume))).restore;
       if (item->restore && (attempt.id != item->restore->id || attempt.error.empty())) {
         TRY_ASSIGN(const bool is_ready, is_node_ready(admin, item->entry.node));
         if (!is_ready)
