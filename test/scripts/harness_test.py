@@ -53,6 +53,9 @@ class Scripts(InFolder):
         self.expect(1, "--- got", "$ echo no\nyes")
         self.expect(1, "--- got", "$~1s echo no\nyes")
 
+    def test_failure_shows_the_logs_in_the_folder(self):
+        self.expect(1, "--- server.log\nthe port is taken", "$ echo the port is taken >server.log\n\n$ false")
+
     def test_missing_answer_is_a_timeout(self):
         self.expect(TIMED_OUT, "exit code 124", f"$ {NO_ANSWER}", *WITH_CLUSTER)
 

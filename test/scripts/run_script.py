@@ -46,6 +46,7 @@ DEFAULT_WAIT = 30.0
 COMMAND_TIMEOUT = 120.0 * SLOWDOWN
 STOP_TIMEOUT = 10.0
 SLOW = 3.0  # seconds
+LOG_LINES = 10
 TIMEOUT_CODES = (28, 124)  # of curl and of timeout(1)
 KUBECTL_TIMEOUT = "error: timed out waiting for the condition"
 # Seconds between the attempts of a `$~` command. The pause grows with the wait, because each attempt costs processor time.
@@ -202,13 +203,21 @@ def run_steps(path, runner):
     return 0
 
 
+def print_logs(folder: pathlib.Path) -> None:
+    """The last lines that the script's background commands wrote, before the folder is removed."""
+    for log in sorted(filter(pathlib.Path.is_file, folder.glob("*log"))):
+        print(f"--- {log.name}", *log.read_text(encoding="utf-8", errors="replace").splitlines()[-LOG_LINES:], sep="\n")
+
+
 def run_file(path):
     crashes = Crashes(EXPECT_CRASH in script_options([path]))
     with tempfile.TemporaryDirectory() as name:
         runner = Runner(name, crashes)
         code = run_steps(path, runner)
-        runner.end_components()
         folder = pathlib.Path(name)
+        if code != 0:
+            print_logs(folder)
+        runner.end_components()
         crashes.examine_files([*folder.iterdir(), *folder.glob("*/*log")])
     if crashes:
         print(crashes)
