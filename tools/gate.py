@@ -134,6 +134,7 @@ def unpack_release() -> dict[str, str]:
         folder.mkdir()
         (tarball,) = (FOLDER / "dist").glob(f"{name}_*_linux_{output_of('dpkg', '--print-architecture')}.tar.gz")
         subprocess.run(["tar", "-C", folder, "-xf", tarball], check=True)
+    (programs / "kms_plugin").symlink_to(Path("build/release/bin/kms_plugin").absolute())  # Tests look for it beside the program.
     (shipped,) = programs.glob("full/trireme-programs/*")
     return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_SHIPPED_PROGRAMS": str(shipped), "TRIREME_PACKAGES": str(programs.with_name("dist"))}
 
