@@ -191,11 +191,15 @@ class IngressControllerImpl final : public IngressController {
     return used_.contains(service);
   }
 
+  bool try_create_class() {
+    const Status status = create_class(client_, factory_.informer<IngressClass>().list(), {});
+    if (!status.ok()) log::warning("The ingress class trireme could not be created", {{"error", status}});
+    return status.ok();
+  }
+
   void run(const std::stop_token& stop) {
     if (!factory_.wait_synced(stop)) return;
-    if (Status status = create_class(client_, factory_.informer<IngressClass>().list(), {}); !status.ok()) {
-      log::warning("The ingress class trireme could not be made", {{"error", status}});
-    }
+    bool has_class = false;
     Duration wait = Duration::zero();  // at once, also without any Ingress: the port answers 404
     while (true) {
       {
@@ -218,15 +222,16 @@ class IngressControllerImpl final : public IngressController {
         changed_ = false;
         if (stop.stop_requested()) return;
       }
+      has_class = has_class || try_create_class();
       const Status status = sync();
       {
         const std::lock_guard lock(mutex_);
         last_sync_ = status;
       }
       if (!status.ok()) log::error("The ingress could not be brought up to date", {{"error", status}});
-      wait = !status.ok() ? kRetry
-                          : std::min<Duration>(time_until_secrets_are_due(),
-                                               needs_upkeep_ ? options_.secret_refresh : Duration::max());
+      wait = !status.ok() || !has_class ? kRetry
+                                        : std::min<Duration>(time_until_secrets_are_due(),
+                                                             needs_upkeep_ ? options_.secret_refresh : Duration::max());
     }
   }
 

@@ -27,6 +27,7 @@
 #include "net/x509.h"
 #include "support/eventually.h"
 #include "support/in_process_api.h"
+#include "support/refusing_transport.h"
 #include "support/test_machine.h"
 
 namespace trireme::ingress {
@@ -216,6 +217,22 @@ class IngressRootTest : public testing::Test {
 
 #define EXPECT_EVENTUALLY(expected, call) \
   EXPECT_NE(eventually(expected, [&] { return call; }).find(expected), std::string::npos) << (call)
+
+TEST_F(IngressRootTest, CreatesItsClassAfterAFailedAttempt) {
+  inside([&] {
+    const auto wire = std::make_shared<test::RefusingTransport>(net::in_process_transport(*api_, {}));
+    wire->refuse("POST /ingressclasses");
+    raw_ = std::make_shared<client::RawClient>(wire, "test");
+    Backend a("web-a");
+    start();
+    service("a", a.port());
+    ingress("www", "www.example.com", path("/", "Prefix", "a"));
+    EXPECT_EVENTUALLY("404", get("www.example.com", "/"));
+    ASSERT_GT(wire->count("POST /ingressclasses"), 0);
+    wire->refuse("");
+    EXPECT_EVENTUALLY("web-a / ", get("www.example.com", "/"));
+  });
+}
 
 TEST_F(IngressRootTest, RoutesByHostAndPath) {
   inside([&] {
