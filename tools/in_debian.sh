@@ -21,7 +21,9 @@ if [ ! -d "$root" ]; then
   mkdir -p "$root.new"
   # A machine whose mirror is a snapshot has told its own apt to accept an old index.
   age=$(apt-config dump Acquire::Check-Valid-Until)
-  mmdebstrap --quiet --variant=apt --include=git,ca-certificates --dpkgopt=force-unsafe-io ${age:+"--aptopt=$age"} "$release" "$root.new" >&2
+  # In a namespace of its own, so that an interrupted run leaves no mounts in the folder.
+  unshare --mount --propagation private mmdebstrap --quiet --variant=apt --include=git,ca-certificates --dpkgopt=force-unsafe-io \
+    ${age:+"--aptopt=$age"} "$release" "$root.new" >&2
   mv "$root.new" "$root"
 fi
 rsync --archive --no-owner --no-group --delete --exclude=/build ./ "$root/trireme/"
