@@ -27,6 +27,13 @@ if [ ! -d "$root" ]; then
   mv "$root.new" "$root"
 fi
 rsync --archive --no-owner --no-group --delete --exclude=/build ./ "$root/trireme/"
+# A worktree or a shared clone has its history elsewhere. The copy needs its own, or the program would not name its commit.
+if [ -f .git ] || [ -e .git/objects/info/alternates ]; then
+  rm -rf "$root/trireme/.git"
+  git clone --quiet --bare --no-local . "$root/trireme/.git"
+  git -C "$root/trireme" config core.bare false
+  git -C "$root/trireme" reset --quiet
+fi
 # The API's type packages are the same for every release, so they need no second download.
 [ ! -d build/upstream ] || rsync --archive --mkpath build/upstream "$root/trireme/build/"
 # The shipped programs need a newer Go than a Debian release has.

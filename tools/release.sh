@@ -18,6 +18,9 @@ for arch in amd64 arm64; do
 done
 tarball=$(basename "$output"/trireme_*_linux_amd64.tar.gz)
 name=${tarball%_linux_*}
+version=$(build/roots/trixie-amd64/trireme/build/optimized/portable/trireme version)
+commit=$(git rev-parse HEAD)
+[[ $version == *"(commit ${commit:0:8})" ]] || { echo "The program does not name the commit ${commit:0:8}. It says: $version" >&2; exit 1; }
 git archive --prefix="$name/" HEAD | gzip -9n >"$output/${name}_source.tar.gz"
 echo "$(realpath "$output")/${name}_source.tar.gz"
 cp packaging/install.sh "$output/"
