@@ -28,6 +28,7 @@ from run_tests import TIMED_OUT
 FOLDER = Path("build/gate")
 RELEASE = "release"
 OWN_BUILD = {"asan", "tsan", "fuzz"}  # These parts use none of the release's files.
+RELEASE_TOOLS = {"tools/release.sh", "tools/in_debian.sh"}  # Nor do they run these.
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 FAILURE = re.compile(r"^ *\d+/\d+ Test +#\d+: (.*?) \.*\*{3}", re.MULTILINE)  # ctest's line; the test's output follows it.
 SCRIPT = re.compile(r"test/scripts/(api|node|nodes|clusters)/([^/.]+)\.test")
@@ -51,6 +52,7 @@ REACH = {
     "test/packages/*": "packages image",
     "test/readme/*": "readme*",
     "test/robustness/*": "storms soaks recovery operations disruption older asan tsan delays",
+    "test/security/hardened_program.sh": "delays",
     "test/scripts/older/*": "older",
     "test/scripts/*.test": "asan tsan delays",
 }
@@ -92,7 +94,8 @@ def changes_since(commit: str) -> list[str]:
 def changes_affecting(part: str, commit: str) -> list[str]:
     if part in (RELEASE, "all"):  # The program names its commit.
         return [] if commit == output_of("git", "rev-parse", "HEAD") else ["."]
-    return [file for file in changes_since(commit) if matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))]
+    changes = [file for file in changes_since(commit) if part not in OWN_BUILD or file not in RELEASE_TOOLS]
+    return [file for file in changes if matches(part, next((parts for files, parts in REACH.items() if matches(file, files)), "*"))]
 
 
 def failed_tests(log: str) -> dict[str, str]:

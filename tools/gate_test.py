@@ -89,6 +89,12 @@ class GateTest(unittest.TestCase):
     def test_a_sanitizer_runs_without_the_release(self) -> None:
         self.assertEqual(self.sanitizer(), (0, "tsan", "not run, not run, passed, not run, not run"))
 
+    def test_a_change_to_the_release_script_repeats_all_but_the_sanitizers(self) -> None:
+        self.sanitizer()
+        self.gate()
+        self.commit({"tools/release.sh": RELEASE + "# changed\n"})
+        self.assertEqual(self.gate()[:2], (0, "release all manual conformance"))
+
     def test_a_changed_script_is_repeated_alone(self) -> None:
         self.sanitizer()
         self.commit({"test/scripts/api/first.test": "$ true"})
