@@ -131,12 +131,18 @@ def state_of(part: str) -> str:
 def unpack_release() -> dict[str, str]:
     """Returns the variables that point the tests at the release's files."""
     programs = (FOLDER / "bin").resolve()
+    architecture = output_of("dpkg", "--print-architecture")
     shutil.rmtree(programs, ignore_errors=True)
     # The program would prefer shipped programs that are beside it, but most tests are about the host's.
     for name, folder in (("trireme", programs), ("trireme-full", programs / "full")):
         folder.mkdir()
-        (tarball,) = (FOLDER / "dist").glob(f"{name}_*_linux_{output_of('dpkg', '--print-architecture')}.tar.gz")
+        (tarball,) = (FOLDER / "dist").glob(f"{name}_*_linux_{architecture}.tar.gz")
         subprocess.run(["tar", "-C", folder, "-xf", tarball], check=True)
+    # costs.requests recognizes a thread by a function's name. Valgrind finds a stripped program's symbols beside it.
+    (package,) = (FOLDER / "dist").glob(f"trireme-dbgsym_*_{architecture}.deb")
+    subprocess.run(["dpkg-deb", "--extract", package, programs / "symbols"], check=True)
+    (symbols,) = programs.glob("symbols/usr/lib/debug/.build-id/*/*.debug")
+    symbols.rename(programs / symbols.name)
     (programs / "kms_plugin").symlink_to(Path("build/release/bin/kms_plugin").absolute())  # Tests look for it beside the program.
     (shipped,) = programs.glob("full/trireme-programs/*")
     return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_SHIPPED_PROGRAMS": str(shipped), "TRIREME_PACKAGES": str(programs.with_name("dist"))}

@@ -20,13 +20,16 @@ printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
 [ "$part" != tsan ] || exit 0
 [ "$CI $(cat "$TRIREME_PROGRAM")" = "true $(git rev-parse "${BUILT_AT:-HEAD}")" ] && cmp "$TRIREME_PROGRAM" "$TRIREME_SHIPPED_PROGRAMS/runc" &&
-  echo "3 passed, 0 failed, 0 skipped"
+  cmp "$TRIREME_PROGRAM" "${TRIREME_PROGRAM%/*}/1.debug" && echo "3 passed, 0 failed, 0 skipped"
 """
 RELEASE = """#!/bin/bash
 echo release >>build/calls
 [ "$FAIL_AT" != release ] && mkdir "$1" && git rev-parse HEAD >build/trireme &&
   tar -C build -czf "$1/trireme_1_linux_$(dpkg --print-architecture).tar.gz" trireme && install -D build/trireme build/trireme-programs/0/runc &&
-  tar -C build -czf "$1/trireme-full_1_linux_$(dpkg --print-architecture).tar.gz" trireme trireme-programs
+  tar -C build -czf "$1/trireme-full_1_linux_$(dpkg --print-architecture).tar.gz" trireme trireme-programs &&
+  install -D build/trireme build/deb/usr/lib/debug/.build-id/0/1.debug && install -d build/deb/DEBIAN &&
+  printf '%s\\n' 'Package: symbols' 'Version: 1' 'Architecture: all' 'Maintainer: test' 'Description: test' >build/deb/DEBIAN/control &&
+  dpkg-deb --build build/deb "$1/trireme-dbgsym_1_$(dpkg --print-architecture).deb"
 """
 
 
