@@ -206,13 +206,15 @@ class Cluster:
         """Removes every trace; returns what had to be removed that `trireme reset` should have removed."""
         left = []
 
-        def end(node):
+        def stop(node):
             try:
                 node.stop()
             except RuntimeError as error:
                 left.append(str(error))
                 node.kill()
             node.examine(self.crashes)
+
+        def reset(node):
             if node.data_dir.exists() and not failed:
                 done = node.reset("--grace-period=0")
                 if "unknown flag" in done.stderr:  # The program is of an earlier release.
@@ -222,8 +224,9 @@ class Cluster:
 
         logs = [f"--- {node.name}'s log\n{last_lines(node.log)}" for node in self.nodes.values() if failed]
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            for ended in [pool.submit(end, node) for node in self.nodes.values()]:
-                ended.result()
+            for step in (stop, reset):  # A server refuses its reset while a running one needs it for etcd's quorum.
+                for done in [pool.submit(step, node) for node in self.nodes.values()]:
+                    done.result()
         for node in self.nodes.values():
             node.machine.close()
         if self.switch:
