@@ -14,6 +14,8 @@ import tempfile
 import unittest
 
 from harness import nodes
+from harness.bystander.record import Record
+from harness.bystander.traffic import LogReader
 from harness.processes import ROOT, SKIPPED, TIMED_OUT
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -151,6 +153,29 @@ class Repeats(InFolder):
         for text in ("add_test(missing /nowhere/program)\n", ""):
             (self.folder / "CTestTestfile.cmake").write_text(text, encoding="utf-8")
             self.assertEqual(self.run_tests().returncode, 1)
+
+
+class Logs(InFolder):
+    def test_only_a_lost_line_is_noticed_across_rotations(self):
+        def write(name, number):
+            (self.folder / name).write_text(f"time stdout F {number} text\n", encoding="utf-8")
+
+        def noticed():
+            reader.read()  # The first call opens a new file, and the second reads it.
+            reader.read()
+            return [each.detail for each in record.take()]
+
+        record = Record()
+        reader = LogReader(record, [self.folder], "*.log")
+        write("0.log", 900)  # The log of an earlier container.
+        os.utime(self.folder / "0.log", (0, 0))
+        write("1.log", 1)
+        for number, expected in ((2, []), (4, ["*.log: 4 follows 2"])):
+            self.assertEqual(noticed(), [])
+            (self.folder / "1.log").rename(self.folder / f"1.log.{number}")
+            self.assertEqual(noticed(), [])
+            write("1.log", number)
+            self.assertEqual(noticed(), expected)
 
 
 class Parts(unittest.TestCase):

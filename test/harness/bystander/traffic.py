@@ -107,7 +107,9 @@ class LogReader:
     def read(self) -> None:
         files = [file for folder in self.folders for file in folder.glob(self.pattern)]
         with contextlib.suppress(FileNotFoundError):  # A rotation has just renamed it.
-            newest = max(files, key=os.path.getmtime, default=None)
+            # During a rotation the current file has no matching name, and the newest would be an earlier container's.
+            since = os.fstat(self._file.fileno()).st_mtime if self._file else 0
+            newest = max((file for file in files if file.stat().st_mtime >= since), key=os.path.getmtime, default=None)
             # The runtime has finished the old file once the new one has a line.
             moved_on = newest and newest.stat().st_size and not (self._file and os.path.samestat(newest.stat(), os.fstat(self._file.fileno())))
             if self._file:
