@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "cluster/node_command.h"
+#include "cluster/toml.h"
 
 namespace trireme::cluster {
 namespace {
@@ -154,6 +155,15 @@ TEST(KindConfig, RefusesDeeplyNestedToml) {
     std::string key;
     for (int level = 0; level < depth; ++level) key += "a.";
     EXPECT_FALSE(read_body("containerdConfigPatches: ['" + key + "a = 1']").ok());
+  }
+}
+
+TEST(KindConfig, NonAsciiTomlOutsideQuotesIsAMistakeWithALine) {
+  for (const std::string letter : {"\u00e9", "\u0436", "\u3042", "\ufe70"}) {
+    for (const std::string& toml : {letter + " = 1", "a = " + letter, "a = [" + letter + "]", "a = 1" + letter})
+      EXPECT_THAT(parse_toml(toml).status().message(), StartsWith("line 1: ")) << toml;
+    const api::Value joined = parse_toml("a = \"\"\"b\\\n  " + letter + "\"\"\"").value_or({});
+    EXPECT_EQ(api::to_json(joined), R"({"a":"b)" + letter + R"("})");
   }
 }
 

@@ -2,6 +2,7 @@
 #include <cstdlib>
 
 #include "cluster/kind_config.h"
+#include "cluster/toml.h"
 #include "fuzz.h"
 
 namespace trireme::fuzz {
@@ -18,6 +19,8 @@ const char* const kSeeds[] = {
     "- plugins.'io.containerd.grpc.v1.cri'.registry = {mirrors.a.endpoint = ['b'], configs.a.auth.auth = 'c'}\n"
     "kubeadmConfigPatchesJSON6902: [{kind: ClusterConfiguration, patch: '[{op: add, path: /a/-, value: b}]'}]\n",
     R"({"format":1,"api":"[::1]:1:2/udp@a","hostPorts":[1],"mounts":["/a:/b:ro"],"nodes":[{"name":"a","number":1}]})",
+    "[a.'b']  # \u00e9\nc = [0x1, -2.5e3, inf, true, 1979-05-27T07:32:00.5+01:00]\n"
+    "[[d]]\ne = {f = \"\\u00e9\", g = '''h'''}\ni = \"\"\"j\\\n \u00e9\"\"\"\n",
     nullptr};
 
 }  // namespace trireme::fuzz
@@ -26,6 +29,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace trireme;  // NOLINT
   const std::string_view text = fuzz::text_of(data, size);
   (void)cluster::Spec::parse(text);
+  (void)cluster::parse_toml(text);
   (void)cluster::read_kind_config(text, "");
   if (const auto port = cluster::Port::parse(text); port.ok() && !cluster::Port::parse(port->to_string()).ok())
     std::abort();
