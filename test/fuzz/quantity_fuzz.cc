@@ -14,7 +14,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!quantity.ok()) return 0;
   auto again = Quantity::parse(quantity->to_string());
   fuzz::require(again.ok() && *again == *quantity, "a printed quantity reads as itself");
-  fuzz::require(again->to_string() == quantity->to_string(), "the canonical text is stable");
+  // As upstream, the text can change once more: 62.5Ki is printed as 64000, and that as 64k.
+  const std::string text = again->to_string();
+  fuzz::require(Quantity::parse(text).value_or({}).to_string() == text, "the canonical text is stable");
   (void)quantity->milli_value();
   (void)quantity->to_double();
   return 0;
