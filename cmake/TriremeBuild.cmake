@@ -19,9 +19,10 @@ set(TRIREME_FILES_PER_UNIT 12 CACHE STRING "How many source files are compiled a
 option(TRIREME_OPTIMIZE_ALL "Optimize every module fully, as for a published release" OFF)
 set(TRIREME_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefined or thread")
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are none, and the scan preprocesses every file once more.
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # For libraries and programs alike, because they share a precompiled header.
 add_compile_options(-fPIC -pthread)
@@ -63,8 +64,8 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
   add_compile_options(-fsigned-char)  # as on amd64, where the tests run
 endif()
 add_compile_options(-Wall -Wextra -Wpedantic)
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND (NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13))
-  # Where the project is checked all the time. What a newer compiler warns of anew must keep nobody from building.
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND (NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION MATCHES "^(12|16)\\."))
+  # Where the project is checked all the time. What another compiler warns of must keep nobody from building.
   add_compile_options(-Werror)
 endif()
 add_compile_options(-Wno-missing-field-initializers)
@@ -79,6 +80,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
       # -O2 implies these, and GCC rejects a precompiled header in a unit that differs in them.
       add_compile_options(-munroll-only-small-loops -mvzeroupper)
     endif()
+  endif()
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+    add_compile_options(-Wno-cpp)  # Debian's Abseil includes <ciso646>, which has a #warning now.
   endif()
 endif()
 # GCC spends a tenth of its time collecting garbage, which frees little. A unit needs a ninth more memory without it.

@@ -28,7 +28,7 @@ compile() { # compile DEV-PACKAGE FILE [FLAG...]
   source=$(dpkg-query --show --showformat='${source:Package}=${source:Version}' "$1:$arch")
   use_sources_of "$1:$arch" >/dev/null
   private_apt source "$source" >/dev/null 2>&1 || { echo "apt cannot fetch the source package $source" >&2; exit 1; }
-  "$compiler" -std=c++20 -O2 -g1 -DNDEBUG -fPIC -ffunction-sections -fdata-sections -fstack-protector-strong -w "${@:3}" "-ffile-prefix-map=$work=." \
+  "$compiler" -std=c++23 -O2 -g1 -DNDEBUG -fPIC -ffunction-sections -fdata-sections -fstack-protector-strong -w "${@:3}" "-ffile-prefix-map=$work=." \
     -I "${source%=*}"-*/include -I "${source%=*}"-*/src -c "${source%=*}"-*/"$2" -o "$1.o"
 }
 compile libfmt-dev src/format.cc

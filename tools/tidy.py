@@ -59,7 +59,7 @@ def findings(files: list[pathlib.Path], folders: tuple[pathlib.Path, ...]) -> st
         unit.flush()
         only = "|".join(re.escape(str(file)) for file in files)
         done = subprocess.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", f"--header-filter=^({only})$", unit.name, "--",
-                               "-std=c++20", *(f"-I{folder}" for folder in folders)],
+                               "-std=c++2b", *(f"-I{folder}" for folder in folders)],
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode == 0:
         return ""
