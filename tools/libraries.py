@@ -60,11 +60,12 @@ LIBRARIES = {
 
 
 class Source(NamedTuple):
-    """A Debian source package."""
+    """A Debian source package, or a GCC that was installed in another way."""
 
     name: str
     version: str
     package: str = ""  # One of its binary packages.
+    is_debians: bool = True
 
 
 def output_of(*command: str) -> str:
@@ -95,6 +96,10 @@ def installed(compiler: str) -> dict[str, Source]:
     files = {name: output_of(compiler, f"-print-file-name={each.file}").strip() if each.file.endswith(".a") else f"/usr/include/{each.file}"
              for name, each in linked(compiler).items()}
     sources = sources_of(files.values())
+    runtime = files["libstdc++"]
+    if runtime not in sources and (version := output_of(compiler, "-dumpfullversion").strip()):
+        # Every GCC has the same licence, so the copyright file of Debian's serves.
+        sources[runtime] = Source("gcc", version, "libstdc++6", is_debians=False)
     return {name: sources[file] for name, file in files.items() if file in sources}
 
 
@@ -111,9 +116,11 @@ def copy_licences(compiler: str, folder: pathlib.Path) -> None:
         shutil.copyfile(f"/usr/share/doc/{source.package}/copyright", folder / f"{source.name}_{source.version.replace(':', '%')}")
 
 
-def debian_component(name: str, source: Source, distribution: str) -> dict[str, Any]:
+def library_component(name: str, source: Source, distribution: str) -> dict[str, Any]:
     library = LIBRARIES[name]
     purl = f"pkg:deb/{distribution.partition('-')[0]}/{source.name}@{urllib.parse.quote(source.version)}?arch=source&distro={distribution}"
+    if not source.is_debians:
+        purl = f"pkg:generic/{source.name}@{source.version}"
     component = {"type": "library", "name": name, "version": source.version, "purl": purl, "licenses": [{"expression": library.licence}]}
     if library.cpe and (release := re.match(r"(?:\d+:)?(\d+(?:\.\d+)*)", source.version)):
         component["cpe"] = f"cpe:2.3:a:{library.cpe}:{release[1]}:*:*:*:*:*:*:*"
@@ -147,7 +154,7 @@ def print_sbom(compiler: str, build: pathlib.Path, version: str, seconds: int) -
     """Returns the problems."""
     sources = installed(compiler)
     system = platform.freedesktop_os_release()
-    components = [debian_component(name, source, f"{system['ID']}-{system.get('VERSION_ID', 'sid')}") for name, source in sources.items()]
+    components = [library_component(name, source, f"{system['ID']}-{system.get('VERSION_ID', 'sid')}") for name, source in sources.items()]
     components += console_components((build / "src/console/bundle.licences").read_text(), json.loads((ROOT / "console/package-lock.json").read_text()))
     problems = refused_licences(components) + undeclared((build / "portable/trireme.map").read_text(), sources.values())
     problems += [f"no Debian package has installed {name}" for name in linked(compiler) if name not in sources]

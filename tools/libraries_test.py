@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """A release must fail on a library or a licence that was not reviewed."""
 
+import pathlib
 import shutil
+import tempfile
 import unittest
 from typing import Any
 
@@ -34,6 +36,15 @@ class Licences(unittest.TestCase):
         problems = libraries.undeclared(f" {zlib}(crc32.o)\n {gtest}(gtest-all.cc.o)\n", libraries.installed("g++").values())
         self.assertEqual(len(problems), 1)
         self.assertIn("libgtest.a", problems[0])
+
+    @unittest.skipUnless(shutil.which("dpkg-query"), "needs dpkg")
+    def test_the_runtime_of_a_compiler_that_is_not_debians_is_a_component(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            compiler = pathlib.Path(folder, "g++")
+            compiler.write_text(f'#!/bin/sh\nif [ "$1" = -dumpfullversion ]; then echo 16.2.0; else echo {folder}/libstdc++.a; fi\n')
+            compiler.chmod(0o755)
+            source = libraries.installed(str(compiler))["libstdc++"]
+        self.assertEqual(libraries.library_component("libstdc++", source, "debian-12")["purl"], "pkg:generic/gcc@16.2.0")
 
 
 if __name__ == "__main__":

@@ -16,10 +16,11 @@ done
 cp "$build/src/console/bundle.licences" "$folder/console"
 cat >"$folder/README" <<TEXT
 Trireme's own source is under the Apache License 2.0, and so are the API's types and descriptions, which come from
-Kubernetes (Copyright The Kubernetes Authors). The program contains code of these Debian source packages:
+Kubernetes (Copyright The Kubernetes Authors). The program contains code of these source packages:
 
 $sources
 
-Each has its copyright file here. "apt-get source NAME=VERSION" fetches its source.
+Each has its copyright file here. "apt-get source NAME=VERSION" fetches its source from Debian.
+A "gcc" without a number in its name is not Debian's; its source is at https://gcc.gnu.org.
 The file "console" has the licences of the web console's libraries.
 TEXT
