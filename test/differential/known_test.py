@@ -7,6 +7,8 @@ import sys
 import tempfile
 import unittest
 
+import harness  # noqa: F401  It finds a PyYAML in the build folder.
+
 try:
     import yaml
 except ImportError:

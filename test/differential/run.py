@@ -25,6 +25,8 @@ import signal
 import sys
 import tempfile
 
+import harness  # noqa: F401  It finds a PyYAML in the build folder.
+
 HERE = pathlib.Path(__file__).resolve().parent
 SKIPPED = 77  # ctest counts a test that exits with this as skipped
 GENERATED = ["generate", "managers", "sweep"]

@@ -6,9 +6,9 @@ import pathlib
 import re
 import time
 
-import yaml
-
 from harness.api import Api
+
+import yaml  # The harness finds a PyYAML in the build folder.
 
 HERE = pathlib.Path(__file__).resolve().parent
 NAMESPACE = "/api/v1/namespaces/same"

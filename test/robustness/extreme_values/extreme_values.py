@@ -19,6 +19,8 @@ import time
 import types
 import urllib.parse
 
+import harness  # noqa: F401  It finds a PyYAML in the build folder.
+
 if not importlib.util.find_spec("yaml"):
     print("skipped: needs python3-yaml")
     sys.exit(77)
