@@ -943,7 +943,7 @@ describe("the console", () => {
     const other = await page.context().newPage();
     // The first tab is busy, so it passes its login on late.
     const busy = page.evaluate(() => {
-      for (const end = Date.now() + 3000; Date.now() < end; );
+      for (const end = Date.now() + 3000; Date.now() < end;);
     });
     await Promise.all([busy, other.goto(`${server}/console/`)]);
     await other.getByRole("heading", { name: "Overview" }).waitFor();

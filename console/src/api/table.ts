@@ -76,7 +76,7 @@ class LiveTable extends Store<TableState> {
     const isFirst = this.value.missing === undefined;
     const rows = new Map<string, Row>();
     if (isFirst) this.#rows = rows;
-    for (let next = ""; ; ) {
+    for (let next = ""; ;) {
       const query = { limit: next ? LATER_PAGES : FIRST_PAGE, continue: next };
       const table = await request<Table>(this.path, { query, accept: AS_TABLE, signal });
       this.#columns = table.columnDefinitions ?? this.#columns;

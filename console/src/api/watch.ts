@@ -25,7 +25,7 @@ export async function follow<T extends Versioned>(
   signal: AbortSignal,
 ): Promise<void> {
   let version = "";
-  for (let failures = 0; !signal.aborted; ) {
+  for (let failures = 0; !signal.aborted;) {
     try {
       version ||= await follower.list();
       const query = { watch: "true", resourceVersion: version, allowWatchBookmarks: "true" };

@@ -19,7 +19,7 @@ const BLUE = "#3b82f6";
 /** The use of a resource in the last hour, against its capacity. The caption follows the pointer. */
 export function Chart({ label, times, values, capacity, format }: Props) {
   const box = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(undefined);
   const [pointed, setPointed] = useState<number | null>(null);
 
   useEffect(() => {

@@ -38,7 +38,7 @@ function fieldAt(state: EditorState): Field {
 
 export function CodeBox({ text, onEdit }: Props) {
   const box = useRef<HTMLDivElement>(null);
-  const view = useRef<EditorView>();
+  const view = useRef<EditorView>(undefined);
   const latest = useRef({ text, onEdit });
   latest.current = { text, onEdit };
   const readOnly = !onEdit;

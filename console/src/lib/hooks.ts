@@ -37,7 +37,7 @@ export function useLoad<T>(key: string, load: (signal: AbortSignal) => Promise<T
     latest.current.refresh = async () => {
       wanted = true;
       if (running) return;
-      for (running = true; wanted && !signal.aborted; ) {
+      for (running = true; wanted && !signal.aborted;) {
         wanted = false;
         const began = performance.now();
         let leastRest = 0;

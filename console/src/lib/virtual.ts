@@ -14,7 +14,7 @@ export interface VisibleRows {
 
 /** Which of `count` rows are in or near the view of `scroller`. Rows that are measured need `keyOf`. */
 export function useVisibleRows(
-  scroller: RefObject<HTMLElement>,
+  scroller: RefObject<HTMLElement | null>,
   count: number,
   rowHeight: number,
   keyOf?: (index: number) => string,

@@ -122,7 +122,7 @@ export function Rows({ kind, columns, rows, sort, onSort, selected, onSelect }: 
           </tr>
         </thead>
         <tbody onKeyDown={moveFocus}>
-          <tr style={{ height: above }} />
+          <tr style={{ height: `${above}px` }} />
           {rows.slice(first, end).map((row, index) => (
             <tr
               key={row.key}
@@ -160,7 +160,7 @@ export function Rows({ kind, columns, rows, sort, onSort, selected, onSelect }: 
               ))}
             </tr>
           ))}
-          <tr style={{ height: below }} />
+          <tr style={{ height: `${below}px` }} />
         </tbody>
       </table>
     </div>

@@ -50,7 +50,7 @@ function Lines({ lines, withSource, wraps }: { lines: LogLine[]; withSource: boo
       {wraps && lines.length > MOST_WRAPPED && (
         <p class="muted">Only the last {count(MOST_WRAPPED, "line")} are shown wrapped.</p>
       )}
-      <div style={{ paddingTop: above, paddingBottom: below }}>
+      <div style={{ paddingTop: `${above}px`, paddingBottom: `${below}px` }}>
         {lines.slice(first, end).map(({ number, time, source, text }) => (
           <div key={number}>
             <time title={time}>{time && new Date(time).toLocaleTimeString("en-GB")}</time>{" "}

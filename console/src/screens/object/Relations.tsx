@@ -25,8 +25,8 @@ function Picture({ graph: { columns, edges }, subject }: { graph: Graph; subject
   const box = (x: number, y: number) => ({
     left: `${(100 * x) / width}%`,
     width: `${(100 * BOX_WIDTH) / width}%`,
-    top: y - BOX_HEIGHT / 2,
-    height: BOX_HEIGHT,
+    top: `${y - BOX_HEIGHT / 2}px`,
+    height: `${BOX_HEIGHT}px`,
   });
 
   const boxes = columns.flatMap((column, x) => {
@@ -77,7 +77,7 @@ function Picture({ graph: { columns, edges }, subject }: { graph: Graph; subject
   });
   return (
     <div class="graph">
-      <div style={{ height, minWidth: 190 * width, maxWidth: 280 * width }}>
+      <div style={{ height: `${height}px`, minWidth: `${190 * width}px`, maxWidth: `${280 * width}px` }}>
         <svg viewBox={`0 0 ${width} ${height}`} preserveAspectRatio="none" aria-hidden="true">
           <path d={curves.join("")} />
         </svg>
