@@ -162,7 +162,7 @@ class Part:
 
 def build_all(arch: str, output: pathlib.Path) -> None:
     if not shutil.which("go"):
-        raise BuildError("the shipped programs are built with Go 1.26.8 or later, which is not on the PATH")
+        raise BuildError("the shipped programs are built with Go 1.27 or later, which is not on the PATH")
     parts = [Part(name, pin, arch, output / "parts" / name) for name, pin in tomllib.loads(PINS.read_text()).items()]
     components = {each["purl"]: each for part in parts for each in part.build()}
     if problems := refused(components.values()):

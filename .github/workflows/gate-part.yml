@@ -20,9 +20,14 @@ jobs:
           init-shell: none
       - uses: actions/setup-go@v5 # For the shipped programs.
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
+      - uses: actions/setup-java@v4 # This and Rust are for the client libraries, which need newer ones than Debian has.
+        with:
+          distribution: temurin
+          java-version: "25"
+      - run: rustup toolchain install 1.100 --profile minimal
       - if: inputs.part != 'release'
         uses: actions/download-artifact@v4
         with:
@@ -34,11 +39,12 @@ jobs:
           PART: ${{ inputs.part }}
         run: |
           docker run --privileged --init --env PART --volume /tmp --volume "$PWD:/trireme" --workdir /trireme \
+            --volume "$JAVA_HOME:/opt/java" --env JAVA_HOME=/opt/java --volume "$(rustc +1.100 --print sysroot):/opt/rust" \
             --volume "$(go env GOROOT):/usr/local/go" --volume "$(command -v micromamba):/usr/local/bin/micromamba" debian:13 sh -ec '
               apt-get update && apt-get install -y --no-install-recommends git ca-certificates procps python3
-              [ "$PART" != clients ] || apt-get install -y --no-install-recommends python3-pip python3-venv maven default-jdk-headless cargo
+              [ "$PART" != clients ] || apt-get install -y --no-install-recommends python3-pip python3-venv maven
               git config --global --add safe.directory "*"
-              PATH=/usr/local/go/bin:$PATH tools/gate.py "$PART"'
+              PATH=/usr/local/go/bin:/opt/java/bin:/opt/rust/bin:$PATH tools/gate.py "$PART"'
       - if: always()
         uses: actions/upload-artifact@v4
         with:

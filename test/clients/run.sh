@@ -27,9 +27,10 @@ case $1 in
     ;;
   fabric8 | java)
     needs mvn --version
+    needs javac --release 25 --version
     rm -rf "$output/jars"
     mvn --quiet --batch-mode org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies "-DoutputDirectory=$output/jars"
-    javac -cp "$output/jars/*" -d "$output" Client.java
+    javac --release 25 -cp "$output/jars/*" -d "$output" Client.java
     CLIENT="java -XX:TieredStopAtLevel=1 -cp $output:$output/jars/* Client"
     ;;
   rust)
