@@ -51,13 +51,16 @@ def clone(target: pathlib.Path) -> None:
 
 
 def supply_program(trireme: str, root: pathlib.Path, checkout: pathlib.Path) -> None:
-    """The libraries come last in the search path, so Debian's programs use their own."""
+    """Debian's programs keep their own libraries. Only the runtime of a newer compiler, which serves them too, comes first."""
     copy_program(trireme, root / "usr/local/bin/trireme")
-    (root / "opt/lib").mkdir()
+    for folder, setting in (("opt/runtime", "00-runtime.conf"), ("opt/lib", "zz-supplied.conf")):
+        (root / folder).mkdir()
+        (root / "etc/ld.so.conf.d" / setting).write_text(f"/{folder}\n")
     for library in re.findall(r"=> (/\S+)", subprocess.check_output(["ldd", trireme], text=True)):
-        if not (root / library[1:]).exists():
+        if not library.startswith(("/lib/", "/usr/lib/")):
+            shutil.copy(library, root / "opt/runtime")
+        elif not (root / library[1:]).exists():
             shutil.copy(library, root / "opt/lib")
-    (root / "etc/ld.so.conf.d/zz-supplied.conf").write_text("/opt/lib\n")
     subprocess.run(["chroot", root, "/sbin/ldconfig"], check=True)
     (checkout / "build/release/bin").mkdir(parents=True)
     (checkout / "build/release/bin/kubecfg").symlink_to("/usr/local/bin/trireme")
