@@ -134,7 +134,7 @@ class HelmPlanner {
 
   Result<std::string> add_static_chart(std::string_view chart) {
     constexpr std::string_view kFolder = "https://%{KUBERNETES_API}%/static/";
-    if (!chart.starts_with(kFolder) || chart.find("..") != std::string_view::npos)
+    if (!chart.starts_with(kFolder) || chart.contains(".."))
       return Status::bad_request(fmt::format("spec.chart: expected {}PATH", kFolder));
     TRY_ASSIGN(auto file, read_(kStaticFile, chart.substr(kFolder.size())));
     plan_.files["chart.tgz"] = std::move(file[""]);
@@ -150,7 +150,7 @@ class HelmPlanner {
       return std::string("./chart.tgz");
     }
     const std::string chart = text("chart");
-    if (chart.find("%{") != std::string::npos) return add_static_chart(chart);
+    if (chart.contains("%{")) return add_static_chart(chart);
     // k3s adds this retired repository to every run.
     const std::string repository =
         text("repo").empty() && chart.starts_with("stable/") ? "https://charts.helm.sh/stable" : text("repo");

@@ -159,7 +159,7 @@ Result<CronSchedule> CronSchedule::parse(std::string_view text) {
     out.zone_ = *zone;
     out.own_zone_ = true;
     text.remove_prefix(std::min(text.find_first_not_of(kSpace, space), text.size()));
-    while (!text.empty() && kSpace.find(text.back()) != std::string_view::npos) text.remove_suffix(1);
+    while (!text.empty() && kSpace.contains(text.back())) text.remove_suffix(1);
   }
   if (text.starts_with('@')) {
     constexpr std::string_view kEvery = "@every ";

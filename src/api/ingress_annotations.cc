@@ -363,8 +363,8 @@ IngressAnnotations read_ingress_annotations(const networkingv1::Ingress& ingress
     read.settings.set("use-regex", "true");
   read.asks_for_client_certificates = (read.asks_for_client_certificates || read.settings.has("auth-tls-secret")) &&
                                       read.settings.get("auth-tls-verify-client") != "off";
-  read.client_check_is_invalid = std::ranges::any_of(
-      read.guards, [](const std::string& guard) { return guard.find("/auth-tls-") != std::string::npos; });
+  read.client_check_is_invalid =
+      std::ranges::any_of(read.guards, [](const std::string& guard) { return guard.contains("/auth-tls-"); });
   check_completeness(read);
   if (read.settings.is_on("canary")) ignore_guards_of_canary(read);
   return read;

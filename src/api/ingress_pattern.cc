@@ -34,9 +34,7 @@ class IngressPatternParser {
                                            std::string_view(rest_.data(), rest_.size()).substr(0, 12)));
   }
 
-  bool next_is(std::string_view characters) const {
-    return !rest_.empty() && characters.find(rest_[0]) != std::string_view::npos;
-  }
+  bool next_is(std::string_view characters) const { return !rest_.empty() && characters.contains(rest_[0]); }
 
   /// Moves the next character to the output if it is one of `characters`.
   bool accept(std::string_view characters) {

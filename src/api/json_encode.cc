@@ -190,7 +190,7 @@ class Writer {
   /// Raw text is valid JSON already (decoders see to it); only the HTML characters in its strings are escaped.
   void raw(std::string_view text) {
     if (text.empty() || text.starts_with('k')) return null();  // nil, or protobuf in a protobuf-only place
-    const auto has = [&](char c) { return text.find(c) != std::string_view::npos; };
+    const auto has = [&](char c) { return text.contains(c); };
     const bool needs_escapes = has('<') || has('>') || has('&');
     while (needs_escapes) {
       // find_first_of() would call memchr() for each character.

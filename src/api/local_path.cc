@@ -7,8 +7,7 @@
 namespace trireme::api {
 
 bool is_plain_name(std::string_view name) {
-  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string_view::npos &&
-         name.find('\0') == std::string_view::npos;
+  return !name.empty() && name != "." && name != ".." && !name.contains('/') && !name.contains('\0');
 }
 
 std::string provisioner_of(const storagev1::StorageClass& storage_class) {

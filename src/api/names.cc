@@ -165,7 +165,7 @@ NameErrors check_qualified_name(std::string_view value) {
   if (size_t slash = value.find('/'); slash != std::string_view::npos) {
     std::string_view prefix = value.substr(0, slash);
     name = value.substr(slash + 1);
-    if (name.find('/') != std::string_view::npos) {
+    if (name.contains('/')) {
       return {"a qualified name " + shape_error +
               " with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"};
     }
@@ -241,7 +241,7 @@ NameErrors check_port_name(std::string_view value) {
   if (value.empty() || !all_of(value, [](char c) { return is_lower_alnum(c) || c == '-'; }))
     errors.push_back("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)");
   if (std::none_of(value.begin(), value.end(), is_lower)) errors.push_back("must contain at least one letter (a-z)");
-  if (value.find("--") != std::string_view::npos) errors.push_back("must not contain consecutive hyphens");
+  if (value.contains("--")) errors.push_back("must not contain consecutive hyphens");
   if (!value.empty() && (value.front() == '-' || value.back() == '-'))
     errors.push_back("must not begin or end with a hyphen");
   return errors;
@@ -270,8 +270,7 @@ NameErrors check_path_segment(std::string_view value) {
   if (value == "." || value == "..") return {fmt::format("may not be '{}'", value)};
   NameErrors errors;
   for (char forbidden : {'/', '%'}) {
-    if (value.find(forbidden) != std::string_view::npos)
-      errors.push_back(fmt::format("may not contain '{}'", forbidden));
+    if (value.contains(forbidden)) errors.push_back(fmt::format("may not contain '{}'", forbidden));
   }
   return errors;
 }

@@ -83,7 +83,7 @@ Token keyword(std::string_view text) {
 }
 
 bool is_space(char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
-bool is_symbol(char c) { return std::string_view("=!(),><").find(c) != std::string_view::npos; }
+bool is_symbol(char c) { return std::string_view("=!(),><").contains(c); }
 
 std::vector<Item> scan(std::string_view text) {
   // A NUL ends the text, as it does upstream.

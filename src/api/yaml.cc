@@ -320,7 +320,7 @@ void emit(YAML::Emitter& out, const Value& value, int depth) {
     out << YAML::EndMap;
   } else if (value.is_string()) {
     const std::string& text = value.as_string();
-    bool lines = text.find('\n') != std::string::npos;
+    bool lines = text.contains('\n');
     bool odd =
         std::any_of(text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) < ' ' && c != '\n'; });
     // A literal block cannot begin with blanks, and always ends with one line break.
@@ -370,7 +370,7 @@ Result<Value> parse_yaml(std::string_view yaml, std::vector<std::string>* repeat
     Builder builder(repeated, !hidden.empty());
     parser.HandleNextDocument(builder);
     // split_yaml_documents does not see the separators of such a file.
-    if (Builder next(nullptr); yaml.find('\0') != std::string_view::npos && parser.HandleNextDocument(next)) {
+    if (Builder next(nullptr); yaml.contains('\0') && parser.HandleNextDocument(next)) {
       return conversion_error(0, "several documents in UTF-16: save the file as UTF-8");
     }
     return builder.take();

@@ -43,9 +43,7 @@ class YamlMarks {
   static bool is_break(char c) { return c == '\n' || c == '\r'; }
   char peek(size_t ahead = 0) const { return at_ + ahead < yaml_.size() ? yaml_[at_ + ahead] : '\n'; }
   bool is_blank(size_t ahead = 0) const { return is_break(peek(ahead)) || peek(ahead) == ' ' || peek(ahead) == '\t'; }
-  bool is_flow_mark() const {
-    return flow_depth_ > 0 && std::string_view(",[]{}").find(peek()) != std::string_view::npos;
-  }
+  bool is_flow_mark() const { return flow_depth_ > 0 && std::string_view(",[]{}").contains(peek()); }
 
   void hide_one() {
     if (const size_t index = kMarks.find(peek()); index < kMarks.size())

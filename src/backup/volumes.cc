@@ -78,7 +78,7 @@ Status check_not_mounted(const std::vector<SavedVolume>& volumes, const config::
   for (const pid_t pid : linux::all_processes()) {
     const std::string mounts = linux::read_file(fmt::format("/proc/{}/mountinfo", pid)).value_or("");
     for (const SavedVolume& volume : volumes) {
-      if (mounts.find("/" + volume.name) == std::string::npos) continue;
+      if (!mounts.contains("/" + volume.name)) continue;
       return {Reason::kConflict, fmt::format("nothing was changed, because the volume {} is mounted. `trireme reset "
                                              "--keep-data --data-dir {}` ends this machine's containers",
                                              volume.name, folder.data_dir)};

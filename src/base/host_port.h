@@ -8,7 +8,7 @@ namespace trireme {
 /// "10.0.0.1:80", "[fd00::1]:80": as URLs and listeners write it.
 inline std::string host_port(std::string_view host, int port) {
   std::string out;
-  if (host.find(':') == std::string_view::npos) {
+  if (!host.contains(':')) {
     out = host;
   } else {
     out.append("[").append(host).append("]");

@@ -30,7 +30,7 @@ constexpr std::string_view kAuthorizerType =
 
 /// A policy's variable keeps only the types that CEL itself has.
 Type plain(const Type& type) {
-  if (type.fields || type.is("optional_type") || type.name.find('.') != std::string::npos) return {};
+  if (type.fields || type.is("optional_type") || type.name.contains('.')) return {};
   Type copy{type.name};
   for (const Type& each : type.parameters) copy.parameters.push_back(plain(each));
   return copy;

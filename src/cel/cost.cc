@@ -175,7 +175,7 @@ class Estimator {
     const uint64_t first = parts[0].max_size();
     const uint64_t second = parts.size() > 1 ? parts[1].max_size() : 0;
     if (name == "_==_" && typed.parts[0].type == typed.parts[1].type && !typed.parts[0].type.fields &&
-        typed.parts[0].type.name.find('.') != std::string::npos) {
+        typed.parts[0].type.name.contains('.')) {
       return {.cost = 1};  // quantities, addresses and the like
     }
     if (is_among(name, {"_==_", "_!=_"}) || (of_text && is_among(name, {"_<_", "_<=_", "_>_", "_>=_"}))) {

@@ -66,7 +66,7 @@ Result<std::string> format_clause(char clause, int precision, const Value& value
     if (clause == 'e') return scientific(*real, precision);
   }
   if (const auto* truth = value.as<bool>(); truth != nullptr && clause == 'b') return std::string(*truth ? "1" : "0");
-  if (std::string_view("dboxX").find(clause) == std::string_view::npos) return unfit(clause, value.type_name());
+  if (!std::string_view("dboxX").contains(clause)) return unfit(clause, value.type_name());
   const std::string form = fmt::format("{{:{}}}", clause);
   if (const auto* whole = value.as<int64_t>()) return fmt::format(fmt::runtime(form), *whole);
   if (const auto* whole = value.as<uint64_t>()) return fmt::format(fmt::runtime(form), *whole);
@@ -86,7 +86,7 @@ bool accepts(char clause, std::string_view type) {
   if (type == "bool") clauses = "sb";
   if (type == "bytes") clauses = "sxX";
   if (type == "string") clauses = "sxXfe";  // Upstream takes "NaN" and "Infinity" for numbers.
-  return clauses.find(clause) != std::string_view::npos;
+  return clauses.contains(clause);
 }
 
 /// Replaces each clause of `pattern` by what `replace` returns for it and the index of its argument.

@@ -492,7 +492,7 @@ Outcome to_ip(const Arguments& a) {
   return with_texts<1>(a, [](const std::string& given) -> Outcome {
     const auto address = IpAddress::parse(given);
     if (!address) return failure(fmt::format("IP Address \"{}\" parse error during conversion from string", given));
-    if (given.find(':') != std::string::npos && (!address->is_ipv6() || address->to_string().starts_with("::ffff:"))) {
+    if (given.contains(':') && (!address->is_ipv6() || address->to_string().starts_with("::ffff:"))) {
       return failure(fmt::format("IPv4-mapped IPv6 address \"{}\" is not allowed", given));
     }
     return *address;
@@ -683,8 +683,7 @@ constexpr Entry kFunctions[] = {
     {"duration", 1, 1, unary<to_duration>},
     {"contains", 2, 2,
      [](const Arguments& a) {
-       return with_texts<2>(
-           a, [](const std::string& x, const std::string& y) -> Outcome { return x.find(y) != std::string::npos; });
+       return with_texts<2>(a, [](const std::string& x, const std::string& y) -> Outcome { return x.contains(y); });
      }},
     {"startsWith", 2, 2,
      [](const Arguments& a) {

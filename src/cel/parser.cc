@@ -96,7 +96,7 @@ class Parser {
 
   void skip_space() {
     while (at_ < text_.size()) {
-      if (std::string_view(" \t\r\n\f").find(text_[at_]) != std::string_view::npos) {
+      if (std::string_view(" \t\r\n\f").contains(text_[at_])) {
         ++at_;
       } else if (text_.substr(at_).starts_with("//")) {
         at_ = std::min(text_.find('\n', at_), text_.size());
@@ -114,7 +114,7 @@ class Parser {
     skip_space();
     if (!text_.substr(at_).starts_with(symbol)) return false;
     const size_t end = at_ + symbol.size();
-    if (end < text_.size() && not_before.find(text_[end]) != std::string_view::npos) return false;
+    if (end < text_.size() && not_before.contains(text_[end])) return false;
     at_ = end;
     return true;
   }

@@ -125,7 +125,7 @@ Signature read_signature(std::string_view pattern, std::string_view type) {
   for (const char c : pattern) text += c == '$' ? type : std::string_view(&c, 1);
   const size_t end = text.rfind(") ") + 1;
   Signature signature{.method = text.starts_with('.'),
-                      .generic = text.find("(A") != std::string::npos || text.find(" A") != std::string::npos,
+                      .generic = text.contains("(A") || text.contains(" A"),
                       .result = Type::parse(text.substr(end + 1))};
   if (!text.starts_with("()")) signature.parameters = Type::parse(text.substr(0, end)).parameters;
   return signature;

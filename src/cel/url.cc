@@ -32,8 +32,7 @@ std::string path_escaped(std::string_view path) {
   std::string escaped;
   for (const char c : path) {
     const auto byte = static_cast<unsigned char>(c);
-    escaped += std::isalnum(byte) != 0 || kKept.find(c) != std::string_view::npos ? std::string(1, c)
-                                                                                  : fmt::format("%{:02X}", byte);
+    escaped += std::isalnum(byte) != 0 || kKept.contains(c) ? std::string(1, c) : fmt::format("%{:02X}", byte);
   }
   return escaped;
 }

@@ -33,7 +33,7 @@ std::string_view content_type_of(PatchType type) {
 /// Appends "?key=value" or "&key=value"; nothing for an empty value.
 void add_query(std::string& target, std::string_view key, std::string_view value) {
   if (value.empty()) return;
-  target += target.find('?') == std::string::npos ? '?' : '&';
+  target += target.contains('?') ? '&' : '?';
   target += key;
   target += '=';
   target += net::percent_encode(value);

@@ -87,13 +87,13 @@ Status add_plain(RawClient& client, const std::string& group, const std::string&
   TRY_ASSIGN(const std::string body, client.get_path(path, stop));
   TRY_ASSIGN(const auto list, api::decode_json<api::metav1::APIResourceList>(body));
   for (const auto& resource : list.resources) {
-    if (resource.name.find('/') != std::string::npos || !seen.insert(resource.name).second) continue;
+    if (resource.name.contains('/') || !seen.insert(resource.name).second) continue;
     add(out.resources, info_of(group, version, resource));
   }
   return {};
 }
 
-bool is_aggregated(const std::string& body) { return body.find("\"APIGroupDiscoveryList\"") != std::string::npos; }
+bool is_aggregated(const std::string& body) { return body.contains("\"APIGroupDiscoveryList\""); }
 
 }  // namespace
 
@@ -162,7 +162,7 @@ Result<const api::ResourceInfo*> resource_of_kind(RawClient& client, const std::
   TRY(body.status());
   TRY_ASSIGN(const auto list, api::decode_json<api::metav1::APIResourceList>(*body));
   for (const auto& each : list.resources) {
-    if (each.kind != kind || each.name.find('/') != std::string::npos) continue;
+    if (each.kind != kind || each.name.contains('/')) continue;
     return &custom_resource(info_of(api_version.substr(0, slash), api_version.substr(slash + 1), each));
   }
   return unknown;

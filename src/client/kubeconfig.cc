@@ -189,8 +189,7 @@ std::vector<std::string> servers_in(const api::Value& cluster) {
 ExecPlugin read_exec_plugin(const api::Value& exec, const std::string& folder) {
   ExecPlugin plugin;
   const std::string program = text_of(exec, "command");
-  plugin.command = {program.find('/') == std::string::npos ? program
-                                                           : (std::filesystem::path(folder) / program).string()};
+  plugin.command = {!program.contains('/') ? program : (std::filesystem::path(folder) / program).string()};
   for (const api::Value& argument : list_of(exec, "args")) plugin.command.emplace_back(argument.string_or_empty());
   for (const api::Value& variable : list_of(exec, "env"))
     plugin.environment.emplace_back(text_of(variable, "name"), text_of(variable, "value"));
@@ -218,7 +217,7 @@ void read_impersonation(const api::Value& body, KubeconfigUser& user) {
 /// A server's URL as transports want it.
 std::string base_url(std::string url, const KubeconfigCluster& cluster) {
   while (url.ends_with('/')) url.pop_back();
-  if (url.find("://") == std::string::npos)
+  if (!url.contains("://"))
     url.insert(0, cluster.ca_pem.empty() && !cluster.insecure_skip_tls_verify ? "http://" : "https://");
   return url;
 }
@@ -384,7 +383,7 @@ Result<ClientConfig> in_cluster_config(const std::string& folder) {
         "unable to load in-cluster configuration, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT must be defined");
   }
   ClientConfig out;
-  const bool ipv6 = std::string_view(host).find(':') != std::string_view::npos;
+  const bool ipv6 = std::string_view(host).contains(':');
   out.transport.base_url = ipv6 ? fmt::format("https://[{}]:{}", host, port) : fmt::format("https://{}:{}", host, port);
   out.token_file = folder + "/token";
   TRY(read_file(out.token_file).status());

@@ -224,7 +224,7 @@ class ListAndWatch final : public net::Handler {
  public:
   void handle(std::shared_ptr<net::Exchange> exchange) override {
     targets.push_back(exchange->request().target);
-    if (targets.back().find("watch=true") == std::string::npos) {
+    if (!targets.back().contains("watch=true")) {
       exchange->respond(200, {}, list_of("5", {pod_json("a", "3")}).body);
       return;
     }

@@ -48,8 +48,7 @@ std::optional<Wanted> parse_wanted(const net::Request& request) {
   constexpr std::string_view kCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:";
   const std::string path(request.path());
   const size_t last = path.rfind('/');
-  if (!path.starts_with("/v2/") || path.find_first_not_of(kCharacters) != std::string::npos ||
-      path.find("/.") != std::string::npos)
+  if (!path.starts_with("/v2/") || path.find_first_not_of(kCharacters) != std::string::npos || path.contains("/."))
     return std::nullopt;
   const size_t before = path.rfind('/', last - 1);
   if (before < 5) return std::nullopt;
@@ -66,7 +65,7 @@ bool is_same_file(const Descriptor& file, const std::string& path) {
 /// Whether containerd would get no answer either. It may have a login, or a CA that only the nodes have mounted.
 bool is_out_of_reach(const Status& failure) {
   return !failure.is(Reason::kNotFound) && !failure.is(Reason::kTooManyRequests) &&
-         failure.message().find("certificate") == std::string::npos;
+         !failure.message().contains("certificate");
 }
 
 /// A layer on its way to the partial file and to the client that has asked first.
@@ -130,7 +129,7 @@ class ImageCache final : public net::Handler {
     Status failure;
     for (std::string base : registry->second) {
       while (base.ends_with('/')) base.pop_back();
-      if ((base + "/").find("/v2/") == std::string::npos) base += "/v2";
+      if (!(base + "/").contains("/v2/")) base += "/v2";
       TRY_ASSIGN(const net::Url url, net::Url::parse(fmt::format("{}/{}/{}/{}?ns={}", base, wanted.repository,
                                                                  wanted.kind, wanted.reference, wanted.registry)));
       auto answer = client_.open(url, wanted.repository, request, timeout, options_.stop);

@@ -45,7 +45,7 @@ struct Hub final : net::Handler {
                                {{"WWW-Authenticate", fmt::format(R"(Bearer realm="http://{}/token",service="hub")",
                                                                  request.headers.get("Host"))}},
                                "");
-    if (path.find("/blobs/") != std::string::npos) return exchange->respond(307, {{"Location", "/layer"}}, "");
+    if (path.contains("/blobs/")) return exchange->respond(307, {{"Location", "/layer"}}, "");
     if (limits_pulls && request.method == "GET") return exchange->respond(429, {}, "");
     exchange->respond(
         status, {{"Content-Type", "a/b"}, {"Docker-Content-Digest", "sha256:" + net::sha256_hex(manifest)}}, manifest);

@@ -81,7 +81,7 @@ Result<Answer> ImageSource::load(Request request) const {
   // An image that is saved by its ID or digest has no name in the archive.
   if (const auto id = short_image_id(name_); !id.empty())
     request.arguments.push_back(fmt::format("localhost/import:{}", id));
-  if (name_.find('@') != std::string::npos) request.arguments.push_back(name_);
+  if (name_.contains('@')) request.arguments.push_back(name_);
   TRY_ASSIGN(auto engine, linux::PipedChild::spawn({.arguments = save_command_}));
   request.input = engine.output.get();
   Result<Answer> images = submit(request);

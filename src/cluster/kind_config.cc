@@ -182,7 +182,7 @@ void read_image(const Field& image, Spec& spec) {
   const std::string text = image.text();
   if (text.empty()) return;
   for (int minor = api::Level::kOldest; minor <= api::Level::kNewest; ++minor) {
-    if (text.find(fmt::format(":v1.{}.", minor)) == std::string::npos) continue;
+    if (!text.contains(fmt::format(":v1.{}.", minor))) continue;
     const Settings chosen = spec.values_of("emulated-version");
     if (chosen.empty()) add_setting(spec.settings, "emulated-version", fmt::format("1.{}", minor));
     if (!chosen.empty() && chosen.front() != fmt::format("1.{}", minor)) image.ignore("all nodes have one version");
@@ -206,7 +206,7 @@ void read_mounts(const Field& mounts, NodeSpec& node) {
 Result<Port> port_at(const Field& address, const Field& host_port, const std::string& rest) {
   const std::string host = address.text().empty() ? "127.0.0.1" : address.text();
   const std::string number = host_port.text();
-  return Port::parse(fmt::format(fmt::runtime(host.find(':') == std::string::npos ? "{}:{}:{}" : "[{}]:{}:{}"), host,
+  return Port::parse(fmt::format(fmt::runtime(host.contains(':') ? "[{}]:{}:{}" : "{}:{}:{}"), host,
                                  number.empty() || number == "-1" ? "0" : number, rest));
 }
 

@@ -19,9 +19,7 @@ void read_registry_mirrors(const Field& mirrors, Spec& spec) {
     }
     for (const Field& endpoint : mirror["endpoint"].items()) {
       const std::string url = endpoint.text();
-      const char* scheme = url.find("://") != std::string::npos ? ""
-                           : local_registry_port(url)           ? "http://"
-                                                                : "https://";
+      const char* scheme = url.contains("://") ? "" : local_registry_port(url) ? "http://" : "https://";
       spec.settings.push_back(fmt::format("registry-mirror={}={}{}", host, scheme, url));
     }
   }

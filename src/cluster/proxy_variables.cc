@@ -65,7 +65,7 @@ std::string proxy_file_text(const ProxyVariables& variables) {
   for (const auto& [name, value] : variables) {
     text.append(name).append("=\"");
     for (const char c : value) {
-      if (std::string_view(R"("\`$)").find(c) != std::string_view::npos) text += '\\';
+      if (std::string_view(R"("\`$)").contains(c)) text += '\\';
       text += c;
     }
     text += "\"\n";

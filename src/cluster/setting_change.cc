@@ -65,12 +65,10 @@ size_t erase_mounts(Spec& spec, const std::string& path) {
 
 /// Whether a setting or the kubelet's configuration names the path, or a file below it.
 bool is_named(const Spec& spec, const std::string& path) {
-  const auto names_path = [&](const std::string& setting) {
-    return (setting + "/").find("=" + path + "/") != std::string::npos;
-  };
+  const auto names_path = [&](const std::string& setting) { return (setting + "/").contains("=" + path + "/"); };
   const auto node_names_path = [&](const NodeSpec& node) { return std::ranges::any_of(node.settings, names_path); };
   return std::ranges::any_of(spec.settings, names_path) || std::ranges::any_of(spec.nodes, node_names_path) ||
-         spec.kubelet_config.find(path) != std::string::npos;
+         spec.kubelet_config.contains(path);
 }
 
 Status remove_setting(Spec& spec, const std::string& removed) {

@@ -17,7 +17,7 @@ using api::Value;
 
 constexpr int kSpecFormat = 1;
 
-bool is_ipv6_range(const std::string& range) { return range.find(':') != std::string::npos; }
+bool is_ipv6_range(const std::string& range) { return range.contains(':'); }
 
 template <typename T>
 Value::Array to_array(const std::vector<T>& items) {

@@ -252,7 +252,7 @@ Status start_nodes(const Folder& folder, const Spec& spec) {
 
 Status add_standard_class(const Folder& folder, const Spec& spec) {
   using api::storagev1::StorageClass;
-  if (spec.no_node || join_texts(spec.values_of("disable"), ",").find("local-") != std::string::npos) return {};
+  if (spec.no_node || join_texts(spec.values_of("disable"), ",").contains("local-")) return {};
   TRY_ASSIGN(client::Client admin, admin_client(folder.state(), spec));
   StorageClass standard;
   standard.metadata.name = "standard";

@@ -83,7 +83,7 @@ Status set_running(const ClusterFlags& flags, bool runs) {
 
 Status set_settings(const ClusterFlags& flags, const Words& settings) {
   for (const std::string& setting : settings) {
-    if (setting.find('=') == std::string::npos)
+    if (!setting.contains('='))
       return Status::bad_request(fmt::format("\"{}\" is not NAME=VALUE; --name selects a cluster", setting));
   }
   ClusterFlags with_settings = flags;
@@ -366,7 +366,7 @@ Status run_cluster_verb(const Words& words) {
     return Status::bad_request(fmt::format("cluster: {}; `trireme cluster --help` lists them",
                                            words.empty() ? "name a verb" : "unknown verb \"" + words.front() + "\""));
   const bool takes_name = verb->arguments == "[NAME]";
-  const size_t most = verb->arguments.empty() ? 0 : verb->arguments.find("...") == std::string::npos ? 1 : words.size();
+  const size_t most = verb->arguments.empty() ? 0 : !verb->arguments.contains("...") ? 1 : words.size();
   TRY_ASSIGN(const Words arguments, parse_arguments(flags, {words.begin() + 1, words.end()}, most));
   if (arguments.empty() && most > 0 && !verb->arguments.starts_with('['))
     return Status::bad_request(fmt::format("usage: trireme cluster {} {}", verb->name, verb->arguments));

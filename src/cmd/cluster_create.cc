@@ -45,7 +45,7 @@ Status add_host_setting(const std::string& setting, Spec& spec) {
   std::string value = setting.substr(equals + 1);
   const auto has_value = [&](const cluster::Mount& mount) { return (value + "/").starts_with(mount.node_path + "/"); };
   const bool is_path = value.starts_with('/') || value.starts_with("./") || value.starts_with("../") ||
-                       (value.find('.') != std::string::npos && !linux::is_directory(value));
+                       (value.contains('.') && !linux::is_directory(value));
   if (is_path && linux::exists(value) && std::ranges::none_of(spec.mounts, has_value)) {
     value = config::DataFolder::at(value).data_dir;
     const bool is_written = linux::is_directory(value) || setting.starts_with("audit-log-path=");

@@ -105,7 +105,7 @@ Status run_kind(Words words) {
   }
   arguments->erase(arguments->begin(),
                    arguments->begin() + std::min(std::ssize(split(verb->name, ' ')), std::ssize(*arguments)));
-  const size_t most = verb->arguments.empty() ? 0 : verb->arguments.find("...") == std::string::npos ? 1 : words.size();
+  const size_t most = verb->arguments.empty() ? 0 : !verb->arguments.contains("...") ? 1 : words.size();
   if (arguments->size() > most)
     return Status::bad_request(fmt::format("unknown command \"{}\" for \"kind {}\"", arguments->at(most), verb->name));
   if (arguments->empty() && most > 0 && !verb->arguments.starts_with('['))

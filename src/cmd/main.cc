@@ -38,7 +38,7 @@ int print_usage(FILE* out, int code) {
 std::string example_for(const Command& command, const std::string& word) {
   std::vector<std::string_view> lines = split(command.example, '\n');
   if (is_listed(word, command.verbs))
-    std::erase_if(lines, [&](std::string_view line) { return line.find(" " + word) == std::string_view::npos; });
+    std::erase_if(lines, [&](std::string_view line) { return !line.contains(" " + word); });
   return join_texts(lines, "\n  ");
 }
 

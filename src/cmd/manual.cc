@@ -164,8 +164,7 @@ std::string reference_of(const Command& command, const SharedFlags& shared) {
                       process::flags_of_command(command.run, verb), shared);
   }
   if (command.example == fmt::format("trireme {}", command.name)) return text;
-  if (command.example.find('\n') == std::string_view::npos)
-    return text + fmt::format("\nExample: `{}`\n", command.example);
+  if (!command.example.contains('\n')) return text + fmt::format("\nExample: `{}`\n", command.example);
   return text + fmt::format("\n```sh\n{}\n```\n", command.example);
 }
 

@@ -142,7 +142,7 @@ int why(const std::vector<std::string>& words) {
   if (!from.empty()) {
     question.from = from.substr(from.find('/') + 1);
     question.to = subject;
-  } else if (subject.find("://") != std::string::npos) {
+  } else if (subject.contains("://")) {
     question.url = subject;
   } else if (!subject.empty()) {
     question.resource = slash == std::string::npos ? "pod" : subject.substr(0, slash);

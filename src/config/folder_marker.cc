@@ -30,7 +30,7 @@ bool has_json_member(const std::string& file, std::string_view member) {
 
 bool was_used_by_earlier_release(const std::string& folder) {
   const auto start = read_last_start(folder + "/last-start.json");
-  if (start.ok() && start->program.find("+trireme") != std::string::npos) return true;
+  if (start.ok() && start->program.contains("+trireme")) return true;
   if (has_json_member(folder + "/membership.json", "clusterCIDR")) return true;
   if (has_json_member(folder + "/control-plane.json", "etcdServers")) return true;
   if (linux::exists(folder + "/store/state.db.lock") || linux::exists(folder + "/cni/nat_tables.before")) return true;

@@ -39,7 +39,7 @@ std::string joined_ranges(const std::vector<IpPrefix>& ranges) { return join_tex
 
 Status check_cluster_name(std::string_view name) {
   constexpr size_t kLongest = 40;  // The names of its nodes may begin with it.
-  if (name.size() <= kLongest && name.find('.') == std::string_view::npos && check_node_name(name).ok()) return {};
+  if (name.size() <= kLongest && !name.contains('.') && check_node_name(name).ok()) return {};
   return Status::bad_request(fmt::format(
       "\"{}\" is not a valid name: use up to {} lower-case letters, digits and inner hyphens", name, kLongest));
 }

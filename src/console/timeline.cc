@@ -29,7 +29,7 @@ constexpr int64_t kWritesOfOneKind = 3000;
 /// Kinds that are not stored, such as pods.metrics.k8s.io, would name the keys of others. The store keeps no past of
 /// events and leases.
 bool has_past(const api::ResourceInfo& resource) {
-  const bool owns_its_keys = resource.type != nullptr || resource.group.find('.') != std::string::npos;
+  const bool owns_its_keys = resource.type != nullptr || resource.group.contains('.');
   return owns_its_keys && std::ranges::count(resource.verbs, "watch") > 0 && !api::is_event(resource) &&
          !(resource.group == "coordination.k8s.io" && resource.resource == "leases");
 }

@@ -15,9 +15,7 @@ using api::discoveryv1::EndpointSlice;
 
 class MetricsSuite : public ControllersSuite {
  protected:
-  [[nodiscard]] bool tells(std::string_view line) {
-    return metrics().find(std::string(line) + "\n") != std::string::npos;
-  }
+  [[nodiscard]] bool tells(std::string_view line) { return metrics().contains(std::string(line) + "\n"); }
   /// Waits until the line is there, while time goes on.
   [[nodiscard]] ::testing::AssertionResult comes(std::string_view line, Duration step = std::chrono::seconds(1)) {
     for (int i = 0; i < 100; ++i) {

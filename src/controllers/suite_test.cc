@@ -308,7 +308,7 @@ TEST_F(ControllersSuite, ASilentNodeIsTaintedAndItsPodsGo) {
            alive->status.conditions[0].last_heartbeat_time.unix_seconds() >= advanced;
   }));
   ASSERT_TRUE(advance_until(
-      nodes, seconds(6), [&] { return taints_of("silent").find("unreachable:NoExecute") != std::string::npos; },
+      nodes, seconds(6), [&] { return taints_of("silent").contains("unreachable:NoExecute"); },
       /*alive=*/true))
       << taints_of("silent");
   EXPECT_NE(taints_of("silent").find("unreachable:NoSchedule"), std::string::npos);
@@ -326,9 +326,8 @@ TEST_F(ControllersSuite, ASilentNodeIsTaintedAndItsPodsGo) {
   // Not ready for longer than is tolerated.
   set_ready("silent", "False");
   set_ready("alive", "True");
-  ASSERT_TRUE(advance_until(nodes, seconds(5), [&] {
-    return taints_of("silent").find("not-ready:NoExecute") != std::string::npos;
-  })) << taints_of("silent");
+  ASSERT_TRUE(advance_until(nodes, seconds(5), [&] { return taints_of("silent").contains("not-ready:NoExecute"); }))
+      << taints_of("silent");
   ASSERT_TRUE(advance_until(
       pods, seconds(20),
       [&] {

@@ -74,9 +74,8 @@ Status read_etcd_failure(int code, std::string_view json) {
   std::string message = text(error, "message");
   if (message.empty()) message = text(error, "error");
   if (message.empty()) message = fmt::format("answered with status {}", code);
-  const bool later = message.find("in sync with leader") != std::string::npos ||
-                     message.find("too many learner") != std::string::npos ||
-                     message.find("unhealthy cluster") != std::string::npos;
+  const bool later = message.contains("in sync with leader") || message.contains("too many learner") ||
+                     message.contains("unhealthy cluster");
   return Status(later ? Reason::kConflict : Reason::kInternalError, "etcd: " + message);
 }
 
@@ -105,14 +104,14 @@ Status EtcdMembers::check(const std::stop_token& stop) {
   // /health also fails on any alarm. Only an etcd with a quorum lists its alarms.
   const auto alarms = call("maintenance/alarm", R"({"action":"GET"})", stop);
   if (!alarms.ok()) return Status::unavailable("etcd has no quorum: " + answer->body);
-  if (alarms->find("CORRUPT") == std::string::npos) return {};
+  if (!alarms->contains("CORRUPT")) return {};
   return Status::unavailable("etcd has the alarm CORRUPT: its members' data differ; restore a backup");
 }
 
 Result<EtcdSpace> EtcdMembers::space(const std::stop_token& stop) {
   TRY_ASSIGN(const std::string answer, call("maintenance/status", "{}", stop));
   TRY_ASSIGN(const api::Value status, api::parse_value(answer));
-  const auto is_no_space = [](const std::string& error) { return error.find("NOSPACE") != std::string::npos; };
+  const auto is_no_space = [](const std::string& error) { return error.contains("NOSPACE"); };
   return EtcdSpace{.member = std::string(status.text_at({"header", "member_id"})),
                    .revision = number_in(status.text_at({"header", "revision"})),
                    .file_bytes = number_in(status.text_at({"dbSize"})),
@@ -123,7 +122,7 @@ Result<EtcdSpace> EtcdMembers::space(const std::stop_token& stop) {
 Status EtcdMembers::compact(int64_t revision, const std::stop_token& stop) {
   const Status status =
       call("kv/compaction", fmt::format(R"({{"revision":"{}","physical":true}})", revision), stop).status();
-  return !status.ok() && status.message().find("has been compacted") != std::string::npos ? Status() : status;
+  return !status.ok() && status.message().contains("has been compacted") ? Status() : status;
 }
 
 Status EtcdMembers::commit_database() {

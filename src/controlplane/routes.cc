@@ -63,7 +63,7 @@ Result<std::string> call_route(net::Transport& transport, std::string method, st
   const net::Request request{.method = std::move(method), .target = std::move(target), .body = std::move(body)};
   TRY_ASSIGN(net::Response response, transport.round_trip(request, stop));
   if (response.status == 200) return std::move(response.body);
-  if (response.status == 404 && response.body.find("could not find the requested resource") != std::string::npos)
+  if (response.status == 404 && response.body.contains("could not find the requested resource"))
     return Status::not_found("it runs an older release");
   const Status refusal = client::decode_status(response.body);
   return refusal.ok() ? Status::internal(fmt::format("the server answers {}", response.status)) : refusal;

@@ -161,7 +161,7 @@ class OldVersionsTest : public StoreLayersTest {
     ASSERT_TRUE(erase(store, secret_).ok());
   }
   bool files_contain(std::string_view text) {
-    return (*linux::read_file(path_) + *linux::read_file(path_ + "-wal")).find(text) != std::string::npos;
+    return (*linux::read_file(path_) + *linux::read_file(path_ + "-wal")).contains(text);
   }
 
   const std::string secret_ = "/registry/secrets/shop/a";

@@ -69,7 +69,7 @@ Status Freezer::freeze(Duration limit) {
 
 bool Freezer::is_frozen() const {
   const std::string state = linux::read_file(is_v2_ ? folder_ + "/cgroup.events" : control_file()).value_or("");
-  return state.find(is_v2_ ? "frozen 1" : "FROZEN") != std::string::npos;
+  return state.contains(is_v2_ ? "frozen 1" : "FROZEN");
 }
 
 Status Freezer::thaw() {

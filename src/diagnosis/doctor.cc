@@ -50,7 +50,7 @@ constexpr std::pair kOldestKernel{5, 6};  // The first with openat2.
 constexpr std::chrono::seconds kApiPatience{5};
 
 std::string setting(const std::string& path) { return std::string(trimmed(linux::read_file(path).value_or(""))); }
-bool mentions(const std::string& path, std::string_view word) { return setting(path).find(word) != std::string::npos; }
+bool mentions(const std::string& path, std::string_view word) { return setting(path).contains(word); }
 
 bool is_running(std::string_view program) {
   return std::ranges::any_of(linux::all_processes(),

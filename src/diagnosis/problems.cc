@@ -44,7 +44,7 @@ void check_way_to_servers(const config::Machine& machine, std::vector<health::Pr
   const Status first = reach(membership->server, *authority);
   const auto answers = [&](const std::string& url) { return url != membership->server && reach(url, *authority).ok(); };
   if (first.ok() || std::ranges::any_of(membership->known_servers, answers)) return;
-  const bool has_other_ca = first.message().find("unknown authority") != std::string::npos;
+  const bool has_other_ca = first.message().contains("unknown authority");
   problems.push_back(
       {machine.node_name, "connection", fmt::format("no API server answers: {}", first.message()),
        has_other_ca ? "If the cluster was restored or got a new CA, join again with the command of `trireme token "

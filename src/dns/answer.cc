@@ -195,7 +195,7 @@ class Answering {
   Found pod_name(std::string_view label) {
     std::array<char, INET6_ADDRSTRLEN> text{};
     if (label.size() >= text.size()) return Found::kNothing;
-    const bool v6 = std::count(label.begin(), label.end(), '-') != 3 || label.find("--") != std::string_view::npos;
+    const bool v6 = std::count(label.begin(), label.end(), '-') != 3 || label.contains("--");
     std::transform(label.begin(), label.end(), text.begin(), [&](char c) { return c == '-' ? (v6 ? ':' : '.') : c; });
     Address address;
     address.v6 = v6;

@@ -24,10 +24,8 @@ constexpr size_t kMaxPathBytes = 200;
 
 bool shows(const Crash& crash, const RE2& sign) { return RE2::PartialMatch(crash.output, sign); }
 
-bool contains(std::string_view text, std::string_view part) { return text.find(part) != std::string_view::npos; }
-
 bool is_in_command(const Crash& crash, std::string_view part) {
-  const auto has_it = [&](const std::string& word) { return contains(word, part); };
+  const auto has_it = [&](const std::string& word) { return word.contains(part); };
   return std::ranges::any_of(crash.container.command, has_it) || std::ranges::any_of(crash.container.args, has_it);
 }
 
@@ -100,8 +98,8 @@ Cause script_lacks_interpreter(const Crash& crash) {
     if (script.substr(0, script.find('\n')).ends_with('\r'))
       return trouble(fmt::format("The script {} has Windows line ends, so its interpreter is not found.", path),
                      "Convert it with dos2unix, and write its ConfigMap again.");
-    if (contains(crash.output, "exec " + path + ": no such file") || contains(crash.output, path + ": not found") ||
-        contains(crash.output, "bad interpreter"))
+    if (crash.output.contains("exec " + path + ": no such file") || crash.output.contains(path + ": not found") ||
+        crash.output.contains("bad interpreter"))
       return trouble(fmt::format("The script {} exists, but the image lacks the interpreter in its first line.", path),
                      "Name one that the image has, such as /bin/sh.");
   }
@@ -122,7 +120,7 @@ Cause mount_covers_command(const Crash& crash) {
     if (!crash.could_not_execute && !is_in_command(crash, path) && !shows(crash, kLoadsProgram)) continue;
     const auto file = mounted_file(crash, path);
     // The runtime writes "exec PATH:" for a program that exists, but whose interpreter is missing.
-    const bool exists = is_running_script(crash, path) || contains(crash.output, "exec " + path + ":");
+    const bool exists = is_running_script(crash, path) || crash.output.contains("exec " + path + ":");
     if (file && !exists && file->path != file->mount.mount_path && script_of(crash, *file).empty())
       return hidden_by(file->mount, fmt::format(" The volume has no {}.", file->inside));
     // The image's working directory is not in the API.
@@ -132,7 +130,7 @@ Cause mount_covers_command(const Crash& crash) {
     if (path.starts_with("./") && crash.container.working_dir.empty() && !exists && own != mounts.end())
       return hidden_by(*own, " That is the cause if the image's working directory is there.");
   }
-  if (!contains(crash.output, "executable file not found in $PATH")) return std::nullopt;
+  if (!crash.output.contains("executable file not found in $PATH")) return std::nullopt;
   for (const corev1::VolumeMount& mount : mounts) {
     const std::string_view folder(mount.mount_path.data(), mount.mount_path.find_last_not_of('/') + 1);
     if (is_among("/bin /sbin /usr /usr/bin /usr/sbin /usr/local /usr/local/bin /usr/local/sbin", folder))
@@ -156,7 +154,7 @@ Cause script_is_not_executable(const Crash& crash) {
   for (const std::string& path : paths_beside(crash, kSign)) {
     const auto file = mounted_file(crash, path);
     if (!file || !file->is_of_object() || is_running_script(crash, path) ||
-        (!crash.could_not_execute && !contains(crash.output, "exec " + path)))
+        (!crash.could_not_execute && !crash.output.contains("exec " + path)))
       continue;
     const int32_t mode = file->source.config_map ? mode_of(*file->source.config_map, file->inside)
                          : file->source.secret   ? mode_of(*file->source.secret, file->inside)
@@ -195,8 +193,8 @@ Cause service_link_replaces_port(const Crash& crash) {
     std::string name = replace_all(service->metadata.name, "-", "_") + "_PORT";
     for (char& c : name) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
     if (ip.empty() || ip == "None" || service->spec.ports.empty() || sets_variable(crash, name)) continue;
-    const bool shows_value = contains(crash.output, "tcp://" + ip + ":") && !shows(crash, kConnects);
-    const bool rejects_name = contains(crash.output, name) && shows(crash, kRejects);
+    const bool shows_value = crash.output.contains("tcp://" + ip + ":") && !shows(crash, kConnects);
+    const bool rejects_name = crash.output.contains(name) && shows(crash, kRejects);
     if (!shows_value && !rejects_name) continue;
     return trouble(
         fmt::format("Because of Service {}, the kubelet sets {}=tcp://{}:{}, where the program may expect a number.",
@@ -213,7 +211,7 @@ Cause reference_is_not_expanded(const Crash& crash) {
   const std::string reference = fmt::format("$({})", name);
   const auto& env = crash.container.env;
   const auto defined = std::ranges::find(env, name, &corev1::EnvVar::name);
-  const auto user = std::ranges::find_if(env, [&](const auto& each) { return contains(each.value, reference); });
+  const auto user = std::ranges::find_if(env, [&](const auto& each) { return each.value.contains(reference); });
   if (user != env.end() && defined != env.end() && defined > user)
     return trouble(fmt::format("{} is not expanded in {}, because it is defined later.", reference, user->name),
                    fmt::format("Move {} before {} in env.", name, user->name));

@@ -55,7 +55,7 @@ void combine(std::optional<Explanation>& worst, std::optional<Explanation> other
 }
 
 void append(std::string& text, std::string_view sentences) {
-  if (text.find(sentences) == std::string::npos) text.append(text.empty() ? "" : " ").append(sentences);
+  if (!text.contains(sentences)) text.append(text.empty() ? "" : " ").append(sentences);
 }
 
 std::string clause(std::string_view message) {

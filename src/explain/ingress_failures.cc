@@ -38,7 +38,7 @@ std::string_view own_answer_remedy(const ingress::Location& location, std::strin
 std::optional<Explanation> judge_error(Reader& reader, const api::networkingv1::Ingress& ingress,
                                        const ingress::Location& location, const RequestFailure& failure,
                                        const api::corev1::Pod* backend) {
-  const auto says = [&](std::string_view part) { return failure.reason.find(part) != std::string::npos; };
+  const auto says = [&](std::string_view part) { return failure.reason.contains(part); };
   // These do not depend on the request, so the connection that has just been made shows that they are over.
   if ((says("while connecting") || says("while SSL handshaking")) && reader.may_connect()) return std::nullopt;
   // The pod's sockets show the same without a connection.

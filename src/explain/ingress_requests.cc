@@ -169,10 +169,9 @@ class IngressRoute {
     // The answer would show the Services and pods of any namespace.
     if (std::ranges::count(split(request_.host, '.'), "svc") > 0)
       return unchecked(fmt::format("{} was not looked up, because it may be the name of a Service.", request_.host));
-    const auto found =
-        reader_.checks()
-            .resolve({entrance.node->metadata.name}, request_.host, entrance.address.find(':') != std::string::npos)
-            .value_or({});
+    const auto found = reader_.checks()
+                           .resolve({entrance.node->metadata.name}, request_.host, entrance.address.contains(':'))
+                           .value_or({});
     const auto is_published = [&](const auto& each) { return std::ranges::count(found.addresses, each.ip) > 0; };
     const std::string addresses = join_texts(found.addresses, ", ");
     if (std::ranges::any_of(ingress_.status.load_balancer.ingress, is_published))

@@ -37,7 +37,7 @@ struct Target {
 
 std::string address_of(const corev1::Pod& pod, bool ipv6) {
   for (const corev1::PodIP& each : pod.status.pod_ips) {
-    if ((each.ip.find(':') != std::string::npos) == ipv6) return each.ip;
+    if ((each.ip.contains(':')) == ipv6) return each.ip;
   }
   return {};
 }
@@ -247,7 +247,7 @@ class LastHops {
   /// A label of a pod that listens, by which it differs from `deaf`.
   static std::string telling_label(const corev1::Pod& listener, const corev1::Pod& deaf) {
     for (const auto& [key, value] : listener.metadata.labels) {
-      const bool is_generated = key.ends_with("-hash") || key.find("kubernetes.io/pod-") != std::string::npos;
+      const bool is_generated = key.ends_with("-hash") || key.contains("kubernetes.io/pod-");
       if (!is_generated && deaf.metadata.labels.get(key) != value) return fmt::format("{}={}", key, value);
     }
     return {};

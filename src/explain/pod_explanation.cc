@@ -55,13 +55,13 @@ std::string without_repeated_image(std::string message) {
   static const RE2 kImage(R"re((?:image|reference) "([^"]*)": )re");
   std::string image;
   if (!RE2::PartialMatch(message, kImage, &image) || RE2::GlobalReplace(&message, kWrapper, "") == 0) return message;
-  return message.find(image) == std::string::npos ? fmt::format("{}: {}", image, message) : message;
+  return !message.contains(image) ? fmt::format("{}: {}", image, message) : message;
 }
 
 std::string failure_remedy(std::string_view reason, std::string_view message) {
   if (message.starts_with("Usage of EmptyDir volume"))
     return "Raise the volume's sizeLimit, or make the program write less there.";
-  if (message.find(" exceeded its local ephemeral storage limit") != std::string::npos ||
+  if (message.contains(" exceeded its local ephemeral storage limit") ||
       message.starts_with("Pod ephemeral local storage usage"))
     return "Raise resources.limits.ephemeral-storage, or make the program write less: its logs and emptyDirs count.";
   if (reason.starts_with("Preempt")) return "Add a node, or give the pod a higher priorityClassName.";
@@ -254,7 +254,7 @@ class PodExplainer {
 
   std::string mount_remedy(const corev1::Event& event) const {
     for (const corev1::Volume& volume : pod_.spec.volumes) {
-      if (event.message.find(fmt::format("for volume \"{}\"", volume.name)) == std::string::npos) continue;
+      if (!event.message.contains(fmt::format("for volume \"{}\"", volume.name))) continue;
       if (volume.volume_source.host_path) return "Create the path on the node, or correct the volume's type.";
       if (volume.volume_source.csi)
         return "Install the driver's node plugin, or find out why its pod on this node does not run.";

@@ -190,8 +190,7 @@ void add_history_and_steps(Reader& reader, const corev1::Pod& pod, Explanation& 
   }
   if (!explanation.is_trouble()) return;
   const bool names_rollout = reads_template && !rollout.empty(),
-             names_restart =
-                 reads_values && keeps_its_values(pod) && explanation.remedy.find(restart) == std::string::npos;
+             names_restart = reads_values && keeps_its_values(pod) && !explanation.remedy.contains(restart);
   if (names_rollout && names_restart && rollout == restart)
     return append(explanation.remedy, "After any change, " + restart);
   if (names_rollout) append(explanation.remedy, "After a change of the template, " + rollout);

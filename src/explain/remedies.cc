@@ -116,7 +116,7 @@ std::string_view scheduling_fields(std::string_view message) { return for_schedu
 std::string crash_remedy(std::string_view output) {
   const std::string text = lowered(output);
   for (const Remedy& remedy : kCrashRemedies) {
-    if (text.find(remedy.opening) != std::string::npos) return std::string(remedy.text);
+    if (text.contains(remedy.opening)) return std::string(remedy.text);
   }
   return {};
 }

@@ -47,8 +47,7 @@ std::set<ValueSource> read_once_by(const corev1::Container& container, const cor
 api::Time last_written(const api::metav1::ObjectMeta& metadata, std::string_view field) {
   api::Time written = metadata.creation_timestamp;
   for (const auto& entry : metadata.managed_fields) {
-    if (entry.time && entry.fields_v_1 &&
-        entry.fields_v_1->text.find(fmt::format("\"f:{}\"", field)) != std::string::npos)
+    if (entry.time && entry.fields_v_1 && entry.fields_v_1->text.contains(fmt::format("\"f:{}\"", field)))
       written = std::max(written, *entry.time);
   }
   return written;

@@ -63,7 +63,7 @@ std::optional<Explanation> refusal_of(Reader& reader, const Workload& workload) 
   Explanation refusal =
       trouble(fmt::format("{} cannot create pods: {}", subject_of(workload), clause(message)), refusal_remedy(message));
   refusal.since = since;
-  const std::string count = message.find("exceeded quota: ") != std::string::npos ? "spec.replicas" : "";
+  const std::string count = message.contains("exceeded quota: ") ? "spec.replicas" : "";
   return suspecting(refusal, {name_of(workload), fields_below("spec.template.spec", refusal_fields(message)) + count});
 }
 
@@ -98,7 +98,7 @@ void add_rollout_remedy(const Workload& workload, const Objects<Pod>& pods, Expl
         std::ranges::none_of(pods, is_predecessor))
       return;
     constexpr const char* kEndOldPodFirst = "the strategy Recreate, or maxSurge 0 with maxUnavailable 1.";
-    if (explanation.cause.find("didn't have free ports") != std::string::npos) {
+    if (explanation.cause.contains("didn't have free ports")) {
       explanation.remedy = fmt::format("Its own old pod has the hostPort, and must end first: set {}", kEndOldPodFirst);
     } else {
       explanation.remedy += fmt::format(" If its own old pod is in the way, set {}", kEndOldPodFirst);

@@ -256,8 +256,7 @@ std::vector<std::string> left_out_of(const Value& old, const Value& revived) {
   std::vector<std::string> parts;
   for (const Value& finalizer : api::list_at(old, {"metadata", "finalizers"})) {
     const std::string_view name = finalizer.string_or_empty();
-    if (name.find('/') != std::string_view::npos && name.find("kubernetes.io/") == std::string_view::npos)
-      parts.push_back(fmt::format("the finalizer {}", name));
+    if (name.contains('/') && !name.contains("kubernetes.io/")) parts.push_back(fmt::format("the finalizer {}", name));
   }
   for (const Value& owner : api::list_at(old, {"metadata", "ownerReferences"})) {
     const auto is_same = [&](const Value& each) { return each.text_at({"name"}) == owner.text_at({"name"}); };

@@ -41,7 +41,7 @@ std::string version_note(const std::string& folder) { return folder + "/data-ver
 
 std::optional<ProgramVersion> ProgramVersion::find_in(std::string_view text) {
   for (size_t at = 0; at < text.size(); ++at) {
-    const bool starts_word = at == 0 || std::string_view(" /v").find(text[at - 1]) != std::string_view::npos;
+    const bool starts_word = at == 0 || std::string_view(" /v").contains(text[at - 1]);
     ProgramVersion version;
     if (starts_word && is_digit(text[at]) &&
         std::sscanf(std::string(text.substr(at, 16)).c_str(), "%4d.%4d.%4d", &version.major, &version.minor,

@@ -85,8 +85,7 @@ std::optional<std::string> shipped_folder_in_use() {
 std::optional<std::string> find_hosts_program(std::string_view name) {
   for (const std::string_view folder : split_list(search_path(), ':')) {
     std::string program = fmt::format("{}/{}", folder, name);
-    if (::access(program.c_str(), X_OK) == 0 &&
-        linux::without_links(program).find(kShippedFolderName) == std::string::npos)
+    if (::access(program.c_str(), X_OK) == 0 && !linux::without_links(program).contains(kShippedFolderName))
       return program;
   }
   return std::nullopt;

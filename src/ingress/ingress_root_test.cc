@@ -192,7 +192,7 @@ class IngressRootTest : public testing::Test {
   std::string eventually(const std::string& expected, const std::function<std::string()>& holds) const {
     constexpr test::Eventually polling{.limit = kPatience, .pause = std::chrono::milliseconds(50)};
     std::string got;
-    polling([&] { return (got = holds()).find(expected) != std::string::npos; });
+    polling([&] { return (got = holds()).contains(expected); });
     EXPECT_TRUE(polling([&] { return count_workers() <= kWorkers; }));
     return got;
   }

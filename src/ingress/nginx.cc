@@ -62,7 +62,7 @@ std::string complaint(const Status& status, const std::string& file) {
 }
 
 bool is_master_in(const std::string& folder, pid_t pid) {
-  const auto names_folder = [&](const std::string& word) { return word.find(folder) != std::string::npos; };
+  const auto names_folder = [&](const std::string& word) { return word.contains(folder); };
   return pid != 0 && is_nginx(pid) && std::ranges::any_of(linux::command_line_of(pid), names_folder);
 }
 

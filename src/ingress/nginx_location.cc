@@ -193,7 +193,7 @@ LocationWriter::Headers LocationWriter::usual_headers(const VirtualServer* serve
 }
 
 std::string LocationWriter::expanded(std::string_view value, const Location& location) {
-  escapes_request_uri_ = escapes_request_uri_ || value.find("${escaped_request_uri}") != std::string_view::npos;
+  escapes_request_uri_ = escapes_request_uri_ || value.contains("${escaped_request_uri}");
   std::string text = replace_all(std::string(value), "${service_name}", location.service_name);
   text = replace_all(std::move(text), "${service_port}", location.service_port);
   return replace_all(std::move(text), "${scheme}", scheme());
@@ -305,9 +305,8 @@ void LocationWriter::write_auth_locations(NginxText& out, size_t number, const L
   if (!settings.has("auth-signin")) return;
   std::string url(settings.get("auth-signin"));
   const std::string parameter = fmt::format("{}=", settings.get("auth-signin-redirect-param", "rd"));
-  if (url.find("?" + parameter) == std::string::npos && url.find("&" + parameter) == std::string::npos)
-    url +=
-        (url.find('?') == std::string::npos ? "?" : "&") + parameter + "${scheme}://${http_host}${escaped_request_uri}";
+  if (!url.contains("?" + parameter) && !url.contains("&" + parameter))
+    url += (url.contains('?') ? "&" : "?") + parameter + "${scheme}://${http_host}${escaped_request_uri}";
   out.open(fmt::format("location @signin-{}", number));
   out.line("add_header Set-Cookie $auth_cookie;");
   write_cors(out, settings);

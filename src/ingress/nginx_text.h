@@ -25,7 +25,7 @@ inline std::string in_quotes(std::string_view text) {
 inline std::string regex_for(std::string_view text) {
   std::string out;
   for (const char c : text) {
-    if (std::string_view("\\^$.|?*+()[]{}").find(c) != std::string_view::npos) out += '\\';
+    if (std::string_view("\\^$.|?*+()[]{}").contains(c)) out += '\\';
     out += c;
   }
   return out;

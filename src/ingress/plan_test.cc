@@ -298,7 +298,7 @@ TEST_F(Planning, WhatIsRefusedIsFoundAndTheRestIsServed) {
   const auto check = [&](const Plan& plan) {
     ++checks;
     const std::string text = text_of(plan);
-    const auto has = [&](const char* host) { return text.find(host) != std::string::npos; };
+    const auto has = [&](const char* host) { return text.contains(host); };
     return has("h03") || (has("h05") && has("h15")) ? Status::bad_request("no") : Status();
   };
   const std::map<ObjectName, std::string> expected = {{{"shop", "i03"}, "no"}, {{"shop", "i15"}, "no"}};

@@ -45,7 +45,7 @@ Result<std::string> secret_content(const api::corev1::Secret& secret, SecretUse 
   const auto part = [&](const char* key) { return std::string(secret.data.get(key)); };
   // nginx would wait for a passphrase from the terminal.
   for (const char* key : {"tls.crt", "tls.key", "ca.crt", "ca.crl"}) {
-    if (part(key).find("ENCRYPTED") != std::string::npos) return Status::bad_request("it has an encrypted key");
+    if (part(key).contains("ENCRYPTED")) return Status::bad_request("it has an encrypted key");
   }
   switch (use) {
     case SecretUse::kClientCertificate:

@@ -103,7 +103,7 @@ std::vector<std::string> lasting_flags(const std::vector<std::string>& words, co
     }
     if (std::ranges::find(kPassing, flag_name(word)) == kPassing.end()) {
       kept.push_back(word);
-    } else if (word.find('=') == std::string::npos) {
+    } else if (!word.contains('=')) {
       ++i;  // its value
     }
   }

@@ -87,7 +87,7 @@ Result<Credentials> load_credentials(const std::string& path) {
 Result<client::ClientConfig> explicit_host(const Options& options, std::string host) {
   client::ClientConfig config;
   bool wants_tls = !options.client_certificate.empty() || options.insecure_skip_tls_verify;
-  if (host.find("://") == std::string::npos) host = (wants_tls ? "https://" : "http://") + host;
+  if (!host.contains("://")) host = (wants_tls ? "https://" : "http://") + host;
   while (host.ends_with('/')) host.pop_back();
   config.transport.base_url = host;
   config.ns = "default";

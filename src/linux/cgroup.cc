@@ -155,7 +155,7 @@ Result<Cgroups> Cgroups::detect(const std::string& root) {
   for (const std::string& name : list_dir(root)) {
     std::string directory = root + "/" + name;
     // Debian mounts cpu and cpuacct together and links both names to the one mount.
-    if (name.find(',') != std::string::npos || !linux::exists(directory + "/cgroup.procs")) continue;
+    if (name.contains(',') || !linux::exists(directory + "/cgroup.procs")) continue;
     if (linux::exists(directory + "/cgroup.controllers")) {
       groups.hybrid_ = directory;
       continue;

@@ -44,7 +44,7 @@ Status remove_new_nat_tables(const std::string& file) {
   for (const Watched& each : watched()) {
     const bool there = std::ranges::any_of(tables, [&](const auto& listed) { return listed.table == each.table; });
     // "ip6 nat" does not contain "ip nat".
-    if (!there || before->find(each.name) != std::string::npos) continue;
+    if (!there || before->contains(each.name)) continue;
     TRY_ASSIGN(const auto rules, socket.rules(each.table));
     if (rules.empty()) batch.delete_table(each.table);
   }

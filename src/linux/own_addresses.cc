@@ -35,7 +35,7 @@ std::string text_of(const ifaddrs& entry) {
   return written ? written : "";
 }
 
-bool is_ipv6_text(const std::string& address) { return address.find(':') != std::string::npos; }
+bool is_ipv6_text(const std::string& address) { return address.contains(':'); }
 
 /// Each with its interface's name, in the kernel's order within each family.
 std::vector<std::pair<std::string, std::string>> usable_addresses() {

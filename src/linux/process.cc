@@ -322,7 +322,7 @@ std::vector<std::string> command_line_of(pid_t pid) {
 }
 
 std::optional<std::string> find_program(const std::string& name, const std::vector<std::string>& extra_folders) {
-  if (name.find('/') != std::string::npos) {
+  if (name.contains('/')) {
     return ::access(name.c_str(), X_OK) == 0 ? std::optional(name) : std::nullopt;
   }
   std::vector<std::string> folders;

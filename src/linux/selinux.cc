@@ -41,7 +41,7 @@ Status label_tree(const std::string& path, std::string_view type) {
   if (::lstat(path.c_str(), &info) != 0) return {};
   std::array<char, 256> label{};
   ::lgetxattr(path.c_str(), kLabelAttribute, label.data(), label.size() - 1);
-  if (std::string_view(label.data()).find(fmt::format(":{}:", type)) != std::string_view::npos) return {};
+  if (std::string_view(label.data()).contains(fmt::format(":{}:", type))) return {};
   return set_labels(path, file_context(type), info.st_dev);
 }
 

@@ -47,18 +47,18 @@ bool may_await_signals(pid_t pid) {
 FirstProcesses::FirstProcesses() {
   for (const pid_t pid : all_processes()) {
     // The line before NSpgid has the process's id in each of its namespaces.
-    if (read_file(fmt::format("/proc/{}/status", pid)).value_or("").find("\t1\nNSpgid:") != std::string::npos)
+    if (read_file(fmt::format("/proc/{}/status", pid)).value_or("").contains("\t1\nNSpgid:"))
       cgroups_[pid] = read_file(fmt::format("/proc/{}/cgroup", pid)).value_or("");
   }
 }
 
 bool FirstProcesses::discards_sigterm(const std::string& container_id) const {
-  const auto is_inside = [&](const auto& each) { return each.second.find(container_id) != std::string::npos; };
+  const auto is_inside = [&](const auto& each) { return each.second.contains(container_id); };
   if (std::ranges::count_if(cgroups_, is_inside) != 1) return false;
   const pid_t pid = std::ranges::find_if(cgroups_, is_inside)->first;
   // A container that shares its pod's processes may have started a process 1 of its own.
   const auto parent = read_file(fmt::format("/proc/{}/cgroup", status_number(pid, "PPid", 10)));
-  if (!parent.ok() || parent->find(container_id) != std::string::npos) return false;
+  if (!parent.ok() || parent->contains(container_id)) return false;
   if (has_sigterm_in(pid, "SigCgt") || has_sigterm_in(pid, "SigIgn")) return false;
   // An init such as tini alternates between blocking and awaiting, so one reading could miss both.
   for (int reading = 0; reading < 3; ++reading) {

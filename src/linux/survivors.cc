@@ -126,9 +126,7 @@ std::vector<std::string> changes_since_launch(pid_t pid, const NamedTexts& recor
   const std::string maps = proc_file(pid, "maps");
   const std::string program = executable_of(pid).value_or("") + " (deleted)";
   for (const std::string_view line : split(maps, '\n')) {
-    if (!line.ends_with(" (deleted)") || line.find(" r-xp ") == std::string_view::npos ||
-        line.find(" /memfd:") != std::string_view::npos)
-      continue;
+    if (!line.ends_with(" (deleted)") || !line.contains(" r-xp ") || line.contains(" /memfd:")) continue;
     const std::string replaced = line.ends_with(program) ? "program" : "libraries";
     // An upgrade gives an unchanged program a second name, and a later one removes the first.
     if (struct stat file = {}; replaced == "program" && recorded.contains("program") &&

@@ -148,7 +148,7 @@ Status ApiAddress::keep_endpoints(const Server& own) {
   auto empty = named_object<EndpointSlice>();
   empty.metadata.labels[api::discoveryv1::kLabelServiceName] = kServiceName;
   empty.metadata.labels[api::discoveryv1::kLabelManagedBy] = "api-address.trireme.io";
-  empty.address_type = address_.find(':') == std::string::npos ? "IPv4" : "IPv6";
+  empty.address_type = address_.contains(':') ? "IPv6" : "IPv4";
   auto& port = empty.ports.emplace_back();
   port.name.emplace("https");
   port.port = own.port;

@@ -52,7 +52,7 @@ bool overlaps_domain(std::string_view name, std::string_view subtree) {
 /// A subtree is one mailbox or a domain.
 bool in_mail_subtree(std::string_view mailbox, std::string_view subtree) {
   const size_t domain = mailbox.find('@') + 1;
-  if (subtree.find('@') == std::string_view::npos) return in_domain(mailbox.substr(domain), subtree);
+  if (!subtree.contains('@')) return in_domain(mailbox.substr(domain), subtree);
   return subtree.starts_with(mailbox.substr(0, domain)) && same_ignoring_case(mailbox, subtree);
 }
 
@@ -79,7 +79,7 @@ std::optional<std::string_view> domain_of_uri(std::string_view uri) {
 }  // namespace
 
 bool is_domain(std::string_view name) {
-  return !name.starts_with('.') && !name.ends_with('.') && name.find("..") == std::string_view::npos &&
+  return !name.starts_with('.') && !name.ends_with('.') && !name.contains("..") &&
          std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });
 }
 

@@ -86,7 +86,7 @@ std::vector<std::pair<std::string, std::string>> parse_query(std::string_view qu
     std::string key;
     std::string value;
     // As upstream's server: a pair that cannot be decoded, or that holds the once-separator ';', is dropped.
-    if (part.find(';') != std::string_view::npos) continue;
+    if (part.contains(';')) continue;
     if (!decode_into(part.substr(0, equals), true, key)) continue;
     if (equals < part.size() && !decode_into(part.substr(equals + 1), true, value)) continue;
     pairs.emplace_back(std::move(key), std::move(value));

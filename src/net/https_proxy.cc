@@ -26,7 +26,7 @@ std::string_view first_set_variable(const char* upper, const char* lower) {
 bool matches_no_proxy(std::string_view entry, const std::string& host, const std::string& port) {
   if (entry == "*") return true;
   const auto address = IpAddress::parse(host);
-  if (entry.find('/') != std::string_view::npos) {
+  if (entry.contains('/')) {
     const auto range = IpPrefix::parse(entry);
     return range && address && range->contains(*address);
   }
@@ -47,7 +47,7 @@ Result<HttpsProxy> parse_proxy(std::string_view url) {
   constexpr std::string_view kScheme = "http://";
   if (url.starts_with(kScheme)) url.remove_prefix(kScheme.size());
   const Status invalid = Status::bad_request("HTTPS_PROXY is not of the form http://[USER:PASSWORD@]HOST:PORT");
-  if (url.find("://") != std::string_view::npos) return invalid;
+  if (url.contains("://")) return invalid;
   HttpsProxy proxy;
   if (const size_t at = url.rfind('@'); at != std::string_view::npos) {
     const auto credentials = percent_decode(url.substr(0, at));
@@ -80,7 +80,7 @@ Result<std::optional<HttpsProxy>> proxy_from_environment(const Endpoint& target)
 
 Status open_tunnel(ClientConnection& connection, const HttpsProxy& proxy, const Endpoint& target,
                    const Patience& patience) {
-  const bool bracketed = target.host.find(':') != std::string::npos;
+  const bool bracketed = target.host.contains(':');
   const std::string authority = (bracketed ? "[" + target.host + "]" : target.host) + ":" + target.port;
   OutputQueue out;
   out.append(fmt::format("CONNECT {0} HTTP/1.1\r\nHost: {0}\r\n", authority));

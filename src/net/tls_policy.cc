@@ -32,7 +32,7 @@ Status apply_policy(const TlsPolicy& policy, ssl_ctx_st* context) {
   std::string tls12, tls13;
   for (std::string name : policy.cipher_suites) {
     // Upstream's lists still name these two ciphers, which are broken and never served.
-    if (name.find("_RC4_") != std::string::npos || name.find("_3DES_") != std::string::npos) continue;
+    if (name.contains("_RC4_") || name.contains("_3DES_")) continue;
     if (name.ends_with("_CHACHA20_POLY1305")) name += "_SHA256";  // Go's older name
     const std::string_view known = OPENSSL_cipher_name(name.c_str());
     if (known == "(NONE)") {

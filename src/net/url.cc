@@ -45,7 +45,7 @@ Result<Url> Url::parse(std::string_view text) {
   text.remove_prefix(separator + kSeparator.size());
   const size_t end = std::min(text.find_first_of("/?#"), text.size());
   url.authority = text.substr(0, end);
-  if (url.authority.find('@') != std::string::npos) return Status::bad_request("a URL may not have a user name");
+  if (url.authority.contains('@')) return Status::bad_request("a URL may not have a user name");
   TRY(parse_base_url(url.origin()).status());
   set_target(url, text.substr(end));
   if (url.path.empty()) url.path = "/";
@@ -56,7 +56,7 @@ Result<Url> Url::resolve(std::string_view reference) const {
   Url next = *this;
   if (reference.starts_with("//")) {
     TRY_ASSIGN(next, parse(scheme + ":" + std::string(reference)));
-  } else if (reference.substr(0, reference.find_first_of("/?#")).find(':') != std::string_view::npos) {
+  } else if (reference.substr(0, reference.find_first_of("/?#")).contains(':')) {
     TRY_ASSIGN(next, parse(reference));
   } else {
     set_target(next, reference);

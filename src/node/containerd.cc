@@ -215,13 +215,13 @@ Result<ContainerdOptions> last_containerd_options(const std::string& folder) {
   options.cni_config_folder = setting("conf_dir");
   options.cni_program_folder = setting("bin_dir") + setting("bin_dirs");  // The file has one of them.
   options.sandbox_image = setting("sandbox_image");
-  options.confines_by_selinux = text.find("enable_selinux = true") != std::string::npos;
+  options.confines_by_selinux = text.contains("enable_selinux = true");
   if (setting("imports").starts_with(kUsualDropInFolder)) options.drop_in_folders.emplace_back(kUsualDropInFolder);
   return options;
 }
 
 bool copies_images(const std::string& folder) {
-  return linux::read_file(folder + "/config.toml").value_or("").find(R"(snapshotter = "native")") != std::string::npos;
+  return linux::read_file(folder + "/config.toml").value_or("").contains(R"(snapshotter = "native")");
 }
 
 Status check_containerd_folder(const std::string& folder) {

@@ -25,7 +25,7 @@ bool log_shows_damaged_database(std::string_view log) {
   if (start == std::string_view::npos) return false;
   bool has_panicked = false;
   for (const std::string_view line : split(log.substr(start), '\n')) {
-    const auto has = [&](std::string_view text) { return line.find(text) != std::string_view::npos; };
+    const auto has = [&](std::string_view text) { return line.contains(text); };
     if (has(R"( msg="failed to load plugin)") && (has("invalid database") || has("checksum error"))) return true;
     has_panicked = has_panicked || line.starts_with("panic: ") || line.starts_with("unexpected fault address");
     // The innermost frame outside Go's runtime decides.

@@ -192,7 +192,7 @@ Status ensure_dns_service(client::Client client, const std::vector<std::string>&
   if (addresses.size() > 1) {
     service.spec.ip_family_policy = "RequireDualStack";
     for (const std::string& address : addresses) {
-      service.spec.ip_families.emplace_back(address.find(':') == std::string::npos ? "IPv4" : "IPv6");
+      service.spec.ip_families.emplace_back(address.contains(':') ? "IPv6" : "IPv4");
     }
   }
   const auto port = [&](const char* name, const char* protocol, int number) {

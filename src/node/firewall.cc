@@ -26,7 +26,7 @@ HostFilters find_host_filters(bool ipv6, Blocked blocked) {
   const nft::Hook suspect = blocked == Blocked::kInput ? nft::Hook::kInput : nft::Hook::kForward;
   HostFilters found;
   const auto legacy = linux::read_file(ipv6 ? "/proc/net/ip6_tables_names" : "/proc/net/ip_tables_names");
-  found.has_iptables = legacy.ok() && legacy->find("filter") != std::string::npos;
+  found.has_iptables = legacy.ok() && legacy->contains("filter");
   auto socket = nft::Socket::open();
   if (!socket.ok()) return found;
   for (const nft::ListedTable& listed : socket->tables().value_or({})) {

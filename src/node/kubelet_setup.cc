@@ -101,7 +101,7 @@ Status remove_kubelet_folders(const config::DataFolder& options, bool keep_data)
 
 std::vector<std::string> published_addresses(const NodeSettings& node, std::vector<std::string> addresses) {
   if (!node.machine.follows_addresses || node.ingress || addresses.size() < 2) return addresses;
-  const bool is_ipv6 = addresses.back().find(':') != std::string::npos;
+  const bool is_ipv6 = addresses.back().contains(':');
   const auto has_family = [&](const IpPrefix& range) { return range.address.is_ipv6() == is_ipv6; };
   const config::ClusterNetwork& network = node.machine.network;
   if (std::ranges::none_of(network.pod_ranges, has_family) && std::ranges::none_of(network.service_ranges, has_family))
@@ -110,7 +110,7 @@ std::vector<std::string> published_addresses(const NodeSettings& node, std::vect
 }
 
 std::vector<std::string> shown_addresses(const std::vector<std::string>& own, std::vector<std::string> public_ones) {
-  const auto is_ipv6 = [](const std::string& address) { return address.find(':') != std::string::npos; };
+  const auto is_ipv6 = [](const std::string& address) { return address.contains(':'); };
   for (const std::string& address : own) {
     if (std::ranges::count(public_ones, is_ipv6(address), is_ipv6) == 0) public_ones.push_back(address);
   }

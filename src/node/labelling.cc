@@ -83,7 +83,7 @@ Result<bool> confines_pods(const NodeSettings& node) {
         "container-selinux");
   }
   const auto earlier = linux::read_file(node.machine.containerd_folder() + "/config.toml");
-  return !node.runtime.selinux.empty() || !earlier.ok() || earlier->find("enable_selinux = true") != std::string::npos;
+  return !node.runtime.selinux.empty() || !earlier.ok() || earlier->contains("enable_selinux = true");
 }
 
 Status label_node_folders(const NodeSettings& node) {

@@ -36,9 +36,8 @@ constexpr Forwarding kForwarding[] = {
 };
 
 bool is_needed(const Forwarding& forwarding, const NodeNetworkOptions& options) {
-  return std::ranges::any_of(options.networks, [&](const std::string& network) {
-    return (network.find(':') != std::string::npos) == forwarding.ipv6;
-  });
+  return std::ranges::any_of(options.networks,
+                             [&](const std::string& network) { return (network.contains(':')) == forwarding.ipv6; });
 }
 
 /// In the network's folder: a line for each link whose accept_ra the node has raised from 1 to 2.
@@ -136,7 +135,7 @@ Status remove_idle_portmap_chains() {
 /// other nodes, and that the plugin no longer knows of when the pod goes.
 Status remove_bridge_masquerading(const std::string& conflist) {
   const auto text = linux::read_file(conflist);
-  if (!text.ok() || text->find("\"ipMasq\": true") == std::string::npos) return {};
+  if (!text.ok() || !text->contains("\"ipMasq\": true")) return {};
   TRY_ASSIGN(const auto rules, nat_rules());
   std::vector<std::vector<std::string>> jumps;
   std::vector<std::string> chains;

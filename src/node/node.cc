@@ -63,8 +63,7 @@ const api::corev1::NodeCondition* readiness(const api::corev1::Node& node) {
 /// As the runtime reports it, alone: other problems stand before or behind it with a comma between.
 bool lacks_only_a_network_plugin(const std::string& message) {
   return message.starts_with("container runtime network not ready: ") &&
-         message.find("reason:NetworkPluginNotReady ") != std::string::npos &&
-         message.find(", container runtime") == std::string::npos;
+         message.contains("reason:NetworkPluginNotReady ") && !message.contains(", container runtime");
 }
 
 std::vector<std::string> addresses_in_status(const api::corev1::Node& node, std::string_view types) {

@@ -85,7 +85,7 @@ Result<std::unique_ptr<overlay::Overlay>> start_node_overlay(
   overlay::OverlayOptions overlay;
   overlay.interface.iface = node.overlay->interfaces(addresses);
   for (const std::string& address : node.overlay->external_addresses)
-    (address.find(':') == std::string::npos ? overlay.public_ip : overlay.public_ipv6) = address;
+    (!address.contains(':') ? overlay.public_ip : overlay.public_ipv6) = address;
   overlay.wireguard_key_file = data.network_folder() + "/wireguard.key";
   overlay.ip_masq = true;
   overlay.trusted_sources = node.overlay->trusted_sources;

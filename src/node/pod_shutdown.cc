@@ -42,8 +42,7 @@ Status repeat_if_shim_closed(const std::function<Status()>& stop) {
   constexpr int kMaxAttempts = 4;
   for (int attempt = 1;; ++attempt) {
     Status status = stop();
-    if (status.ok() || attempt == kMaxAttempts || status.message().find("ttrpc: closed") == std::string::npos)
-      return status;
+    if (status.ok() || attempt == kMaxAttempts || !status.message().contains("ttrpc: closed")) return status;
     std::this_thread::sleep_for(std::chrono::milliseconds(250) * attempt);
   }
 }

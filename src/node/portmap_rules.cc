@@ -54,9 +54,9 @@ Status delete_portmap_rules(const std::string& family) {
       if (!is_of_portmap(chain)) continue;
       rules += fmt::format("flush chain {} nat {}\n", family, chain);
       chains += fmt::format("delete chain {} nat {}\n", family, chain);
-    } else if (!is_of_portmap(chain) && line.find("jump CNI-HOSTPORT-") != std::string_view::npos) {
+    } else if (!is_of_portmap(chain) && line.contains("jump CNI-HOSTPORT-")) {
       rules += fmt::format("delete rule {} nat {} handle {}\n", family, chain, words.back());
-    } else if (!is_of_portmap(chain) && !chain.empty() && line.find("# handle") != std::string_view::npos) {
+    } else if (!is_of_portmap(chain) && !chain.empty() && line.contains("# handle")) {
       return Status::unavailable("it also has other rules; load them with iptables, or move them to another table");
     }
   }
@@ -72,7 +72,7 @@ Result<std::map<std::string, std::string>> sandboxes_with_rules(bool may_delete)
     if (!socket.chain({family, "nat"}, kEntryChain).ok()) continue;
     const auto listing = run_firewall_tool({fmt::format("{}tables", name), "--wait", "-t", "nat", "-S"});
     if (!listing.ok()) {
-      if (!may_delete || listing.status().message().find("incompatible") == std::string::npos) return listing.status();
+      if (!may_delete || !listing.status().message().contains("incompatible")) return listing.status();
       TRY(delete_portmap_rules(name).with_context("iptables cannot read the table nat, which nft has loaded"));
       continue;
     }

@@ -34,7 +34,7 @@ bool defaults_to_http(const std::string& authority) {
 std::string endpoint_url(const std::string& endpoint) {
   const std::string authority = authority_of(endpoint);
   std::string url = endpoint;
-  if (url.find("://") == std::string::npos) url.insert(0, defaults_to_http(authority) ? "http://" : "https://");
+  if (!url.contains("://")) url.insert(0, defaults_to_http(authority) ? "http://" : "https://");
   if (authority == "docker.io") url.replace(url.find("://") + 3, authority.size(), kHubServer);
   while (url.ends_with('/')) url.pop_back();
   return url;
@@ -156,7 +156,7 @@ std::string hosts_file_text(const Registries& registries, const std::string& hos
     // containerd appends /v2 to a path that does not end with it.
     if (registries.whole_urls.contains(url) ||
         registries.whole_urls.contains(replace_all(url, "https://", "http://")) ||
-        (url.find("/v2/") != std::string::npos && !url.ends_with("/v2/")))
+        (url.contains("/v2/") && !url.ends_with("/v2/")))
       text += "  override_path = true\n";
     text += tls_lines(registries, authority_of(url), "  ");
   }

@@ -31,7 +31,7 @@ std::filesystem::path own_link_target(const std::filesystem::path& link) {
   const std::filesystem::path target = std::filesystem::read_symlink(link, error);
   const std::string folder = target.parent_path();
   const bool is_own = std::ranges::count(kPackagedCniPrograms, folder) > 0 || folder.ends_with("/programs/cni") ||
-                      folder.find(host::kShippedFolderName) != std::string::npos;
+                      folder.contains(host::kShippedFolderName);
   return is_own ? target : std::filesystem::path();
 }
 

@@ -30,8 +30,6 @@ constexpr std::string_view kNoBucket = "bucket does not exist";
 /// The service protects itself from the OOM killer, which its children inherit.
 constexpr const char* kLauncher = R"(echo 500 >/proc/self/oom_score_adj; cd "$0" && exec nice restic "$@")";
 
-bool contains(std::string_view text, std::string_view part) { return text.find(part) != std::string_view::npos; }
-
 int64_t number_at(const std::vector<std::string_view>& words, size_t index) {
   int64_t number = 0;
   if (index < words.size()) std::from_chars(words[index].data(), words[index].data() + words[index].size(), number);
@@ -54,7 +52,7 @@ std::string cause_in(std::string_view output) {
   const std::vector<std::string_view> lines = split_list(output, '\n');
   std::string_view cause = lines.empty() ? "restic has ended without a message" : lines.front();
   for (const std::string_view mark : {std::string_view("error"), kRetrying, std::string_view("Fatal: ")}) {
-    const auto found = std::ranges::find_if(lines, [&](std::string_view line) { return contains(line, mark); });
+    const auto found = std::ranges::find_if(lines, [&](std::string_view line) { return line.contains(mark); });
     if (found != lines.end()) cause = *found;
   }
   if (cause.starts_with("{")) cause = cause.substr(std::min(cause.find("Fatal: "), cause.size() - 1));
@@ -66,7 +64,7 @@ std::string cause_in(std::string_view output) {
 /// restic retries these, too, although no retry can help.
 bool is_lasting_refusal(std::string_view output) {
   constexpr std::string_view kCauses[] = {kNoBucket, "x509: ", "signature we calculated", "Access Key Id you provided"};
-  return std::ranges::any_of(kCauses, [&](std::string_view cause) { return contains(output, cause); });
+  return std::ranges::any_of(kCauses, [&](std::string_view cause) { return output.contains(cause); });
 }
 
 /// Decides when a run has become hopeless. restic itself retries a request for a quarter of an hour.
@@ -81,7 +79,7 @@ class Watchdog {
     const bool is_retrying = retry != output.npos && output.find("operation successful after", retry) == output.npos;
     if (!is_retrying) succeeded_at_ = now;
     if (is_retrying && (now - succeeded_at_ > timeout_ || is_lasting_refusal(output.substr(retry))))
-      return {contains(output, kNoBucket) ? Reason::kNotFound : Reason::kServiceUnavailable,
+      return {output.contains(kNoBucket) ? Reason::kNotFound : Reason::kServiceUnavailable,
               cause_in(output.substr(retry))};
     if (now - worked_at_ > timeout_) return Status::timeout("the storage does not answer (backup-idle-timeout)");
     return output.size() < kMaxOutputBytes ? Status() : Status::internal(cause_in(output));
@@ -106,15 +104,15 @@ void append_new_output(const Descriptor& file, std::string& output) {
 bool lacks_repository(std::string_view output) {
   constexpr std::string_view kCauses[] = {"repository does not exist", "key does not exist", kNoBucket, "no such file",
                                           "file does not exist",       "/> does not exist"};
-  return contains(output, "unable to open config file") &&
-         std::ranges::any_of(kCauses, [&](std::string_view cause) { return contains(output, cause); });
+  return output.contains("unable to open config file") &&
+         std::ranges::any_of(kCauses, [&](std::string_view cause) { return output.contains(cause); });
 }
 
 /// Whether restic has only missed files that were deleted while it ran.
 bool has_only_lost_files(std::string_view output) {
   const std::vector<std::string_view> lines = split_list(output, '\n');
   return std::ranges::all_of(lines, [](std::string_view line) {
-    return !line.starts_with("error") || contains(line, "no such file or directory");
+    return !line.starts_with("error") || line.contains("no such file or directory");
   });
 }
 
@@ -182,9 +180,9 @@ Restic::Ended Restic::run_once(const std::vector<std::string>& arguments, const 
 Restic::Ended Restic::run(const std::vector<std::string>& arguments, const std::string& folder) const {
   Ended ended = run_once(arguments, folder);
   // `unlock` removes only the locks of processes that have ended here, and those that are half an hour old.
-  if (!ended.status.ok() && contains(ended.output, "already locked") && run_once({"unlock"}, "/").status.ok())
+  if (!ended.status.ok() && ended.output.contains("already locked") && run_once({"unlock"}, "/").status.ok())
     ended = run_once(arguments, folder);
-  if (!ended.status.ok() && contains(ended.output, "wrong password"))
+  if (!ended.status.ok() && ended.output.contains("wrong password"))
     ended.status = Status::unauthorized("RESTIC_PASSWORD is not the one with which these backups were made");
   return ended;
 }
@@ -261,7 +259,7 @@ Status Restic::delete_all() const {
 
 Status Restic::restore(const std::string& id, const std::string& target) const {
   Ended ended = run({"restore", "--sparse", "--no-lock", "--verify", "--target=" + target, "--", id});
-  if (contains(ended.output, "unknown flag: --sparse"))  // restic 0.14
+  if (ended.output.contains("unknown flag: --sparse"))  // restic 0.14
     ended = run({"restore", "--no-lock", "--verify", "--target=" + target, "--", id});
   // restic continues after a file that it cannot write, and in the end only counts those.
   const size_t skipped = ended.output.find("ignoring error for ");

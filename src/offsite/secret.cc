@@ -44,7 +44,7 @@ bool is_remote_address(std::string_view text) {
 }
 
 Status check_address(const std::string& address) {
-  if (address.starts_with("rest:") && address.find('@') != std::string::npos)
+  if (address.starts_with("rest:") && address.contains('@'))
     return Status::bad_request("put the login into the secret file, as RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD");
   const size_t scheme = address.find("//");
   const std::string rest = address.substr(scheme == std::string::npos ? 0 : scheme + 2);

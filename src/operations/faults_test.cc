@@ -564,7 +564,7 @@ TEST(InstallTest, ARunningNodeGetsItsJoinCommandBackIfTheNewOneFails) {
   Installation node{.program = machine.program, .is_node = true, .join_arguments = "own"};
   ASSERT_TRUE(install({machine.host}, node).ok());
   machine.host.service_manager = [&, usual = machine.host.service_manager](const std::vector<std::string>& words) {
-    const bool fails = words.front() == "restart" && machine.read(file).find("other") != std::string::npos;
+    const bool fails = words.front() == "restart" && machine.read(file).contains("other");
     return fails ? Result<std::string>(Status::internal("refused")) : usual(words);
   };
   node.join_arguments = "other";

@@ -71,7 +71,7 @@ Result<AnnotationNames> AnnotationNames::make(std::string prefix) {
   if (!prefix.ends_with('/') && !prefix.ends_with('-')) prefix += '-';
   const std::string domain = prefix.substr(0, prefix.find('/'));
   const std::string rest = prefix.substr(domain.size() + 1);
-  const bool valid = domain.find('.') != std::string::npos && std::ranges::all_of(domain, is_domain_character) &&
+  const bool valid = domain.contains('.') && std::ranges::all_of(domain, is_domain_character) &&
                      std::ranges::all_of(rest, [](char c) { return is_domain_character(c) && c != '.'; });
   if (!valid) {
     return Status::bad_request(fmt::format("the annotation prefix \"{}\" is not of the form domain/name", prefix));

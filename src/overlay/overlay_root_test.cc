@@ -47,7 +47,7 @@ constexpr test::Eventually eventually{.limit = std::chrono::seconds(15), .pause 
 /// A datagram socket of the namespace it was made in.
 class Udp {
  public:
-  explicit Udp(const std::string& address) : ipv6_(address.find(':') != std::string::npos) {
+  explicit Udp(const std::string& address) : ipv6_(address.contains(':')) {
     fd_ = ::socket(ipv6_ ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     const timeval limit{0, 100'000};
     ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
@@ -84,7 +84,7 @@ class Udp {
  private:
   static std::pair<sockaddr_storage, socklen_t> endpoint(const std::string& text) {
     sockaddr_storage out{};
-    if (text.find(':') != std::string::npos) {
+    if (text.contains(':')) {
       auto* six = reinterpret_cast<sockaddr_in6*>(&out);
       six->sin6_family = AF_INET6;
       six->sin6_port = htons(kPort);

@@ -123,7 +123,7 @@ Findings ApiServers::without_account_key(const std::string& key_id) {
     const auto keys = server.client.raw().get_path("/openid/v1/jwks");
     if (!keys.ok()) {
       findings.push_back(fmt::format("{} cannot be asked: {}", server.url, keys.status().message()));
-    } else if (keys->find(key_id) == std::string::npos) {
+    } else if (!keys->contains(key_id)) {
       findings.push_back(fmt::format("{} does not accept the new key, which is in sa.pub", server.url));
     }
   }
@@ -134,7 +134,7 @@ Findings ApiServers::without_authority(const std::string& name, const std::strin
   Findings findings;
   const std::string wanted(trimmed(authority_pem));
   const auto check = [&](const std::string& ns, const std::string& map, const std::string& text) {
-    if (text.find(wanted) == std::string::npos) {
+    if (!text.contains(wanted)) {
       findings.push_back(fmt::format("config map {}/{} does not hold the new CA", ns, map));
     }
   };

@@ -17,7 +17,7 @@ namespace {
 Result<std::string> server_for_user(const config::Machine& machine, const Pki& pki, const KubeconfigRequest& request) {
   const std::string& given = request.server;
   const std::string& own_certificate = request.serving_certificate_file;
-  if (given.find("://") != std::string::npos) return given;
+  if (given.contains("://")) return given;
   TRY_ASSIGN(const client::Kubeconfig own, client::load_kubeconfig({machine.kubeconfig_file()}));
   TRY_ASSIGN(const client::ClientConfig local, client::client_config(own));
   const std::string& url = local.transport.base_url;

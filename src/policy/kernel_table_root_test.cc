@@ -257,7 +257,7 @@ TEST_F(KernelTableRootTest, TellsWhenRulesAreLostAndLeavesNothing) {
   ASSERT_TRUE(linux::run_program({"nft", "flush", "ruleset"}).ok());
   for (int i = 0; i < 200 && lost_ == 0; ++i) std::this_thread::sleep_for(milliseconds(10));
   EXPECT_GT(lost_, 0);
-  EXPECT_FALSE(table_->apply(model_.take_changes()).ok() && ruleset().find("deny") != std::string::npos);
+  EXPECT_FALSE(table_->apply(model_.take_changes()).ok() && ruleset().contains("deny"));
   ok(table_->replace(model_.everything()));
   check_matrix();
   EXPECT_GT(denied_, 0);

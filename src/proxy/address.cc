@@ -39,8 +39,8 @@ std::optional<HostPort> parse_host_port(std::string_view text, uint16_t default_
     }
     if (host.starts_with('[') && host.ends_with(']')) {
       host = host.substr(1, host.size() - 2);
-      if (host.find(':') == std::string_view::npos) return std::nullopt;
-    } else if (host.find(':') != std::string_view::npos) {
+      if (!host.contains(':')) return std::nullopt;
+    } else if (host.contains(':')) {
       return std::nullopt;
     }
   }

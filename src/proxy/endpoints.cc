@@ -16,7 +16,7 @@ std::vector<SlicePointer> api_slices(const std::vector<std::string>& endpoints) 
     const std::optional<HostPort> endpoint = parse_host_port(text, 0);
     if (!endpoint) continue;
     api::discoveryv1::EndpointSlice slice;
-    slice.address_type = endpoint->address.find(':') == std::string::npos ? "IPv4" : "IPv6";
+    slice.address_type = endpoint->address.contains(':') ? "IPv6" : "IPv4";
     slice.endpoints.emplace_back().addresses = {endpoint->address};
     slice.ports.emplace_back().name = "https";
     slice.ports.back().port = endpoint->port;

@@ -99,7 +99,7 @@ TEST(RulesTest, BehindNatALoadBalancerIsServedAndRestrictedAtTheNodesOwnAddress)
   service->spec.load_balancer_source_ranges = {"198.51.100.0/24"};
   const auto count = [&](const NodeView& node, const char* address) {
     return std::ranges::count_if(lines({service, {make_slice("web", kTwo)}}, false, node),
-                                 [&](const std::string& line) { return line.find(address) != std::string::npos; });
+                                 [&](const std::string& line) { return line.contains(address); });
   };
   NodeView behind = kNode;
   behind.nat_addresses = {*parse_address("203.0.113.9")};

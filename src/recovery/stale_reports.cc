@@ -12,7 +12,7 @@ backup::EntryFilter without_stale_reports(backup::EntryFilter next) {
   return [next = std::move(next)](store::SnapshotEntry& entry) -> Result<bool> {
     const bool is_marked =
         (entry.key.starts_with("/registry/leases/kube-system/") || entry.key.starts_with("/registry/minions/")) &&
-        entry.value->find(health::kProblemsKey) != std::string::npos;
+        entry.value->contains(health::kProblemsKey);
     if (is_marked && entry.key.starts_with("/registry/leases/")) return false;
     if (is_marked) {
       if (auto node = apiserver::decode_stored(api::resource_of<api::corev1::Node>(), *entry.value); node.ok()) {

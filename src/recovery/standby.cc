@@ -35,7 +35,7 @@ std::string copy_file(const std::string& folder) { return folder + "/state.backu
 /// The URL of `server` with another host.
 std::string with_host(const std::string& server, const std::string& address) {
   const std::string port = server.substr(server.rfind(':'));
-  return address.find(':') == std::string::npos ? "https://" + address + port : "https://[" + address + "]" + port;
+  return !address.contains(':') ? "https://" + address + port : "https://[" + address + "]" + port;
 }
 
 Status refusal_of(const net::Response& response) {

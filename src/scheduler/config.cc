@@ -95,7 +95,7 @@ void read_fit(Reader& reader, FitArgs& args) {
   for (size_t i = 0; i < args.ignored_resource_groups.size(); ++i) {
     const std::string& group = args.ignored_resource_groups[i];
     const Path path = reader.at("ignoredResourceGroups").index(i);
-    if (group.find('/') != std::string::npos) errors.invalid(path, group, "resource group name can't contain '/'");
+    if (group.contains('/')) errors.invalid(path, group, "resource group name can't contain '/'");
     api::validation::check_qualified_name(group, path, errors);
   }
   reader.object("scoringStrategy", [&](Reader& strategy) {

@@ -22,8 +22,7 @@ constexpr std::string_view kAnyAddress = "0.0.0.0";
 
 /// Huge pages, volumes to attach, and everything with a domain: counted by name.
 bool is_scalar(std::string_view name) {
-  return name.starts_with("hugepages-") || name.starts_with("attachable-volumes-") ||
-         name.find('/') != std::string_view::npos;
+  return name.starts_with("hugepages-") || name.starts_with("attachable-volumes-") || name.contains('/');
 }
 
 void raise_all(api::Map<Saturating>& into, const api::Map<Saturating>& from) {

@@ -67,7 +67,7 @@ TEST_F(QueueTest, TellsWhatBringsPodsAndWhoHoldsThemUp) {
   Metrics metrics;
   metrics.serve("default-scheduler", {"first"});
   Queue queue(profiles_, cache_, {}, &metrics);
-  const auto told = [&](const std::string& line) { return metrics.print().find(line + "\n") != std::string::npos; };
+  const auto told = [&](const std::string& line) { return metrics.print().contains(line + "\n"); };
   const std::string held_up = "scheduler_unschedulable_pods{plugin=\"first\",profile=\"default-scheduler\"} ";
   queue.put(make_info("a"), 0s);
   EXPECT_TRUE(told("scheduler_queue_incoming_pods_total{queue=\"active\",event=\"UnschedulablePodAdd\"} 1"));

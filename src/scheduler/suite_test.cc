@@ -42,7 +42,7 @@ class Gate final : public net::Transport {
   Result<net::Response> round_trip(const net::Request& request, std::stop_token stop) override {
     const bool deletion = request.method == "DELETE";
     if (deletion) deletions_.wait(Deletions::kWait);
-    const bool marks_victim = request.body.find(api::corev1::kDisruptionTarget) != std::string::npos;
+    const bool marks_victim = request.body.contains(api::corev1::kDisruptionTarget);
     if ((closed && request.path().ends_with("/binding")) || (deletion && deletions_ == Deletions::kFail) ||
         (marks_victim && refuses_marks)) {
       ++refused;
@@ -326,9 +326,7 @@ TEST_F(SchedulerSuite, PreemptsOnOneNodeThoughDeletionsTakeTheirTime) {
   }
   create_pod("ending", asking("{cpu: 1}", ", priority: 200"));
   ASSERT_TRUE(bound("ending"));
-  const auto told = [&](const std::string& line) {
-    return scheduler_->metrics().find(line + "\n") != std::string::npos;
-  };
+  const auto told = [&](const std::string& line) { return scheduler_->metrics().contains(line + "\n"); };
   const std::string refusals =
       "scheduler_schedule_attempts_total{profile=\"default-scheduler\",result=\"unschedulable\"} ";
   gate_->have_deletions(Gate::Deletions::kWait);

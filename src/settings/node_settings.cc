@@ -122,7 +122,7 @@ std::vector<std::string> reserved_ports(const Resolution& in, const node::NodeSe
   if (etcd_ports) ports.insert(ports.end(), {"2379", "2380"});
   if (node.ingress)
     ports.insert(ports.end(), {std::to_string(node.ingress->http_port), std::to_string(node.ingress->https_port)});
-  if (const std::string& address = in.values.proxy_healthz_bind_address; address.find(':') != std::string::npos)
+  if (const std::string& address = in.values.proxy_healthz_bind_address; address.contains(':'))
     ports.push_back(address.substr(address.rfind(':') + 1));
   std::set<std::string> unique;
   for (const std::string& port : ports) {

@@ -176,7 +176,7 @@ void note_what_stays(const K3sInstallation& k3s, Conversion& conversion) {
   if (!k3s.is_agent && !k3s_disables(k3s.settings, "runtimes"))
     notes.push_back(
         {"RuntimeClass", "k3s's classes, such as nvidia, do not exist: create those that pods name (docs/node.md)"});
-  const auto names_k3s = [](const std::string& text) { return text.find("/rancher/k3s/") != std::string::npos; };
+  const auto names_k3s = [](const std::string& text) { return text.contains("/rancher/k3s/"); };
   for (const auto& [name, value] : conversion.translation.settings.as_object()) {
     const bool is_registries = name == "registry-config" && names_k3s(conversion.files[value.as_string()]);
     if (is_registries || names_k3s(api::to_json(value)))

@@ -56,7 +56,7 @@ std::string sandbox_image_of(const Node& node) {
   for (const auto& image : node.status.images) {
     for (const std::string& name : image.names) {
       if (name == node::kBuiltInSandboxImage) return name;
-      if (name.find("pause:") != std::string::npos) found = name;
+      if (name.contains("pause:")) found = name;
     }
   }
   return found;

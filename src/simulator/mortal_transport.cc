@@ -5,7 +5,7 @@ namespace {
 
 Status dead() { return Status::unavailable("the process has died"); }
 
-bool is_event(const net::Request& request) { return request.path().find("/events") != std::string_view::npos; }
+bool is_event(const net::Request& request) { return request.path().contains("/events"); }
 
 bool is_write(const net::Request& request) { return request.method != "GET" && !is_event(request); }
 

@@ -108,8 +108,7 @@ class Violations : public Quiet {
     options.meddle = std::move(meddle);
     const auto report = simulate(scenario, options);
     if (!report.ok()) return ::testing::AssertionFailure() << report.status().to_string();
-    const bool seen =
-        std::ranges::any_of(report->violations, [&](const auto& each) { return each.find(text) != std::string::npos; });
+    const bool seen = std::ranges::any_of(report->violations, [&](const auto& each) { return each.contains(text); });
     if (seen) return ::testing::AssertionSuccess();
     return ::testing::AssertionFailure() << "found only:\n" << joined(report->violations);
   }

@@ -509,7 +509,7 @@ TEST_F(EtcdStoreTest, CertificatesAreReadAgainWhenTheyAreReplaced) {
   Status refused;
   ASSERT_TRUE(eventually([&] {
     refused = store->current_revision().status();
-    return refused.message().find("does not trust the client certificate") != std::string::npos;
+    return refused.message().contains("does not trust the client certificate");
   })) << refused.to_string();
   write("client", issue(trusted));
   EXPECT_TRUE(eventually([&] { return store->current_revision().ok(); }))

@@ -116,8 +116,8 @@ TEST_F(SqliteTroubleTest, ASlowDiskIsNamedInTheLogOnceAMinute) {
     ASSERT_TRUE(store.ok()) << store.status().to_string();
     for (int i = 0; i < 40; ++i) ASSERT_TRUE((*store)->put("/" + std::to_string(i), share("v"), 0).ok());
   }
-  const auto slow = std::ranges::count_if(
-      LogLines::lines(), [](const std::string& line) { return line.find("disk is slow") != std::string::npos; });
+  const auto slow =
+      std::ranges::count_if(LogLines::lines(), [](const std::string& line) { return line.contains("disk is slow"); });
   EXPECT_EQ(slow, 2) << "80 seconds of syncs";
 }
 

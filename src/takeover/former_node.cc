@@ -112,8 +112,7 @@ std::vector<pid_t> shims_of(std::string_view socket) {
   std::vector<pid_t> shims = linux::all_processes();
   std::erase_if(shims, [&](pid_t pid) {
     const std::vector<std::string> words = linux::command_line_of(pid);
-    return words.empty() || words[0].find("containerd-shim") == std::string::npos ||
-           std::ranges::count(words, socket) == 0;
+    return words.empty() || !words[0].contains("containerd-shim") || std::ranges::count(words, socket) == 0;
   });
   return shims;
 }
@@ -188,8 +187,7 @@ Status remove_iptables_rules(const std::vector<std::string_view>& marks) {
     const std::string rules = save ? linux::run_program({*save}).value_or("") : "";
     std::vector<std::string_view> lines = split(rules, '\n');
     const auto is_marked = [&](std::string_view line) {
-      return std::ranges::any_of(marks,
-                                 [&](std::string_view mark) { return line.find(mark) != std::string_view::npos; });
+      return std::ranges::any_of(marks, [&](std::string_view mark) { return line.contains(mark); });
     };
     if (std::erase_if(lines, is_marked) == 0) continue;
     TRY(linux::run_program({replace_all(*save, "-save", "-restore")}, {.input = join_texts(lines, "\n")}).status());

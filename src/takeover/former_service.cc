@@ -65,7 +65,7 @@ bool is_added_dependency(std::string_view line) {
   const std::string_view value = line.substr(equals + 1);
   if (line.starts_with("Exec")) {
     return !value.empty() && !value.ends_with("modprobe br_netfilter") && !value.ends_with("modprobe overlay") &&
-           value.find("nm-cloud-setup") == std::string_view::npos;
+           !value.contains("nm-cloud-setup");
   }
   return !std::ranges::all_of(split_list(value, ' '), [](std::string_view unit) {
     return is_among("network.target network-online.target containerd.service", unit);
@@ -93,7 +93,7 @@ void inspect_host_jobs(const FormerService& service, Report& report) {
     if (is_own || !std::filesystem::is_regular_file(target, error)) continue;
     const std::string text = linux::read_file(file, kMaxScriptBytes).value_or("");
     for (const std::string_view mark : split(marks, ',')) {
-      if (text.find(mark) != std::string::npos)
+      if (text.contains(mark))
         report.loss(
             file, fmt::format("uses `{}`, which no longer concerns the running cluster (docs/migrating.md#equivalents)",
                               mark));

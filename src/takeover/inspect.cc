@@ -148,13 +148,13 @@ void inspect_objects(const Former& former, const Objects& objects, Report& repor
       report.loss(driver.title(), "its volumes are not mounted with an SELinux context");
   }
   for (const StoredObject& deployer : objects.find("/registry/deployments/", "longhorn-driver-deployer")) {
-    if (api::to_json(deployer.value).find("KUBELET_ROOT_DIR") == std::string::npos)
+    if (!api::to_json(deployer.value).contains("KUBELET_ROOT_DIR"))
       report.loss(deployer.title(),
                   "looks for a process named kubelet or k3s: set csi.kubeletRootDir in Longhorn's chart");
   }
   for (const StoredObject& scraper :
        objects.find("/registry/deployments/", "kubelet-preferred-address-types=ExternalIP")) {
-    if (api::to_json(scraper.value).find("kubelet-insecure-tls") == std::string::npos)
+    if (!api::to_json(scraper.value).contains("kubelet-insecure-tls"))
       report.loss(
           scraper.title(),
           "the kubelets' certificates lack an ExternalIP: put InternalIP first in --kubelet-preferred-address-types");

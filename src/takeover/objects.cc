@@ -46,7 +46,7 @@ std::vector<StoredObject> Objects::find(std::string_view prefix, std::string_vie
   for (auto each = state_.entries.lower_bound(prefix); each != state_.entries.end() && each->first.starts_with(prefix);
        ++each) {
     const SharedBytes bytes = bytes_of(each->second).value_or(nullptr);
-    if (!bytes || bytes->find(text) == std::string::npos) continue;
+    if (!bytes || !bytes->contains(text)) continue;
     if (auto value = backup::stored_object(*bytes); value.ok() && value->is_object())
       found.push_back({each->first, std::move(*value)});
   }

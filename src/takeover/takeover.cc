@@ -137,8 +137,7 @@ class Takeover {
         options_.first_server.empty() && !former_.is_server ? former_.server_url : options_.first_server;
     if (given.empty())
       return former_.is_server ? Status() : Status::bad_request("name the cluster's server with --first-server");
-    const bool has_port =
-        given.find("://") != std::string::npos || (given.find(':') != std::string::npos && !IpAddress::parse(given));
+    const bool has_port = given.contains("://") || (given.contains(':') && !IpAddress::parse(given));
     TRY_ASSIGN(first_server_, join::server_url(has_port ? given : url_of(given)));
     return {};
   }
@@ -353,7 +352,7 @@ class Takeover {
     std::string reason;
     const auto is_ready = [&] {
       const auto node = cluster.get<api::corev1::Node>("", former_.node_name);
-      const bool is_ours = node.ok() && node->status.node_info.kubelet_version.find("+trireme") != std::string::npos;
+      const bool is_ours = node.ok() && node->status.node_info.kubelet_version.contains("+trireme");
       const auto* ready = is_ours ? api::find_condition(node->status.conditions, api::corev1::kNodeReady) : nullptr;
       reason = ready != nullptr ? ready->message : "its kubelet has not reported";
       return ready != nullptr && ready->status == api::corev1::kConditionTrue;

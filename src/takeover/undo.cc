@@ -39,7 +39,7 @@ bool is_derived(const StoredObject& object) {
   return is_among(kKinds, kind) || object.label("kubernetes.io/bootstrapping") == "rbac-defaults" ||
          (!list_at(object.value, {"metadata", "ownerReferences"}).empty() &&
           (kind == "Pod" || kind == "ReplicaSet" || kind == "ControllerRevision")) ||
-         (is_role && (name.starts_with("kubeadm:") || name.find("trireme") != std::string_view::npos)) ||
+         (is_role && (name.starts_with("kubeadm:") || name.contains("trireme"))) ||
          (is_system && (kind == "ServiceAccount" || name.starts_with("trireme-") ||
                         !object.label("trireme.dev/manifest").empty())) ||
          object.value.text_at({"type"}) == "bootstrap.kubernetes.io/token" ||

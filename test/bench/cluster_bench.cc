@@ -94,7 +94,7 @@ double pod_start_ms(net::Transport& transport, const std::string& name) {
   if (!created.ok() || created->status != 201) fail("creating a pod failed");
   while (milliseconds_since(begun) < 60'000) {
     auto pod = transport.round_trip(request("GET", "/api/v1/namespaces/default/pods/" + name));
-    if (pod.ok() && pod->body.find(R"("phase":"Running")") != std::string::npos) return milliseconds_since(begun);
+    if (pod.ok() && pod->body.contains(R"("phase":"Running")")) return milliseconds_since(begun);
     std::this_thread::sleep_for(std::chrono::milliseconds(2));
   }
   fail("the pod did not start");

@@ -295,7 +295,7 @@ class Kubelet {
     const auto is_open = std::make_shared<bool>();
     call.on_status = [this, &watch, is_open](int status) {
       // The node has no pod in that namespace any more.
-      watch.is_ended = status == 403 && watch.path.find("/configmaps") != std::string::npos;
+      watch.is_ended = status == 403 && watch.path.contains("/configmaps");
       if (status == 403 && !watch.is_ended) fail("a node may not watch " + watch.path);
       *is_open = status == 200;
       if (*is_open && !watch.version.empty() && &watch == &watches_.front()) note_progress(has_pods_);

@@ -231,14 +231,14 @@ inline void add_volume_and_claim(net::Transport& api, int number) {
 
 inline bool are_bound(net::Transport& api, int units) {
   const std::string path = path_of("/api/v1", fmt::format("persistentvolumeclaims/c{}", units - 1));
-  return units == 0 || must(api.round_trip(request("GET", path))).body.find(R"("phase":"Bound")") != std::string::npos;
+  return units == 0 || must(api.round_trip(request("GET", path))).body.contains(R"("phase":"Bound")");
 }
 
 inline void add_quota(net::Transport& api) {
   with_nodes(50)(api);
   const std::string path = path_of("/api/v1", "resourcequotas");
   create(api, path, R"({"metadata":{"name":"team"},"spec":{"hard":{"pods":"100k","requests.cpu":"10k"}}})");
-  await([&] { return must(api.round_trip(request("GET", path))).body.find(R"("used":)") != std::string::npos; }, path);
+  await([&] { return must(api.round_trip(request("GET", path))).body.contains(R"("used":)"); }, path);
 }
 
 inline void add_job(net::Transport& api, int number) {
@@ -308,7 +308,7 @@ inline void add_pod(net::Transport& api, std::string_view name, std::string_view
 
 inline bool are_scheduled(net::Transport& api, int /*units*/) {
   const auto unbound = request("GET", path_of("/api/v1", "pods?resourceVersion=0&fieldSelector=spec.nodeName%3D"));
-  return must(api.round_trip(unbound)).body.find(R"("items":[])") != std::string::npos;
+  return must(api.round_trip(unbound)).body.contains(R"("items":[])");
 }
 
 inline void add_node_with_devices(net::Transport& api, int number) {

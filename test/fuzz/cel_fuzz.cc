@@ -30,7 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   // Stored expressions are evaluated without a check.
   cel::Budget budget(10'000);
   const cel::Outcome value = cel::evaluate(*expression, {{"self", cel::Value::of(kObject, nullptr)}}, budget);
-  if (typed.ok() && value.ok() && typed->type.is("bool") && text.find("dyn") == std::string_view::npos) {
+  if (typed.ok() && value.ok() && typed->type.is("bool") && !text.contains("dyn")) {
     fuzz::require(value->as<bool>() != nullptr, "an expression of type bool has such a value");
   }
   return 0;

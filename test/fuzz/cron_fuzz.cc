@@ -13,7 +13,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace trireme;  // NOLINT
   auto schedule = api::CronSchedule::parse(fuzz::text_of(data, size));
   if (!schedule.ok()) return 0;
-  const bool interval = fuzz::text_of(data, size).find('@') != std::string_view::npos;
+  const bool interval = fuzz::text_of(data, size).contains('@');
   static const api::TimeZone zones[] = {api::TimeZone(), *api::TimeZone::load("America/Sao_Paulo"),
                                         *api::TimeZone::load("Australia/Lord_Howe")};
   for (const api::TimeZone& zone : zones) {

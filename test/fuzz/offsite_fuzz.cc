@@ -21,7 +21,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static_cast<void>(offsite::check_address(std::string(text)));
   static_cast<void>(offsite::Entry::parse(text).json());
   if (const auto report = offsite::Report::parse(text); report.ok())
-    fuzz::require(report->attempt.error.find('\n') == std::string::npos, "a node's text is one line");
+    fuzz::require(!report->attempt.error.contains('\n'), "a node's text is one line");
   const offsite::Tasks tasks = offsite::Tasks::parse(text).value_or({});
   for (const offsite::Task& task : tasks.volumes)
     fuzz::require(!task.restore || api::is_plain_name(task.restore->id), "an order's id is safe in a path");

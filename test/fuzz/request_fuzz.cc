@@ -89,7 +89,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   // These would make the server connect to an address of the fuzzer's choice, or wait on a clock that is stopped.
   const std::string target = net::percent_decode(request.target).value_or(request.target);
   for (const char* word : {"proxy", "apiservices", "customresourcedefinitions"}) {
-    if (target.find(word) != std::string::npos) return 0;
+    if (target.contains(word)) return 0;
   }
   for (const auto& [name, value] : net::parse_query(request.query())) {
     if ((name == "resourceVersion" && value != "0" && value != "1") || (name == "continue" && value.size() > 30))

@@ -60,6 +60,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)client::decode_status(text);
   (void)kubelet::parse_log_line(text);
   const std::string page = apiserver::rewrite_links(text, {"/proxy", "pod", "server"});
-  fuzz::require(text.find('<') != std::string_view::npos || page == text, "text without tags stays as it is");
+  fuzz::require(text.contains('<') || page == text, "text without tags stays as it is");
   return 0;
 }

@@ -141,7 +141,7 @@ TEST_F(Streaming, AWatchOf2014ComesOverAWebSocket) {
       "Sec-WebSocket-Key: x\r\n\r\n");
   ASSERT_TRUE(client_->read_until("\r\n\r\n").starts_with("HTTP/1.1 101 "));
   const std::string json = client_->read_until("}\n");
-  EXPECT_TRUE(json.starts_with("\x81") && json.find(R"("id":"p")") != std::string::npos) << json;
+  EXPECT_TRUE(json.starts_with("\x81") && json.contains(R"("id":"p")")) << json;
 }
 
 TEST_F(Streaming, RefusalsSayWhy) {

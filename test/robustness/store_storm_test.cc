@@ -76,7 +76,7 @@ class WriterProcess {
   /// Kills after `storm` from the first acknowledged write on. Returns all that was said until then.
   std::string run(std::chrono::milliseconds storm) {
     std::string text;
-    while (text.find("put") == std::string::npos && read_some(text)) {
+    while (!text.contains("put") && read_some(text)) {
     }
     std::jthread killer([&] {
       std::this_thread::sleep_for(storm);  // the length of the storm, not a synchronisation

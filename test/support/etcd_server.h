@@ -111,7 +111,7 @@ class EtcdServer {
     const auto transport = net::http_transport({.base_url = base, .timeout = std::chrono::seconds(1)});
     for (int i = 0; i < 2000; ++i) {
       const auto answer = (*transport)->round_trip({.target = "/health"});
-      if (answer.ok() && answer->body.find("true") != std::string::npos) return;
+      if (answer.ok() && answer->body.contains("true")) return;
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
     std::abort();

@@ -77,8 +77,7 @@ class HollowKubeletTest : public testing::Test {
   }
   bool reports(const std::string& text) {
     return soon([&] {
-      return api::encode_json(client_.list<api::corev1::Event, api::corev1::EventList>("").value()).find(text) !=
-             std::string::npos;
+      return api::encode_json(client_.list<api::corev1::Event, api::corev1::EventList>("").value()).contains(text);
     });
   }
   cri::ContainerConfig config_of(const std::string& name) { return runtime_->config_of(runtime_->container_id(name)); }

@@ -43,9 +43,8 @@ class RefusingTransport final : public net::Transport {
 
  private:
   static bool matches(std::string_view request, std::string_view pattern) {
-    return !pattern.empty() && std::ranges::all_of(split_list(pattern, ' '), [&](std::string_view part) {
-      return request.find(part) != std::string_view::npos;
-    });
+    return !pattern.empty() &&
+           std::ranges::all_of(split_list(pattern, ' '), [&](std::string_view part) { return request.contains(part); });
   }
 
   const std::shared_ptr<net::Transport> next_;

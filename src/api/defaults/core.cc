@@ -39,11 +39,11 @@ bool is_image_name(std::string_view name) {
   size_t size = name.size();
   const size_t slash = name.find('/');
   const std::string_view first = name.substr(0, slash);
-  const bool has_registry = slash != std::string_view::npos && (first == "localhost" || !is_image_component(first) ||
-                                                                first.find('.') != std::string_view::npos);
+  const bool has_registry =
+      slash != std::string_view::npos && (first == "localhost" || !is_image_component(first) || first.contains('.'));
   if (has_registry) {
     const auto fits = [](unsigned char c) {
-      return std::isalnum(c) || std::string_view(".-:[]").find(static_cast<char>(c)) != std::string_view::npos;
+      return std::isalnum(c) || std::string_view(".-:[]").contains(static_cast<char>(c));
     };
     if (first.empty() || first.starts_with('.') || !std::ranges::all_of(first, fits)) return false;
     name.remove_prefix(slash + 1);

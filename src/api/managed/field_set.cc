@@ -24,7 +24,7 @@ class SetReader final : public KeyTreeVisitor {
       open_.back().has_self = true;
       return {};
     }
-    if (branch.size() < 2 || branch[1] != ':' || std::string_view("fkvi").find(branch[0]) == std::string_view::npos) {
+    if (branch.size() < 2 || branch[1] != ':' || !std::string_view("fkvi").contains(branch[0])) {
       return Status::bad_request(fmt::format("\"{}\" is not a branch of fieldsV1", branch));
     }
     const bool member = closed.has_self || closed.set.empty();  // {} means the field itself

@@ -133,7 +133,7 @@ class PathWriter {
     json_.key("parameters");
     json_.begin_array();
     for (std::string_view name : {"name", "namespace", "path"}) {
-      if (path.find(fmt::format("{{{}}}", name)) == std::string::npos) continue;
+      if (!path.contains(fmt::format("{{{}}}", name))) continue;
       write_parameter({name, "string", path_parameter(name)}, "path");
     }
     write_parameter(kPretty, "query");

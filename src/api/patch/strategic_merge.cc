@@ -83,8 +83,8 @@ Result<Schema> lookup(const Schema& parent, std::string_view key) {
   Schema schema;
   schema.merge_key = field->patch_merge_key;
   std::string_view strategy = field->patch_strategy;
-  schema.replace = strategy.find("replace") != std::string_view::npos;
-  schema.merge = strategy.find("merge") != std::string_view::npos;
+  schema.replace = strategy.contains("replace");
+  schema.merge = strategy.contains("merge");
   // The members of a map (labels, selectors) are no fields.
   bool elements_are_members = field->shape == FieldShape::kMap || field->shape == FieldShape::kMapOfSlices;
   if (!elements_are_members) schema.type = field->type;

@@ -114,7 +114,7 @@ class Parser {
     if (!take("@")) return fail("a filter begins with @");
     while (take(".")) {
       std::string name;
-      while (at_ < text_.size() && std::string_view(".=! )").find(text_[at_]) == std::string_view::npos) {
+      while (at_ < text_.size() && !std::string_view(".=! )").contains(text_[at_])) {
         name += text_[at_++];
       }
       if (name.empty()) return fail("a member's name is missing");

@@ -405,8 +405,8 @@ void cron_job_spec(const batchv1::CronJobSpec& spec, const batchv1::CronJobSpec*
       errors.invalid(schedule, spec.schedule, parsed.status().message());
     }
     // Zones inside schedules were possible once: what has one may keep it.
-    const bool zoned = spec.schedule.find("TZ") != std::string::npos;
-    const bool allowed = old != nullptr && old->schedule.find("TZ") != std::string::npos;
+    const bool zoned = spec.schedule.contains("TZ");
+    const bool allowed = old != nullptr && old->schedule.contains("TZ");
     if (zoned && !allowed) {
       errors.invalid(schedule, spec.schedule, "cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
     } else if (zoned && spec.time_zone) {

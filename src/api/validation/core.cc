@@ -422,8 +422,8 @@ void limit_range_create(const corev1::LimitRange& object, ErrorList& errors) {
     const Path path = Path("spec.limits").index(i);
     const size_t before = errors.size();
     check_qualified_name(limit.type, path.child("type"), errors);
-    if (errors.size() == before && limit.type.find('/') == std::string::npos && limit.type != "Pod" &&
-        limit.type != "Container" && limit.type != "PersistentVolumeClaim") {
+    if (errors.size() == before && !limit.type.contains('/') && limit.type != "Pod" && limit.type != "Container" &&
+        limit.type != "PersistentVolumeClaim") {
       errors.invalid(path.child("type"), limit.type, "must be a standard limit type or fully qualified");
     }
     if (!types.insert(limit.type).second) errors.duplicate(path.child("type"), limit.type);

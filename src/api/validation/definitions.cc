@@ -269,7 +269,7 @@ Approval approval_of(const crd::CustomResourceDefinition& object) {
   const auto approval = object.metadata.annotations.find(crd::kKubeAPIApprovedAnnotation);
   if (approval == object.metadata.annotations.end() || approval->second.empty()) return Approval::kMissing;
   const std::string& text = approval->second;
-  const bool is_url = text.find("://") != std::string::npos && !text.ends_with("://");
+  const bool is_url = text.contains("://") && !text.ends_with("://");
   return is_url || text.starts_with("unapproved") ? Approval::kGiven : Approval::kInvalid;
 }
 
@@ -345,7 +345,7 @@ void check_definition(const crd::CustomResourceDefinition& object, ErrorList& er
     errors.required(at.child("group"));
   } else if (const NameErrors problems = check_dns1123_subdomain(spec.group); !problems.empty()) {
     errors.invalid(at.child("group"), spec.group, join_texts(problems, ","));
-  } else if (spec.group.find('.') == std::string::npos) {
+  } else if (!spec.group.contains('.')) {
     errors.invalid(at.child("group"), spec.group, "should be a domain with at least one dot");
   }
   errors.check_enum(at.child("scope"), spec.scope, {"Cluster", "Namespaced"});

@@ -76,7 +76,7 @@ void check_device_selectors(const std::vector<dra::DeviceSelector>& selectors, c
 RequestNames request_names(const dra::DeviceClaim& claim) {
   RequestNames names;
   for (const auto& request : claim.requests) {
-    if (request.name.find('/') != std::string::npos) continue;  // No reference can name it.
+    if (request.name.contains('/')) continue;  // No reference can name it.
     // Of requests with one name the last counts. '0' is the character after '/'.
     names.erase(names.lower_bound(request.name + '/'), names.lower_bound(request.name + '0'));
     names.insert(request.name);
@@ -164,7 +164,7 @@ void check_constrained_attribute(const dra::DeviceConstraint& constraint, const 
   }
   const Path path = at.child(constraint.match_attribute ? "matchAttribute" : "distinctAttribute");
   check_attribute_name(*name, path, errors);
-  if (name->find('/') == std::string::npos)
+  if (!name->contains('/'))
     errors.invalid(path, *name, "a fully qualified name must be a domain and a name separated by a slash");
 }
 

@@ -90,8 +90,8 @@ std::string_view url_problem(std::string_view url) {
   if (url.empty()) return "must not be empty";
   if (url == "/") return {};
   if (!url.starts_with('/')) return "must start with slash";
-  if (url.find(' ') != std::string_view::npos) return "must not contain white-space";
-  if (url.find("//") != std::string_view::npos) return "must not contain double slash";
+  if (url.contains(' ')) return "must not contain white-space";
+  if (url.contains("//")) return "must not contain double slash";
   const auto wildcards = std::ranges::count(url, '*');
   if (wildcards > 1 || (wildcards == 1 && !url.ends_with("/*"))) return "wildcard can only do suffix matching";
   return {};

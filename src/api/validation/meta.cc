@@ -46,7 +46,7 @@ void check_owner_references(const std::vector<metav1::OwnerReference>& owners, c
     const size_t slash = owner.api_version.find('/');
     const std::string_view version = slash == std::string::npos ? std::string_view(owner.api_version)
                                                                 : std::string_view(owner.api_version).substr(slash + 1);
-    if (version.empty() || version.find('/') != std::string_view::npos)
+    if (version.empty() || version.contains('/'))
       errors.invalid(at.child("apiVersion"), owner.api_version, "version must not be empty");
     if (owner.kind.empty()) errors.invalid(at.child("kind"), owner.kind, "must not be empty");
     if (owner.name.empty()) errors.invalid(at.child("name"), owner.name, "must not be empty");
@@ -97,7 +97,7 @@ void check_finalizers(const std::vector<std::string>& finalizers, const Path& at
 }
 
 void check_kube_finalizer(std::string_view name, const Path& at, ErrorList& errors) {
-  if (name.find('/') != std::string_view::npos) return;
+  if (name.contains('/')) return;
   if (name != "kubernetes" && name != "orphan" && name != "foregroundDeletion") {
     errors.invalid(at, name, "name is neither a standard finalizer name nor is it fully qualified");
   }
@@ -221,9 +221,8 @@ void check_domain_prefixed_path(std::string_view name, size_t longest, const Pat
     errors.invalid(at, name, "must be a domain-prefixed path (such as \"acme.io/foo\")");
   } else {
     errors.invalid_each(at, host, check_dns1123_subdomain(host));
-    const bool fits = std::ranges::all_of(path, [&](unsigned char c) {
-      return std::isalnum(c) || kPathCharacters.find(static_cast<char>(c)) != std::string_view::npos;
-    });
+    const bool fits = std::ranges::all_of(
+        path, [&](unsigned char c) { return std::isalnum(c) || kPathCharacters.contains(static_cast<char>(c)); });
     if (!fits) {
       errors.invalid(at, path, "Invalid path (regex used for validation is '[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+')");
     }

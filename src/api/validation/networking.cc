@@ -120,7 +120,7 @@ void policy_update(const networkingv1::NetworkPolicy& updated, const networkingv
 // Ingresses
 
 void check_host(const std::string& host, const Path& at, ErrorList& errors) {
-  if (host.find('*') != std::string::npos) {
+  if (host.contains('*')) {
     errors.invalid_each(at, host, check_wildcard_dns1123_subdomain(host));
   } else {
     check_dns_subdomain(host, at, errors);
@@ -178,7 +178,7 @@ void check_http_path(const networkingv1::HTTPIngressPath& path, const Path& at, 
     if (!path.path.starts_with('/')) errors.invalid(where, path.path, "must be an absolute path");
     if (!path.path.empty()) {
       for (std::string_view sequence : {"//", "/./", "/../", "%2f", "%2F"}) {
-        if (path.path.find(sequence) != std::string::npos) {
+        if (path.path.contains(sequence)) {
           errors.invalid(where, path.path, fmt::format("must not contain '{}'", sequence));
         }
       }

@@ -29,8 +29,7 @@ constexpr size_t kMaxSearchChars = 2048;
 
 bool padded(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n\v\f";
-  return !text.empty() &&
-         (kSpace.find(text.front()) != std::string_view::npos || kSpace.find(text.back()) != std::string_view::npos);
+  return !text.empty() && (kSpace.contains(text.front()) || kSpace.contains(text.back()));
 }
 
 bool is_int32(std::string_view text) {

@@ -254,7 +254,7 @@ void autoscaler_spec(const autoscalingv2::HorizontalPodAutoscalerSpec& spec, Err
   }
   check_reference(spec.scale_target_ref, at.child("scaleTargetRef"), errors);
   const auto& target = spec.scale_target_ref;
-  const bool has_group = target.api_version.find('/') != std::string::npos && !target.api_version.starts_with('/');
+  const bool has_group = target.api_version.contains('/') && !target.api_version.starts_with('/');
   if (errors.level().has(Feature::kScaleTargetVersion) && !has_group && target.kind != "ReplicationController") {
     errors.invalid(at.child("scaleTargetRef", "apiVersion"), target.api_version, "apiVersion must specify API group");
   }
@@ -314,7 +314,7 @@ void check_signer_name(const std::string& name, const Path& at, ErrorList& error
   const std::string domain = name.substr(0, slash);
   if (domain.size() > 253) errors.too_long(at, 253);
   check_name_labels(domain, check_dns1123_label, at, errors);
-  if (domain.find('.') == std::string::npos) {
+  if (!domain.contains('.')) {
     errors.invalid(at, domain, "should be a domain with at least two segments separated by dots");
   }
   check_name_labels(name.substr(slash + 1), check_dns1123_subdomain, at, errors);

@@ -64,9 +64,7 @@ void check_hugepages(std::string_view name, const Quantity& quantity, const Path
 
 bool is_hugepage_resource(std::string_view name) { return name.starts_with(kHugePages); }
 
-bool is_native_resource(std::string_view name) {
-  return name.find('/') == std::string_view::npos || name.find(kNativeDomain) != std::string_view::npos;
-}
+bool is_native_resource(std::string_view name) { return !name.contains('/') || name.contains(kNativeDomain); }
 
 bool is_extended_resource(std::string_view name) {
   if (is_native_resource(name) || name.starts_with("requests.")) return false;
@@ -86,14 +84,14 @@ void check_resource_name(std::string_view name, const Path& at, ErrorList& error
   const size_t before = errors.size();
   errors.invalid_each(at, name, api::check_qualified_name(name));
   if (errors.size() != before) return;
-  if (name.find('/') == std::string_view::npos && !is_standard_resource(name)) {
+  if (!name.contains('/') && !is_standard_resource(name)) {
     errors.invalid(at, name, "must be a standard resource type or fully qualified");
   }
 }
 
 void check_container_resource_name(std::string_view name, const Path& at, ErrorList& errors) {
   check_resource_name(name, at, errors);
-  if (name.find('/') == std::string_view::npos) {
+  if (!name.contains('/')) {
     if (!one_of(name, kContainerResources) && !is_hugepage_resource(name)) {
       errors.invalid(at, name, "must be a standard resource for containers");
     }
@@ -111,7 +109,7 @@ void check_pod_resource_name(std::string_view name, const Path& at, ErrorList& e
 
 void check_quota_resource_name(std::string_view name, const Path& at, ErrorList& errors) {
   check_resource_name(name, at, errors);
-  if (name.find('/') == std::string_view::npos && !is_standard_quota_resource(name)) {
+  if (!name.contains('/') && !is_standard_quota_resource(name)) {
     errors.invalid(at, name, "must be a standard resource for quota");
   }
 }

@@ -14,7 +14,7 @@ namespace {
 using networkingv1::IPAddress;
 using networkingv1::ServiceCIDR;
 
-bool is_ipv6_range(std::string_view cidr) { return cidr.find(':') != std::string_view::npos; }
+bool is_ipv6_range(std::string_view cidr) { return cidr.contains(':'); }
 
 void check_service_ranges(const networkingv1::ServiceCIDRSpec& spec, ErrorList& errors) {
   const Path at("spec.cidrs");

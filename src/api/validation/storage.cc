@@ -264,7 +264,7 @@ void claim_status(const corev1::PersistentVolumeClaim& updated, const corev1::Pe
   auto check_resized = [&](const std::string& name, const Path& at) {
     const size_t before = errors.size();
     check_qualified_name(name, at, errors);
-    const bool native = name.find('/') == std::string::npos || name.find("kubernetes.io/") != std::string::npos;
+    const bool native = !name.contains('/') || name.contains("kubernetes.io/");
     if (errors.size() == before && native && name != "storage") errors.not_supported(at, name, {"storage"});
     return errors.size() == before;
   };

@@ -376,7 +376,7 @@ void check_shared_sources(const Sources& sources, std::string_view pv_name, OneS
     if (!s.dataset_name.empty() && !s.dataset_uuid.empty()) {
       errors.invalid(at, "resource", "datasetName and datasetUUID can not be specified simultaneously");
     }
-    if (s.dataset_name.find('/') != std::string::npos) {
+    if (s.dataset_name.contains('/')) {
       errors.invalid(at.child("datasetName"), s.dataset_name, "must not contain '/'");
     }
   });

@@ -12,7 +12,7 @@ namespace trireme::api::validation {
 namespace {
 
 bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
-bool is_plain(char c) { return is_letter(c) || is_digit(c) || std::string_view("-_.~").find(c) != std::string::npos; }
+bool is_plain(char c) { return is_letter(c) || is_digit(c) || std::string_view("-_.~").contains(c); }
 bool is_ascii(char c) { return static_cast<unsigned char>(c) < 0x80; }
 
 int hex_value(char c) {
@@ -45,7 +45,7 @@ std::string printed_user(std::string_view given) {
       out += c;
       continue;
     }
-    if (is_plain(c) || std::string_view("$&+,;=").find(c) != std::string_view::npos) {
+    if (is_plain(c) || std::string_view("$&+,;=").contains(c)) {
       out += c;
     } else {
       out += fmt::format("%{:02X}", static_cast<unsigned char>(c));
@@ -93,7 +93,7 @@ std::string WebUrl::read(std::string_view text) {
     rest = rest.substr(0, mark);
   }
   if (!rest.starts_with('/')) {
-    if (scheme.empty() && rest.substr(0, rest.find('/')).find(':') != std::string_view::npos) {
+    if (scheme.empty() && rest.substr(0, rest.find('/')).contains(':')) {
       return wrong(url, "first path segment in URL cannot contain colon");
     }
     if (!scheme.empty()) rest = {};  // "mailto:x": nothing that is of interest here
@@ -126,15 +126,13 @@ std::string WebUrl::read_authority(std::string_view authority) {
     return fmt::format("invalid port {} after host", go_quote(port));
   }
   if (const auto escape = bad_escape(host, true); !escape.empty()) return "invalid URL escape " + go_quote(escape);
-  const auto odd = std::ranges::find_if(host, [](char c) {
-    return is_ascii(c) && !is_plain(c) && std::string_view("!$&'()*+,;=:[]<>\"%").find(c) == std::string_view::npos;
-  });
+  const auto odd = std::ranges::find_if(
+      host, [](char c) { return is_ascii(c) && !is_plain(c) && !std::string_view("!$&'()*+,;=:[]<>\"%").contains(c); });
   if (odd != host.end()) return fmt::format("invalid character {} in host name", go_quote(std::string(1, *odd)));
   if (at == std::string_view::npos) return {};
   const std::string_view given = authority.substr(0, at);
-  if (!std::ranges::all_of(given, [](char c) {
-        return is_plain(c) || std::string_view(":!$&'()*+,;=%@").find(c) != std::string_view::npos;
-      })) {
+  if (!std::ranges::all_of(given,
+                           [](char c) { return is_plain(c) || std::string_view(":!$&'()*+,;=%@").contains(c); })) {
     return "net/url: invalid userinfo";
   }
   if (const auto escape = bad_escape(given, false); !escape.empty()) return "invalid URL escape " + go_quote(escape);

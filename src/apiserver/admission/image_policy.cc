@@ -24,7 +24,7 @@ api::Value image_review(const api::corev1::Pod& pod, const Attributes& attribute
     for (const auto& each : pod.spec.ephemeral_containers) add(each.ephemeral_container_common.image);
   }
   for (const auto& [key, value] : pod.metadata.annotations) {
-    if (key.find(".image-policy.k8s.io/") != std::string::npos) spec["annotations"][key] = value;
+    if (key.contains(".image-policy.k8s.io/")) spec["annotations"][key] = value;
   }
   return review;
 }

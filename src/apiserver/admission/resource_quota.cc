@@ -80,9 +80,8 @@ class Obligations {
       }
       if (each.api_group != attributes.resource->group || each.resource != attributes.resource->resource) continue;
       for (const auto& [name, amount] : usage) {
-        const bool limits = std::ranges::any_of(each.match_contains, [&name = name](const std::string& part) {
-          return name.find(part) != std::string::npos;
-        });
+        const bool limits = std::ranges::any_of(
+            each.match_contains, [&name = name](const std::string& part) { return name.contains(part); });
         if (limits && amount.sign() > 0) names_.insert(name);
       }
     }

@@ -48,8 +48,8 @@ api::Value user_value(const authn::UserInfo& user) {
 }
 
 Result<api::Value> decode_any(std::string_view content_type, std::string_view body, api::DecodeBudget budget = {}) {
-  if (content_type.find("yaml") != std::string_view::npos) return api::parse_yaml(body);
-  if (content_type.find("protobuf") == std::string_view::npos) return api::parse_value(body);
+  if (content_type.contains("yaml")) return api::parse_yaml(body);
+  if (!content_type.contains("protobuf")) return api::parse_value(body);
   TRY_ASSIGN(const api::UnwrappedProto envelope, api::unwrap_proto(body));
   const api::TypeInfo* type = api::find_type(envelope.api_version, envelope.kind);
   if (type == nullptr) return Status::bad_request("unknown kind");

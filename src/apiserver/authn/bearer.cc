@@ -87,7 +87,7 @@ void remove_credentials(net::Headers& headers) {
 Result<std::shared_ptr<TokenFileAuthenticator>> TokenFileAuthenticator::parse(std::string_view text) {
   auto authenticator = std::make_shared<TokenFileAuthenticator>();
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // Spreadsheets write a byte order mark.
-  if (text.find('\0') != std::string_view::npos) {
+  if (text.contains('\0')) {
     return Status::bad_request("the token file has zero bytes, as UTF-16 does: save it as UTF-8");
   }
   int number = 0;

@@ -132,7 +132,7 @@ Result<bool> RbacAuthorizer::visit_grants(const authn::UserInfo& user, const std
     return false;
   };
   // A review may name any text as its namespace; one with a slash would read as another term.
-  const bool has_namespace = !ns.empty() && ns.find('/') == std::string::npos;
+  const bool has_namespace = !ns.empty() && !ns.contains('/');
   for (size_t i = 0; i <= user.groups.size(); ++i) {
     const std::string& name = i == 0 ? user.name : user.groups[i - 1];
     TRY_ASSIGN(bool done, visit_scope("", i > 0, name));

@@ -24,7 +24,7 @@ std::vector<std::string> prefixes_of(const std::string& name) {
     if (each.group == group && (resource == "*" || resource == each.resource))
       prefixes.push_back(key_prefix("/registry", each));
   }
-  if (!prefixes.empty() || group.find('.') == std::string::npos) return prefixes;
+  if (!prefixes.empty() || !group.contains('.')) return prefixes;
   return {fmt::format("/registry/{}/{}", group, resource == "*" ? "" : resource + "/")};
 }
 
@@ -39,8 +39,7 @@ Key read_kms(api::ConfigReader& settings, const std::shared_ptr<Clock>& clock) {
   settings.read("timeout", timeout);
   api::validation::ErrorList& errors = settings.errors();
   if (version != "v2") errors.invalid(settings.at("apiVersion"), version, "must be v2");
-  if (name.empty() || name.find(':') != std::string::npos)
-    errors.invalid(settings.at("name"), name, "must be a name without a colon");
+  if (name.empty() || name.contains(':')) errors.invalid(settings.at("name"), name, "must be a name without a colon");
   if (!endpoint.starts_with("unix:///")) errors.invalid(settings.at("endpoint"), endpoint, "must be unix:///PATH");
   return {Cipher::kKms, fmt::format("k8s:enc:kms:v2:{}:", name), "", Kms::create(endpoint, timeout, clock)};
 }

@@ -339,7 +339,7 @@ Result<std::shared_ptr<const Served>> Definitions::served() {
 Result<CustomVersionPointer> Definitions::find(std::string_view group, std::string_view version,
                                                std::string_view resource) {
   // Core and other groups without a dot are never custom.
-  if (group.find('.') == std::string_view::npos) return CustomVersionPointer();
+  if (!group.contains('.')) return CustomVersionPointer();
   TRY_ASSIGN(const auto all, served());
   return all->find(group, version, resource);
 }

@@ -195,7 +195,7 @@ void Rules::check_rules(const Level& level, const Value& value, const Value* old
     if (rule.message) {
       const auto own = cel::evaluate(*rule.message, variables, run.budget);
       const std::string* text = own.ok() ? own->as<std::string>() : nullptr;
-      const bool usable = text != nullptr && !trimmed(*text).empty() && text->find('\n') == std::string::npos;
+      const bool usable = text != nullptr && !trimmed(*text).empty() && !text->contains('\n');
       if (usable) message = trimmed(*text);
     }
     Path place = at;

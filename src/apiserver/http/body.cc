@@ -164,7 +164,7 @@ api::DecodeBudget budget_of(const RequestContext& context) {
 bool clears_managers(const RequestContext& context, std::string_view json, const api::Object& object) {
   const bool updates = context.info.verb == "update" || context.info.verb == "patch";
   if (!updates || !context.info.subresource.empty() || !object.metadata().managed_fields.empty()) return false;
-  if (json.find("\"managedFields\"") == std::string_view::npos) return false;
+  if (!json.contains("\"managedFields\"")) return false;
   const api::Value document = api::parse_value(json).value_or(api::Value());
   const api::Value* entries = document.at_path({"metadata", "managedFields"});
   return entries != nullptr && entries->is_array();

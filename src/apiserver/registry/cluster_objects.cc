@@ -85,7 +85,7 @@ discoveryv1::EndpointSlice kubernetes_slice(const std::vector<std::string>& serv
   slice.metadata.name = kService;
   slice.metadata.namespace_ = "default";
   slice.metadata.labels["kubernetes.io/service-name"] = kService;
-  const auto is_ipv6 = [](const std::string& address) { return address.find(':') != std::string::npos; };
+  const auto is_ipv6 = [](const std::string& address) { return address.contains(':'); };
   const bool ipv6 = std::ranges::all_of(servers, is_ipv6);
   slice.address_type = ipv6 ? "IPv6" : "IPv4";
   for (const std::string& address : servers) {

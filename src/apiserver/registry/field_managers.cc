@@ -137,7 +137,7 @@ api::managed::Write write_of(const WriteRequest& request, const api::TypeInfo& t
 
 /// "apps/v1, Kind=Deployment", "/v1, Kind=Pod": as Go prints a GroupVersionKind.
 std::string go_kind(std::string_view api_version, std::string_view kind) {
-  const bool core = api_version.find('/') == std::string_view::npos;
+  const bool core = !api_version.contains('/');
   return fmt::format("{}{}, Kind={}", core ? "/" : "", api_version, kind);
 }
 
@@ -318,8 +318,7 @@ std::optional<ObjectParts> applied_parts(const WriteRequest& request, const Cach
   return ObjectParts::of(type, configuration, [&](std::string_view part) {
     const std::string branch = api::managed::member_branch(part);
     return part == "metadata" || std::ranges::any_of(entries, [&](const auto& entry) {
-             return entry.manager == request.manager && entry.fields_v_1 &&
-                    entry.fields_v_1->text.find(branch) != std::string::npos;
+             return entry.manager == request.manager && entry.fields_v_1 && entry.fields_v_1->text.contains(branch);
            });
   });
 }

@@ -223,7 +223,7 @@ TEST_F(MetricsApiTest, WhoWaitsForKubeletsTakesNoPlaceOfTheServersOwnTasks) {
 
   EXPECT_EQ(send("DELETE", definitions + "/things.x.example.com").status, 200);
   std::string seen;
-  while (seen.find("DELETED") == std::string::npos) {
+  while (!seen.contains("DELETED")) {
     const auto more = (*watch)->read({}, std::chrono::seconds(10));
     ASSERT_TRUE(more.ok() && !more->empty()) << "its objects are not cleaned up: " << seen;
     seen += *more;

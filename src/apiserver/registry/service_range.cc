@@ -32,7 +32,7 @@ std::optional<ServiceRange::Bytes> ServiceRange::read(std::string_view address, 
 Result<ServiceRange> ServiceRange::parse(std::string_view cidr) {
   const size_t slash = cidr.find('/');
   ServiceRange range;
-  range.v6_ = cidr.find(':') != std::string_view::npos;
+  range.v6_ = cidr.contains(':');
   const int width = range.v6_ ? 128 : 32;
   const auto base = read(cidr.substr(0, slash), range.v6_);
   bool good = base && slash != std::string_view::npos;
@@ -82,7 +82,7 @@ std::optional<uint32_t> ServiceRange::offset_of(std::string_view address) const 
 }
 
 std::string ServiceRange::canonical(std::string_view address) {
-  const bool v6 = address.find(':') != std::string_view::npos;
+  const bool v6 = address.contains(':');
   const auto bytes = read(address, v6);
   return bytes ? write(*bytes, v6) : std::string();
 }

@@ -181,7 +181,7 @@ void Registry::issue_token(const Context& context) {
         TRY_ASSIGN(auto node, options_.caches->get<api::corev1::Node>("", bound.name));
         uid = node->metadata.uid;
       } else {
-        const char* core = bound.api_version.find('/') == std::string::npos ? "/" : "";  // The group's name is empty.
+        const char* core = bound.api_version.contains('/') ? "" : "/";  // The group's name is empty.
         return Status::bad_request(
             fmt::format("cannot bind token to object of type {}{}, Kind={}", core, bound.api_version, bound.kind));
       }

@@ -242,7 +242,7 @@ void warn_env(const Env& env, const Path& at, WarningList& out) {
     if (seen.insert(env[i].name).second) continue;
     // X=$(X)more extends the earlier value; anything else hides it.
     const std::string reference = "$(" + env[i].name + ")";
-    if (env[i].value_from || env[i].value == reference || env[i].value.find(reference) == std::string::npos) {
+    if (env[i].value_from || env[i].value == reference || !env[i].value.contains(reference)) {
       warn(
           out, at.index(i),
           fmt::format("hides previous definition of {}, which may be dropped when using apply", go_quote(env[i].name)));

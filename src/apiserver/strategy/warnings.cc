@@ -293,11 +293,11 @@ void warn_finalizers(const Object& object, const Object* old, WarningList& out) 
     for (const std::string& finalizer : old->metadata().finalizers) added.erase(finalizer);
   }
   for (const std::string& finalizer : added) {
-    if (finalizer.find('/') != std::string::npos || finalizer == corev1::kFinalizerKubernetes ||
+    if (finalizer.contains('/') || finalizer == corev1::kFinalizerKubernetes ||
         finalizer == metav1::kFinalizerOrphanDependents || finalizer == metav1::kFinalizerDeleteDependents) {
       continue;
     }
-    const bool has_domain = finalizer.find('.') != std::string::npos;
+    const bool has_domain = finalizer.contains('.');
     warn(
         out, Path("metadata.finalizers"),
         fmt::format("{}: prefer a domain-qualified finalizer name{} to avoid accidental conflicts with other finalizer "
@@ -421,7 +421,7 @@ WarningList warnings_on_update(const Object& updated, const Object& old, Level l
   warn_selinux_mount(updated, &old, out);
   warn_resource_slice(updated, level, out);
   if (const auto* cron_job = updated.as<batchv1::CronJob>();
-      cron_job != nullptr && cron_job->spec.schedule.find("TZ") != std::string::npos) {
+      cron_job != nullptr && cron_job->spec.schedule.contains("TZ")) {
     out.add(
         "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see "
         "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details");

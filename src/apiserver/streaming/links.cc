@@ -49,7 +49,7 @@ bool holds_url(std::string_view tag, std::string_view attribute) {
   const auto* found = std::find_if(kUrlAttributes.begin(), kUrlAttributes.end(),
                                    [name = lowered(tag)](const UrlAttributes& each) { return each.tag == name; });
   if (found == kUrlAttributes.end()) return false;
-  return (" " + std::string(found->attributes) + " ").find(" " + lowered(attribute) + " ") != std::string::npos;
+  return (" " + std::string(found->attributes) + " ").contains(" " + lowered(attribute) + " ");
 }
 
 /// Compiled once; `pattern` is a constant that is known to be good.

@@ -9,7 +9,7 @@ void complete_old_service(api::corev1::ServiceSpec& spec) {
   spec.cluster_ips = {spec.cluster_ip};
   // A headless Service gets the cluster's family at its next write.
   if (!spec.ip_families.empty() || spec.cluster_ip == "None") return;
-  spec.ip_families = {spec.cluster_ip.find(':') == std::string::npos ? "IPv4" : "IPv6"};
+  spec.ip_families = {spec.cluster_ip.contains(':') ? "IPv6" : "IPv4"};
   spec.ip_family_policy = "SingleStack";
 }
 

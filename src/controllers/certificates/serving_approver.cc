@@ -146,7 +146,7 @@ Status check_serving_name(const std::string& text, const Node& node, const NodeP
                           const ReservedNames& reserved) {
   const auto refusal = [&](const std::string& why) { return Status::bad_request("the DNS name " + text + " " + why); };
   if (text != node.metadata.name) return refusal("is not the node's");
-  if (text.find('*') != std::string::npos) return refusal("is a wildcard");
+  if (text.contains('*')) return refusal("is a wildcard");
   const std::string name = normal_name(text);
   // Some clients compare an address with the DNS names of a certificate, too.
   if (address_in(name)) return check_serving_address(name, node, nodes, reserved);

@@ -199,7 +199,7 @@ Result<Outcome> CronJobController::follow_schedule(CronJob& cron_job) {
     }
   }
   if (spec.suspend.value_or(false)) return Outcome::done();
-  if (spec.schedule.find("TZ") != std::string::npos) {
+  if (spec.schedule.contains("TZ")) {
     events_.warning(cron_job, "UnsupportedSchedule",
                     fmt::format("CRON_TZ or TZ used in schedule {} is not officially supported, see "
                                 "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details",

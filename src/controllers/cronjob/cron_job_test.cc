@@ -354,26 +354,26 @@ TEST(CronJobRestarts, AJobIsStartedOnce) {
     const auto listed = client.list<Job, JobList>("default");
     return listed.ok() ? listed->items : std::vector<Job>();
   };
-  survives_restarts(
-      {.controllers = "cronjob",
-       .acts = {{[](client::Client& client) {
-                   CronJob wanted = cron_job("@every 1000h");
-                   // As if made long ago, so that it is due once and then not for long.
-                   EXPECT_TRUE(client.create(wanted).ok());
-                   auto fresh = client.get<CronJob>("default", "tick");
-                   ASSERT_TRUE(fresh.ok());
-                   fresh->status.last_schedule_time = api::Time(std::chrono::system_clock::now() - hours(1001));
-                   EXPECT_TRUE(client.update_status(*fresh).ok());
-                 },
-                 [=](client::Client& client) {
-                   const auto now = client.get<CronJob>("default", "tick");
-                   return now.ok() && now->status.active.size() == 1 && jobs(client).size() == 1;
-                 }}},
-       .normalise = [](api::Value& item) {
-         // Names and labels tell times and UIDs.
-         const std::string text = api::to_json(item);
-         item = api::Value(text.find("\"CronJob\"") != std::string::npos ? "job of the cron job" : "cron job");
-       }});
+  survives_restarts({.controllers = "cronjob",
+                     .acts = {{[](client::Client& client) {
+                                 CronJob wanted = cron_job("@every 1000h");
+                                 // As if made long ago, so that it is due once and then not for long.
+                                 EXPECT_TRUE(client.create(wanted).ok());
+                                 auto fresh = client.get<CronJob>("default", "tick");
+                                 ASSERT_TRUE(fresh.ok());
+                                 fresh->status.last_schedule_time =
+                                     api::Time(std::chrono::system_clock::now() - hours(1001));
+                                 EXPECT_TRUE(client.update_status(*fresh).ok());
+                               },
+                               [=](client::Client& client) {
+                                 const auto now = client.get<CronJob>("default", "tick");
+                                 return now.ok() && now->status.active.size() == 1 && jobs(client).size() == 1;
+                               }}},
+                     .normalise = [](api::Value& item) {
+                       // Names and labels tell times and UIDs.
+                       const std::string text = api::to_json(item);
+                       item = api::Value(text.contains("\"CronJob\"") ? "job of the cron job" : "cron job");
+                     }});
 }
 
 }  // namespace

@@ -61,7 +61,7 @@ std::string endpoint_hostname(const Pod& pod, const Service& service) {
 }
 
 std::string_view family_of(std::string_view address) {
-  return address.find(':') != std::string_view::npos ? api::corev1::kIPv6Protocol : api::corev1::kIPv4Protocol;
+  return address.contains(':') ? api::corev1::kIPv6Protocol : api::corev1::kIPv4Protocol;
 }
 
 std::string pod_address(const Pod& pod, std::string_view family) {

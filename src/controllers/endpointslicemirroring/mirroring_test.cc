@@ -79,11 +79,10 @@ TEST_F(ControllersSuite, EndpointsByHandAreMirroredWhileTheServiceSelectsNothing
   };
   ASSERT_TRUE(slices.until([&] {
     const std::string now = mirrored();
-    return now.find("IPv4:192.0.2.1,192.0.2.2,") != std::string::npos &&
-           now.find("IPv6:2001:db8::1,") != std::string::npos;
+    return now.contains("IPv4:192.0.2.1,192.0.2.2,") && now.contains("IPv6:2001:db8::1,");
   })) << mirrored();
   change<Endpoints>("default", "db", [](Endpoints& each) { each.subsets[0].not_ready_addresses.clear(); });
-  EXPECT_TRUE(slices.until([&] { return mirrored().find("IPv4:192.0.2.1, ") != std::string::npos; })) << mirrored();
+  EXPECT_TRUE(slices.until([&] { return mirrored().contains("IPv4:192.0.2.1, "); })) << mirrored();
 
   change<Service>("default", "db", [](Service& each) { each.spec.selector.insert_or_assign("app", "db"); });
   EXPECT_TRUE(slices.until([&] { return mirrored().empty(); })) << mirrored();

@@ -31,9 +31,7 @@ class FaultyTransport final : public net::Transport {
   bool local() const override { return next_->local(); }
 
  private:
-  bool fails(const net::Request& request) const {
-    return broken_ && request.target.find("/widgets") != std::string::npos;
-  }
+  bool fails(const net::Request& request) const { return broken_ && request.target.contains("/widgets"); }
   std::shared_ptr<net::Transport> next_;
   const std::atomic<bool>& broken_;
 };
@@ -432,8 +430,7 @@ TEST_F(GarbageCollectorSuite, DependentsThatCouldNotBeListedAreOrphanedLater) {
   ASSERT_TRUE(advance_until(maps, std::chrono::seconds(10), [&] { return !maps.get("default", "root"); }));
   widgets_broken_ = false;
   const auto widget = [&] { return send("GET", std::string(kWidgets) + "/kept"); };
-  ASSERT_TRUE(advance_until(maps, std::chrono::seconds(10),
-                            [&] { return widget().body.find("\"root\"") == std::string::npos; }));
+  ASSERT_TRUE(advance_until(maps, std::chrono::seconds(10), [&] { return !widget().body.contains("\"root\""); }));
   EXPECT_EQ(widget().status, 200);
 }
 

@@ -197,9 +197,8 @@ TEST_F(JobSuite, TellsOfItselfInMetrics) {
           R"(job_controller_job_sync_duration_seconds_count{completion_mode="Indexed",result="success",action="pods_created"} 2)",
       }) {
     // The controller's own view of the pods may lag behind this one's.
-    EXPECT_TRUE(pods_->until([&] { return manager_->metrics().find(line) != std::string::npos; }, seconds(5)))
-        << line << "\n"
-        << manager_->metrics();
+    EXPECT_TRUE(pods_->until([&] { return manager_->metrics().contains(line); }, seconds(5))) << line << "\n"
+                                                                                              << manager_->metrics();
   }
 }
 

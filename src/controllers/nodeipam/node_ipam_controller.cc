@@ -16,7 +16,7 @@ namespace {
 std::vector<CidrPool> make_pools(const ControllerOptions& options) {
   std::vector<CidrPool> pools;
   for (const std::string& cidr : options.cluster_cidrs) {
-    const bool ipv6 = cidr.find(':') != std::string::npos;
+    const bool ipv6 = cidr.contains(':');
     auto pool = CidrPool::create(cidr, ipv6 ? options.node_cidr_mask_size_ipv6 : options.node_cidr_mask_size_ipv4);
     if (pool.ok()) {
       pools.push_back(std::move(*pool));

@@ -492,7 +492,7 @@ Status PersistentVolumeBinder::reclaim(const Volume& volume) {
     const bool is_external = !provisioner.empty() && !provisioner.starts_with(kInTreePrefix);
     if (is_external || volume.spec.persistent_volume_source.csi) return {};  // Its provisioner deletes it.
     const auto& folder = volume.spec.persistent_volume_source.host_path;
-    if (folder && folder->path.find("/tmp/") == std::string::npos) {
+    if (folder && !folder->path.contains("/tmp/")) {
       return fail("VolumeFailedDelete",
                   "host_path deleter only supports /tmp/.+ but received provided " + folder->path);
     }

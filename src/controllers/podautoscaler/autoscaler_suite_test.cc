@@ -46,7 +46,7 @@ class Adapter final : public apiserver::PathHandler {
       targets.push_back(target);
     }
     std::string body = R"({"items":[{"metricName":"jobs","value":"30"},{"metricName":"jobs","value":"30"}]})";
-    if (target.find("/custom.") != std::string::npos) {
+    if (target.contains("/custom.")) {
       body =
           R"({"items":[{"describedObject":{"kind":"Service","name":"s"},"timestamp":"2025-01-01T00:00:00Z","value":"4500m"}]})";
     }

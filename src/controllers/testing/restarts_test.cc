@@ -51,7 +51,7 @@ class Bell {
 };
 
 bool is_read(const net::Request& request) { return request.method == "GET"; }
-bool is_event(const net::Request& request) { return request.path().find("/events") != std::string_view::npos; }
+bool is_event(const net::Request& request) { return request.path().contains("/events"); }
 
 /// Rings for every write, and lets only so many pass. The last one is made, but its answer is lost.
 class CuttingTransport final : public net::Transport {

@@ -85,7 +85,7 @@ ContainerState state_of(wire::ContainerState state) {
 /// containerd reports a failed start as an exit. This is true if it had not yet made the task, and the cause is not the
 /// container's: the caller has ended, or containerd stood still while the shim waited for it to open the log's pipes.
 bool was_start_interrupted(const ContainerStatus& status) {
-  const auto says = [&](std::string_view words) { return status.message.find(words) != std::string::npos; };
+  const auto says = [&](std::string_view words) { return status.message.contains(words); };
   return status.reason == "StartError" && status.message.starts_with("failed to create containerd task") &&
          (says("context canceled") || (says("failed to start io pipe copy") && says("context deadline exceeded")));
 }

@@ -24,7 +24,7 @@ CredentialProvider::Settings read_provider(api::ConfigReader& reader, const std:
   CredentialProvider::Settings settings;
   reader.read("name", settings.name);
   const std::string program = bin_dir + "/" + settings.name;
-  if (settings.name.find('/') != std::string::npos) {
+  if (settings.name.contains('/')) {
     errors.invalid(reader.at("name"), settings.name, "may not contain '/'");
   } else if (::access(program.c_str(), X_OK) != 0 || linux::is_directory(program)) {
     errors.invalid(reader.at("name"), settings.name, "must name a program in " + bin_dir);

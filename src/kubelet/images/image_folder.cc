@@ -248,7 +248,7 @@ ImageFolder::Import containerd_import(const std::string& endpoint, Decompress de
     }
     std::vector<std::string> command = {"import"};
     // Without --local, containerd 2 prints a progress display that shortens names and drops their hyphens.
-    static const bool kHasLocal = ctr({"import", "--help"}).value_or("").find("--local") != std::string::npos;
+    static const bool kHasLocal = ctr({"import", "--help"}).value_or("").contains("--local");
     if (kHasLocal) command.emplace_back("--local");
     // ctr's own default is overlayfs, whichever snapshotter the runtime uses for pods.
     if (const auto snapshotter = snapshotter_of(endpoint)) command.push_back("--snapshotter=" + *snapshotter);

@@ -96,7 +96,7 @@ Result<ImageName> parse_image_name(std::string_view text) {
   }
   name.repository = rest;
   if (name.registry == "index.docker.io") name.registry = "docker.io";
-  if (name.registry == "docker.io" && name.repository.find('/') == std::string::npos) {
+  if (name.registry == "docker.io" && !name.repository.contains('/')) {
     name.repository = "library/" + name.repository;
   }
   if (name.tag.empty() && name.digest.empty()) name.tag = "latest";

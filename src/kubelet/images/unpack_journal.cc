@@ -82,7 +82,7 @@ Status UnpackJournal::remove_images_except(const std::string& entry) const {
   };
   warn(release_layers_());
   for (const cri::Image& image : images) {
-    if (entry.find(fmt::format("\n{}\n", image.id)) != std::string::npos) continue;
+    if (entry.contains(fmt::format("\n{}\n", image.id))) continue;
     log::warning("Removing an image that was being unpacked when the machine stopped",
                  {{"image", image.repo_tags.empty() ? image.id : image.repo_tags.front()}});
     // A container keeps its image's layers, and the next pull would use them again.

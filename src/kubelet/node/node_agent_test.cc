@@ -256,8 +256,7 @@ TEST_F(NodeAgentTest, RefusedLabelsStopNeitherLeaseNorStatusAndAreWrittenLater) 
   std::atomic<bool> refuses = true;
   const auto remote =
       start_remote(std::make_shared<FaultyWire>(client_.raw().transport(), [&](const net::Request& request) {
-        return refuses && request.body.find("rack") != std::string::npos ? Status::internal("the webhook is down")
-                                                                         : Status();
+        return refuses && request.body.contains("rack") ? Status::internal("the webhook is down") : Status();
       }));
   EXPECT_TRUE(renews_for_a_minute());
   EXPECT_TRUE(in_time([&] { return ready().status == "True"; }));

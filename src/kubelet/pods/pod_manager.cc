@@ -288,7 +288,7 @@ void PodManager::check_loop(std::stop_token stop) {
 }
 
 bool PodManager::is_unwanted_locked(const std::string& uid) const {
-  const bool may_be_static = uid.find('-') == std::string::npos;  // The API's uids have hyphens.
+  const bool may_be_static = !uid.contains('-');  // The API's uids have hyphens.
   return started_ && !workers_.contains(uid) && (knows_static_pods_ || !may_be_static);
 }
 

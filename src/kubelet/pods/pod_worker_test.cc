@@ -52,7 +52,7 @@ class SmallApi final : public net::Handler {
   /// Whether the body of a request had this text.
   bool has_received(std::string_view text) {
     const std::lock_guard lock(mutex_);
-    return bodies_.find(text) != std::string::npos;
+    return bodies_.contains(text);
   }
   void handle(std::shared_ptr<net::Exchange> exchange) override {
     std::string object;

@@ -409,7 +409,7 @@ class StatusMaker {
       return;
     }
     // The node's own family first, whichever the runtime names first.
-    const auto is_v6 = [](const std::string& ip) { return ip.find(':') != std::string::npos; };
+    const auto is_v6 = [](const std::string& ip) { return ip.contains(':'); };
     if (!in_.host_ips.empty()) {
       const bool v6_first = is_v6(in_.host_ips[0]);
       std::stable_partition(ips.begin(), ips.end(), [&](const std::string& ip) { return is_v6(ip) == v6_first; });

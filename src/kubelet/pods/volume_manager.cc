@@ -91,7 +91,7 @@ Result<std::string> sub_path_of(const api::corev1::VolumeMount& mount, const Var
     return Status(Reason::kRequestEntityTooLarge,
                   fmt::format("the subPathExpr of volume \"{}\" expands to more than {} bytes", mount.name, PATH_MAX));
   }
-  if (expanded->find("$(") != std::string::npos) {
+  if (expanded->contains("$(")) {
     return Status::bad_request(
         fmt::format("subPathExpr \"{}\" refers to an unknown or empty variable", mount.sub_path_expr));
   }

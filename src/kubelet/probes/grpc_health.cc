@@ -10,9 +10,8 @@ namespace trireme::kubelet {
 HandlerOutcome run_grpc(const api::corev1::GRPCAction& action, const std::string& default_host, Duration timeout,
                         const std::stop_token& stop) {
   namespace health = ::grpc::health::v1;
-  std::string target = default_host.find(':') == std::string::npos
-                           ? fmt::format("ipv4:{}:{}", default_host, action.port)
-                           : fmt::format("ipv6:[{}]:{}", default_host, action.port);
+  std::string target = !default_host.contains(':') ? fmt::format("ipv4:{}:{}", default_host, action.port)
+                                                   : fmt::format("ipv6:[{}]:{}", default_host, action.port);
   grpc::ChannelArguments arguments;
   // Every probe connects anew, so that it tells about now.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);

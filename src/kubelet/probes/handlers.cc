@@ -205,7 +205,7 @@ HandlerOutcome run_hook(cri::Runtime& runtime, Clock& clock, const api::corev1::
     api::corev1::HTTPGetAction request = *handler.http_get;
     HandlerOutcome outcome = run_http_get(request, container, host, timeout, kHookUserAgent, stop);
     if (!outcome.success && !outcome.answered && request.scheme == "HTTPS" &&
-        outcome.output.find("wrong version number") != std::string::npos) {
+        outcome.output.contains("wrong version number")) {
       // The server speaks plain HTTP. Upstream repeats the request then, without its credentials.
       request.scheme = "HTTP";
       std::erase_if(request.http_headers,

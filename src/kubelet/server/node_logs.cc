@@ -27,8 +27,7 @@ Status bad_parameter(std::string_view name, std::string_view why) {
 bool is_unit_name(std::string_view name) {
   constexpr size_t kLongest = 256;
   const auto allowed = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("-_.:@").find(c) != std::string_view::npos;
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view("-_.:@").contains(c);
   };
   return !name.empty() && name.size() <= kLongest && std::ranges::all_of(name, allowed);
 }
@@ -97,7 +96,7 @@ Result<std::vector<std::string>> journal_command(const net::Query& query) {
 }
 
 Result<std::string> query_node_logs(const net::Query& query, const std::string& folder) {
-  if (const std::string& name = query.get("query"); name.find('/') != std::string::npos) {
+  if (const std::string& name = query.get("query"); name.contains('/')) {
     if (query.pairs().size() > 1) return bad_parameter("query", "a file cannot be combined with services or options");
     return read_log_file(folder, name);
   }

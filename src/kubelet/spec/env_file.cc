@@ -27,11 +27,11 @@ Result<std::optional<std::string>> find_in_env_file(std::string_view text, std::
     if (equals >= line_end(at)) return malformed("missing '='");
     const std::string_view name = text.substr(at, equals - at);
     if (name.empty()) return malformed("empty variable name");
-    if (kBlanks.find(name.back()) != std::string_view::npos) return malformed("whitespace before '=' is not allowed");
+    if (kBlanks.contains(name.back())) return malformed("whitespace before '=' is not allowed");
     const std::string_view rest = text.substr(equals + 1);
     std::string_view value;
     // As in a shell, a blank after the sign makes the value empty.
-    if (rest.empty() || kBlanks.find(rest.front()) == std::string_view::npos) {
+    if (rest.empty() || !kBlanks.contains(rest.front())) {
       if (!rest.starts_with('\'')) return malformed("value must be enclosed in single quotes");
       const size_t closing = rest.find('\'', 1);
       if (closing == std::string_view::npos) return malformed("unclosed single quote");

@@ -77,7 +77,7 @@ std::string divided(Saturating amount, int64_t divisor) {
   return fmt::to_string((amount + divisor - 1) / divisor);
 }
 
-bool is_env_name(std::string_view name) { return !name.empty() && name.find('=') == std::string_view::npos; }
+bool is_env_name(std::string_view name) { return !name.empty() && !name.contains('='); }
 
 Result<std::optional<std::string>> value_from_file(const api::corev1::FileKeySelector& ref,
                                                    const EnvironmentSources& sources) {

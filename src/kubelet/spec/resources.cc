@@ -161,7 +161,7 @@ std::string pod_cgroup(std::string_view cgroup_root, const Pod& pod) {
 std::string container_cgroup(const linux::Cgroups& cgroups, const std::string& pod_group,
                              const std::string& container_id) {
   for (const std::string& name : cgroups.children(pod_group)) {
-    if (name.find(container_id) != std::string::npos) return fmt::format("{}/{}", pod_group, name);
+    if (name.contains(container_id)) return fmt::format("{}/{}", pod_group, name);
   }
   return pod_group + "/" + container_id;
 }

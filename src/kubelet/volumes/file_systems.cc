@@ -65,7 +65,7 @@ Status mount_nfs(const api::corev1::NFSVolumeSource& source, std::vector<std::st
                  const std::string& target) {
   TRY(system_program("mount.nfs", "nfs-common").status());
   if (source.read_only) options.emplace_back("ro");
-  const bool is_ipv6 = source.server.find(':') != std::string::npos && !source.server.starts_with('[');
+  const bool is_ipv6 = source.server.contains(':') && !source.server.starts_with('[');
   return run_mount("nfs", options, (is_ipv6 ? "[" + source.server + "]" : source.server) + ":" + source.path, target);
 }
 

@@ -100,9 +100,8 @@ class Installer {
     const FileState before = FileState::of(file);
     const std::string text = config::with_more_settings(before.text.value_or(std::string(embedded::example_settings())),
                                                         given_.more_settings);
-    const bool has_secret =
-        std::ranges::any_of(std::array{"\ntoken:", "\nserver-token:", "\ninitial-ca:"},
-                            [&](const char* key) { return ("\n" + text).find(key) != std::string::npos; });
+    const bool has_secret = std::ranges::any_of(std::array{"\ntoken:", "\nserver-token:", "\ninitial-ca:"},
+                                                [&](const char* key) { return ("\n" + text).contains(key); });
     if (text != before.text) add_file(file, text, has_secret ? 0600 : before.mode);
     if (!given_.join_arguments.empty())
       add_file(host_.path("/etc/default/trireme-node"), fmt::format("JOIN=\"{}\"\n", given_.join_arguments), 0600);

@@ -111,7 +111,7 @@ class Download {
                }));
     const std::string present = linux::read_file(runner_.host.path(config::kSettingsFile)).value_or("");
     const auto add = [&](std::string_view name, const std::string& value) {
-      if (present.find(value) == std::string::npos) lines += fmt::format("{}: {}\n", name, api::to_json(value));
+      if (!present.contains(value)) lines += fmt::format("{}: {}\n", name, api::to_json(value));
     };
     add("backup-to", source_.address);
     if (source_.secret_file != offsite::Settings().secret_file)

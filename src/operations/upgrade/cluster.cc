@@ -149,8 +149,8 @@ class ClusterUpgrade {
   /// Empty if none fits. A single file whose name has no architecture is for all.
   std::string file_for(const Report& report) const {
     for (const auto& [name, digest] : digests_) {
-      if (name.find("_linux_" + report.architecture) != std::string::npos) return name;
-      if (digests_.size() == 1 && name.find("_linux_") == std::string::npos) return name;
+      if (name.contains("_linux_" + report.architecture)) return name;
+      if (digests_.size() == 1 && !name.contains("_linux_")) return name;
     }
     return {};
   }

@@ -29,7 +29,7 @@ Status check_accepts_settings(const std::string& program, const config::DataFold
                              .status();
   constexpr std::string_view kErrorPrefix = "trireme: ";
   const size_t error = checked.message().find(kErrorPrefix);
-  if (error == std::string::npos || checked.message().find("unknown flag --dry-run") != std::string::npos) return {};
+  if (error == std::string::npos || checked.message().contains("unknown flag --dry-run")) return {};
   return Status::bad_request(checked.message().substr(error + kErrorPrefix.size()));
 }
 

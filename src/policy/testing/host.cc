@@ -104,12 +104,12 @@ void Host::connect(const std::string& peer, const std::vector<std::string>& addr
     ip({"link", "set", "lo", "up"});
     for (const std::string& address : addresses) {
       std::vector<std::string> words{"addr", "add", address, "dev", "eth0"};
-      if (address.find(':') != std::string::npos) words.emplace_back("nodad");
+      if (address.contains(':')) words.emplace_back("nodad");
       ip(words);
     }
     ip({"link", "set", "eth0", "up"});
     for (const std::string& gateway : gateways) {
-      ip({gateway.find(':') != std::string::npos ? "-6" : "-4", "route", "add", "default", "via", gateway});
+      ip({gateway.contains(':') ? "-6" : "-4", "route", "add", "default", "via", gateway});
     }
   });
 }

@@ -47,7 +47,7 @@ inline std::shared_ptr<EndpointSlice> make_slice(const std::string& service, con
   slice->metadata.namespace_ = "default";
   slice->metadata.name = name.empty() ? service + "-1" : name;
   slice->metadata.labels["kubernetes.io/service-name"] = service;
-  slice->address_type = !endpoints.empty() && endpoints[0].address.find(':') != std::string::npos ? "IPv6" : "IPv4";
+  slice->address_type = !endpoints.empty() && endpoints[0].address.contains(':') ? "IPv6" : "IPv4";
   api::discoveryv1::EndpointPort one;
   one.name = "p";
   one.protocol = protocol;

@@ -134,7 +134,7 @@ class Member {
   Status explain(const std::string& message) const {
     const std::size_t refused = message.find("Failed to connect to remote host: ");
     if (refused != std::string::npos) return unreachable(message.substr(message.find(": ", refused) + 2));
-    const bool silent = message.find("shutdown") != std::string::npos || message.find("DNS") != std::string::npos;
+    const bool silent = message.contains("shutdown") || message.contains("DNS");
     if (Status found = silent ? Status() : probe(); !found.ok()) return found.with_context(url_);
     return unreachable(message);
   }
@@ -168,7 +168,7 @@ class Member {
     if (const TlsFiles::Content content = files_ ? files_->current() : nullptr) options.tls = *content;
     TRY_ASSIGN(const auto transport, net::http_transport(std::move(options)));
     const Status status = transport->round_trip({.target = "/health"}).status();
-    const auto says = [&](std::string_view words) { return status.message().find(words) != std::string::npos; };
+    const auto says = [&](std::string_view words) { return status.message().contains(words); };
     std::string_view hint;
     if (says("failed to verify certificate")) hint = "etcd's certificate is not trusted";
     if (says("alert bad certificate") || says("alert certificate required") || says("alert unknown ca")) {
@@ -198,9 +198,7 @@ struct Failure {
   bool ask_another = false;
 };
 
-bool has_text(const grpc::Status& status, std::string_view text) {
-  return status.error_message().find(text) != std::string::npos;
-}
+bool has_text(const grpc::Status& status, std::string_view text) { return status.error_message().contains(text); }
 
 /// False only where it is certain that no member has seen the request.
 bool was_sent(const grpc::Status& status) {
@@ -336,7 +334,7 @@ class GrpcWatch final : public WatchStream {
               fmt::format("{}: etcd has compacted its history up to {}", member_->url(), response.compact_revision())};
     }
     const std::string text = fmt::format("{}: etcd cancelled the watch: {}", member_->url(), reason);
-    const bool denied = reason.find("permission denied") != std::string::npos;
+    const bool denied = reason.contains("permission denied");
     return {denied ? Reason::kForbidden : Reason::kServiceUnavailable, text};
   }
 
@@ -650,7 +648,7 @@ Result<Target> parse_endpoint(std::string_view url, bool has_certificates) {
   const std::size_t colon = rest.rfind(':');
   const bool has_port = colon != std::string_view::npos && colon + 1 < rest.size() &&
                         rest.substr(colon + 1).find_first_not_of("0123456789") == std::string_view::npos;
-  if (!has_port || colon == 0 || rest.find('/') != std::string_view::npos) return bad();
+  if (!has_port || colon == 0 || rest.contains('/')) return bad();
   target.name = fmt::format("dns:///{}", rest);
   return target;
 }
@@ -664,7 +662,7 @@ Result<std::shared_ptr<Client>> connect(ClientOptions options) {
   std::vector<std::shared_ptr<Member>> members;
   for (std::string& url : options.endpoints) {
     TRY_ASSIGN(Target target, parse_endpoint(url, has_certificates));
-    if (url.find("://") == std::string::npos) url.insert(0, target.tls ? "https://" : "http://");
+    if (!url.contains("://")) url.insert(0, target.tls ? "https://" : "http://");
     while (url.ends_with('/')) url.pop_back();
     members.push_back(std::make_shared<Member>(url, std::move(target.name), target.tls ? files : nullptr));
   }

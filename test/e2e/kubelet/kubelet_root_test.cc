@@ -318,7 +318,7 @@ TEST_F(KubeletRootTest, VolumesFollowTheirObjectsAndLimits) {
   ASSERT_TRUE(current.ok());
   current->data["value"] = "after";
   ASSERT_TRUE(client_->update(*current).ok());
-  EXPECT_TRUE(eventually([&] { return log_of(made).find("seen") != std::string::npos; }));
+  EXPECT_TRUE(eventually([&] { return log_of(made).contains("seen"); }));
   ASSERT_TRUE(wait_phase("watcher", "Failed"));
   EXPECT_EQ(get("watcher").status.reason, "Evicted");
 }

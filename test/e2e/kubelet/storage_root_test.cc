@@ -174,7 +174,7 @@ TEST_F(StorageRootTest, AClaimOutlivesItsPodsAndItsDirectoryGoesWithIt) {
   part.sub_path = "deep";
   reader = create(reader);
   ASSERT_TRUE(wait_phase("reader", "Running"));
-  EXPECT_TRUE(eventually([&] { return log_of(reader).find("refused") != std::string::npos; })) << log_of(reader);
+  EXPECT_TRUE(eventually([&] { return log_of(reader).contains("refused"); })) << log_of(reader);
   EXPECT_NE(log_of(reader).find("written"), std::string::npos);
   EXPECT_NE(log_of(reader).find("below"), std::string::npos);
 

@@ -149,7 +149,7 @@ TEST_F(ProxyProcessRootTest, ServicesComeAndGoAndARestartLeavesNoGap) {
   // A call before the endpoints were known is noted as refused, and that note outlives the Service.
   ASSERT_TRUE(linux::run_program({"nft", "flush set ip trireme-proxy refusals-first"}).ok());
   ASSERT_TRUE(linux::run_program({"nft", "flush set ip trireme-proxy refusals-last"}).ok());
-  EXPECT_TRUE(until([&] { return nft_list().find(address) == std::string::npos; }));
+  EXPECT_TRUE(until([&] { return !nft_list().contains(address); }));
   EXPECT_THAT(proxy_->metrics(), HasSubstr("kubeproxy_sync_proxy_rules_duration_seconds_count"));
 }
 
@@ -221,8 +221,7 @@ TEST_F(ProxyProcessRootTest, HealthCheckNodePortsAndHealthz) {
   EXPECT_TRUE(until([&] { return get(proxy_->healthz_port(), "/healthz").ends_with(" 503"); }));
   EXPECT_THAT(get(proxy_->healthz_port(), "/livez"), HasSubstr(" 200"));
   ASSERT_TRUE(client_->remove<testing::Service>("default", "web").ok());
-  EXPECT_TRUE(
-      until([&] { return get(32123, "/").ends_with("000") || get(32123, "/").find("curl") != std::string::npos; }));
+  EXPECT_TRUE(until([&] { return get(32123, "/").ends_with("000") || get(32123, "/").contains("curl"); }));
 }
 
 }  // namespace

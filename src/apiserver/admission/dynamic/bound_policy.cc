@@ -36,7 +36,7 @@ Status PolicyInputs::find_kind(const registration::ParamKind& kind) {
     resource_ = custom_->resource;
     return {};
   }
-  const char* core = kind.api_version.find('/') == std::string::npos ? "/" : "";
+  const char* core = kind.api_version.contains('/') ? "" : "/";
   return Status::bad_request(fmt::format("failed to find resource referenced by paramKind: '{}{}, Kind={}'", core,
                                          kind.api_version, kind.kind));
 }

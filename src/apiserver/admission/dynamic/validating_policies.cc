@@ -86,8 +86,7 @@ class PolicyRun {
     const cel::Outcome computed = evaluation.run(policy_.messages[index]);
     if (const std::string* text = computed.ok() ? computed->as<std::string>() : nullptr) {
       const std::string_view line = trimmed(*text);
-      if (!line.empty() && line.size() <= kMaxMessageBytes && line.find('\n') == std::string_view::npos)
-        return std::string(line);
+      if (!line.empty() && line.size() <= kMaxMessageBytes && !line.contains('\n')) return std::string(line);
     }
     const auto& validation = policy_.object->spec.validations[index];
     if (!validation.message.empty()) return std::string(trimmed(validation.message));
