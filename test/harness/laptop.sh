@@ -42,7 +42,9 @@ case $1 in
     chown -hR dev:dev "$home"
     ;;
   as-user)
-    mapfile -t sanitizers < <(env | grep '^[A-Z]*SAN_OPTIONS=')
+    # No child may outlive the exec: when a child that it has not started ends, `script` spins for ever.
+    sanitizers=()
+    for name in {A,L,T,UB}SAN_OPTIONS; do [[ ! -v $name ]] || sanitizers+=("$name=${!name}"); done
     exec setpriv --reuid dev --regid dev --init-groups env -i --chdir="$home" HOME="$home" PATH="$home/bin:/usr/local/bin:/usr/bin:/bin" \
       "${sanitizers[@]}" "${@:2}"
     ;;
