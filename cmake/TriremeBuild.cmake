@@ -58,6 +58,11 @@ if(CMAKE_CXX_FLAGS MATCHES "-O2" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NO
   # -O1, and those parts of -O2 that take next to no time.
   set(TRIREME_LIGHT_OPTIMIZATION -O1 -finline-small-functions -fipa-ra -foptimize-sibling-calls -foptimize-strlen -fpeephole2
                                  -fstore-merging -fstrict-aliasing)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16 AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # GCC 16 writes a sixth more code than GCC 12, and code is resident memory. These options copy fewer blocks, and
+    # move those that only exceptions reach to pages of their own.
+    list(APPEND TRIREME_LIGHT_OPTIMIZATION -fcrossjumping -fno-thread-jumps -freorder-blocks-and-partition)
+  endif()
 endif()
 
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")

@@ -63,7 +63,7 @@ if(TRIREME_TESTS)
 endif()
 
 if(TRIREME_LIGHT_OPTIMIZATION)  # Every request passes through these.
-  set_source_files_properties(json_decode.cc json_encode.cc proto_codec.cc compact.cc PROPERTIES COMPILE_OPTIONS -O2)
+  set_source_files_properties(json_decode.cc json_encode.cc proto_codec.cc compact.cc PROPERTIES COMPILE_OPTIONS "-O2;-fthread-jumps")
 endif()
 trireme_module(api SOURCES ${generated} DEPS trireme_base PRIVATE_DEPS simdjson::simdjson yaml-cpp date::date-tz PkgConfig::RE2)
 target_include_directories(trireme_api PUBLIC "${CMAKE_BINARY_DIR}/gen")
