@@ -12,6 +12,7 @@ dist/, and in record/ each part's result and log.
 """
 
 import argparse
+import contextlib
 import dataclasses
 import json
 import os
@@ -162,15 +163,24 @@ def run_part(part: str) -> None:
         command = ["./check", *([] if part == "all" else ["long"]), part]
         variables = {"CI": "true", "TRIREME_PASSED_TESTS": str(passed_tests), **({} if part in OWN_BUILD else unpack_release())}
     print(f"Running {part}; its log is {log}", flush=True)
-    commit, began = output_of("git", "rev-parse", "HEAD"), time.monotonic()
-    write_result(part, Result(commit, "interrupted"))
-    with log.open("ab") as file:
-        code = subprocess.run(command, stdout=file, stderr=subprocess.STDOUT, env={**os.environ, **variables}, check=False).returncode
-    if output_of("git", "status", "--porcelain") or commit != output_of("git", "rev-parse", "HEAD"):
+    before = read_result(part) if kept else None
+    result = Result(output_of("git", "rev-parse", "HEAD"), "interrupted", minutes=before.minutes if before else 0)
+    began = time.monotonic() - 60 * result.minutes
+    write_result(part, result)
+    with log.open("ab") as file, subprocess.Popen(command, stdout=file, stderr=subprocess.STDOUT, env={**os.environ, **variables}) as process:
+        while process.returncode is None:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(60)
+            result.minutes = round((time.monotonic() - began) / 60)
+            write_result(part, result)
+    if output_of("git", "status", "--porcelain") or result.commit != output_of("git", "rev-parse", "HEAD"):
         passed_tests.unlink(missing_ok=True)
         sys.exit(f"The checkout has changed while {part} ran, so its result does not count")
+    if process.returncode < 0:
+        print_record(all_parts())
+        sys.exit(f"A signal has stopped {part}; the same command resumes it")
     counts = COUNTS.findall(log.read_text(encoding="utf-8", errors="replace"))
-    write_result(part, Result(commit, "FAILED" if code else "passed", counts[-1] if counts else "", round((time.monotonic() - began) / 60)))
+    write_result(part, Result(result.commit, "FAILED" if process.returncode else "passed", counts[-1] if counts else "", result.minutes))
 
 
 def needs_new_release(parts: list[str]) -> bool:

@@ -16,6 +16,7 @@ cp "$TRIREME_PASSED_TESTS" build/kept
 printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
 [ -z "$FAILURE" ] || printf '3/4 Test #3: scripts.api.third ...***Failed  0.1 sec\\n%s\\n' "$FAILURE"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
+[ "$part" != "$STOP_AT" ] || kill -TERM $$
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
 [ "$part" != tsan ] || exit 0
@@ -78,6 +79,21 @@ class GateTest(unittest.TestCase):
         self.gate(KILL_AT="storms")
         self.assertEqual(self.gate("--show"), (1, "", "passed, passed, interrupted, not run, not run"))
         self.assertEqual(self.gate()[:2], (0, "storms-rest manual conformance"))
+
+    def test_a_part_that_a_signal_stops_has_not_failed(self) -> None:
+        self.assertEqual(self.gate(STOP_AT="storms"), (1, "release all storms", "passed, passed, interrupted, not run, not run"))
+        self.assertEqual(self.gate()[:2], (0, "storms-rest manual conformance"))
+
+    def test_the_minutes_include_the_runs_whose_tests_are_kept(self) -> None:
+        for changed, minutes in (("test/bench/a.cc", "7 |"), ("src/main.cc", "0 |")):
+            with self.subTest(changed=changed):
+                shutil.rmtree(self.root / "build", ignore_errors=True)
+                self.gate("storms", KILL_AT="storms")
+                record = self.root / "build/gate/record/storms.json"
+                record.write_text(record.read_text().replace('"minutes": 0', '"minutes": 7'))
+                self.commit({changed: "code"})
+                self.gate("storms")
+                self.assertEqual(self.rows[2][4], minutes)
 
     def test_an_interrupted_part_starts_over_after_a_change(self) -> None:
         self.gate(KILL_AT="storms")
