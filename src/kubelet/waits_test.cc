@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include <atomic>
+#include <future>
 
 #include "api/conditions.h"
 #include "kubelet/pods/stop_record.h"
@@ -90,6 +91,21 @@ TEST_F(WaitsTest, GracePeriodsHoldUpNothing) {
   for (int i = 0; i < kManyPods; ++i) remove(fmt::format("old-{}", i));
   ASSERT_TRUE(has_calls("stop:old-", kManyPods));
   expect_work_as_usual();
+}
+
+TEST_F(WaitsTest, ATestPodThatGetsNoAnswerNamesItsTimeout) {
+  PodTrial trial{.image = "docker.io/library/app:1", .host_network = true, .timeout = std::chrono::seconds(50)};
+  ASSERT_EQ(kubelet_->try_pod(trial, {}).message(), "");
+  std::promise<void> answer;
+  runtime_->set_fault([answered = answer.get_future().share()](const std::string& operation) {
+    if (operation == "run_sandbox") answered.wait();
+    return Status();
+  });
+  trial.timeout = std::chrono::seconds(1);
+  EXPECT_EQ(kubelet_->try_pod(trial, {}).message(),
+            "a test pod does not start: timed out after 1s without an error from the container runtime. "
+            "See the events of kube-system/trireme-trial-n1");
+  answer.set_value();
 }
 
 TEST_F(WaitsTest, PreStopHooksHoldUpNothing) {

@@ -6,6 +6,7 @@
 #include "api/names.h"
 #include "api/value.h"
 #include "base/descriptor.h"
+#include "base/duration.h"
 #include "kubelet/cri/labels.h"
 #include "kubelet/static/manifest.h"
 
@@ -49,7 +50,8 @@ Status skip_trial_pod(std::string_view reason) {
   return {Reason::kConflict, fmt::format("no test pod can run on this node: {}", reason)};
 }
 
-Status await_trial_pod(NodeServices& node, const PodWorker& worker, Duration deadline, const std::stop_token& stop) {
+Status await_trial_pod(NodeServices& node, const PodWorker& worker, const PodTrial& trial, Duration deadline,
+                       const std::stop_token& stop) {
   std::string failure;
   while (node.clock->monotonic() < deadline && node.clock->sleep_for(kTrialPoll, stop)) {
     const api::corev1::Pod pod = worker.pod_with_status();
@@ -61,8 +63,11 @@ Status await_trial_pod(NodeServices& node, const PodWorker& worker, Duration dea
       deadline = std::min(deadline, node.clock->monotonic() + kTrialFailureTimeout);
     }
   }
-  if (failure.empty())
-    failure = fmt::format("the events of kube-system/{} have the cause", worker.pod()->metadata.name);
+  if (failure.empty()) {
+    failure =
+        fmt::format("timed out after {} without an error from the container runtime. See the events of kube-system/{}",
+                    format_duration(trial.timeout), worker.pod()->metadata.name);
+  }
   return Status::unavailable("a test pod does not start: " + failure);
 }
 
@@ -89,7 +94,8 @@ Status run_trial_pod(NodeServices& node, PodManager& manager, const PodTrial& tr
   const auto pod = std::make_shared<const api::corev1::Pod>(std::move(parsed));
   manager.on_pod(nullptr, pod);
   const auto worker = manager.find_uid(pod->metadata.uid);
-  Status status = worker ? await_trial_pod(node, *worker, deadline, stop) : skip_trial_pod("the kubelet has stopped");
+  Status status =
+      worker ? await_trial_pod(node, *worker, trial, deadline, stop) : skip_trial_pod("the kubelet has stopped");
   if (status.ok()) status = use_trial_pod(node, worker->pod_with_status(), trial);
   manager.on_pod(pod, nullptr);
   return status;
