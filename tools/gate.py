@@ -14,6 +14,7 @@ dist/, and in record/ each part's result and log.
 import argparse
 import contextlib
 import dataclasses
+import fcntl
 import json
 import os
 import re
@@ -195,8 +196,17 @@ def needs_new_release(parts: list[str]) -> bool:
     return not all(matches(file, NOT_PACKAGED) for file in changes_since(built.commit))
 
 
+def lock_folder() -> None:
+    """Holds the lock until this process ends. A second gate would replace the release's files while the first uses them."""
+    try:
+        fcntl.flock(os.open(FOLDER, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        sys.exit("Another gate is running in this checkout; tools/gate.py --show prints its record")
+
+
 def run_due(parts: list[str]) -> None:
     (FOLDER / "record").mkdir(parents=True, exist_ok=True)
+    lock_folder()
     if needs_new_release(parts):
         run_part(RELEASE)
         if state_of(RELEASE) != "passed":

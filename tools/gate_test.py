@@ -17,6 +17,7 @@ printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
 [ -z "$FAILURE" ] || printf '3/4 Test #3: scripts.api.third ...***Failed  0.1 sec\\n%s\\n' "$FAILURE"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
 [ "$part" != "$STOP_AT" ] || kill -TERM $$
+[ "$part" != "$SECOND_AT" ] || SECOND_AT= tools/gate.py manual 2>build/second
 [ "$part" != "$EDIT_AT" ] || touch stray
 [ "$part" != "$FAIL_AT" ] || { echo "2 passed, 1 failed, 0 skipped"; exit 1; }
 [ "$part" != tsan ] || exit 0
@@ -94,6 +95,10 @@ class GateTest(unittest.TestCase):
                 self.commit({changed: "code"})
                 self.gate("storms")
                 self.assertEqual(self.rows[2][4], minutes)
+
+    def test_a_second_gate_in_the_checkout_is_refused(self) -> None:
+        self.assertEqual(self.gate("storms", SECOND_AT="storms")[:2], (0, "release storms"))
+        self.assertIn("Another gate is running", (self.root / "build/second").read_text())
 
     def test_an_interrupted_part_starts_over_after_a_change(self) -> None:
         self.gate(KILL_AT="storms")
