@@ -475,6 +475,8 @@ PodStatus PodWorker::make_status(const RuntimePod& runtime, const std::map<std::
 }
 
 void PodWorker::publish_locked(PodStatus status) {
+  // A kubelet that stops has ended its probes, so it may not know that a container is ready.
+  if (stopped_.stop_requested() && !api::is_finished(status)) return;
   const PodStatus& before = status_ ? *status_ : pod_->status;
   const bool same = api::encode_json(before) == api::encode_json(status);
   status_ = status;

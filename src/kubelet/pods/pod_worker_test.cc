@@ -815,6 +815,27 @@ TEST_F(PodWorkerTest, APodThatDrainsStaysReadyWhenTheKubeletStartsAgain) {
   end();
 }
 
+TEST_F(PodWorkerTest, APodStaysReadyWhenTheKubeletStopsDuringItsFirstSync) {
+  Pod pod = make_pod();
+  run(pod);
+  ASSERT_TRUE(eventually([&] { return ready(); }));
+  worker_->stop();
+  std::atomic<bool> stopped = false;
+  pod.spec.containers[0].readiness_probe = probe();
+  pod.status = status();
+  worker_ = std::make_shared<PodWorker>(services_, std::make_shared<Pod>(pod), [](const std::string&) {});
+  runtime_->set_fault([&](const std::string&) {
+    worker_->stop();
+    probes_.stop();
+    stopped = true;
+    return Status();
+  });
+  worker_->wake();
+  EXPECT_TRUE(eventually([&] { return stopped.load(); }));
+  pool_.shut_down();
+  EXPECT_TRUE(ready());
+}
+
 TEST_F(PodWorkerTest, InitContainersRunAgainWhenTheSandboxWasLost) {
   Pod pod = make_pod("OnFailure");
   pod.spec.init_containers = pod.spec.containers;
