@@ -2,15 +2,18 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 
 #include <cerrno>
+#include <charconv>
 #include <cstring>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "linux/file.h"
 #include "linux/netlink_socket.h"
 
 namespace trireme::linux {
@@ -54,22 +57,38 @@ std::optional<Flow> flow_of(std::string_view all, bool ip6, uint8_t protocol) {
   return flow;
 }
 
-}  // namespace
+/// The flows whose status bits (IPS_*) under `mask` equal `status`, and that expire within `max_seconds_left`.
+struct FlowFilter {
+  uint32_t status = 0;
+  uint32_t mask = 0;
+  uint32_t max_seconds_left = UINT32_MAX;
 
-Result<size_t> delete_flows(bool ip6, uint8_t protocol, const std::function<bool(const Flow&)>& wanted) {
+  bool matches(std::string_view all) const {
+    const auto number = [&](uint16_t type) { return ntohl(payload_as<uint32_t>(attribute(all, type))); };
+    return (number(CTA_STATUS) & mask) == status && number(CTA_TIMEOUT) <= max_seconds_left;
+  }
+};
+
+Result<size_t> delete_matching_flows(bool ip6, uint8_t protocol, const FlowFilter& filter,
+                                     const std::function<bool(const Flow&)>& wanted) {
   NetlinkSocket socket(NETLINK_NETFILTER);
   if (!socket.valid()) return failure("open a netlink socket", errno);
   const nfgenmsg family{.nfgen_family = static_cast<uint8_t>(ip6 ? AF_INET6 : AF_INET), .version = NFNETLINK_V0};
 
   std::vector<FlowKey> found;
+  NetlinkRequest listing(conntrack_message(IPCTNL_MSG_CT_GET), NLM_F_DUMP, family);
+  if (filter.mask != 0) {  // Linux 5.15 and later then send only these flows.
+    listing.put_be32(CTA_STATUS, filter.status);
+    listing.put_be32(CTA_STATUS_MASK, filter.mask);
+  }
   // The table changes all the time, so an interrupted listing is accepted.
-  const NetlinkOutcome listed =
-      socket.call({conntrack_message(IPCTNL_MSG_CT_GET), NLM_F_DUMP, family}, [&](const NetlinkFrame& frame) {
-        const std::string_view all = frame.attributes_behind<nfgenmsg>();
-        if (const std::optional<Flow> flow = flow_of(all, ip6, protocol); !flow || !wanted(*flow)) return;
-        found.push_back({std::string(attribute(all, CTA_TUPLE_ORIG)), std::string(attribute(all, CTA_ZONE)),
-                         std::string(attribute(all, CTA_ID))});
-      });
+  const NetlinkOutcome listed = socket.call(listing, [&](const NetlinkFrame& frame) {
+    const std::string_view all = frame.attributes_behind<nfgenmsg>();
+    if (!filter.matches(all)) return;
+    if (const std::optional<Flow> flow = flow_of(all, ip6, protocol); !flow || !wanted(*flow)) return;
+    found.push_back({std::string(attribute(all, CTA_TUPLE_ORIG)), std::string(attribute(all, CTA_ZONE)),
+                     std::string(attribute(all, CTA_ID))});
+  });
   if (listed.error != 0) return failure("list flows", listed.error);
 
   size_t deleted = 0;
@@ -85,6 +104,25 @@ Result<size_t> delete_flows(bool ip6, uint8_t protocol, const std::function<bool
   }
   if (!failed.ok()) return failed;
   return deleted;
+}
+
+}  // namespace
+
+Result<size_t> delete_flows(bool ip6, uint8_t protocol, const std::function<bool(const Flow&)>& wanted) {
+  return delete_matching_flows(ip6, protocol, {}, wanted);
+}
+
+Result<size_t> delete_unanswered_flows(bool ip6, const std::function<bool(const Flow&)>& wanted) {
+  // A younger handshake may complete between the listing and the deletion, which would break its connection.
+  // The kernel reports no age, only the whole seconds that are left of the timeout.
+  constexpr uint32_t kMinSecondsUsed = 2;
+  TRY_ASSIGN(const std::string setting, read_file("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent"));
+  uint32_t timeout = 0;
+  std::from_chars(setting.data(), setting.data() + setting.size(), timeout);
+  if (timeout <= kMinSecondsUsed) return size_t{0};
+  const FlowFilter unanswered{
+      .status = IPS_DST_NAT, .mask = IPS_DST_NAT | IPS_SEEN_REPLY, .max_seconds_left = timeout - kMinSecondsUsed};
+  return delete_matching_flows(ip6, IPPROTO_TCP, unanswered, wanted);
 }
 
 }  // namespace trireme::linux

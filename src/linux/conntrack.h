@@ -23,4 +23,8 @@ struct Flow {
 /// CAP_NET_ADMIN.
 Result<size_t> delete_flows(bool ip6, uint8_t protocol, const std::function<bool(const Flow&)>& wanted);
 
+/// The same for the TCP handshakes that were translated to another destination, and have had no answer for more than a
+/// second. Such a flow would otherwise capture every connection from its source port for two minutes.
+Result<size_t> delete_unanswered_flows(bool ip6, const std::function<bool(const Flow&)>& wanted);
+
 }  // namespace trireme::linux

@@ -20,6 +20,8 @@ class Applier {
   virtual Status apply(bool ip6, const Change& change) = 0;
   /// Forgets connections that go where they must not any more; returns how many.
   virtual Result<size_t> forget(bool ip6, const std::vector<DatagramPort>& stale) = 0;
+  /// Forgets the TCP handshakes that these endpoints have left unanswered for more than a second; returns how many.
+  virtual Result<size_t> forget_unanswered(const std::set<Target>& endpoints) = 0;
 
   /// Readable when somebody else may have changed the tables; -1: never.
   virtual int watch_fd() const = 0;

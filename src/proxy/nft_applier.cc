@@ -130,6 +130,18 @@ class NftApplier final : public Applier {
     return total;
   }
 
+  Result<size_t> forget_unanswered(const std::set<Target>& endpoints) override {
+    size_t total = 0;
+    for (const bool ip6 : {false, true}) {
+      if (std::ranges::none_of(endpoints, [&](const Target& each) { return is_ip6(each.address) == ip6; })) continue;
+      TRY_ASSIGN(const size_t gone, linux::delete_unanswered_flows(ip6, [&](const linux::Flow& flow) {
+                   return endpoints.contains({flow.reply_source, flow.reply_source_port});
+                 }));
+      total += gone;
+    }
+    return total;
+  }
+
   void compact(const Planner& planner) override {
     const nft::Table table = table_of(planner.ip6());
     if (journal_->needs_snapshot(table)) journal_->save_snapshot(table, snapshot_of(planner));

@@ -62,6 +62,18 @@ Arrangements unpack_arrangements(std::string_view packed, bool ip6) {
   return out;
 }
 
+/// Sorted, and without duplicates.
+std::vector<Target> targets_of(const Arrangements& arrangements) {
+  std::vector<Target> out;
+  for (const auto& [name, arrangement] : arrangements) {
+    out.insert(out.end(), arrangement.cluster.begin(), arrangement.cluster.end());
+    out.insert(out.end(), arrangement.local.begin(), arrangement.local.end());
+  }
+  std::ranges::sort(out);
+  out.erase(std::unique(out.begin(), out.end()), out.end());
+  return out;
+}
+
 std::vector<Entry> unpack_entries(const std::string& packed) {
   std::vector<Entry> out;
   for_each_entry(packed, [&](const Entry& entry) { out.push_back(entry); });
@@ -120,16 +132,15 @@ void Planner::replan(const std::string& key, const ServiceView& view, Change& ch
   auto at = kept_.find(key);
   ServiceRules rules;
   const bool wanted = view.service && is_proxied(*view.service);
+  const Arrangements arranged = at != kept_.end() ? unpack_arrangements(at->second.arranged, ip6_) : Arrangements();
   if (wanted) {
-    Arrangements before;
-    if (at != kept_.end()) before = unpack_arrangements(at->second.arranged, ip6_);
     rules = compile(
         view, node_, ip6_,
         [&](const std::string& front) {
           auto owner = owners_.find(front);
           return owner != owners_.end() && owner->second == key;
         },
-        before);
+        arranged);
   } else if (at == kept_.end()) {
     return;
   }
@@ -194,6 +205,8 @@ void Planner::replan(const std::string& key, const ServiceView& view, Change& ch
     }
     kept.datagrams = std::move(rules.datagrams);
   }
+  std::ranges::set_difference(targets_of(arranged), targets_of(rules.arrangements),
+                              std::inserter(change.departed, change.departed.end()));
   kept.arranged = pack(rules.arrangements);
   kept.arranged.shrink_to_fit();
   if (!wanted) kept_.erase(key);

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -18,6 +19,7 @@ struct Change {
   std::vector<Entry> added;
   std::vector<std::string> gone_chains;
   std::vector<DatagramPort> stale;  ///< Flows to these fronts that do not go to these targets are to be forgotten.
+  std::set<Target> departed;        ///< The endpoints to which a service no longer sends new connections.
 
   bool changes_table() const { return !chains.empty() || !removed.empty() || !added.empty() || !gone_chains.empty(); }
 };

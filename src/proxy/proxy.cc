@@ -42,6 +42,8 @@ constexpr auto kTriggerTime = "endpoints.kubernetes.io/last-change-trigger-time"
 constexpr Duration kFirstRetry = std::chrono::seconds(1);
 constexpr Duration kLastRetry = std::chrono::seconds(30);
 constexpr double kBurst = 2;
+/// The time that an endpoint has to answer its last handshakes after it has left a service.
+constexpr Duration kHandshakeGrace = std::chrono::seconds(2);
 
 constexpr auto kJson = "application/json";
 constexpr auto kText = "text/plain; charset=utf-8";
@@ -123,6 +125,7 @@ class RunningProxy final : public Proxy {
     if (thread_.joinable()) thread_.join();
     retry_.reset();
     allowed_.reset();
+    grace_.reset();
     healthz_server_.reset();
     metrics_server_.reset();
   }
@@ -331,6 +334,8 @@ class RunningProxy final : public Proxy {
     due_ = true;
     last_refill_ = clock_->monotonic();
     while (!stop.stop_requested()) {
+      if (grace_over_.exchange(false)) forget_handshakes();
+      if (departed_.empty() && !newly_departed_.empty()) begin_grace();
       if (due_ || pending()) {
         if (take_turn()) {
           due_ = false;
@@ -348,6 +353,24 @@ class RunningProxy final : public Proxy {
         need_replace_ = true;
         due_ = true;
       }
+    }
+  }
+
+  /// Endpoints that depart during a grace period wait for the next, so the kernel's flows are read once in each.
+  void begin_grace() {
+    departed_.swap(newly_departed_);
+    grace_ = clock_->call_after(kHandshakeGrace, [this] {
+      grace_over_ = true;
+      wake();
+    });
+  }
+
+  /// The clients' next packets then go to a present endpoint. After a failure the flows expire by themselves.
+  void forget_handshakes() {
+    if (const auto gone = applier_->forget_unanswered(std::exchange(departed_, {})); gone.ok()) {
+      metrics_.flows_forgotten += *gone;
+    } else {
+      log::warning("Unanswered connections to former endpoints could not be deleted", {{"error", gone.status()}});
     }
   }
 
@@ -412,6 +435,7 @@ class RunningProxy final : public Proxy {
     size_t services = 0;
     for (Planner& planner : planners_) {
       Change change = planner.update(keys, look);
+      newly_departed_.merge(change.departed);
       Status status = full ? applier_->replace(planner) : applier_->apply(planner.ip6(), change);
       if (!status.ok() && !full) {
         log::warning("A change of the service rules failed; writing all of them", {{"error", status}});
@@ -598,6 +622,10 @@ class RunningProxy final : public Proxy {
   std::atomic<bool> retry_due_ = false;
   std::unique_ptr<Clock::Timer> retry_;
   std::unique_ptr<Clock::Timer> allowed_;
+  std::set<Target> departed_;  ///< The endpoints whose grace period is running.
+  std::set<Target> newly_departed_;
+  std::atomic<bool> grace_over_ = false;
+  std::unique_ptr<Clock::Timer> grace_;
   std::jthread thread_;
 };
 

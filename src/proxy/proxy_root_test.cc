@@ -15,6 +15,7 @@
 #include "proxy/service_route.h"
 #include "proxy/testing/objects.h"
 #include "proxy/yielder.h"
+#include "support/eventually.h"
 #include "support/sctp.h"
 #include "support/wires.h"
 
@@ -78,6 +79,7 @@ class ProxyRootTest : public ::testing::Test {
       ASSERT_TRUE(status.ok()) << status.to_string();
       auto gone = applier_->forget(planner.ip6(), change.stale);
       ASSERT_TRUE(gone.ok()) << gone.status().to_string();
+      departed_.merge(change.departed);
     }
   }
   /// That the client outside has been with this endpoint of 10.96.0.10.
@@ -95,6 +97,7 @@ class ProxyRootTest : public ::testing::Test {
     return out;
   }
 
+  std::set<Target> departed_;
   std::optional<Wires> wires_;
   Peer* pod_a_ = nullptr;
   Peer* pod_b_ = nullptr;
@@ -368,6 +371,33 @@ TEST_F(ProxyRootTest, AffinityEndsAfterItsTimeout) {
     std::this_thread::sleep_for(std::chrono::milliseconds(1100));
   }
   EXPECT_GE(seen.size(), 2U);
+}
+
+TEST_F(ProxyRootTest, AnUnansweredHandshakeDoesNotCaptureItsSourcePort) {
+  const auto run_in = [](const Peer& peer, const std::string& script) {
+    peer.in([&] { EXPECT_TRUE(linux::run_program({"sh", "-c", script}).ok()) << script; });
+  };
+  run_in(*pod_b_, "echo 40000 40000 >/proc/sys/net/ipv4/ip_local_port_range");
+  auto service = make_service("web", {"10.96.0.10"});
+  auto other = make_service("other", {"10.96.0.11"});
+  put(service, {make_slice("web", {{.address = "10.244.2.2"}})});
+  put(other, {make_slice("other", {{.address = "10.244.2.2"}})});
+  // The kernel keeps this answered flow for two minutes after its end.
+  EXPECT_EQ(wires_->connect(pod_a_, "10.96.0.11", 80), "r 10.244.1.2");
+  run_in(*remote_,
+         "nft 'add table ip deaf; add chain ip deaf in { type filter hook input priority 0; }; add rule ip deaf in ip "
+         "protocol tcp drop'");
+  EXPECT_EQ(wires_->connect(pod_b_, "10.96.0.10", 80), "timeout");
+  EXPECT_TRUE(departed_.empty());
+
+  put(service, {make_slice("web", {{.address = "10.244.1.2", .node = "here"}})});
+  EXPECT_EQ(departed_, (std::set<Target>{{*parse_address("10.244.2.2"), 8080}}));
+  EXPECT_EQ(wires_->connect(pod_b_, "10.96.0.10", 80), "timeout");
+  EXPECT_EQ(applier_->forget_unanswered({{*parse_address("10.244.2.2"), 8081}}).value(), 0U);
+  size_t forgotten = 0;
+  EXPECT_TRUE(test::Eventually()([&] { return (forgotten = applier_->forget_unanswered(departed_).value()) > 0; }));
+  EXPECT_EQ(forgotten, 1U);
+  EXPECT_EQ(wires_->connect(pod_b_, "10.96.0.10", 80), "a 10.244.1.3");
 }
 
 TEST_F(ProxyRootTest, UdpFlowsFollowTheirEndpoints) {

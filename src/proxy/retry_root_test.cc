@@ -35,7 +35,9 @@ struct Asked {
   std::mutex mutex;
   std::condition_variable changed;
   bool has_node_port = false;
+  size_t endpoints_added = 0;
   std::vector<std::vector<DatagramPort>> forgets;  ///< Call by call.
+  std::set<Target> departed;
 
   bool until(const std::function<bool()>& holds) {
     std::unique_lock lock(mutex);
@@ -52,6 +54,7 @@ class TestApplier final : public Applier {
     const std::lock_guard lock(asked_.mutex);
     for (const Entry& entry : change.added) {
       if (entry.set == SetId::kNodePortsNoEndpoints) asked_.has_node_port = true;
+      if (entry.set == SetId::kEndpoints) ++asked_.endpoints_added;
     }
     asked_.changed.notify_all();
     return {};
@@ -63,6 +66,12 @@ class TestApplier final : public Applier {
     asked_.changed.notify_all();
     if (asked_.forgets.size() == 1) return Status::unavailable("not now");
     return stale.size();
+  }
+  Result<size_t> forget_unanswered(const std::set<Target>& endpoints) override {
+    const std::lock_guard lock(asked_.mutex);
+    asked_.departed.insert(endpoints.begin(), endpoints.end());
+    asked_.changed.notify_all();
+    return endpoints.size();
   }
   int watch_fd() const override { return -1; }
   bool disturbed() override { return false; }
@@ -126,6 +135,19 @@ class ProxyRetryRootTest : public ::testing::Test {
   std::shared_ptr<client::InformerFactory> informers_;
   std::unique_ptr<Proxy> proxy_;
 };
+
+TEST_F(ProxyRetryRootTest, HandshakesWithEachDepartedEndpointAreForgotten) {
+  create(*make_service("web", {}));
+  std::set<Target> departed;
+  for (const char* address : {"10.244.1.2", "10.244.1.3"}) {
+    const auto slice = make_slice("web", {{.address = address}});
+    create(*slice);
+    ASSERT_TRUE(asked_.until([&] { return asked_.endpoints_added > departed.size(); }));
+    ASSERT_TRUE(client_->remove<api::discoveryv1::EndpointSlice>("default", slice->metadata.name).ok());
+    departed.insert({*parse_address(address), 8080});
+  }
+  EXPECT_TRUE(asked_.until([&] { return asked_.departed == departed; }));
+}
 
 TEST_F(ProxyRetryRootTest, FlowsThatCouldNotBeForgotten) {
   create(*make_service("dns", {}, 53, "UDP"));

@@ -49,6 +49,9 @@ class RefusingApplier final : public Applier {
   Result<size_t> forget(bool ip6, const std::vector<DatagramPort>& stale) override {
     return kernel_->forget(ip6, stale);
   }
+  Result<size_t> forget_unanswered(const std::set<Target>& endpoints) override {
+    return kernel_->forget_unanswered(endpoints);
+  }
   int watch_fd() const override { return kernel_->watch_fd(); }
   bool disturbed() override { return kernel_->disturbed(); }
 
