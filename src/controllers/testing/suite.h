@@ -200,9 +200,9 @@ class ControllersSuite : public ::testing::Test {
 
   /// Until the controllers have seen every write and finished every pass that follows from it, the first retries after
   /// a conflict included. It does not wait for other clients, such as a hollow kubelet.
-  [[nodiscard]] bool until_quiet() {
+  [[nodiscard]] bool until_quiet(test::Eventually eventually = {}) {
     constexpr std::chrono::milliseconds kFirstRetries{20};
-    return test::Eventually{}([&] {
+    return eventually([&] {
       const std::optional<uint64_t> passes = passes_if_idle();
       if (!passes) return false;
       clock_->advance(kFirstRetries);
@@ -228,6 +228,8 @@ class ControllersSuite : public ::testing::Test {
                                    bool alive = false) {
     for (int i = 0; i < 100; ++i) {
       if (watched.until(holds, std::chrono::milliseconds(100))) return true;
+      // The time must not run ahead of a slow pass. This wait is short, because a pass may itself wait for the time.
+      if (until_quiet({.limit = std::chrono::seconds(2)}) && watched.until(holds, Duration::zero())) return true;
       if (alive) set_ready("alive", "True");
       clock_->advance(step);
     }
