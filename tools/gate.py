@@ -34,7 +34,7 @@ RELEASE_TOOLS = {"tools/release.sh", "tools/in_debian.sh"}  # Nor do they run th
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 FAILURE = re.compile(r"^ *\d+/\d+ Test +#\d+: (.*?) \.*\*{3}", re.MULTILINE)  # ctest's line; the test's output follows it.
 SCRIPT = re.compile(r"test/scripts/(api|node|nodes|clusters)/([^/.]+)\.test")
-NOT_PACKAGED = "test/* src/*_test.cc console/test/* .github/* tools/*_test.py tools/gate.py"
+NOT_PACKAGED = "test/* src/*_test.cc src/*/testing/* console/test/* .github/* tools/*_test.py tools/gate.py"
 
 # Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
 # affects every part. Any change affects the release and `all`.
@@ -43,7 +43,7 @@ REACH = {
     "ARCHITECTURE.md CONTRIBUTING.md docs/adr/* docs/compatibility.md docs/performance.md docs/releas* docs/testing.md": "packages",
     "*.md docs/*": "manual readme* drill disruption booted cloud packages older",
     "test/bench/* .github/* tools/*_test.py tools/gate.py": "",
-    "src/*_test.cc test/integration/* test/released/* console/test/*": "asan tsan delays",
+    "src/*_test.cc src/*/testing/* test/integration/* test/released/* console/test/*": "asan tsan delays",
     "test/booted/*": "booted",
     "test/clients/*": "clients",
     "test/cloud/*": "cloud",

@@ -152,7 +152,7 @@ class GateTest(unittest.TestCase):
 
     def test_a_long_part_keeps_the_release_after_a_change_to_tests_alone(self) -> None:
         self.gate()
-        self.commit({"test/manual/page.py": "test"})
+        self.commit({"test/manual/page.py": "test", "src/proxy/testing/objects.h": "helper"})
         self.assertEqual(self.gate("manual", BUILT_AT="HEAD~"), (0, "manual", "outdated, outdated, passed, passed, passed"))
         self.assertEqual(self.gate("all")[:2], (0, "release all"))
         self.commit({"test/manual/page.py": "another test", "README.md": "text"})
