@@ -331,17 +331,23 @@ TEST_F(StatefulSetSuite, AdoptsAndReleasesByLabelsAndName) {
   begin();
   Pod orphan = pod("web-0");
   orphan.metadata.labels = {{"app", "web"}};
-  create(orphan);
+  orphan = create(orphan);
   Pod stranger = pod("other");
   stranger.metadata.labels = {{"app", "web"}};
   create(stranger);
-  create(web(2));
+  StatefulSet set = web(2);
+  set.spec.update_strategy.type = "OnDelete";  // A rolling update would replace the orphan, which has no revision.
+  create(set);
   ASSERT_TRUE(pods_->until([&] {
     const auto adopted = pods_->get("default", "web-0");
     return adopted && adopted->metadata.owner_references.size() == 1 && pods_->get("default", "web-1");
   }));
   EXPECT_TRUE(pods_->get("default", "other")->metadata.owner_references.empty()) << "its name is none of the set's";
-  EXPECT_EQ(pods_->get("default", "web-0")->metadata.labels.get("statefulset.kubernetes.io/pod-name"), "web-0");
+  ASSERT_TRUE(until_quiet());
+  const auto adopted = pods_->get("default", "web-0");
+  ASSERT_TRUE(adopted);
+  EXPECT_EQ(adopted->metadata.uid, orphan.metadata.uid);
+  EXPECT_EQ(adopted->metadata.labels.get("statefulset.kubernetes.io/pod-name"), "web-0");
 }
 
 TEST_F(StatefulSetSuite, ParallelPodsNeedNotWaitForEachOther) {
