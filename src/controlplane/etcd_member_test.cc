@@ -142,8 +142,11 @@ TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
   Status refused;
   {
     const auto store = store_in("a");
-    for (int i = 0; i < 100 && refused.ok(); ++i) {
-      refused = store->put(fmt::format("/registry/{}", i), share(std::string(store::kMaxValueBytes, 'x')), 0).status();
+    // etcd 3.5 and later see the file's size only at a commit, which follows at most 200 writes.
+    constexpr int kLargeWrites = 10, kWritesToCommit = 200;
+    for (int i = 0; i <= kLargeWrites + kWritesToCommit && refused.ok(); ++i) {
+      const std::string value(i < kLargeWrites ? store::kMaxValueBytes : 1, 'x');
+      refused = store->put(fmt::format("/registry/{}", i), share(value), 0).status();
     }
   }
   ASSERT_TRUE(store::is_full(refused)) << refused.to_string();
