@@ -6,7 +6,7 @@
     tools/gate.py --list [--without PART]...       prints the parts' names as JSON
 
 A part is due until it has passed, and again after a change that can affect it. So the same command resumes after an
-interruption or a fix. A part keeps its passed tests after an interruption, and after a change to .test scripts alone; it starts
+interruption or a fix. A part keeps its passed tests after an interruption, and after a change to .test scripts or fuzzers alone; it starts
 over if a test has failed and is unchanged. The exit code is 0 if all the chosen parts have passed. build/gate has the release in
 dist/, and in record/ each part's result and log.
 """
@@ -33,7 +33,9 @@ OWN_BUILD = {"asan", "tsan", "fuzz"}  # These parts use none of the release's fi
 RELEASE_TOOLS = {"tools/release.sh", "tools/in_debian.sh"}  # Nor do they run these.
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 FAILURE = re.compile(r"^ *\d+/\d+ Test +#\d+: (.*?) \.*\*{3}", re.MULTILINE)  # ctest's line; the test's output follows it.
+FUZZER_FAILURE = re.compile(r"^(fuzz \w+): FAILED", re.MULTILINE)
 SCRIPT = re.compile(r"test/scripts/(api|node|nodes|clusters)/([^/.]+)\.test")
+FUZZER = re.compile(r"test/fuzz/(\w+)_fuzz\.cc")
 NOT_PACKAGED = "test/* src/*_test.cc src/*/testing/* console/test/* .github/* tools/*_test.py tools/gate.py"
 
 # Patterns of files, and the long parts that they can affect. The first row that matches counts, and a file without a row
@@ -49,7 +51,7 @@ REACH = {
     "test/cloud/*": "cloud",
     "test/conformance/*": "conformance",
     "test/drill/*": "drill",
-    "test/fuzz/*": "fuzz",
+    "test/fuzz/* tools/fuzz.sh": "fuzz",
     "test/manual/*": "manual",
     "test/packages/*": "packages image",
     "test/readme/*": "readme*",
@@ -103,7 +105,14 @@ def changes_affecting(part: str, commit: str) -> list[str]:
 def failed_tests(log: str) -> dict[str, str]:
     """The tests that failed, each with its output."""
     _, *pieces = FAILURE.split(log)
-    return dict(zip(pieces[::2], pieces[1::2], strict=True))
+    return dict(zip(pieces[::2], pieces[1::2], strict=True)) | dict.fromkeys(FUZZER_FAILURE.findall(log), "")
+
+
+def tests_defined_by(file: str) -> list[str]:
+    """The tests of a script or a fuzzer. Any other file has none, and can affect them all."""
+    if script := SCRIPT.fullmatch(file):
+        return [f"scripts.{script[1]}.{script[2]}{variant}" for variant in ("", "-at-home")]
+    return [f"fuzz {fuzzer[1]}"] if (fuzzer := FUZZER.fullmatch(file)) else []
 
 
 def tests_to_keep(part: str, log: Path, passed_tests: Path) -> list[str]:
@@ -111,10 +120,10 @@ def tests_to_keep(part: str, log: Path, passed_tests: Path) -> list[str]:
     before = read_result(part)
     if before is None or not passed_tests.exists():
         return []
-    scripts = [SCRIPT.fullmatch(file) for file in changes_affecting(part, before.commit)]
-    if not all(scripts) or (before.verdict == "FAILED" and not scripts):
+    tests_by_file = [tests_defined_by(file) for file in changes_affecting(part, before.commit)]
+    if not all(tests_by_file) or (before.verdict == "FAILED" and not tests_by_file):
         return []
-    changed = tuple(f"scripts.{script[1]}.{script[2]}{variant}" for script in scripts if script for variant in ("", "-at-home"))
+    changed = {name for names in tests_by_file for name in names}
     passed = passed_tests.read_text(encoding="utf-8").splitlines()
     for name, output in failed_tests(log.read_text(encoding="utf-8", errors="replace")).items():
         awaits_second_attempt = before.verdict == "interrupted" and TIMED_OUT in output.splitlines()

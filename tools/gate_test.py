@@ -13,6 +13,7 @@ CHECK = """#!/bin/bash
 part=${2:-$1}
 echo "$part$([ ! -s "$TRIREME_PASSED_TESTS" ] || echo -rest)" >>build/calls
 cp "$TRIREME_PASSED_TESTS" build/kept
+[ "$part" != fuzz ] || exec tools/fuzz.sh
 printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
 [ -z "$FAILURE" ] || printf '3/4 Test #3: scripts.api.third ...***Failed  0.1 sec\\n%s\\n' "$FAILURE"
 [ "$part" != "$KILL_AT" ] || kill -KILL "$PPID"
@@ -32,6 +33,10 @@ echo release >>build/calls
   install -D build/trireme build/deb/usr/lib/debug/.build-id/0/1.debug && install -d build/deb/DEBIAN &&
   printf '%s\\n' 'Package: symbols' 'Version: 1' 'Architecture: all' 'Maintainer: test' 'Description: test' >build/deb/DEBIAN/control &&
   dpkg-deb --build build/deb "$1/trireme-dbgsym_1_$(dpkg --print-architecture).deb"
+"""
+FUZZER = """#!/bin/bash
+echo "${0##*_}" >>build/calls
+[ "${0##*_}" != "$FAIL_AT" ]
 """
 
 
@@ -132,6 +137,21 @@ class GateTest(unittest.TestCase):
                 self.sanitizer(FAIL_AT="tsan", FAILURE="wrong answer")
                 self.commit({f"test/scripts/{file}": f"change {number}" for file in files})
                 self.assertEqual(self.gate("tsan")[:2], (0, calls))
+
+    def test_only_a_change_of_the_failed_fuzzer_keeps_the_others(self) -> None:
+        fuzzers = {f"build/fuzz/bin/fuzz_{name}": FUZZER for name in ("dns", "yaml")}
+        self.commit({"check": CHECK.replace("storms", "fuzz"), "tools/fuzz.sh": pathlib.Path(__file__).with_name("fuzz.sh").read_text(),
+                     "tools/install_deps.sh": "", "tools/build.sh": "", "test/fuzz/dns_fuzz.cc": "", "test/fuzz/yaml_fuzz.cc": ""})
+        for file, repeated in (("yaml_fuzz.cc", "fuzz-rest yaml"), ("dns_fuzz.cc", "dns fuzz yaml"), ("fuzz.h", "dns fuzz yaml")):
+            with self.subTest(file=file):
+                shutil.rmtree(self.root / "build", ignore_errors=True)
+                self.commit(fuzzers)
+                self.assertEqual(self.gate("fuzz", FAIL_AT="yaml")[0], 1)
+                self.assertEqual(self.rows[2][3], "1 passed, 1 failed, 0 skipped")
+                self.commit({f"test/fuzz/{file}": "change"})
+                code, calls, _ = self.gate("fuzz")
+                self.assertEqual((code, sorted(calls.split())), (0, repeated.split()))
+                self.assertEqual(self.rows[2][3], "2 passed, 0 failed, 0 skipped")
 
     def test_an_interruption_does_not_hide_a_failure(self) -> None:
         for failure, calls in (("wrong answer", "tsan"), ("TIMED OUT", "tsan-rest")):
