@@ -91,6 +91,9 @@ Result<PeerSetUpdate> PeerSetUpdate::parse(std::string_view line) {
   TRY_ASSIGN(const api::Value value, api::parse_value(line));
   PeerSetUpdate update{std::string(value.text_at({"set"})), std::string(value.text_at({"digest"})),
                        value.find("all") != nullptr};
+  // line() and peer_sets_request() print the digest without escaping it.
+  if (update.digest.find_first_not_of("0123456789abcdef") != std::string::npos)
+    return Status::bad_request("the digest of a peer set is not hexadecimal");
   TRY_ASSIGN(update.added, unpack_members(value.text_at({update.is_whole ? "all" : "add"})));
   TRY_ASSIGN(update.removed, unpack_members(value.text_at({"remove"})));
   return update;
