@@ -132,14 +132,14 @@ TEST_F(BacklogSuite, RefusedPodsAloneDoNotBlockAnOwnerForGood) {
 
 TEST_F(BacklogSuite, ACronJobStartsNoJobWhileThePodsOfEarlierOnesWait) {
   auto cron_job = named<api::batchv1::CronJob>();
-  cron_job.spec.schedule = "* * * * *";
+  cron_job.spec.schedule = "@every 1h";  // Counts from the creation, so each step below passes one scheduled time.
   cron_job.spec.job_template.spec = job_spec();
   create(cron_job);
   ASSERT_TRUE(until_seen<api::batchv1::CronJob>("default", "typo", [](const auto&) { return true; }));
   ASSERT_TRUE(until_quiet());
-  clock_->advance(std::chrono::seconds(65));
+  clock_->advance(std::chrono::minutes(65));
   expect_pods(kLimit);
-  clock_->advance(std::chrono::seconds(65));
+  clock_->advance(std::chrono::minutes(65));
   expect_warning("CronJob");
   expect_pods(kLimit);
 }
