@@ -143,6 +143,12 @@ class TheTable(unittest.TestCase):
         self.assertEqual(normal.text(f'{refusal}\n@@ -1 +1 @@\n- "A": 1\n+ "A": 2\n, b: Required value'), f"{refusal}, b: Required value")
         self.assertEqual(normal.text(f"{refusal}\n  a: 1 -> 2\n, b: Required value"), f"{refusal}, b: Required value")
 
+    def test_a_short_hash_is_replaced_in_a_rollout_message(self):
+        message = 'ReplicaSet "a-{}" has successfully progressed.'
+        for value in ("688bf7f9c4", "688bf7f", "54789", "b"):
+            self.assertEqual(normal.text(message.format(value)), message.format("<hash>"))
+        self.assertEqual(normal.text("Invalid value: -456789"), "Invalid value: -456789")
+
     def test_a_decoding_error_keeps_its_field(self):
         known = Known(HERE / "known.yaml")
         messages = [f"json: cannot unmarshal string into Go struct field PodSpec.spec.{field} of type bool" for field in ("hostPID", "hostIPC")]

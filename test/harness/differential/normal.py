@@ -34,6 +34,7 @@ TEXT = [(re.compile(pattern, re.MULTILINE), kind) for pattern, kind in (
     (r"(?<=[: ])3\d{4}/(TCP|UDP|SCTP)\b", r"<node port>/\1"),
     (r"(?<=Duplicate value: )3[0-2]\d{3}$", "<node port>"),
     (r"-[0-9a-f]{8,10}(-" + SUFFIX + r")?\b", "-<hash>"),
+    (r'-[4-9bcdf]{1,7}(?=" has successfully progressed)', "-<hash>"),  # One hash in 430 is this short.
     (r"\b([\w.-]+)\.[0-9a-f]{16}\b", r"\1.<event>"),
     (r"-" + SUFFIX + r"\b", "-<generated>"),
     (r"\bseed" + SUFFIX + r"\b", "seed<generated>"),
