@@ -50,6 +50,7 @@ REACH = {
     "test/clients/*": "clients",
     "test/cloud/*": "cloud",
     "test/conformance/*": "conformance",
+    "test/differential/cases/* test/differential/known* test/harness/differential/normal.py": "differential asan tsan",
     "test/drill/*": "drill",
     "test/fuzz/* tools/fuzz.sh": "fuzz",
     "test/manual/*": "manual",
