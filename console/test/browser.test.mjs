@@ -757,12 +757,13 @@ describe("the console", () => {
     kubectl(`delete namespace ${long} --wait=false`);
     assert.ok(width > 320, `a message is ${width} pixels wide`);
     await page.locator(".rows").hover();
-    const last = page.locator(`tr[aria-rowindex="${await page.getByRole("table").getAttribute("aria-rowcount")}"]`);
     const isCut = (messages) => messages.some((each) => each.scrollHeight > each.clientHeight);
     await eventually(async () => {
       assert.equal(await page.locator(".message").evaluateAll(isCut), false);
       await page.mouse.wheel(0, 700);
-      return last.count();
+      // The list loses a row when the namespace's event is deleted.
+      const lastIndex = await page.getByRole("table").getAttribute("aria-rowcount");
+      return page.locator(`tr[aria-rowindex="${lastIndex}"]`).count();
     }, 1);
     await shot("events-laptop");
     await page.setViewportSize({ width: 390, height: 800 });
