@@ -6,9 +6,9 @@
     tools/gate.py --list [--without PART]...       prints the parts' names as JSON
 
 A part is due until it has passed, and again after a change that can affect it. So the same command resumes after an
-interruption or a fix. A part keeps its passed tests after an interruption, and after a change to .test scripts or fuzzers alone; it starts
-over if a test has failed and is unchanged. The exit code is 0 if all the chosen parts have passed. build/gate has the release in
-dist/, and in record/ each part's result and log.
+interruption or a fix. A part keeps its passed tests after an interruption, and after a change to .test scripts, the browser test or
+fuzzers alone; it starts over if a test has failed and is unchanged. The exit code is 0 if all the chosen parts have passed.
+build/gate has the release in dist/, and in record/ each part's result and log.
 """
 
 import argparse
@@ -110,7 +110,9 @@ def failed_tests(log: str) -> dict[str, str]:
 
 
 def tests_defined_by(file: str) -> list[str]:
-    """The tests of a script or a fuzzer. Any other file has none, and can affect them all."""
+    """The tests of a script, the browser test or a fuzzer. Any other file has none, and can affect them all."""
+    if file == "console/test/browser.test.mjs":
+        return ["console.browser"]
     if script := SCRIPT.fullmatch(file):
         return [f"scripts.{script[1]}.{script[2]}{variant}" for variant in ("", "-at-home")]
     return [f"fuzz {fuzzer[1]}"] if (fuzzer := FUZZER.fullmatch(file)) else []

@@ -130,6 +130,13 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.gate("tsan")[:2], (0, "tsan-rest"))
         self.assertEqual((self.root / "build/kept").read_text(), "scripts.api.second\n")
 
+    def test_a_change_to_the_browser_test_keeps_the_other_tests(self) -> None:
+        self.sanitizer()
+        (self.root / "build/gate/record/tsan.tests").write_text("console.browser\nscripts.api.first\n")
+        self.commit({"console/test/browser.test.mjs": "change"})
+        self.assertEqual(self.gate("tsan")[:2], (0, "tsan-rest"))
+        self.assertEqual((self.root / "build/kept").read_text(), "scripts.api.first\n")
+
     def test_only_a_change_of_the_failed_script_keeps_the_other_tests(self) -> None:
         for number, (files, calls) in enumerate(((["api/third.test"], "tsan-rest"), (["api/first.test"], "tsan"), (["api/third.test", "a.py"], "tsan"))):
             with self.subTest(files=files):
