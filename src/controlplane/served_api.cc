@@ -43,8 +43,13 @@ constexpr int kMostLoops = 16;
 constexpr int kMostSeats = 1'000'000;
 constexpr Duration kUpkeepInterval = std::chrono::minutes(5);
 
-/// A port that was free a moment ago: the server's certificate-independent settings need it before it listens.
-Result<uint16_t> free_port(const std::string& address) {
+/// While `socket` is open, the kernel does not assign the port again, but a listener with SO_REUSEADDR can bind it.
+struct HeldPort {
+  Descriptor socket;
+  uint16_t number = 0;
+};
+
+Result<HeldPort> hold_free_port(const std::string& address) {
   sockaddr_storage bound{};
   socklen_t size = sizeof(sockaddr_in);
   auto* v4 = reinterpret_cast<sockaddr_in*>(&bound);
@@ -55,11 +60,13 @@ Result<uint16_t> free_port(const std::string& address) {
     bound.ss_family = AF_INET6;
     size = sizeof(sockaddr_in6);
   }
-  const Descriptor socket(::socket(bound.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  bool found = ::bind(socket.get(), reinterpret_cast<sockaddr*>(&bound), size) == 0 &&
-               ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&bound), &size) == 0;
+  Descriptor socket(::socket(bound.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  const bool found = ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+                     ::bind(socket.get(), reinterpret_cast<sockaddr*>(&bound), size) == 0 &&
+                     ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&bound), &size) == 0;
   if (!found) return Status::internal(fmt::format("no free port on {}", address));
-  return ntohs(bound.ss_family == AF_INET ? v4->sin_port : v6->sin6_port);
+  return HeldPort{std::move(socket), ntohs(bound.ss_family == AF_INET ? v4->sin_port : v6->sin6_port)};
 }
 
 std::string url_of(const std::string& address, uint16_t port) { return "https://" + host_port(address, port); }
@@ -80,16 +87,17 @@ Result<std::unique_ptr<ServedApi>> ServedApi::start(ApiSettings settings, std::s
 
 Status ServedApi::listen(const std::function<void(apiserver::ApiServer&)>& prepare) {
   TRY(config::check_limits(settings_.security));
-  uint16_t port = settings_.port;
-  if (port == 0) {
-    TRY_ASSIGN(port, free_port(settings_.bind_address));
+  // The server's objects and URLs name the port before the listener exists.
+  HeldPort port{.number = settings_.port};
+  if (port.number == 0) {
+    TRY_ASSIGN(port, hold_free_port(settings_.bind_address));
   }
-  TRY(create_server(port));
+  TRY(create_server(port.number));
   if (prepare) prepare(*api_);
 
   net::ServerOptions options;
   options.address = settings_.bind_address;
-  options.port = port;
+  options.port = port.number;
   options.tls = settings_.tls;
   // The serving key alone would not do: it may be shared with other programs, and gives no rights in the cluster.
   options.ticket_secret = [this] {
