@@ -17,7 +17,7 @@
 #include "store/checks.h"
 #include "store/etcd_store.h"
 #include "support/eventually.h"
-#include "support/raw_listener.h"
+#include "support/free_port.h"
 #include "support/virtual_clock.h"
 
 namespace trireme::controlplane {
@@ -57,7 +57,6 @@ class EtcdMemberTest : public testing::Test {
   }
   void TearDown() override { EXPECT_TRUE(linux::remove_tree(folder_).ok()); }
 
-  static int free_port() { return test::RawListener().port(); }
   EtcdMemberOptions options(const std::string& name, std::vector<std::string> join = {}) {
     EtcdMemberOptions out;
     out.folder = folder_ + "/" + name;
@@ -68,8 +67,8 @@ class EtcdMemberTest : public testing::Test {
     const Status made = ensure_etcd_certificates(machine, *clock_);
     EXPECT_TRUE(made.ok()) << made.to_string();
     out.files = etcd_files(machine);
-    out.client_port = free_port();
-    out.peer_port = free_port();
+    out.client_port = test::free_port();
+    out.peer_port = test::free_port();
     out.join = std::move(join);
     urls_[name] = out.client_url();
     return out;

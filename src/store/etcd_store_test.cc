@@ -18,6 +18,7 @@
 #include "support/broken_grpc_server.h"
 #include "support/etcd_server.h"
 #include "support/eventually.h"
+#include "support/free_port.h"
 #include "support/stalling_proxy.h"
 #include "support/virtual_clock.h"
 
@@ -170,7 +171,7 @@ TEST_F(RestoredEtcdTest, IsNoticedAfterOtherClientsHaveWrittenBeyondTheLostRevis
   const auto lost = std::make_shared<Recorder>();
   const auto old_watch = write_lost_keys(*store, lost);
   stop_and_restore(server);
-  const uint16_t elsewhere = EtcdServer::free_port();
+  const uint16_t elsewhere = test::free_port();
   server.start(0, elsewhere);
   server.wait_until_healthy(elsewhere);
   {
@@ -298,7 +299,7 @@ TEST_F(EtcdStoreTest, WatchesEndWithExpiredWhenEtcdWasCompactedMeanwhile) {
   running->request_progress();
   ASSERT_EQ(sink->wait_for_progress(a), a);
   server.stop();
-  const uint16_t elsewhere = EtcdServer::free_port();
+  const uint16_t elsewhere = test::free_port();
   server.start(0, elsewhere);  // where only the other one finds it
   server.wait_until_healthy(elsewhere);
   {

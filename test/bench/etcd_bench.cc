@@ -13,6 +13,7 @@
 #include "net/x509.h"
 #include "store/etcd/client.h"
 #include "support/etcd_server.h"
+#include "support/free_port.h"
 
 namespace trireme::bench {
 namespace {
@@ -20,7 +21,7 @@ namespace {
 constexpr int kWrites = 3000;
 
 Server start_api_server(const std::string& trireme, const std::string& dir, const test::EtcdServer& etcd) {
-  const int port = test::EtcdServer::free_port();
+  const int port = test::free_port();
   Server server;
   server.start(
       {trireme, "kube-apiserver", fmt::format("--etcd-servers={}", fmt::join(etcd.urls(), ",")),

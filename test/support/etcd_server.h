@@ -1,8 +1,6 @@
 #pragma once
 
 #include <fmt/format.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -17,6 +15,7 @@
 #include "linux/file.h"
 #include "linux/process.h"
 #include "net/transport.h"
+#include "support/free_port.h"
 
 namespace trireme::test {
 
@@ -115,18 +114,6 @@ class EtcdServer {
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
     std::abort();
-  }
-
-  /// A port of loopback that was free a moment ago.
-  static uint16_t free_port() {
-    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
-    socklen_t size = sizeof address;
-    const bool bound = ::bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0 &&
-                       ::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0;
-    ::close(fd);
-    if (!bound) std::abort();
-    return ntohs(address.sin_port);
   }
 
  private:

@@ -24,7 +24,7 @@ case "$command" in
     fi
     port=${3:-5000}
     if [ "$port" = 0 ]; then
-      port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+      port=$("$(dirname "$0")/../free_port.py")
     fi
     cat >"$dir/registry.yml" <<CONF
 version: 0.1

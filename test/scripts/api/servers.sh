@@ -2,7 +2,7 @@
 # For scripts that start control planes and an etcd of their own, on loopback: `. "$EXAMPLES/../../test/scripts/api/servers.sh"`.
 # The functions are exported, so later commands of the script have them. Files go into the script's folder.
 
-free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
+free_port() { "$EXAMPLES/../../tools/free_port.py"; }
 
 # serve NAME COMMAND [FLAG...]: starts a control plane in the folder NAME. If it ends, prints its last line and fails.
 serve() {
