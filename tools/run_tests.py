@@ -168,11 +168,17 @@ def unexpected_skips(run: Run) -> list[str]:
             for reason, names in by_reason.items()]
 
 
+def tests_at_once() -> int:
+    # Most tests of real processes wait more than they compute, so more tests run than there are cores.
+    count = min(3 * len(os.sched_getaffinity(0)), MOST_AT_ONCE)
+    # An instrumented program computes more. The harness waits longer for it, but leases and grace periods do not.
+    return count // 2 if float(os.environ.get("TRIREME_SLOWDOWN") or 1) > 1 else count
+
+
 def run_and_repeat(build: str, arguments: list[str]) -> tuple[bool, list[str]]:
     """Returns whether all tests passed, and the report."""
     passed_before = len(passed_tests())
-    # Most tests of real processes wait more than they compute, so more tests run than there are cores.
-    first = ctest(build, ["-j", str(min(3 * len(os.sched_getaffinity(0)), MOST_AT_ONCE)), *arguments])
+    first = ctest(build, ["-j", str(tests_at_once()), *arguments])
     not_run = unexpected_skips(first)
     report = [*excerpts(first), *first.summary, *not_run]
     passed, failed = passed_before + first.passed, len(first.failed)
