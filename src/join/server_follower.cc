@@ -98,11 +98,12 @@ void ServerFollower::run(const std::stop_token& stop) {
   std::vector<std::string> used;
   std::vector<std::string> live;
   std::optional<std::string> substitute;
+  Duration pause = kLookForStandbys;
   while (true) {
     const std::vector<std::string> live_before = live;
     {
       std::unique_lock lock(mutex_);
-      if (changed_.wait_for(lock, stop, kLookForStandbys, [this] { return live_.has_value(); })) {
+      if (changed_.wait_for(lock, stop, pause, [this] { return live_.has_value(); })) {
         live = *std::exchange(live_, std::nullopt);
       }
       if (stop.stop_requested()) return;
@@ -112,6 +113,9 @@ void ServerFollower::run(const std::stop_token& stop) {
       if (!clock_->sleep_for(kAskAgain, stop)) return;
       facts = ask_();
     }
+    // A promoted standby has its endpoint before it has published the new list.
+    const bool is_list_behind = std::ranges::find_first_of(live, facts->servers.standby) != live.end();
+    pause = is_list_behind ? kAskAgain : kLookForStandbys;
     std::vector<std::string> known =
         next_servers(used.empty() ? initial : used, known_servers(joined_by_, facts->servers, live), answers);
     if (known != used) use_(known);

@@ -74,6 +74,24 @@ TEST(ServerFollowerTest, UsesEachNewListOnce) {
   EXPECT_EQ(calls, 2);
 }
 
+TEST(ServerFollowerTest, AsksAgainSoonWhileAPromotedServerIsListedAsAStandby) {
+  int questions = 0;
+  const auto ask = [&]() -> Result<ClusterFacts> {
+    ClusterFacts facts;
+    facts.servers = ++questions == 1 ? ServerList{.active = {"lost"}, .standby = {"promoted"}}
+                                     : ServerList{.active = {"promoted"}, .former = {"lost"}};
+    return facts;
+  };
+  std::promise<void> forgotten;
+  const auto use = [&](const Strings& servers) {
+    if (servers == Strings{"promoted"}) forgotten.set_value();
+  };
+  ServerFollower follower(
+      "lost", {"lost", "promoted"}, ask, [](const std::string&) { return true; }, use, real_clock());
+  follower.endpoints_changed({"promoted"});
+  EXPECT_EQ(forgotten.get_future().wait_for(std::chrono::seconds(30)), std::future_status::ready);
+}
+
 TEST(NextServers, LoseAnAddressOnlyAfterAnotherHasAnswered) {
   const auto answers = [](const std::string& url) { return url == "near"; };
   EXPECT_EQ(next_servers({"old"}, {"far"}, answers), (Strings{"old", "far"}));
