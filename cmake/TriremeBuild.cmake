@@ -69,7 +69,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm)")
   add_compile_options(-fsigned-char)  # as on amd64, where the tests run
 endif()
 add_compile_options(-Wall -Wextra -Wpedantic)
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND (NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION MATCHES "^(12|16)\\."))
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|GNU 16|Clang 14)\\.")
   # Where the project is checked all the time. What another compiler warns of must keep nobody from building.
   add_compile_options(-Werror)
 endif()
@@ -86,9 +86,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
       add_compile_options(-munroll-only-small-loops -mvzeroupper)
     endif()
   endif()
-  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
-    add_compile_options(-Wno-cpp)  # Debian's Abseil includes <ciso646>, which has a #warning now.
-  endif()
+endif()
+if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+  add_compile_options(-Wno-cpp)  # Debian's Abseil includes <ciso646>, which has a #warning in GCC 15's library.
 endif()
 # GCC spends a tenth of its time collecting garbage, which frees little. A unit needs a ninth more memory without it.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
@@ -160,6 +160,8 @@ function(trireme_test_options target)
   if(CMAKE_CXX_FLAGS MATCHES "-O2")
     target_compile_options(${target} PRIVATE -Og -g0)  # Optimizing a test takes longer than running it.
     target_link_options(${target} PRIVATE LINKER:--strip-debug)  # Line tables are five sixths of each program.
+  elseif(CMAKE_CXX_FLAGS MATCHES "-O1")
+    target_compile_options(${target} PRIVATE -O0)
   endif()
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     target_compile_options(${target} PRIVATE -Wno-stringop-overread)  # wrong for short texts in tables of cases

@@ -22,6 +22,8 @@ RUN=(tzdata containerd runc containernetworking-plugins iproute2 nftables iptabl
 IMAGES=(gcc libc6-dev umoci skopeo python3)
 # Builds instrumented code in a third of g++'s time.
 SANITIZE=(clang libclang-rt-dev)
+# For the thread sanitizer. llvm has its symbolizer, without which no suppression of a function matches.
+RECENT_CLANG=(clang-22 libclang-rt-22-dev llvm-22)
 PACKAGE=(debhelper dpkg-dev)
 # With Go, for the full release.
 PROGRAMS=(gcc make pkg-config python3 jq rpm dpkg-dev libseccomp-dev libssl-dev libpcre2-dev zlib1g-dev libzstd-dev libcrypt-dev)
@@ -176,7 +178,10 @@ for group in "$@"; do
     booted) wanted+=("${BOOTED[@]}") ;;
     package) wanted+=("${PACKAGE[@]}") ;;
     programs) wanted+=("${PROGRAMS[@]}") ;;
-    sanitize) wanted+=("${SANITIZE[@]}") ;;
+    sanitize)
+      wanted+=("${SANITIZE[@]}")
+      if first_known clang-22 >/dev/null; then wanted+=("${RECENT_CLANG[@]}"); fi
+      ;;
     *) echo "usage: $0 build|run|images|main|test|package|programs|judges|roots|booted|containers|sanitize ..." >&2; exit 2 ;;
   esac
 done

@@ -20,8 +20,6 @@ race:/include/absl/
 race:/include/google/protobuf/
 # A stripped copy of the program has no file names.
 race:^grpc::internal::
-# The last owner of a channel frees its TLS connection. gRPC's atomic counts order that, and its frames are missing.
-race:^std::shared_ptr<grpc::ChannelInterface>::~shared_ptr
 )";
 }
 
@@ -34,6 +32,8 @@ leak:libcares.so
 
 extern "C" [[gnu::weak]] void __tsan_acquire(void* address);
 extern "C" [[gnu::weak]] void __tsan_release(void* address);
+extern "C" [[gnu::weak]] void __tsan_func_entry(void* caller);
+extern "C" [[gnu::weak]] void __tsan_func_exit();
 
 extern "C" [[gnu::weak]] void __sanitizer_symbolize_pc(void* address, const char* format, char* text, size_t size);
 
@@ -48,6 +48,42 @@ extern "C" void grpc_init() {
     return reinterpret_cast<void (*)()>(dlsym(RTLD_NEXT, "grpc_init"));
   }();
   init();
+}
+
+namespace {
+
+/// Adds an uninstrumented caller to the stacks in the thread sanitizer's reports, so that a suppression can match it.
+struct CallerFrame {
+  explicit CallerFrame(void* caller) {
+    if (__tsan_func_entry != nullptr) __tsan_func_entry(caller);
+  }
+  CallerFrame(const CallerFrame&) = delete;
+  CallerFrame& operator=(const CallerFrame&) = delete;
+  ~CallerFrame() {
+    if (__tsan_func_exit != nullptr) __tsan_func_exit();
+  }
+};
+
+}  // namespace
+
+// The last owner of a channel or a TLS connection frees it. gRPC's atomic counts order that, which the sanitizer does
+// not see. These three functions make it name their caller, so that only gRPC's calls are suppressed.
+extern "C" void grpc_channel_destroy(void* channel) {
+  static const auto destroy = reinterpret_cast<void (*)(void*)>(dlsym(RTLD_NEXT, "grpc_channel_destroy"));
+  const CallerFrame frame(__builtin_return_address(0));
+  destroy(channel);
+}
+
+extern "C" void SSL_free(void* connection) {
+  static const auto destroy = reinterpret_cast<void (*)(void*)>(dlsym(RTLD_NEXT, "SSL_free"));
+  const CallerFrame frame(__builtin_return_address(0));
+  destroy(connection);
+}
+
+extern "C" int BIO_free(void* buffer) {
+  static const auto destroy = reinterpret_cast<int (*)(void*)>(dlsym(RTLD_NEXT, "BIO_free"));
+  const CallerFrame frame(__builtin_return_address(0));
+  return destroy(buffer);
 }
 
 // gRPC's threads share a TLS connection under this lock. Their races would be reported inside OpenSSL, without a frame
