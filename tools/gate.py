@@ -31,6 +31,8 @@ FOLDER = Path("build/gate")
 RELEASE = "release"
 OWN_BUILD = {"asan", "tsan", "fuzz"}  # These parts use none of the release's files.
 RELEASE_TOOLS = {"tools/release.sh", "tools/in_debian.sh"}  # Nor do they run these.
+WHOLE_RELEASE = {RELEASE, "all", "booted"}  # The other parts do not wait for the build for arm64.
+AMD64_ONLY = "amd64 only"
 COUNTS = re.compile(r"\b\d+ (?:of \d+ )?passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 FAILURE = re.compile(r"^ *\d+/\d+ Test +#\d+: (.*?) \.*\*{3}", re.MULTILINE)  # ctest's line; the test's output follows it.
 FUZZER_FAILURE = re.compile(r"^(fuzz \w+): FAILED", re.MULTILINE)
@@ -66,7 +68,7 @@ REACH = {
 @dataclasses.dataclass
 class Result:
     commit: str
-    verdict: str  # passed, FAILED or interrupted
+    verdict: str  # passed, FAILED, interrupted, or AMD64_ONLY for the release
     counts: str = ""
     minutes: int = 0
 
@@ -162,7 +164,7 @@ def unpack_release() -> dict[str, str]:
     return {"TRIREME_PROGRAM": str(programs / "trireme"), "TRIREME_SHIPPED_PROGRAMS": str(shipped), "TRIREME_PACKAGES": str(programs.with_name("dist"))}
 
 
-def run_part(part: str) -> None:
+def run_part(part: str, success: str = "passed") -> None:
     log, passed_tests = (FOLDER.resolve() / "record" / f"{part}.{suffix}" for suffix in ("log", "tests"))
     kept = tests_to_keep(part, log, passed_tests)
     passed_tests.write_text("".join(f"{name}\n" for name in kept), encoding="utf-8")
@@ -170,7 +172,7 @@ def run_part(part: str) -> None:
         log.write_bytes(b"")
     if part == RELEASE:
         shutil.rmtree(FOLDER / "dist", ignore_errors=True)
-        command, variables = ["tools/release.sh", str(FOLDER / "dist")], {}
+        command, variables = ["tools/release.sh", *(["--amd64-only"] if success == AMD64_ONLY else []), str(FOLDER / "dist")], {}
     else:
         # With CI=true, a test that is skipped for lack of a program fails its part.
         command = ["./check", *([] if part == "all" else ["long"]), part]
@@ -193,15 +195,15 @@ def run_part(part: str) -> None:
         print_record(all_parts())
         sys.exit(f"A signal has stopped {part}; the same command resumes it")
     counts = COUNTS.findall(log.read_text(encoding="utf-8", errors="replace"))
-    write_result(part, Result(result.commit, "FAILED" if process.returncode else "passed", counts[-1] if counts else "", result.minutes))
+    write_result(part, Result(result.commit, "FAILED" if process.returncode else success, counts[-1] if counts else "", result.minutes))
 
 
-def needs_new_release(parts: list[str]) -> bool:
+def needs_new_release(parts: list[str], sufficient: str) -> bool:
     """After a change to tests alone, the long parts use the release's present files."""
     if not set(parts) - OWN_BUILD:
         return False
     built = read_result(RELEASE)
-    if built is None or built.verdict != "passed" or not (FOLDER / "dist").exists():
+    if built is None or built.verdict not in ("passed", sufficient) or not (FOLDER / "dist").exists():
         return True
     if RELEASE in parts or "all" in parts:
         return state_of(RELEASE) != "passed"
@@ -219,9 +221,10 @@ def lock_folder() -> None:
 def run_due(parts: list[str]) -> None:
     (FOLDER / "record").mkdir(parents=True, exist_ok=True)
     lock_folder()
-    if needs_new_release(parts):
-        run_part(RELEASE)
-        if state_of(RELEASE) != "passed":
+    sufficient = "passed" if WHOLE_RELEASE & set(parts) else AMD64_ONLY
+    if needs_new_release(parts, sufficient):
+        run_part(RELEASE, sufficient)
+        if state_of(RELEASE) != sufficient:
             return
     for part in parts:
         if part == "conformance" and not os.environ.get("TRIREME_E2E_DIR"):

@@ -26,7 +26,8 @@ printf 'scripts.api.%s\\n' first second >>"$TRIREME_PASSED_TESTS"
   cmp "$TRIREME_PROGRAM" "${TRIREME_PROGRAM%/*}/1.debug" && echo "3 passed, 0 failed, 0 skipped"
 """
 RELEASE = """#!/bin/bash
-echo release >>build/calls
+echo "release${2:+-amd64}" >>build/calls
+[ "$1" != --amd64-only ] || shift
 [ "$FAIL_AT" != release ] && mkdir "$1" && git rev-parse HEAD >build/trireme &&
   tar -C build -czf "$1/trireme_1_linux_$(dpkg --print-architecture).tar.gz" trireme && install -D build/trireme build/trireme-programs/0/runc &&
   tar -C build -czf "$1/trireme-full_1_linux_$(dpkg --print-architecture).tar.gz" trireme trireme-programs &&
@@ -102,7 +103,7 @@ class GateTest(unittest.TestCase):
                 self.assertEqual(self.rows[2][4], minutes)
 
     def test_a_second_gate_in_the_checkout_is_refused(self) -> None:
-        self.assertEqual(self.gate("storms", SECOND_AT="storms")[:2], (0, "release storms"))
+        self.assertEqual(self.gate("storms", SECOND_AT="storms")[:2], (0, "release-amd64 storms"))
         self.assertIn("Another gate is running", (self.root / "build/second").read_text())
 
     def test_an_interrupted_part_starts_over_after_a_change(self) -> None:
@@ -183,7 +184,21 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.gate("manual", BUILT_AT="HEAD~"), (0, "manual", "outdated, outdated, passed, passed, passed"))
         self.assertEqual(self.gate("all")[:2], (0, "release all"))
         self.commit({"test/manual/page.py": "another test", "README.md": "text"})
-        self.assertEqual(self.gate("manual")[:2], (0, "release manual"))
+        self.assertEqual(self.gate("manual")[:2], (0, "release-amd64 manual"))
+
+    def test_arm64_is_built_only_for_the_parts_that_need_it(self) -> None:
+        self.commit({"check": CHECK.replace("storms", "booted")})
+        for part, calls in (("booted", "release booted"), ("all", "release all"), ("release", "release")):
+            with self.subTest(part=part):
+                shutil.rmtree(self.root / "build", ignore_errors=True)
+                self.assertEqual(self.gate("manual"), (0, "release-amd64 manual", "amd64 only, not run, not run, passed, not run"))
+                self.assertEqual(self.gate("conformance")[:2], (0, "conformance"))
+                self.assertEqual(self.gate("--show", "release")[0], 1)
+                self.assertEqual(self.gate(part)[:2], (0, calls))
+                self.assertEqual(self.gate("--show", "release", "manual", "conformance", part)[0], 0)
+
+    def test_no_part_runs_after_a_failed_build_for_amd64(self) -> None:
+        self.assertEqual(self.gate("manual", FAIL_AT="release"), (1, "release-amd64", "FAILED, not run, not run, not run, not run"))
 
     def test_an_edit_during_a_part_voids_its_result(self) -> None:
         self.assertEqual(self.gate(EDIT_AT="all")[:2], (1, "release all"))
