@@ -13,7 +13,7 @@ import yaml  # The harness finds a PyYAML in the build folder.
 HERE = pathlib.Path(__file__).resolve().parent
 NAMESPACE = "/api/v1/namespaces/same"
 NODES = {"node-1": "trireme", "node-2": "upstream"}
-PATIENCE = 40
+PATIENCE = 40  # seconds without a change in any pod
 DEFAULTS = {"image": "busybox:latest", "imagePullPolicy": "IfNotPresent", "command": ["sh", "-c", "trap 'exit 7' TERM; sleep 600 & wait"]}
 # Only whether these are set is compared.
 INDIVIDUAL = {"containerID", "hostIP", "hostIPs", "podIP", "podIPs", "startTime", "startedAt", "finishedAt", "lastTransitionTime"}
@@ -46,7 +46,8 @@ def leaves(value, path):
         yield f"{path}: {value}"
 
 
-def differences(api):
+def observe(api):
+    """The lines of each pod's status and events."""
     seen = {}
     for pod in json.loads(api("GET", f"{NAMESPACE}/pods"))["items"]:
         seen[pod["metadata"]["name"]] = {*leaves(pod["status"], "status")}
@@ -55,11 +56,28 @@ def differences(api):
             # Before 1.35 upstream's message named the container, which the event's field path does too.
             message = re.sub(r"^(Created|Started) container:? \w+$", lambda old: f"Container {old[1].lower()}", event["message"])
             seen[event["involvedObject"]["name"]].add(f"event: {event['type']} {event['reason']}: {message}")
-    lines = {name: {re.sub(r"node-\d|[0-9a-f-]{36,}", "*", line) for line in found} for name, found in seen.items()}
+    return {name: {re.sub(r"node-\d|[0-9a-f-]{36,}", "*", line) for line in found} for name, found in seen.items()}
+
+
+def differences(lines):
     for name in sorted(lines):
         situation, node = name[:-7], name[-6:]
         other = lines[f"{situation}-{next(each for each in NODES if each != node)}"]
+        if "status.startTime is set" not in lines[name]:
+            yield f"{situation}: {NODES[node]} has not reported the pod"
         yield from (f"{situation}: only {NODES[node]}: {line}" for line in sorted(lines[name] - other))
+
+
+def final_differences(api):
+    """Waits as long as the kubelets make progress, which takes longer on a busy machine."""
+    lines, changed = {}, time.monotonic()
+    while True:
+        time.sleep(1)
+        if (latest := observe(api)) != lines:
+            lines, changed = latest, time.monotonic()
+        found = [line for line in differences(lines) if not any(re.match(each, line) for each in MEANT)]
+        if not found or time.monotonic() - changed >= PATIENCE:
+            return found
 
 
 def main():
@@ -70,10 +88,8 @@ def main():
     for name, spec in yaml.safe_load((HERE / "pods.yaml").read_text()).items():
         for node in NODES:
             api("POST", f"{NAMESPACE}/pods", {"metadata": {"name": f"{name}-{node}"}, "spec": complete(spec, node)})
-    began = time.monotonic()
-    time.sleep(10)  # At first neither kubelet has reported anything, which is no difference.
-    while (found := [line for line in differences(api) if not any(re.match(each, line) for each in MEANT)]) and time.monotonic() - began < PATIENCE:
-        time.sleep(1)
+    time.sleep(10)  # The deadline in pods.yaml passes meanwhile.
+    found = final_differences(api)
     api("DELETE", NAMESPACE)
     print("\n".join(found) or "no difference")
 
