@@ -149,7 +149,9 @@ class Testbed:
         return (done.stdout if done.returncode == 0 else done.stderr).strip()
 
     def apply(self, objects):
-        self.kubectl("apply", "--server-side", "-f-", input=objects if isinstance(objects, str) else json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+        text = objects if isinstance(objects, str) else json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
+        # The server refuses unknown fields anyway. To validate a List, kubectl would have it build its whole OpenAPI document within 32 s.
+        self.kubectl("apply", "--server-side", "--validate=false", "-f-", input=text)
 
     def get(self, *words):
         return json.loads(self.kubectl("get", *words, "-o", "json"))
