@@ -39,7 +39,7 @@ def take_over(host, words=""):
 
 
 def kill_at_each_step(host, words=""):
-    """Each run is killed at a later rename or start of a program than the last, from the first one in each phase."""
+    """Each run is killed at a later rename or start of a program than the last, from the first one in each phase, or when the phase ends."""
     def phase():
         return json.loads(host.path(RECORD).read_text())["phase"] if host.path(RECORD).exists() else ""
 
@@ -47,7 +47,14 @@ def kill_at_each_step(host, words=""):
     while True:
         before = phase()
         count += 1 if before not in ("", "preparing") else 4
-        done = host.run(f"strace -o /dev/null -e trace={calls} -e inject={calls}:signal=KILL:when={count} trireme takeover {words}", check=False)
+        strace = f"strace -o /dev/null -e trace={calls} -e inject={calls}:signal=KILL:when={count}"
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            run = pool.submit(host.run, f"echo $$ >/run/strace.pid; exec {strace} trireme takeover {words}", check=False)
+            # Earlier runs have done part of this phase's work, so this one could get through all of the next before its call.
+            while not concurrent.futures.wait([run], 0.05).done:
+                if phase() != before:
+                    host.run("pkill -KILL --parent $(cat /run/strace.pid)", check=False)
+        done = run.result()
         if done.returncode == 0:
             return phases
         check(done.returncode in (-9, 137), f"in the phase {before}: {done.returncode} {done.stdout}{done.stderr}")
