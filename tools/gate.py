@@ -46,7 +46,7 @@ REACH = {
     # No test follows these, and some are rewritten with the gate's results.
     "ARCHITECTURE.md CONTRIBUTING.md docs/adr/* docs/compatibility.md docs/performance.md docs/releas* docs/testing.md": "packages",
     "*.md docs/*": "manual readme* drill disruption booted cloud packages older",
-    "test/bench/* .github/* tools/*_test.py tools/gate.py": "",
+    "test/bench/* test/differential/kubelet/* test/takeover/* .github/* tools/*_test.py tools/gate.py": "",
     "src/*_test.cc src/*/testing/* test/integration/* test/released/* console/test/*": "asan tsan delays",
     "test/booted/*": "booted",
     "test/clients/*": "clients",
