@@ -209,7 +209,7 @@ class Storm:
     def make_certificates(self):
         openssl = self.openssl
         openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-out", "ca.crt", "-subj", "/CN=storm",
-                "-days", 2)
+                "-days", 2, "-addext", "keyUsage=critical,keyCertSign")  # Python 3.13 and later refuse a CA without it.
         names = ",".join(f"IP:{machine.address}" for machine in self.servers)
         (self.folder / "names").write_text(f"subjectAltName=IP:127.0.0.1,{names}\nextendedKeyUsage=serverAuth\n")
         openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", "server.key", "-out", "server.csr", "-subj", "/CN=server")
