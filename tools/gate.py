@@ -58,6 +58,7 @@ REACH = {
     "test/manual/*": "manual",
     "test/packages/*": "packages image",
     "test/readme/*": "readme*",
+    "test/robustness/cluster_storm/*": "storms asan tsan delays",
     "test/robustness/*": "storms soaks recovery operations disruption older asan tsan delays",
     "test/security/hardened_program.sh": "delays",
     "test/scripts/older/*": "older",
