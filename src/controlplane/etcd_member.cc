@@ -224,7 +224,11 @@ void EtcdMember::end_leftover(const std::string& folder) {
   reserve_of(folder).release(2 * kRoomToStart);
 }
 
-bool EtcdMember::exists(const std::string& folder) { return linux::exists(folder + "/data/member"); }
+bool EtcdMember::exists(const std::string& folder) {
+  // etcd makes this folder before its log, and without a log it starts as a new member.
+  const std::string member = folder + "/data/member";
+  return linux::exists(member + "/wal") || (linux::exists(member) && linux::exists(identity_file(folder)));
+}
 
 std::string EtcdMemberOptions::client_url() const { return "https://" + host_port("127.0.0.1", client_port); }
 std::string EtcdMemberOptions::peer_url() const { return "https://" + host_port(address, peer_port); }
@@ -286,15 +290,25 @@ Status EtcdMember::begin(const std::stop_token& stop) {
   const std::string advertised = own.advertised_url();
   TRY(linux::make_dirs(own.folder, 0700));
   // Joining removes this machine's earlier member, so a folder that cannot be read must not count as lost.
-  if (const std::string data = own.folder + "/data/member"; ::access(data.c_str(), F_OK) != 0 && errno != ENOENT)
+  if (const std::string data = own.folder + "/data/member/wal"; ::access(data.c_str(), F_OK) != 0 && errno != ENOENT)
     return linux::errno_status("read", data, errno);
-  const bool joins = !exists(own.folder) && !own.join.empty();
+  // One that an interrupted start has left could write its log during the next steps.
+  if (const pid_t pid = exists(own.folder) ? 0 : running_member(own.folder); pid != 0)
+    linux::terminate_process(pid, kStopGrace);
+  const bool is_new = !exists(own.folder);
+  may_found_ = is_new && own.join.empty();
   std::string initial = own.name + "=" + options_.peer_url();
   // A member that runs stays as it is.
   const Status fits = check_etcd_program(own.folder);
   if (running_member(own.folder) == 0) TRY(fits);
-  if (!exists(own.folder)) host::forget_data_version(own.folder);
-  if (joins) TRY(join_others(initial, stop));
+  if (is_new) {
+    host::forget_data_version(own.folder);
+    if (!may_found_) {
+      TRY(join_others(initial, stop));
+      TRY(linux::remove_tree(own.folder + "/data/member"));
+    }
+    TRY(linux::remove_tree(identity_file(own.folder)));
+  }
   const std::string bound = listening_address(own.address);
   std::string listening = "https://" + host_port(bound, own.client_port);
   if (bound == own.address && bound != "127.0.0.1") listening = own.client_url() + "," + listening;
@@ -306,7 +320,6 @@ Status EtcdMember::begin(const std::stop_token& stop) {
             "--listen-peer-urls=https://" + host_port(bound, own.peer_port),
             "--initial-advertise-peer-urls=" + options_.peer_url(),
             "--initial-cluster=" + initial,
-            fmt::format("--initial-cluster-state={}", joins ? "existing" : "new"),
             "--client-cert-auth",
             "--trusted-ca-file=" + own.files.authority,
             "--cert-file=" + own.files.certificate,
@@ -378,8 +391,11 @@ Status EtcdMember::launch() {
   // etcd ends when it cannot allocate a file of its log, which it does at each start.
   if (linux::free_bytes(options_.folder).value_or(kRoomToStart) < kRoomToStart)
     reserve_of(options_.folder).release(kRoomToStart);
+  std::vector<std::string> words = words_;
+  // With "new", a member that has lost its log would serve an empty cluster beside the real one.
+  words.push_back(fmt::format("--initial-cluster-state={}", may_found_ ? "new" : "existing"));
   TRY_ASSIGN(const linux::ChildProcess child,
-             linux::ChildProcess::spawn({words_, {}, options_.folder + "/etcd.log", /*new_session=*/true}));
+             linux::ChildProcess::spawn({words, {}, options_.folder + "/etcd.log", /*new_session=*/true}));
   pid_ = child.pid();
   linux::KeptProcess(linux::kKeptEtcd, options_.folder).record(pid_, lasting_flags(words_));
   // Without the file, the next start finds it by its name.
@@ -426,6 +442,7 @@ Status EtcdMember::settle(const std::stop_token& stop) {
     static_cast<void>(update_membership(words[0], std::nullopt, stop));
   const Result<std::string> version = own_->cluster_version(stop);
   if (!version.ok()) return Status::unavailable("this machine's member of etcd does not answer");
+  may_found_ = false;
   if (const auto agreed = agreed_version(version)) host::record_data_version(options_.folder, *agreed);
   const auto space = own_->space(stop);
   if (!space.ok()) return Status::unavailable("this machine's member of etcd is not part of a quorum");

@@ -2,6 +2,7 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -66,7 +67,8 @@ Status check_etcd_follows_authority(const EtcdMemberOptions& member);
 /// that Ctrl-C does not reach it before the API server has ended; one that an earlier run left behind is taken over.
 class EtcdMember {
  public:
-  /// Whether there is a member's state below `folder`: then the store is there.
+  /// Whether there is a member's state below `folder`: then the store is there. What a first start leaves before
+  /// etcd has written its log is none.
   static bool exists(const std::string& folder);
   /// Before the folder is moved or deleted: ends the one that an earlier run has left running, and frees its reserve of
   /// disk space.
@@ -100,10 +102,11 @@ class EtcdMember {
   EtcdMemberOptions options_;
   const std::shared_ptr<Clock> clock_;
   std::vector<std::string> words_;
-  std::string trusted_;             ///< The authorities that it was started with.
-  std::string identity_;            ///< The content of the file `identity`.
-  std::optional<EtcdMembers> own_;  ///< The connection to it, while it works.
-  pid_t pid_ = 0;                   ///< The keeper's, once there is one.
+  std::string trusted_;                  ///< The authorities that it was started with.
+  std::string identity_;                 ///< The content of the file `identity`.
+  std::optional<EtcdMembers> own_;       ///< The connection to it, while it works.
+  std::atomic<bool> may_found_ = false;  ///< It is the first member, and has not answered yet.
+  pid_t pid_ = 0;                        ///< The keeper's, once there is one.
   std::unique_ptr<linux::ProcessKeeper> keeper_;
   std::jthread upkeep_;  ///< Runs an EtcdUpkeep.
 };

@@ -86,6 +86,14 @@ class EtcdMemberTest : public testing::Test {
     const store::RangeResult all = store.range("", "", {.keys_only = true}).value();
     for (const store::KeyValue& entry : all.entries) EXPECT_TRUE(store.remove(entry.key, entry.mod_revision).ok());
   }
+  void expect_start_without_log_fails(const std::string& name) const {
+    const std::string folder = folder_ + "/" + name;
+    const auto has_log = [&] { return linux::exists(folder + "/data/member/wal"); };
+    EXPECT_TRUE(test::Eventually{.limit = std::chrono::seconds(60)}([&] {
+      return has_log() || linux::read_file(folder + "/etcd.log").value_or("").contains("cannot fetch cluster info");
+    }));
+    EXPECT_FALSE(has_log());
+  }
 
   const std::shared_ptr<Clock> clock_ = real_clock();
   std::string folder_;
@@ -132,6 +140,40 @@ TEST_F(EtcdMemberTest, AMemberWithUnreadableDataIsNotReplaced) {
   const Status started = EtcdMember::start(unreadable, clock_).status();
   EXPECT_TRUE(started.message().starts_with("read " + unreadable.folder + "/data/member")) << started.to_string();
   EXPECT_EQ(members(urls_.at("a")).list()->size(), 1U);
+}
+
+TEST_F(EtcdMemberTest, AJoinThatEndedBeforeEtcdHadALogIsContinued) {
+  const auto first = EtcdMember::start(options("a"), clock_).value();
+  const EtcdMemberOptions joining = options("b", {urls_.at("a")});
+  ASSERT_TRUE(members(urls_.at("a")).add_learner(joining.peer_url()).ok());
+  ASSERT_TRUE(linux::make_dirs(joining.folder + "/data/member/snap", 0700).ok());
+  ASSERT_TRUE(linux::replace_file(joining.folder + "/data/member/snap/db", "").ok());
+  EXPECT_FALSE(EtcdMember::exists(joining.folder));
+
+  const auto second = EtcdMember::start(joining, clock_);
+  ASSERT_TRUE(second.ok()) << second.status().to_string();
+  EXPECT_EQ(members(urls_.at("b")).list()->size(), 2U);
+}
+
+TEST_F(EtcdMemberTest, AMemberThatLosesItsDataWhileItRunsFoundsNoCluster) {
+  const auto member = EtcdMember::start(options("a"), clock_).value();
+  ASSERT_TRUE(linux::remove_tree(folder_ + "/a/data").ok());
+  ASSERT_EQ(::kill(linux::read_pid_file(folder_ + "/a/etcd.pid"), SIGKILL), 0);
+  expect_start_without_log_fails("a");
+}
+
+TEST_F(EtcdMemberTest, AMemberThatHasLostItsLogKeepsItsDatabaseAndFoundsNoCluster) {
+  const EtcdMemberOptions own = options("a");
+  ASSERT_TRUE(EtcdMember::start(own, clock_).ok());
+  ASSERT_TRUE(linux::remove_tree(own.folder + "/data/member/wal").ok());
+  EXPECT_TRUE(EtcdMember::exists(own.folder));
+
+  std::stop_source without_waiting;
+  without_waiting.request_stop();
+  EtcdMember member(own, clock_);
+  EXPECT_FALSE(member.reconcile(without_waiting.get_token()).ok());
+  expect_start_without_log_fails("a");
+  EXPECT_TRUE(linux::exists(own.folder + "/data/member/snap/db"));
 }
 
 TEST_F(EtcdMemberTest, StartsWhenFullAndResumesAfterDeletions) {
